@@ -5,10 +5,10 @@ from __future__ import annotations
 from bandits.errors import UnsupportedProblem
 from bandits.protocol import Context, Problem
 
-__all__ = ["known_context", "known_horizon", "require_scalar_context"]
+__all__ = ["require_context", "require_horizon", "require_scalar_context"]
 
 
-def known_horizon(problem: Problem, purpose: str, remedy: str) -> int:
+def require_horizon(problem: Problem, purpose: str, remedy: str) -> int:
     """Return the horizon T, which the agent needs for a purpose, such as "to choose the window".
 
     Raises:
@@ -19,7 +19,7 @@ def known_horizon(problem: Problem, purpose: str, remedy: str) -> int:
     return problem.horizon
 
 
-def known_context(problem: Problem) -> Context:
+def require_context(problem: Problem) -> Context:
     """Return the problem's description of the contexts.
 
     Raises:
@@ -38,7 +38,7 @@ def require_scalar_context(problem: Problem) -> tuple[float, float]:
     Raises:
         UnsupportedProblem: The context is missing, is not one shared number, or has no known interval.
     """
-    context = known_context(problem)
+    context = require_context(problem)
     if context.n_features != 1 or context.per_arm or context.feature_range is None:
         raise UnsupportedProblem(
             "needs a scalar context in a known interval, shared by all arms: use the environment relaxation"

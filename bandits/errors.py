@@ -276,12 +276,12 @@ def _shorten_list(pieces: list[str], opening: str) -> str:
 
 
 def did_you_mean(name: str, known: Iterable[str]) -> str:
-    """Return " Did you mean 'ucb1'?" for the `nearest` known name, or an empty string."""
-    meant = nearest(name, known)
+    """Return " Did you mean 'ucb1'?" for the `find_nearest_name` known name, or an empty string."""
+    meant = find_nearest_name(name, known)
     return "" if meant is None else f" Did you mean '{meant}'?"
 
 
-def nearest(name: str, known: Iterable[str]) -> str | None:
+def find_nearest_name(name: str, known: Iterable[str]) -> str | None:
     """Return the known name that ``name`` misspells or abbreviates, or None. Case and punctuation are ignored.
 
     A match by prefix ranks first, then a match with one typo (two in a long name), then a match by words.

@@ -402,7 +402,7 @@ class Problem(Truth, Population, Rewards, Arms):
         return self.preparation().raw_column(name, context)
 
 
-def lists_of(lists: Sequence[Sequence[int]] | IntArray, n_arms: int, n_places: int = 0) -> IntArray:
+def pad_slates(lists: Sequence[Sequence[int]] | IntArray, n_arms: int, n_places: int = 0) -> IntArray:
     """Return the feasible slates as rows of one length, (S, M), padded with -1; M is at least ``n_places``.
 
     Raises:

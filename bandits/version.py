@@ -8,6 +8,6 @@ RELEASES = ("0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0")  # an experime
 _SAME_NUMBERS = {"0.3.0": "0.2.0", "0.4.0": "0.2.0", "0.5.0": "0.2.0", "0.6.0": "0.2.0"}
 
 
-def _first_with_its_numbers(version: str | None) -> str | None:
+def _find_equivalent_release(version: str | None) -> str | None:
     """Return the earliest release with the same results. Runs can be merged or pooled if they agree in this."""
     return _SAME_NUMBERS.get(version or "", version)

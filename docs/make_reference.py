@@ -23,7 +23,7 @@ from docstrings import anchor, described, exported, inline, items, names_of, par
 
 import bandits
 from bandits import interfaces
-from bandits.cli.catalogue import by_setting
+from bandits.cli.catalogue import group_by_setting
 from bandits.cli.help import COMMAND_GROUPS
 from bandits.neural.experiment import NeuralExperiment
 from bandits.registry import Entry, listed_entries
@@ -101,7 +101,7 @@ def index_page(made: Iterable[str]) -> str:
 def registered_list(kind: Any, title: str) -> str:
     """List registered names by setting, each with its summary and a link to its code."""
     blocks = []
-    for setting, members in by_setting(built_in(kind)).items():
+    for setting, members in group_by_setting(list_built_in(kind)).items():
         lines = [
             f"- [`{entry.name}`](../../{code_path(entry.origin)}): {inline(entry.summary.rstrip('.'))}"
             + (f" ({inline(entry.source)})" if entry.source else "")
@@ -176,7 +176,7 @@ LATE = (
 def registered_page(kind: Any, title: str) -> str:
     """Describe all agents, environments or trials: the docstring of each file, and the parameters of each name."""
     by_file: dict[str, list[Entry]] = {}
-    for entry in built_in(kind):
+    for entry in list_built_in(kind):
         by_file.setdefault(entry.target.__module__, []).append(entry)
     blocks = [LATE] if kind == "environment" else []
     for module, together in by_file.items():
@@ -186,11 +186,11 @@ def registered_page(kind: Any, title: str) -> str:
             code_link(module),
         ]
         for entry in together:
-            blocks += [f"### {entry.name}" if len(together) > 1 else "", *registered(entry)]
-    return "\n\n".join([f"# {title}", format_contents(entry.name for entry in built_in(kind)), *blocks])
+            blocks += [f"### {entry.name}" if len(together) > 1 else "", *describe_entry(entry)]
+    return "\n\n".join([f"# {title}", format_contents(entry.name for entry in list_built_in(kind)), *blocks])
 
 
-def built_in(kind: Any) -> list[Entry]:
+def list_built_in(kind: Any) -> list[Entry]:
     """Return the entries that the package itself registers."""
     return [entry for entry in listed_entries(kind) if entry.origin.startswith("bandits.")]
 
@@ -217,18 +217,20 @@ def module_text(module: str, *, results: bool = True) -> Iterator[str]:
     yield from described(text if results else text.partition("\n\nResults:")[0])
 
 
-def registered(entry: Entry) -> Iterator[str]:
+def describe_entry(entry: Entry) -> Iterator[str]:
     """Yield the summary, source, parameters and examples of one name."""
     sections = parts(inspect.getdoc(entry.target) or "")
     yield prose(sections[""]) + (f" Source: {inline(entry.source)}." if entry.source else "")
-    yield parameters(entry.target, items(sections.get("Args", "")))
+    yield tabulate_parameters(entry.target, items(sections.get("Args", "")))
     if examples := getattr(entry.target, "examples", ()):
-        yield "For example:\n\n" + "\n".join(f"    {declaration(entry.kind, entry.name, given)}" for given in examples)
+        yield "For example:\n\n" + "\n".join(
+            f"    {format_example(entry.kind, entry.name, given)}" for given in examples
+        )
     if (log := getattr(entry.target, "log", None)) is not None:
         yield f"Adds to the log: {inline(' '.join(parts(inspect.getdoc(log) or '')[''].split()))}"
 
 
-def parameters(target: Any, meanings: Mapping[str, str]) -> str:
+def tabulate_parameters(target: Any, meanings: Mapping[str, str]) -> str:
     """Return a table of the keyword-only parameters of a constructor."""
     accepted = [p for p in inspect.signature(target).parameters.values() if p.kind is p.KEYWORD_ONLY]
     hints = typing.get_type_hints(target.__init__)
@@ -259,24 +261,24 @@ def escape_cell(text: str) -> str:
     return text.replace("|", "\\|")
 
 
-def declaration(kind: str, name: str, given: Mapping[str, Any]) -> str:
+def format_example(kind: str, name: str, given: Mapping[str, Any]) -> str:
     """Format an example as the call that specifies it."""
     return f'{kind}("{name}"{"".join(f", {key}={value!r}" for key, value in given.items())})'
 
 
 def experiments_page() -> str:
     """Describe the experiments with their sizes."""
-    experiments = built_in("experiment")
+    experiments = list_built_in("experiment")
     blocks = ["# Experiments", format_contents(entry.name for entry in experiments)]
     for entry in experiments:
         text = "\n\n".join(module_text(entry.origin))
         summary = "" if text.startswith(inline(entry.summary)) else inline(entry.summary)
         blocks += [f"## {entry.name}", summary, text, code_link(entry.origin)]
-        blocks.append(sizes(entry.target))
+        blocks.append(tabulate_sizes(entry.target))
     return "\n\n".join(blocks)
 
 
-def sizes(experiment: Any) -> str:
+def tabulate_sizes(experiment: Any) -> str:
     """Return a table of the sizes of an experiment and of its smoke version."""
     small = experiment.smoked()
     rows = [
@@ -284,11 +286,11 @@ def sizes(experiment: Any) -> str:
         ("seed", str(experiment.seed), str(small.seed)),
     ]
     if isinstance(experiment, NeuralExperiment):
-        rows.append(("trials", labels(experiment.trials), labels(small.trials)))
+        rows.append(("trials", format_labels(experiment.trials), format_labels(small.trials)))
     else:
         rows.insert(0, ("rounds T", f"{experiment.horizon:,}", f"{small.horizon:,}"))
-        rows.append(("environments", labels(experiment.environments), labels(small.environments)))
-        rows.append(("agents", labels(experiment.agents), labels(small.agents)))
+        rows.append(("environments", format_labels(experiment.environments), format_labels(small.environments)))
+        rows.append(("agents", format_labels(experiment.agents), format_labels(small.agents)))
     same = [(name, full, "the same" if full == little else little) for name, full, little in rows]
     lines = [f"| {name} | {full} | {little} |" for name, full, little in same]
     return "\n".join(["| | full | `--smoke` |", "|---|---|---|", *lines])
@@ -297,27 +299,29 @@ def sizes(experiment: Any) -> str:
 MANY = 12  # labels that a cell of a table may hold
 
 
-def labels(specs: Sequence[Spec]) -> str:
+def format_labels(specs: Sequence[Spec]) -> str:
     """List the labels of specifications, or summarise their parameters if there are more than `MANY`."""
     if len(specs) <= MANY:
         return f"{len(specs)}: " + ", ".join(f"`{escape_cell(spec.label)}`" for spec in specs)
     names = dict.fromkeys(spec.name for spec in specs)
-    return f"{len(specs)}: " + "; ".join(taken(name, [s for s in specs if s.name == name]) for name in names)
+    return f"{len(specs)}: " + "; ".join(
+        summarise_parameters(name, [s for s in specs if s.name == name]) for name in names
+    )
 
 
-def taken(name: str, specs: Sequence[Spec]) -> str:
+def summarise_parameters(name: str, specs: Sequence[Spec]) -> str:
     """List the values that each parameter takes in specifications of one name, in order of appearance."""
     by_parameter: dict[str, dict[str, None]] = {}
     for spec in specs:
         for parameter, value in spec.parameters.items():
             by_parameter.setdefault(parameter, {})[parameter_text(value)] = None
     inside = "; ".join(
-        f"{parameter} {', '.join(shortened(list(values)))}" for parameter, values in by_parameter.items()
+        f"{parameter} {', '.join(shorten_values(list(values)))}" for parameter, values in by_parameter.items()
     )
     return f"{len(specs)} of `{name}` with {escape_cell(inside)}" if inside else f"{len(specs)} of `{name}`"
 
 
-def shortened(values: list[str]) -> list[str]:
+def shorten_values(values: list[str]) -> list[str]:
     """Keep at most `MANY` values, followed by the number of the rest."""
     return values if len(values) <= MANY else [*values[:MANY], f"and {len(values) - MANY} more"]
 
@@ -355,10 +359,12 @@ def python_page() -> str:
 
 def is_documented(module: ModuleType, thing: Any) -> bool:
     """Return whether an object belongs to the package and has a docstring, unlike a type alias."""
-    return str(getattr(plain(thing), "__module__", "")).startswith("bandits") and bool(plain(thing).__doc__)
+    return str(getattr(unwrap_kernel(thing), "__module__", "")).startswith("bandits") and bool(
+        unwrap_kernel(thing).__doc__
+    )
 
 
-def plain(thing: Any) -> Any:
+def unwrap_kernel(thing: Any) -> Any:
     """Return the Python function behind a compiled function."""
     return getattr(thing, "py_func", thing)
 
@@ -366,7 +372,7 @@ def plain(thing: Any) -> Any:
 def describe_object(name: str, thing: Any, level: str = "###") -> Iterator[str]:
     """Describe a class with its methods, or a function."""
     yield f"{level} {name}"
-    thing = plain(thing)
+    thing = unwrap_kernel(thing)
     is_error = inspect.isclass(thing) and issubclass(thing, Exception)
     if not is_error and not getattr(thing, "_is_protocol", False):
         yield textwrap.indent(signature(name, thing), "    ")
@@ -412,12 +418,12 @@ def command_line_page() -> str:
     for name, command in commands().items():
         text, _, example = inspect.cleandoc(command.help).partition("Example: ")
         blocks += [f"## bandits {name}", inline(" ".join(text.split())), f"    {' '.join(example.split())}"]
-        rows = [f"| {option} | {meaning} |" for option, meaning in options(command.params)]
+        rows = [f"| {option} | {meaning} |" for option, meaning in describe_options(command.params)]
         blocks.append("\n".join(["| argument or option | meaning |", "|---|---|", *rows]) if rows else "")
     return "\n\n".join(blocks)
 
 
-def options(params: Iterable[Any]) -> Iterator[tuple[str, str]]:
+def describe_options(params: Iterable[Any]) -> Iterator[tuple[str, str]]:
     """Yield arguments and options with what their help says, and their defaults."""
     for param in params:
         is_option = param.param_type_name == "option"

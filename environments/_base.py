@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
-from bandits.io.tables.files import with_digest
+from bandits.io.tables.files import add_digest
 from bandits.protocol import Bound, FloatArray
 
 __all__ = ["BaseEnvironment", "FromTable"]
@@ -27,7 +27,7 @@ class FromTable(BaseEnvironment):
     """An environment whose parameter ``data`` may be a file or a data frame; its ``digest`` is filled in."""
 
     note: str | None = None
-    resolve = staticmethod(with_digest)
+    resolve = staticmethod(add_digest)
 
     def _add_to_note(self, *sentences: str | None) -> None:
         self.note = " ".join(filter(None, (self.note, *sentences))) or None

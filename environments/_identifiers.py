@@ -8,7 +8,7 @@ from typing import Any
 
 from bandits.errors import BadParameter
 from bandits.io.tables.columns import is_lists, is_words
-from bandits.io.tables.files import is_file, read_sparse_table, read_table, with_digest
+from bandits.io.tables.files import add_digest, is_file, read_sparse_table, read_table
 from bandits.io.tables.identifiers import is_identifier
 from bandits.io.tables.revisions import REVISED, is_former
 from bandits.io.tables.sparse_files import read_labelled
@@ -23,7 +23,7 @@ def has_default_features(parameters: Mapping[str, Any]) -> bool:
 
 def add_identifier_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Add the table's digest, marked as revised if identifiers will be left out of the features."""
-    resolved = with_digest(parameters)
+    resolved = add_digest(parameters)
     digest = resolved.get("digest")
     if parameters.get("digest") is not None or not is_former(digest) or resolved.get("features"):
         return resolved

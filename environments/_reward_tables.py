@@ -10,16 +10,16 @@ from typing import Any
 import numpy as np
 
 from bandits.errors import BadParameter
-from bandits.io.tables.files import content_of, read_table, with_digest
+from bandits.io.tables.files import add_digest, read_content, read_table
 from bandits.io.tables.first_line import find_doubtful_names, list_positions, looks_like_prices
 from bandits.io.tables.identifiers import counts_up, is_identifier, is_key
-from bandits.io.tables.layout import numbers_rows
+from bandits.io.tables.layout import is_row_counter
 from bandits.io.tables.revisions import REVISED, is_former
 from bandits.io.tables.table import Table
 from bandits.protocol import FloatArray
-from bandits.text.wording import shortened
+from bandits.text.wording import shorten_text
 
-__all__ = ["read_reward_columns", "resolve_reward_table", "reward_range", "validate_interval"]
+__all__ = ["choose_reward_range", "read_reward_columns", "resolve_reward_table", "validate_interval"]
 
 
 def resolve_reward_table(parameters: Mapping[str, Any]) -> dict[str, Any]:
@@ -27,7 +27,7 @@ def resolve_reward_table(parameters: Mapping[str, Any]) -> dict[str, Any]:
     data: Any = parameters.get("data")
     if hasattr(data, "iloc") and data.ndim == 2 and not parameters.get("columns"):
         parameters = {**parameters, "data": data.reset_index(drop=True)}
-    resolved = with_digest(parameters)
+    resolved = add_digest(parameters)
     digest = resolved.get("digest")
     if digest is None or parameters.get("digest") is not None or resolved.get("columns"):
         return resolved
@@ -44,11 +44,11 @@ def resolve_reward_table(parameters: Mapping[str, Any]) -> dict[str, Any]:
 
 def _refuse_ambiguous_first_line(path: str) -> None:
     """Refuse a first line that is like the rewards below it, but also like a list of prices or doses."""
-    names = find_doubtful_names(content_of(path))
+    names = find_doubtful_names(read_content(path))
     if looks_like_prices(names):
         raise ValueError(
-            f"the first line of {path} may name the arms or hold rewards: pass columns={shortened(str(names), 60)} if "
-            f"it names them, or else columns={shortened(str(list_positions(names)), 60)}"
+            f"the first line of {path} may name the arms or hold rewards: pass columns={shorten_text(str(names), 60)} if "
+            f"it names them, or else columns={shorten_text(str(list_positions(names)), 60)}"
         )
 
 
@@ -78,7 +78,7 @@ def _may_number_rows(table: Table, name: str, digest: str | None) -> bool:
     if not is_former(digest) and is_key(table, name):
         return True
     column = table.frame[name]
-    return numbers_rows(column) or counts_up(column) or is_identifier(table, name)
+    return is_row_counter(column) or counts_up(column) or is_identifier(table, name)
 
 
 def validate_interval(interval: Sequence[float]) -> tuple[float, float]:
@@ -88,7 +88,7 @@ def validate_interval(interval: Sequence[float]) -> tuple[float, float]:
     return float(interval[0]), float(interval[1])
 
 
-def reward_range(low: float, high: float, interval: Sequence[float] | None) -> tuple[float, float] | None:
+def choose_reward_range(low: float, high: float, interval: Sequence[float] | None) -> tuple[float, float] | None:
     """Choose `Problem.reward_range`: ``interval``, else [0, 1] if that contains the rewards, else [low, high]."""
     if interval is not None:
         least, most = validate_interval(interval)

@@ -73,7 +73,7 @@ def key_of_the_tests(tmp_path_factory):
 def the_checkout_stays_as_it_is():
     """Each of hundreds of runs would ask git, and look at every source again."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(run, "commit", cache(run.commit))
+        patch.setattr(run, "read_commit", cache(run.read_commit))
         patch.setattr(provenance, "engine_digest", cache(provenance.engine_digest))
         yield
 

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from bandits import agent, environment, simulate
-from bandits.errors import BadParameter, UsageError, in_one_line, nearest
+from bandits.errors import BadParameter, UsageError, find_nearest_name, in_one_line
 
 KNOWN = ["c", "tie", "sd", "slate_size", "n_arms", "gamma", "delta", "kl_ucb", "ucb1", "epsilon_greedy", "x.gap"]
 MANY = np.linspace(0, 1, 1000)
@@ -20,12 +20,12 @@ MANY = np.linspace(0, 1, 1000)
     }.items(),
 )  # fmt: skip
 def test_a_slip_or_an_abbreviation_gets_a_suggestion(typed, meant):
-    assert nearest(typed, KNOWN) == meant
+    assert find_nearest_name(typed, KNOWN) == meant
 
 
 @pytest.mark.parametrize("typed", ["step_size", "sigma", "beta", "k", "id", "n_items", "seed", "x.sd", "", "_"])
 def test_another_word_gets_none(typed):
-    assert nearest(typed, KNOWN) is None
+    assert find_nearest_name(typed, KNOWN) is None
 
 
 def test_commands_and_options_are_suggested_alike(bandits):

@@ -26,7 +26,7 @@ from typing import Any
 import numpy as np
 
 from bandits import checks
-from bandits.applications.active_learning.patterns import groups_of, links_between
+from bandits.applications.active_learning.patterns import group_errors, link_neighbours
 from bandits.numerics.arrays import zeros
 from bandits.numerics.correlations import positions_in_a_row
 from bandits.numerics.streams import Streams
@@ -70,7 +70,7 @@ class GPCDPP:
             self._kernel = self._kernel * _compute_similarity(_group_moments(x, problem.arm_groups))
 
         self.theta = theta
-        self._links = links_between(x, neighbours)
+        self._links = link_neighbours(x, neighbours)
         self._problem = problem
         self._stream = streams.ties
         self.known, self.mean = zeros((2, problem.n_arms, streams.size))  # 1 for an error, -1 for none; m
@@ -112,7 +112,7 @@ class GPCDPP:
         """Update the posterior mean of the unchecked items in lane b."""
         checked = self.known[:, b] != 0.0
         labels = ERROR * self.known[:, b]
-        for group in groups_of(self._links, self.known[:, b] > 0.0):
+        for group in group_errors(self._links, self.known[:, b] > 0.0):
             labels[group] = -ERROR if len(group) >= FINISHED else ERROR
         weights = np.linalg.solve(self._build_gram(checked), (labels - self.mean[:, b])[checked])
         self.mean[~checked, b] += (self._kernel[np.ix_(~checked, checked)] * weights).sum(axis=1)

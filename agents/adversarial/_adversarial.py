@@ -15,7 +15,7 @@ from bandits.numerics.kernels import exp, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
-from .._requirements import known_horizon
+from .._requirements import require_horizon
 from ..stochastic._rewards import need_unit_interval
 
 __all__ = ["DrawnArm", "LossEstimator", "default_rate", "draw", "exponential_weights", "least_loss"]
@@ -128,5 +128,5 @@ def default_rate(problem: Problem, eta: float | None) -> float:
     checks.positive("eta", eta, "leave it out for sqrt(2 log(K) / (T K))", optional=True)
     if eta is not None:
         return eta
-    horizon = known_horizon(problem, "to choose its learning rate", "pass eta=")
+    horizon = require_horizon(problem, "to choose its learning rate", "pass eta=")
     return float(np.sqrt(2.0 * log(problem.n_arms) / (horizon * problem.n_arms)))

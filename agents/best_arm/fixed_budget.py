@@ -13,7 +13,7 @@ from bandits.interfaces import SupportsPendingPlays, supports
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import lookup, register_agent
-from bandits.simulation.pairing import build_for, problem_for
+from bandits.simulation.pairing import build_adapted_agent, make_agent_problem
 from bandits.simulation.specs import Spec
 
 from ._fixed_budget import FixedBudget
@@ -58,7 +58,7 @@ def _build_sampler(sampler: Spec, problem: Problem, streams: Streams, budget: in
         or (problem.context is not None and not abilities.ignores_context)
     ):
         raise UnsupportedProblem(f"the sampler must learn from rewards alone, such as ucb1, got {sampler.label}")
-    player = build_for(sampler, problem_for(sampler, problem, budget), streams)
+    player = build_adapted_agent(sampler, make_agent_problem(sampler, problem, budget), streams)
     if supports(player, SupportsPendingPlays) or abilities.remembers:
         raise UnsupportedProblem(
             f"the sampler {sampler.label} keeps a record of each pull until its reward comes, which fixed_budget does "

@@ -109,7 +109,7 @@ def choose_pair(
 
 
 @inline
-def bounds(mean: float, pulls: float, evidence: float, sd: float) -> tuple[float, float]:
+def compute_bounds(mean: float, pulls: float, evidence: float, sd: float) -> tuple[float, float]:
     """Return the least and the largest q with ``pulls kl(mean, q) <= evidence``."""
     if sd > 0.0:
         width = sd * np.sqrt(2.0 * evidence / pulls)
@@ -134,14 +134,16 @@ def choose_pair_by_bounds(
     for b in range(answer.size):
         if not rule.practical:
             a = unsigned(action[b])
-            lower[a, b], upper[a, b] = bounds(mean[a, b], pulls[a, b], log(factor * pulls[a, b] * pulls[a, b]), sd)
+            lower[a, b], upper[a, b] = compute_bounds(
+                mean[a, b], pulls[a, b], log(factor * pulls[a, b] * pulls[a, b]), sd
+            )
         if answer[b] >= 0 or not advance_pair(pulls, b, action[b], pair):
             continue
 
         if rule.practical:
             evidence = practical_evidence(count_samples(pulls, b), rule.delta)
             for k in range(mean.shape[0]):
-                lower[k, b], upper[k, b] = bounds(mean[k, b], pulls[k, b], evidence, sd)
+                lower[k, b], upper[k, b] = compute_bounds(mean[k, b], pulls[k, b], evidence, sd)
 
         best = find_leader(mean, b)
         rival = -1

@@ -28,7 +28,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._requirements import known_horizon
+from .._requirements import require_horizon
 from ._lists import ListPolicy
 
 __all__ = ["TopRank"]
@@ -97,7 +97,7 @@ class TopRank(ListPolicy):
     def __init__(self, problem: Problem, streams: Streams) -> None:
         if problem.lists is not None:
             raise UnsupportedProblem("needs every ranking to be allowed, got a restricted set of slates: use cucb")
-        horizon = known_horizon(problem, "for its threshold", "use cascade_ucb1")
+        horizon = require_horizon(problem, "for its threshold", "use cascade_ucb1")
         super().__init__(problem, streams)
         self._horizon = float(horizon)
         self._stream = streams.agent

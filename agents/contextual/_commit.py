@@ -12,7 +12,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
 from .._estimates import average
-from .._requirements import known_context
+from .._requirements import require_context
 
 __all__ = ["QueryAndCommit", "get_largest_noise", "require_fixed_features"]
 
@@ -23,7 +23,7 @@ def require_fixed_features(problem: Problem) -> FloatArray:
     Raises:
         UnsupportedProblem: The features change, or have a norm above 1.
     """
-    context = known_context(problem)
+    context = require_context(problem)
     if context.features is None or context.features.shape[2] != 1:
         raise UnsupportedProblem(
             "needs features that are the same in every round and replication: use the environment misspecified_linear"

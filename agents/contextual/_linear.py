@@ -21,7 +21,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Context, Feedback, FloatArray, IntArray, Problem
 
 from .._policy import Tie
-from .._requirements import known_context
+from .._requirements import require_context
 from ..stochastic._rewards import NoiseLevel
 from ._bulk import FIRST_LANE, BulkPolicy
 from ._regression.packed import take
@@ -55,7 +55,7 @@ def resolve_models(problem: Problem, disjoint: bool | None) -> tuple[Context, in
     Raises:
         UnsupportedProblem: There is no context, or one model would not tell the arms apart.
     """
-    context = known_context(problem)
+    context = require_context(problem)
     if disjoint is None:
         disjoint = not context.per_arm
     if not disjoint and not context.per_arm:
@@ -97,7 +97,7 @@ def resolve_parameter_norm(problem: Problem, parameter_norm: float | None) -> fl
     M is the largest absolute reward, and L the largest feature norm. Each counts as 1 if it is larger or unknown.
     """
     checks.at_least("parameter_norm", parameter_norm, 0, "it bounds the norm of the parameter", optional=True)
-    context = known_context(problem)
+    context = require_context(problem)
     if parameter_norm is not None:
         return parameter_norm
     if context.parameter_norm is not None:
@@ -113,7 +113,7 @@ def choose_prior(problem: Problem, noise: NoiseLevel, ridge: float | None) -> tu
     parameter norm, because Thompson sampling would then not explore. Even without noise, R is at least a thousandth of
     that norm, or of the size of the means if features are shorter than 1.
     """
-    context = known_context(problem)
+    context = require_context(problem)
     if not isinstance(noise.level, float):
         return noise.level, choose_ridge(context, ridge, noise)
 

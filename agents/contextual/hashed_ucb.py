@@ -58,7 +58,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._requirements import known_context
+from .._requirements import require_context
 from ._hashed.model import (
     COUNT,
     FEW,
@@ -267,7 +267,7 @@ class HashedUCB:
     def __init__(self, problem: Problem, streams: Streams, *, bits: int = 22, epsilon: float = 0.0) -> None:
         checks.whole("bits", bits, 4, 30)
         epsilon = float(checks.within("epsilon", epsilon, "[0, 1]"))
-        context = known_context(problem)
+        context = require_context(problem)
 
         size = streams.size
         self.weights = HashedWeights(bits, streams.used)

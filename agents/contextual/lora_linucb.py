@@ -33,8 +33,8 @@ import numpy as np
 
 from bandits import checks
 from bandits.errors import BadParameter, UnsupportedProblem
-from bandits.io.tables.encoders import files_of
-from bandits.io.tables.tokens import PADDING, transformer_encoder
+from bandits.io.tables.encoders import fingerprint_files
+from bandits.io.tables.tokens import PADDING, load_transformer_encoder
 from bandits.neural.agents import TorchAgent
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, Problem
@@ -116,7 +116,9 @@ class LoraLinUCB(TorchAgent):
         self._reward_range = problem.reward_range
 
         name = str(table.encoder)
-        frozen = self.batch.model((name, files_of(name)), lambda: deepcopy(transformer_encoder(name)).float())
+        frozen = self.batch.model(
+            (name, fingerprint_files(name)), lambda: deepcopy(load_transformer_encoder(name)).float()
+        )
         check_encoder(frozen, table)
         self.nets = self.networks(
             "adapters", lambda: AdaptedEncoder(frozen, table, self.n_arms, layers, rank), shared=frozen

@@ -27,7 +27,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._requirements import known_context
+from .._requirements import require_context
 from ._linear import as_arm_features
 from ._networks.trained import NeuralPolicy
 from .lin_ts import LinTS
@@ -48,7 +48,7 @@ class NeuralLinear(NeuralPolicy):
 
         units = len(self.trained.network.inner)
         hidden_context = replace(
-            known_context(problem), n_features=units, features=None, feature_norm=None, feature_range=None
+            require_context(problem), n_features=units, features=None, feature_norm=None, feature_range=None
         )
         options = {name: shared[name] for name in ("disjoint", "tie") if name in shared}
         self.linear = LinTS(

@@ -36,7 +36,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._requirements import known_horizon
+from .._requirements import require_horizon
 from ..stochastic._rewards import NoiseLevel, noise_scale
 from ._linear import resolve_parameter_norm
 from ._oracles.oracle import REFIT, OraclePolicy, refuse_with_oracle
@@ -130,7 +130,7 @@ class SquareCB(OraclePolicy):
     ) -> float:
         """Return the theorem's gamma, for a regression regret that is given or else bounded for ridge regression."""
         square = float(noise_scale(problem, scale).max()) ** 2
-        horizon = known_horizon(problem, "to choose gamma", "pass gamma=")
+        horizon = require_horizon(problem, "to choose gamma", "pass gamma=")
         ridge = self.models.ridge
         n_models = len(self.models.gram)
         d = self.context.n_features

@@ -12,7 +12,7 @@ from bandits.numerics.kernels import inline, kernel, lane_of, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
-__all__ = ["Duellist", "against", "count_duel", "upper"]
+__all__ = ["Duellist", "bound_win_rate", "compute_evidence", "count_duel"]
 
 
 @inline
@@ -32,14 +32,14 @@ def count_wins(wins: FloatArray, action: IntArray, reward: FloatArray, lanes: In
 
 
 @inline
-def upper(won: float, lost: float, budget: float) -> float:
+def bound_win_rate(won: float, lost: float, budget: float) -> float:
     """Return the upper bound ``won / n + sqrt(budget / n)`` on a win probability after n duels; 2 for n = 0."""
     n = won + lost
     return (won + np.sqrt(budget * n)) / n if n > 0.0 else 2.0
 
 
 @inline
-def against(won: float, lost: float) -> float:
+def compute_evidence(won: float, lost: float) -> float:
     """Return the evidence against an option from duels with one rival: ``n kl(won / n, 1/2)``, or 0 if it leads."""
     n = won + lost
     if won >= lost:

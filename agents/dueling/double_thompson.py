@@ -21,7 +21,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._duels import Duellist, upper
+from ._duels import Duellist, bound_win_rate
 
 __all__ = ["DoubleThompson"]
 
@@ -49,8 +49,8 @@ def choose_champion(wins: FloatArray, budget: float, sample: FloatArray, tie: Fl
         for i in range(n):
             for j in range(i + 1, n):
                 won, lost = wins[i, j, b], wins[j, i, b]
-                beaten[0, i] += 1.0 if upper(won, lost, budget) > 0.5 else 0.0
-                beaten[0, j] += 1.0 if upper(lost, won, budget) > 0.5 else 0.0
+                beaten[0, i] += 1.0 if bound_win_rate(won, lost, budget) > 0.5 else 0.0
+                beaten[0, j] += 1.0 if bound_win_rate(lost, won, budget) > 0.5 else 0.0
                 beaten[1, i if sample[pair, b] > 0.5 else j] += 1.0
                 pair += 1
             most = max(most, beaten[0, i])
@@ -73,7 +73,11 @@ def choose_challenger(
         challenger = first
         largest = 0.5
         for i in range(n):
-            if i != first and upper(wins[first, i, b], wins[i, first, b], budget) >= 0.5 and sample[i, b] > largest:
+            if (
+                i != first
+                and bound_win_rate(wins[first, i, b], wins[i, first, b], budget) >= 0.5
+                and sample[i, b] > largest
+            ):
                 challenger = i
                 largest = sample[i, b]
         action[b] = first * n + challenger

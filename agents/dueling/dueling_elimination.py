@@ -31,7 +31,7 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ..best_arm._identify import check_delta
-from ._duels import Duellist, against, count_duel
+from ._duels import Duellist, compute_evidence, count_duel
 
 __all__ = ["DuelingElimination"]
 
@@ -105,7 +105,7 @@ def bet(
         lost = max(wins[i, j, b], wins[j, i, b])
         both = active[i, b] * active[j, b] > 0.0  # so that one option always remains
         if both and money[i, j, b] >= enough - LOG_2 and won < lost:
-            other_side = exp(-against(won, lost + 1.0))
+            other_side = exp(-compute_evidence(won, lost + 1.0))
             if money[i, j, b] + log(2.0 - 2.0 * other_side) >= enough:
                 active[loser, b] = 0.0
 

@@ -27,7 +27,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._duels import Duellist, against, count_duel
+from ._duels import Duellist, compute_evidence, count_duel
 
 __all__ = ["RMED1"]
 
@@ -81,7 +81,7 @@ def take_turns(
         for i in (first, second):
             evidence[i, b] = 0.0
             for j in range(n):
-                evidence[i, b] += against(wins[i, j, b], wins[j, i, b])
+                evidence[i, b] += compute_evidence(wins[i, j, b], wins[j, i, b])
 
         waiting[first, b] = 0.0
         least = np.inf

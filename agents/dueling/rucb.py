@@ -26,7 +26,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._duels import Duellist, upper
+from ._duels import Duellist, bound_win_rate
 
 __all__ = ["RUCB"]
 
@@ -52,7 +52,7 @@ def choose_pair(wins: FloatArray, budget: float, favourite: IntArray, tie: Float
             random_option = i if tie[i, b] > tie[random_option, b] else random_option
             possible = True
             for j in range(n):
-                possible &= i == j or upper(wins[i, j, b], wins[j, i, b], budget) >= 0.5
+                possible &= i == j or bound_win_rate(wins[i, j, b], wins[j, i, b], budget) >= 0.5
             if possible:
                 candidates += 1
                 is_favourite |= i == favourite[b]
@@ -69,7 +69,7 @@ def choose_pair(wins: FloatArray, budget: float, favourite: IntArray, tie: Float
         largest = 0.5
         for j in range(n):
             if j != champion:
-                bound = upper(wins[j, champion, b], wins[champion, j, b], budget)
+                bound = bound_win_rate(wins[j, champion, b], wins[champion, j, b], budget)
                 wins_tie = bound == largest and (challenger == champion or tie[n + j, b] > tie[n + challenger, b])
                 if bound > largest or wins_tie:
                     challenger, largest = j, bound

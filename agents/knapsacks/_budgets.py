@@ -20,7 +20,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.theory.spending import best_plan
 
 from .._estimates import average
-from .._requirements import known_horizon
+from .._requirements import require_horizon
 from ..stochastic._rewards import reward_interval
 
 __all__ = ["BudgetPolicy"]
@@ -46,7 +46,7 @@ class BudgetPolicy:
         if low < 0:
             raise UnsupportedProblem(f"needs rewards of at least 0, got a lower limit of {low:g}")
 
-        self._horizon = known_horizon(problem, "to pace its budget", "set a horizon")
+        self._horizon = require_horizon(problem, "to pace its budget", "set a horizon")
         self._budgets = problem.budgets[:, None]
         self._stream = streams.agent
         self._lane = np.arange(streams.size)

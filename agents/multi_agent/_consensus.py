@@ -22,7 +22,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
 from .._policy import Family
-from ._population import required, reward_width
+from ._population import require_field, reward_width
 
 __all__ = ["Consensus", "add_rewards"]
 
@@ -56,9 +56,9 @@ class Consensus(Family, ABC):
 
     def __init__(self, problem: Problem, streams: Streams, *, r: int | None = None) -> None:
         checks.at_least("r", r, 1, "it is the size of a peer group", optional=True)
-        design = required(problem.design, "design")
+        design = require_field(problem.design, "design")
         members = _find_peers(design, r)
-        network = required(problem.network, "network")
+        network = require_field(problem.network, "network")
         self.mixer = network.mixer(members)
         self.n = self.mixer.size[:, None, None].astype(np.float64)
 

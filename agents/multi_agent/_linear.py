@@ -18,7 +18,7 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
 from .._policy import Family
 from ..stochastic._rewards import reward_scale
-from ._population import required
+from ._population import require_field
 
 __all__ = ["LinearLearners", "add_to_model", "add_to_statistic", "fit_model"]
 
@@ -154,14 +154,14 @@ class LinearLearners(Family):
         self.ridge = checks.positive("ridge", ridge)
 
         d = problem.context.n_features
-        self._shape = (required(problem.n_learners, "n_learners"), streams.size)
+        self._shape = (require_field(problem.n_learners, "n_learners"), streams.size)
         self.statistics = np.zeros((*self._shape, 1 if problem.context.per_arm else problem.n_arms, d + 1, d))
         self.models = np.zeros_like(self.statistics)
         self.models[..., :d, :] = np.eye(d) / ridge
 
         self._problem = problem
         self._per_arm = problem.context.per_arm
-        self._inbox = required(problem.inbox, "inbox")
+        self._inbox = require_field(problem.inbox, "inbox")
         self._context: FloatArray | None = None
         self._action = np.zeros(self._shape, dtype=np.int64)
 

@@ -33,7 +33,7 @@ _LEAST_SD = 1e-9  # replaces a noise level of 0, by which rewards could not be d
 
 
 @lean_kernel
-def describe(out: FloatArray, k: int, lane: int, pulls: float, total: float, gaussian: bool) -> None:
+def write_posterior(out: FloatArray, k: int, lane: int, pulls: float, total: float, gaussian: bool) -> None:
     """Write a posterior into ``out`` (P, K, L) for its sampler: mean and width, or a, b, mean and ln B(a, b)."""
     if not gaussian:
         a, b = 1.0 + total, 1.0 + pulls - total
@@ -54,7 +54,7 @@ def write_posteriors(samples: FloatArray, gaussian: bool, out: FloatArray) -> No
     """Write the posteriors of all samples, pulls and sums (L, 2, K), into ``out``."""
     for lane in range(samples.shape[0]):
         for k in range(samples.shape[2]):
-            describe(out, k, lane, samples[lane, 0, k], samples[lane, 1, k], gaussian)
+            write_posterior(out, k, lane, samples[lane, 0, k], samples[lane, 1, k], gaussian)
 
 
 @kernel
@@ -99,10 +99,10 @@ def update_posteriors(
             mean, variance = moments[lane, 0], moments[lane, 1]
             ratio = likelihood_ratio(reward[play], pooled_pulls, pooled_total, pulls, total, mean, variance, gaussian)
             odds[k, lane] = min(odds[k, lane] * ratio, MOST_ODDS)
-            describe(informative, k, lane, pooled_pulls + 1.0, pooled_total + reward[play], gaussian)
+            write_posterior(informative, k, lane, pooled_pulls + 1.0, pooled_total + reward[play], gaussian)
         own[lane, 0, k] = pulls + 1.0
         own[lane, 1, k] = total + reward[play]
-        describe(robust, k, lane, pulls + 1.0, total + reward[play], gaussian)
+        write_posterior(robust, k, lane, pulls + 1.0, total + reward[play], gaussian)
 
 
 class MixtureThompson:

@@ -26,7 +26,7 @@ from bandits.network import Messages
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
-from ._population import ActiveArms, required
+from ._population import ActiveArms, require_field
 from ._sticky import Sticky, build_active_sets, compute_sticky_sizes, miss_probability
 
 __all__ = ["Phased", "phase_end"]
@@ -76,7 +76,7 @@ class Phased(ActiveArms, ABC):
         if not 1 < beta < math.inf:
             raise ValueError(f"beta must be above 1 and finite, got {beta}: phases must grow")
 
-        design = required(problem.design, "design")
+        design = require_field(problem.design, "design")
         sizes = compute_sticky_sizes(design, problem.n_arms, sticky, sticky_size, gamma)
         size = int(sizes.max())
         dynamic = self._dynamic_slots(problem.n_arms - size)
@@ -84,7 +84,7 @@ class Phased(ActiveArms, ABC):
         super().__init__(problem, streams, arms, alpha=alpha)
 
         self.beta = beta
-        self.network = required(problem.network, "network")
+        self.network = require_field(problem.network, "network")
         self._bandit = problem.bandit  # None for agents that do not know which learners share a bandit
         self.remarks: list[str] = []
         if size > 2 * sizes.min():

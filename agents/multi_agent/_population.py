@@ -31,7 +31,7 @@ __all__ = [
     "bonus_factor",
     "choose_slots",
     "count_colliding_players",
-    "required",
+    "require_field",
     "reward_width",
     "update_slots",
 ]
@@ -159,7 +159,7 @@ class ActiveArms(Family):
 
     def __init__(self, problem: Problem, streams: Streams, arms: IntArray, *, alpha: float) -> None:
         checks.positive("alpha", alpha, "with alpha <= 0 UCB never explores")
-        n_learners = required(problem.n_learners, "n_learners")
+        n_learners = require_field(problem.n_learners, "n_learners")
         self.alpha = alpha
         self.scale = reward_width(problem)
         self.n_arms = problem.n_arms
@@ -193,7 +193,7 @@ class ActiveArms(Family):
         return held
 
 
-def required(value: T | None, name: str) -> T:
+def require_field(value: T | None, name: str) -> T:
     """Return a field of the problem that a multi-agent algorithm needs.
 
     Raises:
@@ -212,7 +212,7 @@ def count_colliding_players(problem: Problem) -> int:
     Raises:
         UnsupportedProblem: The problem is not multi-agent, or has no collisions.
     """
-    n_players = required(problem.n_learners, "n_learners")
+    n_players = require_field(problem.n_learners, "n_learners")
     if problem.network is not None:
         raise UnsupportedProblem(
             "needs a multi-player environment with collisions, such as channels: without collisions, use gosine"

@@ -23,10 +23,10 @@ from bandits.numerics.streams import Streams
 from bandits.problem_features import Feature
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
-from bandits.simulation.pairing import build_arriving_copies, copies_of
+from bandits.simulation.pairing import build_arriving_copies, build_copies
 from bandits.simulation.specs import Spec
 
-from ._population import required
+from ._population import require_field
 
 __all__ = ["Centralised"]
 
@@ -53,7 +53,7 @@ class Centralised:
     def __init__(
         self, problem: Problem, streams: Streams, *, learner: Spec | str = "imed", pooled: bool = False
     ) -> None:
-        bandit = required(problem.bandit, "bandit")
+        bandit = require_field(problem.bandit, "bandit")
         if pooled:
             bandit = np.zeros_like(bandit)
         self._action = np.empty((bandit.size, streams.size), dtype=np.int64)
@@ -69,7 +69,7 @@ class Centralised:
                 "observations or information about a round, let the learners arrive, with arrival='cyclic'"
             )
         self._problem = problem
-        self._play = required(problem.play_in_turn, "play_in_turn")
+        self._play = require_field(problem.play_in_turn, "play_in_turn")
         self._regret = np.full(streams.size, np.nan)  # hidden from agents
         self._round = 0
 
@@ -81,11 +81,11 @@ class Centralised:
             pooled_problem = problem.replace(horizon=problem.horizon and n * problem.horizon)
             if problem.absent is not None:
                 pooled_problem = pooled_problem.replace(absent=self._find_absent)
-            self._teams.append((copies_of(learner, pooled_problem, streams, turns.shape[1], family=n), turns))
+            self._teams.append((build_copies(learner, pooled_problem, streams, turns.shape[1], family=n), turns))
 
     def _find_absent(self, own_round: int) -> BoolArray:
         """Return the sleeping arms of the learners whose turn it is."""
-        absent = required(self._problem.absent, "absent")(self._round)
+        absent = require_field(self._problem.absent, "absent")(self._round)
         return absent[:, self._in_turn] if absent.ndim == 3 else absent
 
     def act(self, t: int, context: Any = None) -> IntArray:

@@ -25,7 +25,7 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic.ucb1 import inverse_roots
-from ._population import choose_slots, required, reward_width, update_slots
+from ._population import choose_slots, require_field, reward_width, update_slots
 
 __all__ = ["CentralisedUCB"]
 
@@ -50,9 +50,9 @@ class CentralisedUCB:
         self.scale = reward_width(problem)
         self.stagger = stagger
 
-        self._bandit = required(problem.bandit, "bandit")
-        self._play = required(problem.play_in_turn, "play_in_turn") if stagger else None
-        rank = required(problem.design, "design").rank
+        self._bandit = require_field(problem.bandit, "bandit")
+        self._play = require_field(problem.play_in_turn, "play_in_turn") if stagger else None
+        rank = require_field(problem.design, "design").rank
         self._turns = [np.flatnonzero(rank == q) for q in range(int(rank.max()) + 1)]
 
         shape = (int(self._bandit.max()) + 1, problem.n_arms, streams.size)

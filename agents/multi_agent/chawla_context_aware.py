@@ -33,7 +33,7 @@ from bandits.protocol import BoolArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ._peers import form_peer_groups
-from ._population import required
+from ._population import require_field
 from .chawla_context_unaware import ChawlaContextUnaware
 
 __all__ = ["ChawlaContextAware"]
@@ -61,8 +61,8 @@ class ChawlaContextAware(ChawlaContextUnaware):
         recommendation: Literal["always", "if_new"] = "always",
         **shared: Any,
     ) -> None:
-        design = required(problem.design, "design")
-        self.members, remarks = form_peer_groups(design, required(problem.network, "network"), r)
+        design = require_field(problem.design, "design")
+        self.members, remarks = form_peer_groups(design, require_field(problem.network, "network"), r)
         self.contacts = edges_to_peers(self.members)
         self.r = self.members.shape[1]
 

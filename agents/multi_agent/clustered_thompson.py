@@ -42,7 +42,7 @@ from bandits.simulation.wrappers.copies import Copies
 
 from ._clusters import Learner, borrow_all
 from ._mixture import MixtureThompson
-from ._population import required
+from ._population import require_field
 from ._records import Records
 
 __all__ = ["ClusteredThompson"]
@@ -84,7 +84,7 @@ class ClusteredThompson:
         checks.within("growth", growth, "(1, 1000]", "phases must grow")
         checks.within("republish", republish, "[1, 1000]", "it is a ratio of pulls")
 
-        self._network = required(problem.network, "network")
+        self._network = require_field(problem.network, "network")
         n_learners = self._network.n_learners
         self._copies = Copies(MixtureThompson, problem, streams, n_learners)
         self._learners = cast(MixtureThompson, self._copies.agent)  # learner i of replication b is its lane b N + i

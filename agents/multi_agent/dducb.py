@@ -39,7 +39,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ._consensus import Consensus, add_rewards
-from ._population import required
+from ._population import require_field
 
 __all__ = ["DDUCB"]
 
@@ -86,7 +86,7 @@ class DDUCB(Consensus):
         checks.at_least("steps", steps, 1, optional=True)
         super().__init__(problem, streams, **shared)
 
-        network = required(problem.network, "network")
+        network = require_field(problem.network, "network")
         reliable = network.reliable
         if accelerated and not reliable:
             raise UnsupportedProblem("accelerated=True is unstable with loss, budget, away or splits: leave it out")

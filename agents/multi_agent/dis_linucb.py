@@ -33,7 +33,7 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ._linear import LinearLearners, add_to_model, add_to_statistic, fit_model
-from ._population import required
+from ._population import require_field
 
 __all__ = ["DisLinUCB"]
 
@@ -95,11 +95,11 @@ class DisLinUCB(LinearLearners):
         super().__init__(problem, streams, alpha=alpha, ridge=ridge)
         n_learners, _, n_regressions, _, d = self.statistics.shape
         if threshold is None:
-            all_plays = required(problem.horizon, "horizon") * (1 if problem.arriving_learner else n_learners)
+            all_plays = require_field(problem.horizon, "horizon") * (1 if problem.arriving_learner else n_learners)
             threshold = all_plays * log(float(all_plays)) / (n_regressions * d * n_learners**2)
         self.threshold = threshold
 
-        self._server = required(problem.network, "network").connect_server()
+        self._server = require_field(problem.network, "network").connect_server()
         self._bits = 64 * n_regressions * (d * (d + 1) // 2 + d)  # the matrix is symmetric
         self._at_server = np.zeros_like(self.statistics)
         self._uploads: dict[int, _Transfer] = {}  # by round of arrival

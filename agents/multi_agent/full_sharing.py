@@ -20,7 +20,7 @@ from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic.thompson_beta import all_binary
-from ._population import required
+from ._population import require_field
 from .centralised_ucb import CentralisedUCB
 
 __all__ = ["FullSharing"]
@@ -39,8 +39,8 @@ class FullSharing(CentralisedUCB):
 
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 4.0) -> None:
         super().__init__(problem, streams, alpha=alpha)
-        self._network = required(problem.network, "network")
-        self._others = required(problem.design, "design").group_size[:, None] - 1
+        self._network = require_field(problem.network, "network")
+        self._others = require_field(problem.design, "design").group_size[:, None] - 1
         self._is_gaussian = problem.noise_sd is not None
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:

@@ -36,7 +36,7 @@ from bandits.registry import register_agent
 
 from ._gossip import Gossip
 from ._peers import form_peer_groups
-from ._population import required
+from ._population import require_field
 
 __all__ = ["GosineContextAware"]
 
@@ -71,8 +71,8 @@ class GosineContextAware(Gossip):
     n_dynamic = 3
 
     def __init__(self, problem: Problem, streams: Streams, *, r: int = 2, **shared: Any) -> None:
-        design = required(problem.design, "design")
-        self.members, remarks = form_peer_groups(design, required(problem.network, "network"), r)
+        design = require_field(problem.design, "design")
+        self.members, remarks = form_peer_groups(design, require_field(problem.network, "network"), r)
         super().__init__(problem, streams, **shared)
         self.remarks += remarks
         self.r = self.members.shape[1]

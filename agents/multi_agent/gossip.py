@@ -35,10 +35,10 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
 from bandits.simulation.agent_log import find_log
-from bandits.simulation.pairing import copies_of
+from bandits.simulation.pairing import build_copies
 from bandits.simulation.specs import Spec
 
-from ._population import required
+from ._population import require_field
 from ._sticky import Sticky, assign_sticky_sets, compute_sticky_sizes, miss_probability
 
 __all__ = ["GossipWrapper"]
@@ -92,14 +92,14 @@ class GossipWrapper:
         checks.positive("first_phase", first_phase, "rounds count from 1")
         checks.within("growth", growth, "(1, 1000]", "phases must grow")
 
-        self.network = required(problem.network, "network")
-        design = required(problem.design, "design")
+        self.network = require_field(problem.network, "network")
+        design = require_field(problem.design, "design")
         n_arms = problem.n_arms
         sizes = self._choose_sticky_sizes(design, n_arms, sticky, sticky_size, gamma)
 
         self._sticky = assign_sticky_sets(design, streams, n_arms, sticky, sizes)
         self.pulls = np.zeros(self._sticky.shape, dtype=np.int64)
-        self.learners = copies_of(learner, problem, streams, sizes.size, active=self._sticky)
+        self.learners = build_copies(learner, problem, streams, sizes.size, active=self._sticky)
         self.log = find_log(self.learners, problem, streams.size)
         self._phase_end = first_phase
         self._growth = growth

@@ -32,7 +32,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._requirements import known_horizon
+from .._requirements import require_horizon
 from ..stochastic._rewards import need_unit_interval
 from ._population import count_colliding_players
 
@@ -88,7 +88,7 @@ def choose(players: Players, drawn: IntArray, action: IntArray) -> None:
             elif doing == EXPLORE:
                 action[i, b] = players.open[(rank + since) % n_open, i, b]
             elif doing == TALK:
-                sender, receiver, arm, bit = message(since, players.n_players[i, b], n_open, players.phase[i, b])
+                sender, receiver, arm, bit = locate_bit(since, players.n_players[i, b], n_open, players.phase[i, b])
                 says_one = sender == rank and (int(players.own[players.open[arm, i, b], i, b]) >> bit) % 2 == 1
                 target = receiver if says_one else rank  # a collision with the receiver is a 1
                 action[i, b] = players.open[target % n_open, i, b]
@@ -97,7 +97,7 @@ def choose(players: Players, drawn: IntArray, action: IntArray) -> None:
 
 
 @kernel
-def message(since: int, n_players: int, n_open: int, phase: int) -> tuple[int, int, int, int]:
+def locate_bit(since: int, n_players: int, n_open: int, phase: int) -> tuple[int, int, int, int]:
     """Return sender, receiver, open arm and bit position of a round of the communication phase."""
     rest, bit = divmod(since, phase + 2)
     rest, arm = divmod(rest, n_open)
@@ -145,7 +145,7 @@ def learn(
                 n_players = players.n_players[i, b]
                 n_open = players.n_open[i, b]
                 phase = players.phase[i, b]
-                sender, _, open_index, bit = message(since, n_players, n_open, phase)
+                sender, _, open_index, bit = locate_bit(since, n_players, n_open, phase)
                 if sender != players.rank[i, b] and collided[i, b] > 0.0:
                     players.total[players.open[open_index, i, b], i, b] += 2.0**bit
                 if since + 1 == n_players * (n_players - 1) * n_open * (phase + 2):
@@ -208,7 +208,7 @@ class SICMMAB:
     def __init__(self, problem: Problem, streams: Streams) -> None:
         n_players = count_colliding_players(problem)
         need_unit_interval(problem)
-        horizon = known_horizon(problem, "for its phases", "use mc_top_m")
+        horizon = require_horizon(problem, "for its phases", "use mc_top_m")
         self._stream = streams.agent
         self._log_horizon = log(horizon)
         self._seeking = max(1, math.ceil(math.e * problem.n_arms * self._log_horizon))

@@ -15,7 +15,7 @@ from bandits.applications.tuning.ranges import Range
 from bandits.protocol import FloatArray
 from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
-from ._packages import needed
+from ._packages import import_optional
 
 __all__ = ["OptunaAgent", "Study"]
 
@@ -23,7 +23,7 @@ __all__ = ["OptunaAgent", "Study"]
 @contextmanager
 def _quiet_optuna() -> Iterator[Any]:
     """Import Optuna and silence its messages. Restore the previous verbosity on exit."""
-    optuna = needed("optuna")
+    optuna = import_optional("optuna")
     verbosity = optuna.logging.get_verbosity()
     optuna.logging.set_verbosity(optuna.logging.ERROR)
     try:

@@ -8,10 +8,10 @@ from typing import Any
 from bandits.errors import UnsupportedProblem
 from bandits.text.installing import install_command
 
-__all__ = ["needed"]
+__all__ = ["import_optional"]
 
 
-def needed(module: str) -> Any:
+def import_optional(module: str) -> Any:
     """Import a module of another package.
 
     Raises:

@@ -20,7 +20,7 @@ from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
-from ._packages import needed
+from ._packages import import_optional
 
 __all__ = ["CMA"]
 
@@ -40,7 +40,7 @@ class _Generations:
         }
         if len(box) == 1:  # the package raises an error when it applies its limit to one coordinate, so `ask` does it
             options["maxstd"] = np.inf
-        self._search = needed("cma").CMAEvolutionStrategy([0.5] * len(box), width, options)
+        self._search = import_optional("cma").CMAEvolutionStrategy([0.5] * len(box), width, options)
 
         self._box = box
         self._low = box[:, 0]

@@ -15,7 +15,7 @@ from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
-from ._packages import needed
+from ._packages import import_optional
 
 __all__ = ["PyPop7"]
 
@@ -62,7 +62,7 @@ class PyPop7(OptimiserAgent):
     ) -> Callable[[Any], FloatArray]:
         """Return the minimiser: it takes a function, and returns its best point."""
         module, _, cls = method.rpartition(".")
-        optimiser = getattr(needed(f"pypop7.optimizers.{module}"), cls, None)
+        optimiser = getattr(import_optional(f"pypop7.optimizers.{module}"), cls, None)
         if optimiser is None:
             raise ValueError(f"method must be a module and a class of PyPop7, such as es.maes.MAES, got '{method}'")
 

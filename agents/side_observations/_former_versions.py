@@ -15,7 +15,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 from bandits.registry import former_version
 
-from ..stochastic._information import directed
+from ..stochastic._information import choose_by_ids
 from ._index_kernels import Rule
 from ._pooled import PooledPolicy
 from ._program import ProgramPolicy
@@ -150,7 +150,7 @@ class PooledIDSV1(PooledIDS, _OpeningByNumber):
 
     def choose(self, t: int) -> IntArray:
         """Choose without a cap on the spread of narrow posteriors."""
-        directed(self.mean, self.width, self._normal, self._precision, self._stream.uniform(t), self._action)
+        choose_by_ids(self.mean, self.width, self._normal, self._precision, self._stream.uniform(t), self._action)
         return self._action
 
 

@@ -31,7 +31,7 @@ from .._capture import CapturedKernels
 from .._estimates import describe_outdated, where_observed
 from .._policy import ScorePolicy, Tie
 from ._opening import join_openings, observe_missed_arms, plan_greedy_opening
-from ._side_information import SideInformation, compute_precision, draw_tie_breakers, precisions
+from ._side_information import SideInformation, compute_precision, compute_precisions, draw_tie_breakers
 
 __all__ = ["PooledPolicy", "SideInformation", "is_overpaid"]
 
@@ -241,7 +241,7 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
 
     def weigh_edges(self) -> FloatArray:
         """Return the weight in the pooled means of an observation along each edge, (E,): its precision."""
-        return precisions(self.side.graph.sd)
+        return compute_precisions(self.side.graph.sd)
 
     def weigh(self) -> FloatArray:
         """Return `weigh_edges` as a matrix (K, K). A subclass may override either."""

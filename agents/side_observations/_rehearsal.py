@@ -22,10 +22,10 @@ from bandits.numerics.global_generators import GlobalGenerators
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import Agent, Feedback, FloatArray, Problem, method
 from bandits.simulation.agent_log import SupportsPlainObjects
-from bandits.simulation.delays.agent import learns_each
-from bandits.simulation.pairing import build_for
+from bandits.simulation.delays.agent import find_learn_each
+from bandits.simulation.pairing import build_adapted_agent
 from bandits.simulation.specs import Spec
-from bandits.simulation.state import leaves
+from bandits.simulation.state import walk_state
 
 Path = tuple[object, ...]
 State = dict[Path, FloatArray | bytes]
@@ -64,7 +64,7 @@ def find_reason_to_refuse(learner: Spec, agent: Agent, problem: Problem, size: i
         is_declared: Whether the agent sets ``learns_any_arm = True``.
     """
     user_methods = [name for name in _LEARNING_METHODS if method(agent, name) and not is_built_in(method(agent, name))]
-    masks_itself = supports(agent, SupportsMaskedUpdate) or learns_each(agent) is not None
+    masks_itself = supports(agent, SupportsMaskedUpdate) or find_learn_each(agent) is not None
     if not (user_methods or supports(agent, SupportsPlainObjects)) or (is_declared and masks_itself):
         return None
 
@@ -106,7 +106,7 @@ def _rehearse(learner: Spec, problem: Problem, size: int, *, swaps: bool, acts: 
     if problem.absent is not None:
         all_present = np.zeros((problem.n_arms, size), dtype=np.bool_)
         problem = problem.replace(absent=lambda t: all_present)
-    agent = build_for(learner, problem, Streams(0, size, used=1))
+    agent = build_adapted_agent(learner, problem, Streams(0, size, used=1))
     context = _make_context(problem, size)
     low, high = problem.reward_range or (1.0, 2.0)  # the ends of a range are not rounded at random
 
@@ -139,7 +139,7 @@ def _make_context(problem: Problem, size: int) -> FloatArray | None:
 def _copy_state(agent: Agent) -> State:
     """Return an agent's numbers as arrays, and its other data as bytes, without its sources of random numbers."""
     state: State = {}
-    for leaf in leaves(agent.objects_of(0)[0] if supports(agent, SupportsPlainObjects) else agent):
+    for leaf in walk_state(agent.objects_of(0)[0] if supports(agent, SupportsPlainObjects) else agent):
         is_numeric = isinstance(leaf.value, int | float | np.generic | np.ndarray)
         if is_numeric and np.asarray(leaf.value).dtype.kind in "biuf":
             state[leaf.path] = np.array(leaf.value, dtype=np.float64)

@@ -21,9 +21,9 @@ __all__ = [
     "SideInformation",
     "comes_before",
     "compute_precision",
+    "compute_precisions",
     "draw_tie_breakers",
     "get_feedback_graph",
-    "precisions",
     "warn_of_dense_cost",
 ]
 
@@ -46,7 +46,7 @@ class Edges(NamedTuple):
     @classmethod
     def by_observer(cls, graph: FeedbackGraph, edge_probability: float = 1.0) -> Edges:
         """Return the edges with a row for each arm played, which lists the arms that it observes."""
-        return cls(graph.start, graph.seen, precisions(graph.sd) * graph.probabilities(edge_probability))
+        return cls(graph.start, graph.seen, compute_precisions(graph.sd) * graph.probabilities(edge_probability))
 
     @classmethod
     def by_observed(cls, graph: FeedbackGraph, edge_probability: float = 1.0) -> Edges:
@@ -73,7 +73,7 @@ def get_feedback_graph(problem: Problem) -> FeedbackGraph:
     return FeedbackGraph.of_edges(problem.n_arms, arms, arms, problem.noise_sd)
 
 
-def precisions(sd: FloatArray) -> FloatArray:
+def compute_precisions(sd: FloatArray) -> FloatArray:
     """Return ``sd^-2`` of finite noise levels, between 1 / HUGE and HUGE."""
     with np.errstate(divide="ignore", over="ignore", under="ignore"):
         precision: FloatArray = np.clip(sd**-2.0, 1.0 / HUGE, HUGE)
@@ -82,7 +82,7 @@ def precisions(sd: FloatArray) -> FloatArray:
 
 @inline
 def compute_precision(sd: float) -> float:
-    """Return ``sd^-2`` of one noise level, clipped as in `precisions`, for kernels."""
+    """Return ``sd^-2`` of one noise level, clipped as in `compute_precisions`, for kernels."""
     return min(max(1.0 / (sd * sd), 1.0 / HUGE), HUGE)
 
 

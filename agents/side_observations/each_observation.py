@@ -22,7 +22,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, Problem
 from bandits.registry import register_agent
 from bandits.simulation.agent_log import SupportsPlainObjects
-from bandits.simulation.pairing import build_for, problem_for
+from bandits.simulation.pairing import build_adapted_agent, make_agent_problem
 from bandits.simulation.specs import Spec
 from bandits.simulation.wrappers.external_agent import NeedsSideObservations
 from bandits.simulation.wrappers.observation_updates import UNEQUAL_NOISE, ObservationUpdates, remove_graph
@@ -55,9 +55,9 @@ class EachObservation(ObservationUpdates):
             raise UnsupportedProblem(UNEQUAL_NOISE)
         _refuse(learner, _why_class_is_unsuitable(learner))
 
-        problem_without_graph = problem_for(learner, remove_graph(problem), problem.horizon)
+        problem_without_graph = make_agent_problem(learner, remove_graph(problem), problem.horizon)
         try:
-            agent = build_for(learner, problem_without_graph, streams)
+            agent = build_adapted_agent(learner, problem_without_graph, streams)
         except NeedsSideObservations as error:
             raise UnsupportedProblem(f"{learner.label} {_READS_THEM_ITSELF}") from error
         abilities = Abilities.of(agent.objects_of(0)[0] if supports(agent, SupportsPlainObjects) else agent)

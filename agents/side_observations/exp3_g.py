@@ -32,7 +32,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
-from .._requirements import known_horizon
+from .._requirements import require_horizon
 from ..adversarial._adversarial import exponential_weights
 from ._graph_losses import GraphLossEstimator, compute_independence_number, find_dominating_set
 
@@ -65,7 +65,7 @@ class Exp3G(GraphLossEstimator):
         explored = find_dominating_set(graph, weak) or list(range(n_arms))
 
         if gamma is None:
-            horizon = known_horizon(problem, "to choose its share of exploration", "pass gamma=")
+            horizon = require_horizon(problem, "to choose its share of exploration", "pass gamma=")
             if weak.any():
                 gamma = min(power(len(explored) * log(n_arms) / horizon, 1.0 / 3.0), 0.5)
             else:

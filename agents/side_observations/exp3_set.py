@@ -27,7 +27,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
-from .._requirements import known_horizon
+from .._requirements import require_horizon
 from ..adversarial._adversarial import exponential_weights
 from ._graph_losses import GraphLossEstimator, compute_independence_number
 
@@ -47,7 +47,7 @@ class Exp3SET(GraphLossEstimator):
         checks.positive("eta", eta, "leave it out for sqrt(2 ln(K) / (alpha T))", optional=True)
         super().__init__(problem, streams)
         if eta is None:
-            horizon = known_horizon(problem, "to choose its learning rate", "pass eta=")
+            horizon = require_horizon(problem, "to choose its learning rate", "pass eta=")
             eta = math.sqrt(2.0 * log(problem.n_arms) / (compute_independence_number(self._graph) * horizon))
         self.eta = eta
 

@@ -59,7 +59,7 @@ from bandits.registry import register_agent
 from .._capture import CapturedKernels
 from .._estimates import where_observed
 from ._index_kernels import FROZEN_ROWS, Graph, Rule, State, choose, learn_revealed, learn_reward
-from ._side_information import draw_tie_breakers, get_feedback_graph, precisions
+from ._side_information import compute_precisions, draw_tie_breakers, get_feedback_graph
 
 __all__ = ["InformationIndex"]
 
@@ -204,6 +204,6 @@ class InformationIndex(CapturedKernels):
                 return converted
 
         probabilities = graph.probabilities(self._problem.edge_probability)
-        converted = Graph(graph.start, graph.seen, precisions(graph.sd), probabilities, graph.stride)
+        converted = Graph(graph.start, graph.seen, compute_precisions(graph.sd), probabilities, graph.stride)
         self._graphs.append((graph, converted))
         return converted

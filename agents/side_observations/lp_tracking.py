@@ -54,7 +54,9 @@ __all__ = ["LPTracking"]
 
 
 @kernel
-def separated(budget: float, mean: FloatArray, width: FloatArray, leader: IntArray, certain: BoolArray) -> None:
+def certify_by_likelihood_ratio(
+    budget: float, mean: FloatArray, width: FloatArray, leader: IntArray, certain: BoolArray
+) -> None:
     """Write whether each lane's leader passes the likelihood-ratio test against every other arm, (B,)."""
     leader_mean = np.empty(leader.size)
     leader_variance = np.empty(leader.size)
@@ -142,7 +144,7 @@ class LPTracking(TrackingPolicy):
         return evaluate(common_budget, t, self.c)
 
     def certify(self, budget: float, leader: IntArray, certain: BoolArray) -> None:
-        launch(separated, budget, self.mean, self.width, leader, certain)
+        launch(certify_by_likelihood_ratio, budget, self.mean, self.width, leader, certain)
 
     def _track(self, t: int, lanes: IntArray, budget: float, action: IntArray) -> None:
         targets = self._targets

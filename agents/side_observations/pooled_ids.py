@@ -26,7 +26,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic._information import CELLS, REACH, best_mixture, spread_of, weigh_best
+from ..stochastic._information import CELLS, REACH, compute_spread, draw_from_best_mixture, weigh_best
 from ._pooled import PooledPolicy
 from ._side_information import warn_of_dense_cost
 
@@ -51,14 +51,14 @@ def choose_with_capped_spreads(
         cell = max((high - low) / CELLS, 1e-12 * (1.0 + abs(high)))
 
         for k in range(gain.size):
-            spread = spread_of(k, chance, mean_if_best)
+            spread = compute_spread(k, chance, mean_if_best)
             if widths[k, b] < cell:
                 narrow = widths[k, b] * widths[k, b] / cell
                 spread = min(spread, narrow * narrow)
             for i in range(gain.size):
                 gain[i] += precision[i, k] * spread
 
-        action[b] = best_mixture(regret, gain, uniform[b])
+        action[b] = draw_from_best_mixture(regret, gain, uniform[b])
 
 
 @register_agent("pooled_ids", source="this project; without side information Russo and Van Roy (2018)", version=2)

@@ -36,7 +36,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._requirements import known_horizon
+from .._requirements import require_horizon
 from ._pooled import PooledPolicy, count_pulls_where
 
 __all__ = ["UCBLP"]
@@ -123,7 +123,7 @@ class UCBLP(PooledPolicy):
         scale: float | None = None,
         cover_while: Literal["arms", "gaps"] = "arms",
     ) -> None:
-        horizon = known_horizon(problem, "to choose its phases", "use ucb_n")
+        horizon = require_horizon(problem, "to choose its phases", "use ucb_n")
         checks.positive("scale", scale, "it is the standard deviation of one observation", optional=True)
         super().__init__(problem, streams)
 

@@ -27,7 +27,7 @@ from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
 from .._policy import Tie
-from ._side_information import precisions
+from ._side_information import compute_precisions
 from .pooled_ucb import PooledUCB
 
 __all__ = ["UCBN"]
@@ -62,7 +62,7 @@ class UCBN(PooledUCB):
 def _find_least_precisions(graph: FeedbackGraph) -> FloatArray:
     """Return for each edge the precision of the noisiest observer of the arm that it reveals, (E,)."""
     least = np.full(graph.n_arms, np.inf)
-    np.minimum.at(least, graph.seen, precisions(graph.sd))
+    np.minimum.at(least, graph.seen, compute_precisions(graph.sd))
     return least[graph.seen]
 
 

@@ -47,7 +47,7 @@ _SUM_TOLERANCE = 1e-8  # how far a sum may be from 1 to pass for a distribution
 
 
 @kernel
-def nearest(context: FloatArray, centres: FloatArray, out: IntArray) -> None:
+def find_nearest_bin(context: FloatArray, centres: FloatArray, out: IntArray) -> None:
     """Write the index of the nearest centre, the lower of equals: context (B,), centres (m,), out (B,)."""
     for b in range(context.size):
         best = abs(context[b] - centres[0])
@@ -159,7 +159,7 @@ class TsallisINFBinned:
 
     def act(self, t: int, context: Any = None) -> IntArray:
         if self.centres.size > 1:
-            nearest(context[0], self.centres, self._bin)
+            find_nearest_bin(context[0], self.centres, self._bin)
         scale_losses(self.loss_sum, self.rounds, self.total, self._bin, self._scaled)
         if self.newton == "code":
             newton_as_code(self._scaled, self.rounds, self._bin, self.x, self.p)

@@ -19,7 +19,7 @@ from bandits.errors import BadParameter
 from bandits.numerics.kernels import HUGE, exp, inline, kernel, log
 from bandits.protocol import FloatArray, Problem
 
-__all__ = ["ExponentialFamily", "family_evidence", "family_indices", "family_of"]
+__all__ = ["ExponentialFamily", "family_evidence", "family_indices", "find_family"]
 
 _TINY = 1e-120  # stands for a mean of 0
 
@@ -47,7 +47,7 @@ class ExponentialFamily(NamedTuple):
             return self.minimum / np.maximum(1.0 - statistic, 0.0)
 
 
-def family_of(problem: Problem) -> ExponentialFamily | None:
+def find_family(problem: Problem) -> ExponentialFamily | None:
     """Return the family that the problem names, if any.
 
     Raises:

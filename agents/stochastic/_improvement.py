@@ -22,11 +22,11 @@ from bandits.protocol import FloatArray, IntArray
 
 from .gp_ucb import SmoothPolicy
 
-__all__ = ["ImprovingPolicy", "compute_knowledge_gradient", "compute_log_expected_excess", "expected"]
+__all__ = ["ImprovingPolicy", "compute_expected_excess", "compute_knowledge_gradient", "compute_log_expected_excess"]
 
 
 @inline
-def expected(c: float) -> float:
+def compute_expected_excess(c: float) -> float:
     """Return ``E max(0, Z - c)``, with an absolute error below 1e-14.
 
     The tail of the normal distribution is a power series below 3, and a continued fraction above.
@@ -53,8 +53,8 @@ def expected(c: float) -> float:
 def compute_log_expected_excess(c: float) -> float:
     """Return ``log E max(0, Z - c)`` for c >= 0, even where the expectation underflows."""
     if c < 3.0:
-        return log(expected(c))
-    tail = c  # the continued fraction of `expected` is c + 1 / tail
+        return log(compute_expected_excess(c))
+    tail = c  # the continued fraction of `compute_expected_excess` is c + 1 / tail
     for n in range(10 + int(450.0 / (c * c)), 1, -1):  # it converges faster for larger c
         tail = c + n / tail
     return -0.5 * c * c + log(0.3989422804014327 / (c * tail + 1.0))
@@ -95,7 +95,7 @@ def compute_knowledge_gradient(a: FloatArray, b: FloatArray, keep: IntArray, sta
 
     total = 0.0
     for i in range(1, n):
-        total += (b[keep[i]] - b[keep[i - 1]]) * expected(abs(start[i]))
+        total += (b[keep[i]] - b[keep[i - 1]]) * compute_expected_excess(abs(start[i]))
     return total
 
 

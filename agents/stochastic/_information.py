@@ -31,7 +31,7 @@ import numpy as np
 from bandits.numerics.kernels import exp, inline, kernel, log
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = ["CELLS", "REACH", "best_mixture", "directed", "spread_of", "weigh_best"]
+__all__ = ["CELLS", "REACH", "choose_by_ids", "compute_spread", "draw_from_best_mixture", "weigh_best"]
 
 CELLS = 60  # grid cells over the possible values of the largest mean
 CELLS_BELOW = 20  # further cells for each arm's posterior below that range
@@ -67,7 +67,7 @@ def measure_tail(mean: float, width: float, wins: float, losses: float) -> float
 def weigh_best(
     means: FloatArray, widths: FloatArray, shapes: FloatArray, b: int
 ) -> tuple[FloatArray, FloatArray, FloatArray]:
-    """Compute the posterior of the best arm in lane b. The first three arguments are as in `directed`.
+    """Compute the posterior of the best arm in lane b. The first three arguments are as in `choose_by_ids`.
 
     Returns:
         The expected regret of each arm, (K,); the probability that each arm is the best, (K,); and in row a the mean of
@@ -158,7 +158,7 @@ def weigh_best(
 
 
 @inline
-def spread_of(k: int, p_best: FloatArray, mean_if_best: FloatArray) -> float:
+def compute_spread(k: int, p_best: FloatArray, mean_if_best: FloatArray) -> float:
     """Return the variance, over the best arm, of arm k's mean given the best arm, from the results of `weigh_best`."""
     mean = spread = 0.0
     for a in range(p_best.size):
@@ -169,7 +169,7 @@ def spread_of(k: int, p_best: FloatArray, mean_if_best: FloatArray) -> float:
 
 
 @kernel
-def best_mixture(regret: FloatArray, gain: FloatArray, uniform: float) -> int:
+def draw_from_best_mixture(regret: FloatArray, gain: FloatArray, uniform: float) -> int:
     """Draw from the mixture of two arms with the least ratio of squared regret to gain."""
     choice = 0
     least = np.inf
@@ -187,7 +187,7 @@ def best_mixture(regret: FloatArray, gain: FloatArray, uniform: float) -> int:
 
 
 @kernel
-def directed(
+def choose_by_ids(
     means: FloatArray, widths: FloatArray, shapes: FloatArray, precision: FloatArray,
     uniform: FloatArray, action: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
@@ -206,7 +206,7 @@ def directed(
         regret, p_best, mean_if_best = weigh_best(means, widths, shapes, b)
         gain[:] = 0.0
         for k in range(gain.size):
-            spread = spread_of(k, p_best, mean_if_best)
+            spread = compute_spread(k, p_best, mean_if_best)
             for i in range(gain.size):
                 gain[i] += precision[i, k] * spread
-        action[b] = best_mixture(regret, gain, uniform[b])
+        action[b] = draw_from_best_mixture(regret, gain, uniform[b])

@@ -20,7 +20,7 @@ from bandits.numerics.capture import launch
 from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, log, unsigned
 from bandits.protocol import FloatArray, IntArray, Problem
 
-from ._families import family_evidence, family_of
+from ._families import family_evidence, find_family
 from ._rewards import noise_or_unit_interval
 
 __all__ = ["Evidence", "log_above", "negative_entropy", "safe_log"]
@@ -108,7 +108,7 @@ class Evidence:
     """
 
     def __init__(self, problem: Problem, size: int) -> None:
-        self._family = family_of(problem)
+        self._family = find_family(problem)
         sd = None if self._family else noise_or_unit_interval(problem)
         self._precision = None if sd is None else 0.5 / np.maximum(sd * sd, 1e-150)
         self.entropy = np.zeros((problem.n_arms, size))

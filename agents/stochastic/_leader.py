@@ -34,10 +34,10 @@ __all__ = [
     "Leaders",
     "PlainTuple",
     "build_lazy_kernels",
-    "forget",
+    "drop_bounds",
+    "find_top_two",
     "make_initial_bounds",
     "reset_bounds",
-    "top_two",
 ]
 
 MARGIN = 1e-13  # more than the rounding of a bound
@@ -124,7 +124,7 @@ def _store_bounds(known: Known, a: int, b: int, least: float, anchor: float, slo
 
 
 @inline
-def forget(known: Known, a: int, b: int) -> None:
+def drop_bounds(known: Known, a: int, b: int) -> None:
     """Drop the bounds of arm a in lane b after a play. Usually they are gone already, and a test is cheaper."""
     if known.anchor[b, a] != _PLAYED:
         _store_bounds(known, a, b, 0.0, _PLAYED, 0.0)
@@ -137,7 +137,7 @@ def reset_bounds(known: Known, a: int, b: int) -> None:
 
 
 @inline
-def top_two(bound: FloatArray) -> tuple[int, float]:
+def find_top_two(bound: FloatArray) -> tuple[int, float]:
     """Find the arm with the largest bound, the lowest of equals, and the second largest bound."""
     a = 0
     first = bound[0]
@@ -159,7 +159,7 @@ def _find_level_limit(known: Known, mark: float, leader: int, b: int) -> float:
     for k in range(known.slope.shape[1]):
         reached = (mark - known.anchor[b, k]) / known.slope[b, k]
         level = reached if reached < level else level
-    forget(known, leader, b)
+    drop_bounds(known, leader, b)
     return level
 
 
@@ -170,7 +170,7 @@ def _store_record(record: PlainTuple, known: Known, a: int, b: int, total: float
     mean[a, b] = total / n
     pulls[a, b] = n
     reward_sum[a, b] = total
-    forget(known, a, b)
+    drop_bounds(known, a, b)
 
 
 def build_lazy_kernels(
@@ -212,10 +212,10 @@ def build_lazy_kernels(
         record: PlainTuple, offset: FloatArray | None, known: Known, bound: FloatArray, memo: FloatArray,
         level: float, b: int,
     ) -> tuple[int, float]:  # fmt: skip  # arguments in rows that belong together
-        """Compute indices in lane b until the largest bound is an exact index; return `top_two` of the bounds."""
+        """Compute indices in lane b until the largest bound is an exact index; return `find_top_two` of the bounds."""
         _, pulls, reward_sum = record
         while True:
-            a, second = top_two(bound)
+            a, second = find_top_two(bound)
             if known.least[b, a] == bound[a]:
                 return a, second
 
@@ -297,7 +297,7 @@ def build_lazy_kernels(
                 lane = unsigned(lanes[i])
                 for k in range(bound.size):
                     bound[k] = known.anchor[lane, k] + known.slope[lane, k] * level
-                top, below = top_two(bound)
+                top, below = find_top_two(bound)
                 if tries[i] >= _COMPARISONS or bound[unsigned(top)] == below < 1.0:
                     top, below = settle(record, offset, known, bound, memo, level, lane)
                 action[lane] = top
@@ -365,7 +365,7 @@ def build_lazy_kernels(
                     continue
                 add_reward(record[0], record[1], record[2], a, b, reward[i])
                 if action[i] != leader[b] or lead.limit[b] == -HUGE:
-                    forget(known, a, b)
+                    drop_bounds(known, a, b)
                     lead.limit[b] = -HUGE
 
     return act, learn

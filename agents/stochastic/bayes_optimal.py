@@ -28,7 +28,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 
-from .._requirements import known_horizon
+from .._requirements import require_horizon
 from ._index import CountingPolicy
 
 __all__ = ["BayesOptimal"]
@@ -97,7 +97,7 @@ class BayesOptimal(CountingPolicy):
     def __init__(self, problem: Problem, streams: Streams, *, a: float = 1.0, b: float = 1.0) -> None:
         if problem.n_arms > 2:
             raise UnsupportedProblem(f"needs exactly 2 arms, got {problem.n_arms}: use ids or thompson_beta")
-        horizon = known_horizon(problem, "to plan for", "use ids or thompson_beta")
+        horizon = require_horizon(problem, "to plan for", "use ids or thompson_beta")
         if horizon > LONGEST:
             raise UnsupportedProblem(f"plans for at most {LONGEST} rounds, got {horizon}: use ids or thompson_beta")
         super().__init__(problem, streams, a, b)

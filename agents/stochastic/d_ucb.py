@@ -41,7 +41,7 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._estimates import average
-from .._requirements import known_horizon
+from .._requirements import require_horizon
 from ._index import IndexPolicy, Tie
 from ._rewards import twice_sub_gaussian
 
@@ -49,7 +49,7 @@ __all__ = ["DUCB"]
 
 
 @kernel
-def indices(
+def write_indices(
     total: FloatArray, weight: FloatArray, rounds: FloatArray, scale: FloatArray, xi: float, out: FloatArray
 ) -> None:
     """Write the D-UCB index of every arm, and HUGE for unplayed arms; ``rounds`` (B,) is the formula's n."""
@@ -130,7 +130,7 @@ class DUCB(IndexPolicy):
         self.latest = np.zeros(streams.size, dtype=np.int64)  # round of the latest reward
 
     def index(self, t: int, out: FloatArray) -> None:
-        indices(self.total, self.pulls, self.rounds, self.scale, self.xi, out)
+        write_indices(self.total, self.pulls, self.rounds, self.scale, self.xi, out)
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         learn(self.total, self.pulls, self.rounds, self.latest, self.gamma, t, action, reward, lanes)
@@ -146,7 +146,7 @@ def discount_factor(problem: Problem, changes: int, gamma: float | None) -> floa
     checks.within("gamma", gamma, "(0, 1]", "leave it out for 1 - sqrt(changes / T) / 4", optional=True)
     if gamma is not None:
         return gamma
-    horizon = known_horizon(problem, "to choose the discount", "pass gamma=")
+    horizon = require_horizon(problem, "to choose the discount", "pass gamma=")
     gamma = 1.0 - math.sqrt(changes / horizon) / 4.0
     if gamma <= 0.0:
         raise UnsupportedProblem(

@@ -48,7 +48,7 @@ def remove_from_list(
 
 
 @kernel
-def extend(
+def extend_next_list(
     waiting: FloatArray, following: FloatArray, evidence: FloatArray, log_pulls: FloatArray, log_t: float
 ) -> None:
     """Let arms join the next list; where the list is used up, start the next one."""
@@ -103,7 +103,7 @@ class DMED:
         self.evidence.refresh(self.mean, action)
         remove_from_list(self.waiting, self.log_pulls, self.pulls, self._plus, action)
         self.evidence.against(self.mean, self.pulls, self._against)
-        extend(self.waiting, self.following, self._against, self.log_pulls, log(t))
+        extend_next_list(self.waiting, self.following, self._against, self.log_pulls, log(t))
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the maximum likelihood estimates of the mean rewards, (K, B)."""

@@ -26,7 +26,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._requirements import known_horizon
+from .._requirements import require_horizon
 from ._index import IndexPolicy, Tie
 from ._rewards import warn_of_unknown_scale
 
@@ -69,7 +69,7 @@ class ETC(IndexPolicy):
         checks.positive("gap", gap, "leave it out if it is unknown", optional=True)
         super().__init__(problem, streams, tie)
         if m is None:
-            horizon = known_horizon(problem, "to choose m", "pass m=")
+            horizon = require_horizon(problem, "to choose m", "pass m=")
             warn_of_unknown_scale(problem, self, "pass m=")
             m = rounds_per_arm(horizon, problem.n_arms, sub_gaussian(problem), gap)
         self.m = m

@@ -63,7 +63,7 @@ def fill_indices(a: float, b: float, discount: float, index: FloatArray) -> None
 
 
 @lru_cache(maxsize=4)
-def indices(a: float, b: float, discount: float) -> FloatArray:
+def tabulate_indices(a: float, b: float, discount: float) -> FloatArray:
     """Return the index after n plays (row) and s successes (column)."""
     most = min(int(10 / (1 - discount)) + 1, MAX_PLAYS)
     index = np.zeros((most, most))
@@ -102,7 +102,7 @@ class Gittins(CountingPolicy):
         checks.within("discount", discount, "[0.5, 0.999]")
         super().__init__(problem, streams, a, b)
         self._prior = (a, b)
-        self._table = indices(a, b, discount)
+        self._table = tabulate_indices(a, b, discount)
         self._unplayed = 0  # arms that were never played have an index, too
 
     def index(self, t: int, out: FloatArray) -> None:

@@ -44,7 +44,7 @@ from bandits.registry import register_agent
 
 from ._index import IndexPolicy, Tie, add_reward
 from ._kl import negative_entropy
-from ._leader import MARGIN, Known, PlainTuple, forget, make_initial_bounds, reset_bounds, top_two
+from ._leader import MARGIN, Known, PlainTuple, drop_bounds, find_top_two, make_initial_bounds, reset_bounds
 from ._rewards import need_unit_interval
 from .kl_ucb import kl_ucb_index
 
@@ -84,7 +84,7 @@ def compute_budget(n: int, weight: float, extra: float) -> float:
 
 
 @kernel
-def indices(
+def write_indices(
     mean: FloatArray, pulls: FloatArray, forgotten: IntArray, weight: float, extra: float, t: int, out: FloatArray
 ) -> None:
     """Write the KL-UCB indices, (K, B), with budgets that count from the round in which each arm was ``forgotten``."""
@@ -131,7 +131,7 @@ def choose(
                 continue
 
         while True:
-            a, second = top_two(bound)
+            a, second = find_top_two(bound)
             if known.least[b, a] > second + MARGIN or known.least[b, a] == bound[a]:
                 break
 
@@ -193,7 +193,7 @@ def learn(
         a = unsigned(action[i])
         b = lane_of(i, lanes)
         add_reward(mean, pulls, reward_sum, a, b, reward[i])
-        forget(known, a, b)
+        drop_bounds(known, a, b)
 
         n = int(pulls[a, b])
         if n % detector.every:
@@ -290,7 +290,7 @@ class GLRKLUCB(IndexPolicy):
         return tuple(bounds.T for bounds in self.known)
 
     def index(self, t: int, out: FloatArray) -> None:
-        indices(self.mean, self.pulls, self.forgotten, *self._weights, t, out)
+        write_indices(self.mean, self.pulls, self.forgotten, *self._weights, t, out)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         np.minimum(self.forgotten, t - 1, out=self.forgotten)  # a service may have learnt old rewards as later rounds

@@ -25,7 +25,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._improvement import ImprovingPolicy, expected
+from ._improvement import ImprovingPolicy, compute_expected_excess
 from .gp_ucb import add_widths
 
 __all__ = ["GPEI"]
@@ -45,7 +45,7 @@ def write_improvements(width: FloatArray, tried: FloatArray, out: FloatArray) ->
     for k in range(out.shape[0]):
         for b in range(best.size):
             sd = max(width[k, b], 1e-150)
-            out[k, b] = sd * expected((best[b] - out[k, b]) / sd)
+            out[k, b] = sd * compute_expected_excess((best[b] - out[k, b]) / sd)
 
 
 @register_agent("gp_ei", source="Jones, Schonlau and Welch (1998)")

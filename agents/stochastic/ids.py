@@ -22,7 +22,7 @@ from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 
 from ._index import CountingPolicy
-from ._information import directed
+from ._information import choose_by_ids
 
 __all__ = ["IDS"]
 
@@ -48,5 +48,5 @@ class IDS(CountingPolicy):
         mean = shapes[0] / shapes.sum(axis=0)
         total = shapes.sum(axis=0)
         width = np.sqrt(mean * (1.0 - mean) / (total + 1.0))
-        directed(mean, width, shapes, self._precision, self._stream.uniform(t), self._action)
+        choose_by_ids(mean, width, shapes, self._precision, self._stream.uniform(t), self._action)
         return self._action

@@ -37,7 +37,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
-from ._families import family_indices, family_of
+from ._families import family_indices, find_family
 from ._index import IndexPolicy, Tie
 from ._kl import log_above, negative_entropy
 from ._leader import MARGIN, Leaders, build_lazy_kernels, make_initial_bounds
@@ -248,7 +248,7 @@ class KLUCB(IndexPolicy):
         checks.at_least("c", c, 0, "0 is the usual choice")
         super().__init__(problem, streams, tie)
         self.c = c
-        self._family = family_of(problem)
+        self._family = find_family(problem)
         self.sd = None if self._family else noise_or_unit_interval(problem)
 
         self.offset = np.zeros_like(self.mean)  # each arm's budget minus the common part

@@ -39,7 +39,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from .._requirements import known_horizon
+from .._requirements import require_horizon
 from ._formula import FormulaPolicy
 from ._index import Tie, add_reward
 from ._rewards import twice_sub_gaussian
@@ -157,6 +157,6 @@ class SWUCB(FormulaPolicy):
 
 def window_length(problem: Problem, changes: int) -> int:
     """Return ``2 sqrt(T log(T) / changes)``, rounded up, between 2 and T."""
-    horizon = known_horizon(problem, "to choose the window", "pass window=")
+    horizon = require_horizon(problem, "to choose the window", "pass window=")
     length = math.ceil(2.0 * math.sqrt(horizon * log(horizon) / changes))
     return max(2, min(length, horizon))

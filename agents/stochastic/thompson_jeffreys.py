@@ -23,7 +23,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._families import family_of
+from ._families import find_family
 from ._index import IndexPolicy
 from ._rewards import build_reward_error
 
@@ -35,7 +35,7 @@ class ThompsonJeffreys(IndexPolicy):
     """Thompson sampling for exponential, gamma, Poisson and Pareto rewards, with the Jeffreys prior."""
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
-        family = family_of(problem)
+        family = find_family(problem)
         if family is None:
             raise build_reward_error(problem, "exponential, gamma, Poisson or Pareto rewards")
         super().__init__(problem, streams)

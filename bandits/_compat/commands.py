@@ -14,7 +14,7 @@ from ..analysis.results.log import Log, load_regret
 from ..cli import COMMANDS, agent_names, experiments, run_end
 from ..cli.options import Changes, Display, Execution, TrialChanges, file, path
 from ..cli.runs import Stopping
-from ..cli.signatures import for_typer
+from ..cli.signatures import adapt_for_typer
 from ..io.plugins.files import load_plugin
 from ..runs import Run, start
 from ..scheduler.settings import Settings
@@ -62,7 +62,7 @@ def _with_agents(given: dict[str, Any]) -> dict[str, Any]:
 
 def _command(name: str, positional: str = "", keywords: str = "", **renamed: str) -> Any:
     """Wrap a command so that it takes one argument per option, under the former names and in the former order."""
-    command = for_typer(COMMANDS[name])
+    command = adapt_for_typer(COMMANDS[name])
     options = signature(command).parameters
     defaults = {key: option.default for key, option in options.items() if option.default is not option.empty}
     former = _signature(positional, [*dict.fromkeys([*options, *keywords.split(), *renamed])])
@@ -147,7 +147,7 @@ def load_plugins(paths: Sequence[Path]) -> None:
 
 
 def adjust(experiment: Experiment, **changes: int | None) -> Experiment:
-    return experiments.adjust(experiment, **{name: value for name, value in changes.items() if value is not None})
+    return experiments.adjust_sizes(experiment, **{name: value for name, value in changes.items() if value is not None})
 
 
 def choose_agents(experiment: Experiment, add: list[str], only: list[str]) -> Experiment:
@@ -169,13 +169,13 @@ def as_records(table: Any) -> Any:
 
 def say_left_out(place: str) -> None:
     finished: Any = SimpleNamespace(place=place)
-    run_end.say_left_out(finished)
+    run_end.print_left_out(finished)
 
 
 def conclude(
     finished: Run, *, report: bool, as_json: bool, remedy: str | None = None, more: Mapping[str, Any] | None = None
 ) -> None:
-    run_end.conclude(finished, Display(report=report, as_json=as_json), remedy, more)
+    run_end.conclude_run(finished, Display(report=report, as_json=as_json), remedy, more)
 
 
 def played(
@@ -185,5 +185,5 @@ def played(
     if finished.interrupted or finished.failures:
         conclude(finished, report=False, as_json=as_json)
     if asked and (quiet or as_json):
-        run_end.say_left_out(finished)
+        run_end.print_left_out(finished)
     return finished.place, load_regret(finished.place)

@@ -13,9 +13,9 @@ from ..io.plugins.user_code import NOTHING, UserCode, user_code
 from ..numerics.arrays import IntArray
 from ..numerics.streams import Streams
 from ..scheduler import backends, pool, ray_address
-from ..scheduler.gpus import slots_of
+from ..scheduler.gpus import list_gpu_slots
 from ..scheduler.ray_backend import RayBackend
-from ..scheduler.run_jobs import Outcome, _explaining_waits
+from ..scheduler.run_jobs import Outcome, _explain_waits
 from ..scheduler.settings import Settings
 from ..scheduler.task_queue import TaskQueue
 from ..scheduler.tasks import Result, Task
@@ -59,7 +59,7 @@ class PoolBackend:
 def choose_backend(
     settings: Settings, seconds: float, share: float = 0.0, *, apart: bool = False, sure: bool = True
 ) -> Any:
-    if (gpus := slots_of(share)) and settings.ray_address is None:
+    if (gpus := list_gpu_slots(share)) and settings.ray_address is None:
         settings = replace(settings, workers=min(settings.worker_count, len(gpus)))
     name = backends.choose_backend(settings, seconds, apart)
     if name == "ray":
@@ -84,7 +84,7 @@ def measured(self: TaskQueue) -> bool:
 
 
 def telling(agenda: TaskQueue, progress: Any) -> Any:
-    return _explaining_waits(agenda, progress)
+    return _explain_waits(agenda, progress)
 
 
 def busy(self: Worker) -> bool:
@@ -92,7 +92,7 @@ def busy(self: Worker) -> bool:
 
 
 def result(self: Worker) -> Callable[[], Result]:
-    return partial(pool.result_of, self)
+    return partial(pool.receive_result, self)
 
 
 def answer(self: Worker) -> Callable[[], Any]:

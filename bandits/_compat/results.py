@@ -7,13 +7,13 @@ from types import SimpleNamespace
 from typing import Any
 
 from ..analysis.report import document, page
-from ..analysis.results.identification import answer_tables, answering, answers
+from ..analysis.results.identification import answer_tables, answers, select_best_arm_cells
 from ..text.html import Html
 from ..text.numbers import number
 
 
 def apart(log: Any, summary: Any) -> Any:
-    cells = [facts.cell for facts in answering(log)]
+    cells = [facts.cell for facts in select_best_arm_cells(log)]
     return (answer_tables(answers(log)) if cells else []), summary[~summary["cell"].isin(cells)]
 
 
@@ -45,11 +45,11 @@ def build_page(
 
 
 def trouble(opened: Any, facts: Mapping[str, Any]) -> list[Html]:
-    return document.trouble(facts, opened.damaged)
+    return document.render_failures(facts, opened.damaged)
 
 
 def drawings(figures: Mapping[str, str], lacking: Sequence[str]) -> list[Html]:
-    pictures = document.images(figures, lacking)
+    pictures = document.render_figures(figures, lacking)
     return [document.section("More figures", *pictures)] if pictures else []
 
 

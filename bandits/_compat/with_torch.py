@@ -22,4 +22,4 @@ class FlowPipeline(Adapter):
 
 class Manual(texts.Pieces):
     def __init__(self, length: int, noise: Any) -> None:
-        super().__init__(texts.characters(texts.manual()), length, noise)
+        super().__init__(texts.characters(texts.read_python_manual()), length, noise)

@@ -17,7 +17,7 @@ from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec, agent, environment
 from ..text.numbers import rate_text
 from ..text.tables import Parts, TextTable
-from ..text.wording import listed
+from ..text.wording import join_names
 
 ALGORITHMS = (  # with default parameters; epsilon-greedy has no usual epsilon, so it appears twice
     agent("thompson_beta"),
@@ -150,5 +150,5 @@ def verdict(ranking: Mapping[str, Any]) -> str:
             "the rates are too close, or more --replications would show it."
         )
     if close:
-        return f"{best} loses least here, but {listed(close, 'and')} may be as good."
+        return f"{best} loses least here, but {join_names(close, 'and')} may be as good."
     return f"{best} loses least here."

@@ -9,15 +9,15 @@ from ..errors import BadParameter, did_you_mean
 from ..neural.experiment import NeuralExperiment
 from ..registry import describe, entries, find
 from ..simulation.experiment import Experiment
-from ..simulation.specs import Spec, agent, plain
+from ..simulation.specs import Spec, agent, to_plain_data
 from ..simulation.values import read_call
-from ..text.labels import names_in
+from ..text.labels import split_names
 from ..text.search import suggest
 
 
 def read_agents(lists: Sequence[str], option: str = "--agents") -> list[Spec]:
     """Parse comma-separated lists of registered agents, such as ``moss,ucb1(c=1.0)``."""
-    calls = [_parse_call(name, option) for name in names_in(lists)]
+    calls = [_parse_call(name, option) for name in split_names(lists)]
     return [agent(name, **parameters) for name, parameters in calls]
 
 
@@ -27,7 +27,7 @@ def choose_agents(experiment: Experiment, lists: Sequence[str]) -> Experiment:
     A list that begins with + adds agents: to the other lists if there are any, otherwise to the experiment's agents.
     """
     additions = _list_additions(experiment.agents, lists)
-    added = read_agents([name.removeprefix("+") for name in names_in(additions)])
+    added = read_agents([name.removeprefix("+") for name in split_names(additions)])
     filters = [text for text in lists if text not in additions]
 
     chosen = [] if filters else list(experiment.agents)
@@ -64,7 +64,7 @@ def _parse_calls(specs: Sequence[Spec], lists: Sequence[str]) -> list[tuple[str,
     titles = {spec.title for spec in specs}
     calls: list[tuple[str, dict[str, Any]]] = []
     for text in lists:
-        names = [text] if text in titles else names_in([text], titles)
+        names = [text] if text in titles else split_names([text], titles)
         for name in names:
             calls.append((name, {}) if name in titles else _parse_call(name, "--agents"))
     return calls
@@ -89,7 +89,7 @@ def _find_matching_specs(specs: Sequence[Spec], name: str, parameters: dict[str,
         if parameter not in accepted:
             raise BadParameter(f"--agents: '{name}' has no parameter '{parameter}'.{did_you_mean(parameter, accepted)}")
         values = [
-            (spec, plain(_collect_parameters(spec)[parameter]))
+            (spec, to_plain_data(_collect_parameters(spec)[parameter]))
             for spec in matches
             if parameter in _collect_parameters(spec)
         ]
@@ -111,7 +111,7 @@ def _has_value(value: Any, wanted: Any) -> bool:
         return bool(value == wanted)
     name, parameters = _parse_call(str(wanted), "--agents")
     return name == value.name and all(
-        _has_value(plain(_collect_parameters(value).get(key)), v) for key, v in parameters.items()
+        _has_value(to_plain_data(_collect_parameters(value).get(key)), v) for key, v in parameters.items()
     )
 
 

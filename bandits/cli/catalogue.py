@@ -21,7 +21,7 @@ def get_setting(entry: Entry) -> str:
     return entry.setting.partition(":")[0].rstrip(".")
 
 
-def by_setting(entries: Iterable[Entry]) -> dict[str, list[Entry]]:
+def group_by_setting(entries: Iterable[Entry]) -> dict[str, list[Entry]]:
     """Group entries by `get_setting`: no setting first, then the core settings, others by name, and plug-ins."""
     order = {folder: i for i, folder in enumerate(("", *_LEADING_FOLDERS))}
     groups: dict[str, list[Entry]] = {}
@@ -41,7 +41,7 @@ def print_overview(groups: Mapping[str, Sequence[Entry]]) -> None:
     """Print one screen: the settings with their agents and environments, the plug-ins, and how to see more."""
     environments = [entry for entry in groups["environments"] if entry.built_in]
     rows = []
-    for setting, agents in by_setting(entry for entry in groups["agents"] if entry.built_in).items():
+    for setting, agents in group_by_setting(entry for entry in groups["agents"] if entry.built_in).items():
         environment_names = [e.name for e in environments if e.folder == agents[0].folder or get_setting(e) == setting]
         rows.append([setting, str(len(agents)), _abridge(environment_names)])
     print_table("", ["setting", "agents", "environments"], rows, right=(1,))

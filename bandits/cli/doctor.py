@@ -18,12 +18,12 @@ if sys.version_info >= (3, 15):  # cvxpy's solver OSQP has no wheels there
     _OPTIONAL["cvxpy"] = "constrained diffusion sampling needs it: pip install cvxpy"
 
 
-def examine() -> list[dict[str, Any]]:
+def run_checks() -> list[dict[str, Any]]:
     """Run all checks, and return a record for each: name, found, ok, required, remedy (empty if all is well)."""
     return [
         _check_python(),
         *(
-            package(name, _OPTIONAL.get(name, f"pip install {name}"), required=name not in _OPTIONAL)
+            check_package(name, _OPTIONAL.get(name, f"pip install {name}"), required=name not in _OPTIONAL)
             for name in _PACKAGES
         ),
         _check_cores(),
@@ -32,25 +32,25 @@ def examine() -> list[dict[str, Any]]:
     ]
 
 
-def check(name: str, found: str, ok: bool, remedy: str = "", *, required: bool = True) -> dict[str, Any]:
+def make_record(name: str, found: str, ok: bool, remedy: str = "", *, required: bool = True) -> dict[str, Any]:
     """Return the record of one check; ``found`` is what the machine has."""
     return {"name": name, "found": found, "ok": ok, "required": required, "remedy": "" if ok else remedy}
 
 
 def _check_python() -> dict[str, Any]:
-    return check("Python", platform.python_version(), sys.version_info >= (3, 11), "install Python 3.11 or newer")
+    return make_record("Python", platform.python_version(), sys.version_info >= (3, 11), "install Python 3.11 or newer")
 
 
-def package(name: str, remedy: str, *, required: bool = True) -> dict[str, Any]:
+def check_package(name: str, remedy: str, *, required: bool = True) -> dict[str, Any]:
     """Check whether a package is installed, and record the version."""
     try:
-        return check(name, metadata.version(name), True, required=required)
+        return make_record(name, metadata.version(name), True, required=required)
     except metadata.PackageNotFoundError:
-        return check(name, "not installed", False, remedy, required=required)
+        return make_record(name, "not installed", False, remedy, required=required)
 
 
 def _check_cores() -> dict[str, Any]:
-    return check("cores", f"{Settings().worker_count} usable, {platform.machine()}", True)
+    return make_record("cores", f"{Settings().worker_count} usable, {platform.machine()}", True)
 
 
 def _check_kernels() -> dict[str, Any]:
@@ -59,35 +59,39 @@ def _check_kernels() -> dict[str, Any]:
 
         drawn = float(Streams(0, 2).agent.uniform(1)[0])
     except Exception as error:  # report any failure of compiled code
-        return check("compiled kernels", f"{type(error).__name__}: {error}", False, "reinstall numba and llvmlite")
+        return make_record(
+            "compiled kernels", f"{type(error).__name__}: {error}", False, "reinstall numba and llvmlite"
+        )
 
     from ..numerics.kernel_cache import cache_folder, why_not_kept
     from ..numerics.numba_internals import lost
 
     if lost:
         state = f"work, but more slowly: this numba does not allow {', '.join(sorted(lost))}"
-        return check("compiled kernels", state, False, "upgrade bandits, or install an older numba", required=False)
+        return make_record(
+            "compiled kernels", state, False, "upgrade bandits, or install an older numba", required=False
+        )
     if reason := why_not_kept():
         state = f"work, but cannot be stored in {cache_folder()} ({reason}), so every start compiles them again"
-        return check(
+        return make_record(
             "compiled kernels", state, False, "make that folder writable, or set NUMBA_CACHE_DIR to another one"
         )
 
     state = f"work, stored in {cache_folder()}"
-    return check("compiled kernels", state, 0.0 < drawn < 1.0, "reinstall numba and llvmlite")
+    return make_record("compiled kernels", state, 0.0 < drawn < 1.0, "reinstall numba and llvmlite")
 
 
 def _check_solvers() -> dict[str, Any]:
     if "cvxpy" in _OPTIONAL and find_spec("cvxpy") is None:
-        return check("convex solvers", "none", False, _OPTIONAL["cvxpy"], required=False)
+        return make_record("convex solvers", "none", False, _OPTIONAL["cvxpy"], required=False)
 
     try:
         cvxpy: Any = import_module("cvxpy")  # most of its functions are not declared for type checkers
         x = cvxpy.Variable()
         minimum = cvxpy.Problem(cvxpy.Minimize(x), [x >= 1]).solve()
-        return check("convex solvers", ", ".join(sorted(cvxpy.installed_solvers())), abs(minimum - 1) < 1e-3)
+        return make_record("convex solvers", ", ".join(sorted(cvxpy.installed_solvers())), abs(minimum - 1) < 1e-3)
     except Exception as error:
-        return check("convex solvers", f"{type(error).__name__}: {error}", False, "reinstall cvxpy")
+        return make_record("convex solvers", f"{type(error).__name__}: {error}", False, "reinstall cvxpy")
 
 
 def print_checks(checks: Sequence[dict[str, Any]]) -> None:

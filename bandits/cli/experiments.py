@@ -12,16 +12,16 @@ from typing import Any, NoReturn
 from ..errors import BadParameter, UsageError
 from ..io.plugins.files import load_plugin
 from ..neural.experiment import NeuralExperiment
-from ..registry import find, lookup, registered
+from ..registry import find, list_loaded_entries, lookup
 from ..runs.held_out import Tuning
 from ..scheduler.settings import Settings
 from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec
 from ..simulation.study_file import REPLICATIONS, read_spec, read_study
-from ..text.labels import names_in, split
+from ..text.labels import split, split_names
 from .agent_names import choose_agents, choose_trials, read_agents
 from .options import Changes, TrialChanges
-from .typed_numbers import whole_number
+from .typed_numbers import parse_integer
 
 
 def declare_from_options(changes: Changes) -> tuple[Experiment, Changes]:
@@ -46,12 +46,12 @@ def _choose_environments(lists: Sequence[str], declared: Sequence[Spec] = ()) ->
     """Select declared environments by title, label or name. Any other name specifies a new environment."""
     titles = {spec.title for spec in declared}
     chosen = []
-    for text in names_in(lists, titles):
+    for text in split_names(lists, titles):
         chosen += [spec for spec in declared if text in (spec.label, spec.name)] or [read_spec("environment", text)]
     return chosen
 
 
-def with_changes(
+def apply_changes(
     declared: Experiment | NeuralExperiment, changes: Changes, settings: Settings
 ) -> tuple[Any, list[str]]:
     """Apply the options, and return the changed experiment with notes for the user."""
@@ -69,7 +69,7 @@ def _change_simulation(declared: Experiment, changes: Changes, settings: Setting
     declared = declared.replace(**changes.typed("release"))
     if changes.smoke:
         declared = declared.smoked()
-    declared = adjust(declared, **changes.typed("horizon", "replications", "seed", "checkpoints", "every"))
+    declared = adjust_sizes(declared, **changes.typed("horizon", "replications", "seed", "checkpoints", "every"))
 
     if changes.environment:
         environments = _choose_environments(changes.environment, declared.environments)
@@ -115,8 +115,8 @@ def _change_neural_experiment(
     declared: NeuralExperiment, changes: Changes, settings: Settings
 ) -> tuple[Any, list[str]]:
     from ..neural.devices import need_torch
-    from ..neural.pipelines.pretrained import remark
-    from ..neural.trials.sizes import sized
+    from ..neural.pipelines.pretrained import describe_cpu_slowness
+    from ..neural.trials.sizes import choose_size
 
     defaults = Changes()
     for name in (field.name for field in fields(Changes)[len(fields(TrialChanges)) :]):
@@ -134,7 +134,7 @@ def _change_neural_experiment(
             experiment = experiment.placed(**{name: path})
         return _apply_parameters(experiment.replace(**changes.typed("replications", "seed", "keep")), changes)
 
-    declared, note = sized(
+    declared, note = choose_size(
         declared,
         settings,
         smoke=changes.smoke,
@@ -146,7 +146,7 @@ def _change_neural_experiment(
     cpu_note = None
     if changes.model and declared.takes("weights"):
         declared.plan()  # reject an unsuitable model before any note is printed
-        cpu_note = remark(declared.trials, settings)
+        cpu_note = describe_cpu_slowness(declared.trials, settings)
     return declared, [line for line in (note, cpu_note) if line is not None]
 
 
@@ -190,7 +190,7 @@ def find_experiment(name: str) -> Experiment | NeuralExperiment:
 
     module = load_plugin(name)
     registered_here = [
-        entry.target for entry in registered() if entry.origin == module.__name__ and not entry.renamed_to
+        entry.target for entry in list_loaded_entries() if entry.origin == module.__name__ and not entry.renamed_to
     ]
     declared = {
         id(v): v for v in [*vars(module).values(), *registered_here] if isinstance(v, Experiment | NeuralExperiment)
@@ -204,7 +204,7 @@ def find_experiment(name: str) -> Experiment | NeuralExperiment:
     return next(iter(declared.values()))
 
 
-def adjust(experiment: Experiment, **sizes: int) -> Experiment:
+def adjust_sizes(experiment: Experiment, **sizes: int) -> Experiment:
     """Return the experiment with another horizon, seed, number of replications, or other rounds to record."""
     if {"every", "checkpoints"} <= sizes.keys():
         raise BadParameter("use either --every or --checkpoints, not both")
@@ -235,7 +235,7 @@ def read_tuning(text: str) -> Tuning:
     """Read the option --tune: a number of replications, or the values of an environment's parameter."""
     if "=" in text:
         return Tuning(instances=dict([parse_sweep(text)]))
-    return Tuning(replications=whole_number(text, option="--tune", least=1))
+    return Tuning(replications=parse_integer(text, option="--tune", least=1))
 
 
 def list_study_files(name: str | None) -> list[Path]:

@@ -6,7 +6,7 @@ from typing import Any
 
 from typer.core import TyperGroup
 
-from ..errors import did_you_mean, nearest
+from ..errors import did_you_mean, find_nearest_name
 from .old_spellings import Command
 
 COMMAND_GROUPS = {
@@ -58,13 +58,13 @@ class GroupedCommand(Command):
     """A command whose help lists its options by `OPTION_GROUPS`, if it has many."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
-        """Parse the options, and suggest the `nearest` flag for an unknown flag. Typer's suggestions are too loose."""
+        """Parse the options, and suggest the `find_nearest_name` flag for an unknown flag. Typer's suggestions are too loose."""
         try:
             return super().parse_args(ctx, args)
         except Exception as error:  # typer's error for an unknown option has no public name
             if hasattr(error, "possibilities"):
                 flags = [flag for parameter in self.get_params(ctx) for flag in parameter.opts if flag.startswith("--")]
-                suggestion = nearest(getattr(error, "option_name", ""), flags)
+                suggestion = find_nearest_name(getattr(error, "option_name", ""), flags)
                 error.possibilities = [] if suggestion is None else [suggestion]
             raise
 

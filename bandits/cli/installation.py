@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, get_args
 from typer import Argument, Exit, Option
 
 from ..errors import BadParameter, UnknownName
-from ..text.labels import names_in
+from ..text.labels import split_names
 from ..text.search import suggest
 from ..text.tables import print_table
 from ..text.terminal import print_json, say
@@ -36,7 +36,7 @@ def list_(
     Example: bandits list agents knapsack
     """
     from ..registry import Kind, describe, entries, find, listed_entries
-    from .catalogue import by_setting, print_overview, search_entries
+    from .catalogue import group_by_setting, print_overview, search_entries
 
     kinds = {f"{kind}s": kind for kind in get_args(Kind) if kind != "listener"}
     if what is None and not as_json:
@@ -67,7 +67,7 @@ def list_(
         print_json({group: [*map(_describe_entry, listed)] for group, listed in groups.items()})
         return
     for group, listed in groups.items():
-        for setting, members in by_setting(listed).items():
+        for setting, members in group_by_setting(listed).items():
             rows = [[entry.name, entry.summary, entry.source] for entry in members]
             title = f"{group}: {setting}" if setting else group
             print_table(f"{title} ({len(rows)})", ["name", "summary", "source"], rows, right=())
@@ -107,10 +107,10 @@ def _explain_entry(entry: Entry, as_json: bool) -> None:
 
 def _describe_versions(entry: Entry) -> list[dict[str, object]]:
     """Return the number, the last release and the difference of each version, the newest first."""
-    from ..simulation.classes import former_versions
+    from ..simulation.classes import get_former_versions
 
     rows: list[dict[str, object]] = [{"version": entry.version, "last_release": None, "summary": "The default."}]
-    for version, former in sorted(former_versions(entry.target).items(), reverse=True):
+    for version, former in sorted(get_former_versions(entry.target).items(), reverse=True):
         summary = (former.__doc__ or "").strip().partition("\n")[0]
         rows.append({"version": version, "last_release": vars(former).get("last_release"), "summary": summary})
     return rows
@@ -170,7 +170,7 @@ def bench(
         from .benchmark.graphs import measure_graphs, print_graphs_bench
 
         costs = measure_graphs(
-            names_in(agents), replications=replications or 8, horizon=horizon or 100_000, repeats=repeats
+            split_names(agents), replications=replications or 8, horizon=horizon or 100_000, repeats=repeats
         )
         if as_json:
             print_json(costs)
@@ -182,7 +182,7 @@ def bench(
         _refuse_options("--many-arms", {"--only": only, "--replications": replications, "--horizon": horizon})
         from .benchmark.arms import measure_arms, print_arms_bench
 
-        timings = measure_arms(names_in(agents), repeats=repeats)
+        timings = measure_arms(split_names(agents), repeats=repeats)
         if as_json:
             print_json(timings)
         else:
@@ -203,10 +203,10 @@ def doctor(as_json: AsJson = False) -> None:
 
     Example: bandits doctor
     """
-    from .doctor import examine, print_checks
-    from .neural_doctor import neural_checks
+    from .doctor import print_checks, run_checks
+    from .neural_doctor import run_neural_checks
 
-    checks = [*examine(), *neural_checks()]
+    checks = [*run_checks(), *run_neural_checks()]
     if as_json:
         print_json(checks)
     else:

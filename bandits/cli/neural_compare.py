@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ..analysis.results.trials.claims import in_one_sentence, outcomes_of
-from ..analysis.results.trials.front import front_lines, front_note, front_table, scored_trials
-from ..analysis.results.trials.search import ranking, ranking_table, selection_note, winner_lines
+from ..analysis.results.trials.claims import evaluate_claim, summarise_outcomes
+from ..analysis.results.trials.front import describe_front, front_note, front_table, score_trials
+from ..analysis.results.trials.search import describe_winner, rank_trials, ranking_table, selection_note
 from ..analysis.statistics.comparison import Comparison, reference_of
-from ..text.numbers import with_error
+from ..text.numbers import format_with_interval
 from ..text.tables import print_table
 from ..text.terminal import say
 from ..text.wording import count
@@ -24,8 +24,8 @@ def print_search(log: NeuralLog, most: int | None = None) -> None:
         _print_front(log, most)
         return
 
-    trials = ranking(log)
-    for line in winner_lines(log, trials):
+    trials = rank_trials(log)
+    for line in describe_winner(log, trials):
         say(line)
     if trials[:most]:
         headings, rows = ranking_table(log, trials[:most])
@@ -38,9 +38,9 @@ def print_search(log: NeuralLog, most: int | None = None) -> None:
 
 def _print_front(log: NeuralLog, most: int | None) -> None:
     """Print the Pareto front of a search. ``most=0`` omits the table; ``most=None`` adds the dominated trials."""
-    trials = scored_trials(log)
+    trials = score_trials(log)
     front = [trial for trial in trials if trial.front]
-    for line in front_lines(log, trials):
+    for line in describe_front(log, trials):
         say(line)
     if most == 0:
         return
@@ -71,7 +71,7 @@ def print_claim(opened: NeuralLog, comparisons: Sequence[Comparison]) -> None:
     """Print the claim of the experiment, and one sentence on the outcome of this run."""
     if opened.folder is not None and (claim := opened.folder.facts()["experiment"].get("claim")):
         say(f"Claim: {claim}")
-    if sentence := in_one_sentence(outcomes_of(opened, comparisons)):
+    if sentence := summarise_outcomes(evaluate_claim(opened, comparisons)):
         say(f"This run: {sentence}.")
 
 
@@ -116,7 +116,7 @@ def _describe_winners(pairs: Sequence[Comparison]) -> list[str]:
     beaten: dict[str, list[str]] = {}
     for pair in pairs:
         if pair.separated:
-            gain, low, high = with_error(pair.gain, pair.low, pair.high)
+            gain, low, high = format_with_interval(pair.gain, pair.low, pair.high)
             beaten.setdefault(pair.agent, []).append(f"{pair.other} by {gain} [{low}, {high}]")
 
     if reference_of(pairs) is None:

@@ -9,19 +9,24 @@ from typing import Any
 
 from ..scheduler.gpus import gpu_count, has_torch
 from ..text.installing import install_command
-from .doctor import check, package
+from .doctor import check_package, make_record
 
 _PACKAGES = ("torch", "safetensors", "diffusers", "transformers")
 _GIB = 2**30
 
 
-def neural_checks() -> list[dict[str, Any]]:
+def run_neural_checks() -> list[dict[str, Any]]:
     """Run the checks for neural experiments, all optional, and return a record for each."""
     remedy = f"for neural trials: {install_command('neural')}"
-    return [*(package(name, remedy, required=False) for name in _PACKAGES), *_gpus(), _check_memory(), _check_weights()]
+    return [
+        *(check_package(name, remedy, required=False) for name in _PACKAGES),
+        *_check_gpus(),
+        _check_memory(),
+        _check_weights(),
+    ]
 
 
-def room(free: float) -> str:
+def describe_capacity(free: float) -> str:
     """Describe the largest models that fit into ``free`` bytes.
 
     A float32 model takes 4 bytes per parameter. As a rule of thumb, backpropagation through the model, as in guided
@@ -33,7 +38,7 @@ def room(free: float) -> str:
     )
 
 
-def _gpus() -> list[dict[str, Any]]:
+def _check_gpus() -> list[dict[str, Any]]:
     n_gpus = gpu_count()
     if n_gpus:
         import torch
@@ -42,17 +47,17 @@ def _gpus() -> list[dict[str, Any]]:
         for i in range(n_gpus):
             free, total = torch.cuda.mem_get_info(i)
             name = f"{torch.cuda.get_device_name(i)}, {free / _GIB:.1f} of {total / _GIB:.1f} GiB free"
-            checks.append(check(f"GPU {i}", f"{name}; {room(free)}", True, required=False))
+            checks.append(make_record(f"GPU {i}", f"{name}; {describe_capacity(free)}", True, required=False))
         return checks
 
     driver_gpus = _query_nvidia_smi()
     if driver_gpus and has_torch():
         remedy = "torch does not see it: install a torch built for CUDA, and check CUDA_VISIBLE_DEVICES"
-        return [check("GPUs", driver_gpus, False, remedy, required=False)]
+        return [make_record("GPUs", driver_gpus, False, remedy, required=False)]
     remedy = "not needed: neural trials run on the CPU"
     if driver_gpus:
         remedy = f"for neural trials: {install_command('neural')}"
-    return [check("GPUs", driver_gpus or "none", False, remedy, required=False)]
+    return [make_record("GPUs", driver_gpus or "none", False, remedy, required=False)]
 
 
 def _query_nvidia_smi() -> str:
@@ -72,8 +77,8 @@ def _check_memory() -> dict[str, Any]:
     try:
         free = os.sysconf("SC_AVPHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     except (AttributeError, OSError, ValueError):  # not on this system
-        return check("memory", "unknown", True, required=False)
-    return check("memory", f"{free / _GIB:.1f} GiB free; {room(free)}", True, required=False)
+        return make_record("memory", "unknown", True, required=False)
+    return make_record("memory", f"{free / _GIB:.1f} GiB free; {describe_capacity(free)}", True, required=False)
 
 
 def _check_weights() -> dict[str, Any]:
@@ -85,4 +90,4 @@ def _check_weights() -> dict[str, Any]:
         if path.with_suffix(".json").is_file()  # else it is a checkpoint, or a tensor
     ]
     stored = f"{len(sizes)} stored in {cache_folder()}, {sum(sizes) / 2**20:.1f} MiB"
-    return check("trained models", stored, True, required=False)
+    return make_record("trained models", stored, True, required=False)

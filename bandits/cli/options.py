@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal
 from typer import Argument, Option
 
 from ..errors import UsageError
-from .typed_numbers import share
+from .typed_numbers import make_fraction_parser
 
 if TYPE_CHECKING:
     from ..scheduler.declaration import Declaration
@@ -162,7 +162,9 @@ class Changes(TrialChanges):
     batch_every: Annotated[int | None, Option(help="Batched feedback: deliver rewards every N rounds.")] = None
     missing: Annotated[
         float | None,
-        Option(parser=share("--missing"), metavar="SHARE", help="Fraction of the rewards that never arrive."),
+        Option(
+            parser=make_fraction_parser("--missing"), metavar="SHARE", help="Fraction of the rewards that never arrive."
+        ),
     ] = None
     window: Annotated[
         int | None, Option(help="For conversions: after this many rounds, a play without a reward counts as 0.")

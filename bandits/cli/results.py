@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Annotated, Any
 from typer import Option
 
 from ..errors import BadParameter, NotLogged
-from ..text.labels import names_in
-from ..text.terminal import hand_over, print_json, remark, say
+from ..text.labels import split_names
+from ..text.terminal import print_json, print_raw, remark, say
 from .options import AsJson, RunPath, file
 from .selection import Column, Labels, Math, Over, RunPaths, Selection, SkipDamaged, parse_labels, parse_limits
 
@@ -58,7 +58,7 @@ def show(
     from ..analysis.results.summaries import summary_rows
     from ..analysis.results.trials.metric_log import MetricLog, choose_metrics
     from .neural_compare import print_search
-    from .tables import print_judged, print_pivot, print_summary
+    from .tables import print_image_scores, print_pivot, print_summary
 
     full_log = selection.load(runs)
     keeps_instances = as_json or (isinstance(full_log, Log) and is_instance_axis(full_log.cells, against))
@@ -87,7 +87,7 @@ def show(
         if as_json:
             print_json(scores.to_dict("records"))
         else:
-            print_judged(scores)
+            print_image_scores(scores)
         return
 
     if best is None and by is not None:
@@ -103,7 +103,7 @@ def show(
         summary = log.summary(at, metric=column)
         rows = summary.to_dict("records")
     else:
-        for_each = names_in([by]) if by else ()
+        for_each = split_names([by]) if by else ()
         summary = log.best(best, for_each, at)
         rows = summary.to_dict("records")
 
@@ -147,7 +147,7 @@ def compare(
 
     Example: bandits compare results/quickstart-20260101T000000Z --agents ucb1,kl_ucb
     """
-    from ..analysis.results.identification import answering
+    from ..analysis.results.identification import select_best_arm_cells
     from ..analysis.results.log import Log
     from ..analysis.results.pairs import MANY_PAIRS
     from .neural_compare import print_claim, print_search, print_separated
@@ -181,7 +181,7 @@ def compare(
 
     if reference is not None:
         raise BadParameter("--reference works only with neural runs; for agents, use --agents")
-    is_pure_exploration = len(answering(chosen)) == len(chosen.cells)  # then regret says little
+    is_pure_exploration = len(select_best_arm_cells(chosen)) == len(chosen.cells)  # then regret says little
     if column is None and is_pure_exploration:
         column = "samples"
     column = chosen.column(column)
@@ -266,7 +266,7 @@ def export(
         for line in describe_releases(log):
             remark(line)
     if out is None:
-        hand_over(written)
+        print_raw(written)
     else:
         say(written)
 
@@ -366,11 +366,11 @@ def report(runs: RunPaths, skip_damaged: SkipDamaged = False, over: Over = None)
 
     Example: bandits report results/quickstart-20260101T000000Z
     """
-    from ..analysis.report.write import write_report_of
+    from ..analysis.report.write import write_log_report
     from ..analysis.results.log import load
 
     log = load(runs, skip_damaged=skip_damaged)
-    written = write_report_of(log, " ".join(runs), over=over or "auto")
+    written = write_log_report(log, " ".join(runs), over=over or "auto")
     _note_damaged_files(log)
     _print_run_notes(log, remark)
     say(written)
@@ -412,10 +412,10 @@ def _note_missing_intervals(log: Log | NeuralLog) -> None:
 
 def _print_run_notes(log: Log | NeuralLog, write: Callable[[str], None]) -> None:
     """Say how the agents were tuned, and whether the user's code has changed since the numbers were made."""
-    from ..io.store.run_notes import run_notes
+    from ..io.store.run_notes import list_run_notes
 
     for folder in log.folders:
-        for line in run_notes(folder):
+        for line in list_run_notes(folder):
             write(line)
 
 

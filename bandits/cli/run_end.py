@@ -13,21 +13,21 @@ import typer
 
 from ..errors import NotLogged
 from ..io.store.run_folder import RunFolder
-from ..io.store.run_notes import run_notes
+from ..io.store.run_notes import list_run_notes
 from ..runs import Run
-from ..simulation.cell import LeftOut, left_out_lines
+from ..simulation.cell import LeftOut, format_skipped_pairs
 from ..text.terminal import print_json, remark, say
-from ..text.wording import some
+from ..text.wording import join_first_names
 from .options import Display
 
 
-def say_left_out(finished: Run) -> None:
+def print_left_out(finished: Run) -> None:
     """Explain why requested agents are missing from the table. Call this if no progress display has done so."""
-    for line in left_out_lines([LeftOut(**pair) for pair in RunFolder.open(finished.place).facts()["left_out"]]):
+    for line in format_skipped_pairs([LeftOut(**pair) for pair in RunFolder.open(finished.place).facts()["left_out"]]):
         remark(line)
 
 
-def conclude(
+def conclude_run(
     finished: Run,
     display: Display,
     remedy: str | None = None,
@@ -59,7 +59,7 @@ def conclude(
     if not (finished.interrupted or display.as_json):  # first, so that a figure that fails cannot hide the tables
         _print_results(finished, is_search=is_search)
     elif not finished.interrupted:
-        for line in run_notes(RunFolder(finished.place)):
+        for line in list_run_notes(RunFolder(finished.place)):
             remark(line)
 
     report = None
@@ -74,7 +74,7 @@ def conclude(
         figure_files = save_declared(finished.place, figures)
 
     if display.as_json:
-        summary = _facts(finished)
+        summary = _summarise_run(finished)
         if "tuning" in metadata:
             summary["tuning"] = metadata["tuning"]
         if figure_files:
@@ -102,7 +102,7 @@ def _print_results(run: Run, *, is_search: bool) -> None:
         _print_search(run.place)
     else:
         _print_tables(run.place)
-    for line in run_notes(RunFolder(run.place)):
+    for line in list_run_notes(RunFolder(run.place)):
         say(line)
     say(f"run     {run.place}  ({run.wall_s:.1f} s)")
     if not is_search:
@@ -118,7 +118,9 @@ def _note_outdated_figures(run_path: str) -> None:
 
     log_mtime = max((path.stat().st_mtime for path in (folder / "log", *folder.glob("log/*"))), default=0.0)
     if old := [str(file) for file in figure_files if file.stat().st_mtime < log_mtime]:
-        remark(f"older than these results: {some(old, 'and')}. 'bandits report' and 'bandits plot' draw them again")
+        remark(
+            f"older than these results: {join_first_names(old, 'and')}. 'bandits report' and 'bandits plot' draw them again"
+        )
 
 
 def _print_tables(path: str) -> None:
@@ -163,7 +165,7 @@ def _print_search(path: str) -> None:
         say(f"files   {path}/front/  (a folder for each number)")
 
 
-def _facts(run: Run) -> dict[str, Any]:
+def _summarise_run(run: Run) -> dict[str, Any]:
     """Return the object that ``bandits run --json`` prints at the end."""
     cells = [{"cell": cell.key, **cell.names} for cell in run.cells]
     failures = [asdict(failure) | {"message": str(failure)} for failure in run.failures]

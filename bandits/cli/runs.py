@@ -58,7 +58,7 @@ class Stopping:
 
 
 @dataclass(frozen=True)
-class Moved:
+class MovedPaths:
     """New paths of the files that a neural run reads."""
 
     model: Annotated[
@@ -135,8 +135,8 @@ def run(
     """
     from ..runs.held_out import tune_and_run
     from ..runs.update import Request, update
-    from .experiments import declare_from_options, find_experiment, list_study_files, read_tuning, with_changes
-    from .run_end import conclude, say_left_out
+    from .experiments import apply_changes, declare_from_options, find_experiment, list_study_files, read_tuning
+    from .run_end import conclude_run, print_left_out
 
     settings = replace(execution.settings(), debug=pdb)
     with post_mortem(pdb):
@@ -144,7 +144,7 @@ def run(
             original, pending_changes = find_experiment(experiment), changes
         else:
             original, pending_changes = declare_from_options(changes)
-        declared, remarks = with_changes(original, pending_changes, settings)
+        declared, remarks = apply_changes(original, pending_changes, settings)
         for line in remarks:
             remark(line)
 
@@ -175,8 +175,8 @@ def run(
             finished = update(declared, out, request)
 
     if display.quiet and changes.agents:
-        say_left_out(finished)
-    conclude(finished, display, figures=getattr(declared, "figures", None))
+        print_left_out(finished)
+    conclude_run(finished, display, figures=getattr(declared, "figures", None))
 
 
 def _check_option_conflicts(
@@ -242,7 +242,7 @@ def _print_costs(declared: Declaration, out: str | None, request: Request, displ
 def resume(
     folder: RunPath,
     stopping: Stopping,
-    moved: Moved,
+    moved: MovedPaths,
     execution: Execution,
     display: Display,
     replications: Annotated[int | None, Option(help="New total number of replications.")] = None,
@@ -259,7 +259,7 @@ def resume(
     from ..registry import find
     from ..runs import reopen
     from ..runs import resume as resume_run
-    from .run_end import conclude
+    from .run_end import conclude_run
 
     _, metadata, declared = reopen(folder)
     settings = replace(execution.settings(), debug=pdb)
@@ -295,7 +295,7 @@ def resume(
             finished = resume_run(folder, settings, progress(), batch, replications, **moved.paths())
 
     entry = find("experiment", declared.name)  # a run does not store the code of its figures
-    conclude(finished, display, figures=getattr(entry and entry.target, "figures", None))
+    conclude_run(finished, display, figures=getattr(entry and entry.target, "figures", None))
 
 
 def _parse_part(text: str) -> tuple[int, int]:
@@ -332,7 +332,7 @@ def merge(
 
 def verify(
     folder: RunPath,
-    moved: Moved,
+    moved: MovedPaths,
     sample: Annotated[int, Option(min=1, help="How many replications per cell to replay.")] = 3,
     device: Device = "auto",
     plugin: Plugins = [],

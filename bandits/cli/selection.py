@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 from typer import Argument, Option
 
 from ..errors import BadParameter
-from ..text.labels import names_in
+from ..text.labels import split_names
 from .options import path
 
 if TYPE_CHECKING:
@@ -67,7 +67,7 @@ class Selection:
     def names(self, log: Log | None = None) -> list[str] | None:
         """Return the names of the selected agents or trials, or None if all are selected."""
         titles = () if log is None else {info.agent for info in log.cells}
-        return names_in([text for text in self.agents if text], titles) or None
+        return split_names([text for text in self.agents if text], titles) or None
 
     def of(
         self, log: Log | NeuralLog, default_over: str = "none", labels: Sequence[str] = (), *, exact: bool = False

@@ -10,10 +10,10 @@ from typing import Annotated, Any, get_args, get_type_hints
 
 from typer.models import OptionInfo
 
-from .typed_numbers import whole_number
+from .typed_numbers import parse_integer
 
 
-def for_typer(command: Callable[..., None]) -> Callable[..., None]:
+def adapt_for_typer(command: Callable[..., None]) -> Callable[..., None]:
     """Wrap a command for typer, with an option for each field of the dataclasses among its parameters."""
     groups: dict[str, Any] = {}
     options: list[Parameter] = []
@@ -40,7 +40,7 @@ def for_typer(command: Callable[..., None]) -> Callable[..., None]:
 
 
 def _make_parameter(name: str, annotation: Any, default: Any) -> Parameter:
-    """Build the parameter ``name: Annotated[kind, typer.Option(...)]``. Integers are parsed by `whole_number`."""
+    """Build the parameter ``name: Annotated[kind, typer.Option(...)]``. Integers are parsed by `parse_integer`."""
     kind, option = get_args(annotation)
     if int in (kind, *get_args(kind)) and isinstance(option, OptionInfo):
         flag = "--" + name.strip("_").replace("_", "-")
@@ -48,7 +48,7 @@ def _make_parameter(name: str, annotation: Any, default: Any) -> Parameter:
         option = copy(option)
 
         def integer(text: Any) -> int:  # typer wants a function with a name
-            return whole_number(text, option=flag, least=least)
+            return parse_integer(text, option=flag, least=least)
 
         option.parser = integer
         option.metavar = option.metavar or "N"

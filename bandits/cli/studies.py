@@ -15,10 +15,10 @@ from typer import Argument, Option
 from ..errors import BadParameter, RunFolderError
 from ..text.numbers import for_json
 from ..text.tables import Parts, print_parts
-from ..text.terminal import hand_over, remark, say
+from ..text.terminal import print_raw, remark, say
 from ..text.wording import count
 from .options import AsJson, Backend, Display, Execution, NewRun, Plugins, Quiet, Seed, Workers, file, path
-from .typed_numbers import read_means, read_rates, read_sigma, share
+from .typed_numbers import make_fraction_parser, read_means, read_rates, read_sigma
 
 if TYPE_CHECKING:
     from ..analysis.results.log import Log
@@ -62,16 +62,16 @@ class SimulationOptions:
         """Run an experiment and return the run's path and log. On failure, exit as `bandits run` does."""
         from ..analysis.results.log import load_regret
         from ..runs import start
-        from .run_end import conclude, say_left_out
+        from .run_end import conclude_run, print_left_out
 
         display = Display(quiet=self.quiet or self.as_json, as_json=self.as_json)
         run = start(
             experiment, self.out, Execution(self.backend, self.workers).settings(), display.progress(experiment)
         )
         if run.interrupted or run.failures:
-            conclude(run, display)
+            conclude_run(run, display)
         if self.agents and display.quiet:
-            say_left_out(run)
+            print_left_out(run)
         return run.place, load_regret(run.place)
 
 
@@ -81,7 +81,7 @@ def _print_result(data: dict[str, Any], parts: Parts, as_json: bool) -> None:
     Unlike `print_json`, this keeps Infinity, which tells scripts that no number of replications separates two agents.
     """
     if as_json:
-        hand_over(json.dumps(data))
+        print_raw(json.dumps(data))
     else:
         print_parts(parts)
 
@@ -127,12 +127,16 @@ def abtest(
     delay_days: Annotated[float, Option(help="Average number of days between a visit and its conversion.")] = 0.0,
     weekend: Annotated[
         float,
-        Option(parser=share("--weekend"), metavar="SHARE", help="Conversion rate at weekends, relative to other days."),
+        Option(
+            parser=make_fraction_parser("--weekend"),
+            metavar="SHARE",
+            help="Conversion rate at weekends, relative to other days.",
+        ),
     ] = 1.0,
     alpha: Annotated[
         float,
         Option(
-            parser=share("--alpha"),
+            parser=make_fraction_parser("--alpha"),
             metavar="SHARE",
             help="Significance level: accepted probability of a false positive.",
         ),
@@ -183,13 +187,13 @@ def abtest(
         raise BadParameter(
             "name a file with the results of a test, or plan one with --rates, --daily-visitors and --days"
         )
-    from ..applications.ab_testing.planning import forecast_of, forecast_parts
+    from ..applications.ab_testing.planning import forecast_parts, simulate_forecast
     from ..applications.ab_testing.traffic import Plan
 
     plan = Plan(read_rates(rates), daily_visitors, days, delay_days, weekend, alpha)
     if not as_json:
         remark(f"simulating {replications:,} tests of {count(days, 'day')}")
-    forecast = forecast_of(plan, replications, seed)
+    forecast = simulate_forecast(plan, replications, seed)
     _print_result(forecast, forecast_parts(forecast), as_json)
 
 
@@ -338,7 +342,7 @@ def bound(
 
 def _build_graph_environment(graph: str, means: str, sigma: str, graph_options: dict[str, Any]) -> Any:
     """Build the environment for ``bound --graph``. ``graph_options`` say how to read the graph."""
-    from ..io.tables.matrices import names_file
+    from ..io.tables.matrices import is_matrix_file
     from ..numerics.streams import Streams
     from ..simulation.specs import environment
 
@@ -346,7 +350,7 @@ def _build_graph_environment(graph: str, means: str, sigma: str, graph_options: 
         level = float(sigma)
     except ValueError:
         raise BadParameter(f"--sigma must be one number beside --graph, got '{sigma:.80}'") from None
-    values = means if names_file(means) else read_means(means)
+    values = means if is_matrix_file(means) else read_means(means)
     return environment("gaussian_side_observations", graph=graph, means=values, sigma=level, **graph_options).build(
         Streams()
     )

@@ -11,10 +11,10 @@ from rich.text import Text
 from ..analysis.results.log import Log
 from ..analysis.results.summaries import summary_rows
 from ..analysis.results.tables import leading_tables, pivot_tables, quantity_notes, tables_and_notes
-from ..analysis.results.trials.summaries import ranked
+from ..analysis.results.trials.summaries import rank_metrics
 from ..analysis.statistics.comparison import LARGER_IS_BETTER, Comparison
 from ..text.comparisons import sequential_note
-from ..text.labels import round_labels, tell_apart, wrapped
+from ..text.labels import round_labels, shorten_labels, wrap_label
 from ..text.numbers import CROSSED_NOTE, count_text, interval, interval_note, number
 from ..text.tables import print_parts, print_table
 from ..text.terminal import say
@@ -56,7 +56,7 @@ def print_summary(
     else:
         variants = opened.variants()
         headline = [name for variant in variants for name in variant.first.headline]
-        print_metrics(summary, ranked(opened, variants), headline)
+        print_metrics(summary, rank_metrics(opened, variants), headline)
 
 
 def print_pivot(pivot: pd.DataFrame, column: str, at: int | None) -> None:
@@ -118,7 +118,7 @@ def print_metrics(summary: pd.DataFrame, order: Sequence[str] = (), headline: Se
     say(interval_note(summary))
 
 
-def print_judged(scores: pd.DataFrame) -> None:
+def print_image_scores(scores: pd.DataFrame) -> None:
     """Print the KID or LPIPS of each trial's images, the best trial first."""
     scores = scores.sort_values("mean", kind="stable")
     short_labels = _shorten_labels(list(scores["trial"]))
@@ -242,7 +242,7 @@ def print_finding(finding: Finding) -> None:
 def _shorten_labels(labels: Sequence[str]) -> dict[str, str]:
     """Print the parameters that all trials share, and return the labels without these parameters."""
     rounded = round_labels(labels)
-    short_labels, shared = tell_apart([rounded[label] for label in labels])
+    short_labels, shared = shorten_labels([rounded[label] for label in labels])
     for line in shared:
         say(line)
     return dict(zip(labels, short_labels, strict=True))
@@ -259,6 +259,6 @@ def _print_trials(title: str, columns: Sequence[str], rows: Sequence[Sequence[st
     used_width = sum(
         3 + max(map(len, [*head.split("\n"), *by_column[name]])) for head, name in zip(heads, others, strict=True)
     )
-    labels = [Text(wrapped(one_line(label), max(30, WIDTH - used_width))) for label in by_column[first]]
+    labels = [Text(wrap_label(one_line(label), max(30, WIDTH - used_width))) for label in by_column[first]]
     body = list(zip(labels, *(by_column[name] for name in others), strict=True))
     print_table(title + title_suffix, [first, *heads], body)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Any, cast
 from typer import Argument, Option
 
 from ..errors import BackendLost, BadParameter, BanditsError, did_you_mean
-from ..text.labels import names_in
+from ..text.labels import split_names
 from ..text.terminal import print_json, remark, say
 from .options import Batch, Display, Execution, NewRun, Plugins, TrialChanges, path
 
@@ -96,7 +96,7 @@ def tune(
 
     Example: bandits tune lora.py --sweep lora.rank=1..16 --metric accuracy,parameters --budget 12
     """
-    metrics = names_in(metric or [])
+    metrics = split_names(metric or [])
     goals = _read_goals(goal or [], metrics)
     player = _parse_agent(by) if by else None
 
@@ -138,7 +138,7 @@ def tune(
 
 def _read_goals(typed: list[str], metrics: list[str]) -> list[Goal]:
     """Return the directions that --goal gives: none, or one for each of the metrics, which must differ."""
-    goals = names_in(typed)
+    goals = split_names(typed)
     if not all(metrics) or len(set(metrics)) < len(metrics):
         raise BadParameter(f"--metric takes different names, such as accuracy,parameters, got '{','.join(metrics)}'")
     if not set(goals) <= {"min", "max"} or len(goals) not in (0, max(1, len(metrics))):
@@ -180,7 +180,7 @@ def _run_search(
     from ..applications.tuning.pareto_result import ParetoResult
     from ..applications.tuning.process import join_command
     from ..applications.tuning.result import Evaluation
-    from ..applications.tuning.search import goal_of, search
+    from ..applications.tuning.search import infer_goal, search
     from ..scheduler.processes import terminate_as_interrupt
     from .search_space import parse_search_space
 
@@ -219,7 +219,7 @@ def _run_search(
     if pareto_metrics:
         goal = dict(zip(pareto_metrics, goals or map(_infer_goal, pareto_metrics), strict=True))
     else:
-        goal = goals[0] if goals else goal_of(metric)
+        goal = goals[0] if goals else infer_goal(metric)
 
     seed = changes.seed or 0
     lines = None if items is None else read_item_lines(items)
@@ -278,13 +278,13 @@ def _choose_width(settings: Settings, by: Spec | None, out: str) -> int:
     from ..applications.tuning.folder import read_stored_width
     from ..applications.tuning.trial_search import WIDTH
     from ..registry import lookup
-    from ..scheduler.gpus import slots_of
+    from ..scheduler.gpus import list_gpu_slots
 
     if stored := read_stored_width(out):
         return stored
     if by is not None and by.name != "asha" and lookup("agent", by.name).abilities.needs_each_value:
         return 1
-    return WIDTH if settings.ray_address else max(1, len(slots_of(settings.gpus_per_job or 0)))
+    return WIDTH if settings.ray_address else max(1, len(list_gpu_slots(settings.gpus_per_job or 0)))
 
 
 def _infer_goal(metric: str) -> Goal:

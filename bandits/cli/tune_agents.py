@@ -9,10 +9,10 @@ from ..errors import BadParameter
 from ..runs.held_out import Tuning, tune_and_run
 from ..runs.update import Request
 from ..simulation.experiment import Experiment
-from ..simulation.sweeps import in_step
-from .experiments import list_study_files, with_changes
+from ..simulation.sweeps import should_play
+from .experiments import apply_changes, list_study_files
 from .options import Changes, Display, Execution, TrialChanges
-from .run_end import conclude
+from .run_end import conclude_run
 
 
 def tune_agents(
@@ -28,18 +28,18 @@ def tune_agents(
 ) -> None:
     """Choose each agent's best setting, play these on fresh replications, and print the result."""
     settings = execution.settings()
-    study, _ = with_changes(experiment, Changes(**vars(changes)), settings)
+    study, _ = apply_changes(experiment, Changes(**vars(changes)), settings)
     tuning = Tuning(metric=metric)
     if budget is not None:
         tuning = replace(tuning, replications=_divide_budget(budget, tuning.experiment_for(study)))
     request = Request(settings, partial(display.progress, study), batch, list_study_files(target))
-    conclude(tune_and_run(study, tuning, out, request), display, figures=study.figures)
+    conclude_run(tune_and_run(study, tuning, out, request), display, figures=study.figures)
 
 
 def _divide_budget(budget: int, experiment: Experiment) -> int:
     """Return the replications that a budget gives each setting on each environment."""
     pairs = sum(
-        in_step(experiment.tied, environment, agent)
+        should_play(experiment.tied, environment, agent)
         for environment in experiment.environments
         for agent in experiment.agents
     )

@@ -8,8 +8,8 @@ from functools import partial
 from typing import Any
 
 from ..analysis.results.trial_log import open_log
-from ..analysis.results.trials.front import scored_trials
-from ..analysis.results.trials.search import ranking
+from ..analysis.results.trials.front import score_trials
+from ..analysis.results.trials.search import rank_trials
 from ..applications.tuning.objectives import Goals
 from ..applications.tuning.process import join_command
 from ..applications.tuning.trial_search import proposes_trials
@@ -21,9 +21,9 @@ from ..neural.experiment import NeuralExperiment
 from ..scheduler.settings import Settings
 from ..simulation.specs import Spec, agent
 from ..text.terminal import remark
-from .experiments import with_changes
+from .experiments import apply_changes
 from .options import Changes, Display, Execution, TrialChanges
-from .run_end import conclude
+from .run_end import conclude_run
 from .search_space import parse_search_space
 
 
@@ -54,7 +54,7 @@ def tune_experiment(
     else:
         space = {}
 
-    declared, remarks = with_changes(experiment, Changes(**vars(changes)), settings)
+    declared, remarks = apply_changes(experiment, Changes(**vars(changes)), settings)
     for line in remarks:
         remark(line)
     progress = partial(display.progress, declared)
@@ -76,10 +76,10 @@ def _conclude_search(tuned: Tuned, display: Display) -> None:
     log = open_log([RunFolder.open(tuned.run.place)])
     extra_json: dict[str, Any] = {}
     if display.as_json and log.objectives:
-        rows = [trial.as_row() for trial in scored_trials(log)]
+        rows = [trial.as_row() for trial in score_trials(log)]
         extra_json = {"goal": log.objectives, "front": [row for row in rows if row["front"]], "trials": rows}
     elif display.as_json:
-        trials = ranking(log)
+        trials = rank_trials(log)
         extra_json = {
             "best": None,
             "settings": None,
@@ -93,4 +93,4 @@ def _conclude_search(tuned: Tuned, display: Display) -> None:
     remedy = None
     if "space" not in log.search:  # `bandits resume` continues only a search over ranges
         remedy = f"the same command, with {join_command(['--out', tuned.run.place])}"
-    conclude(tuned.run, display, remedy, extra_json)
+    conclude_run(tuned.run, display, remedy, extra_json)

@@ -18,7 +18,7 @@ PLAIN = re.compile(r"[+-]?(\d+|\d{1,3}([,_ ]\d{3})+)")
 POWER = re.compile(r"(\d+)(?:\.(\d+))?[eE]\+?(\d{1,2})")
 
 
-def whole_number(text: Any, *, option: str, least: float | None = None) -> int:
+def parse_integer(text: Any, *, option: str, least: float | None = None) -> int:
     """Parse an integer such as ``10000``, ``10,000``, ``10_000`` or ``1e4``.
 
     Raises:
@@ -41,7 +41,7 @@ def whole_number(text: Any, *, option: str, least: float | None = None) -> int:
     return value
 
 
-def share(option: str) -> Callable[[Any], float]:
+def make_fraction_parser(option: str) -> Callable[[Any], float]:
     """Return a parser for an option that takes a fraction, such as ``5%`` or ``0.05``."""
 
     def number(text: Any) -> float:
@@ -63,7 +63,7 @@ def read_rates(text: str) -> tuple[float, ...]:
 
 
 def _parse_rate(word: str) -> float:
-    value = share("--rates")(word)
+    value = make_fraction_parser("--rates")(word)
     if not 0 < value < 1:
         raise BadParameter(f"--rates: {word} is not between 0 % and 100 %; write 3% or 0.03")
     return value
@@ -112,10 +112,10 @@ def _make_diagonal_noise(noise_levels: list[float]) -> list[list[float]]:
 
 def _read_rows(option: str, text: str, size: int | None = None) -> list[list[float | None]]:
     """Read rows of numbers from the text, or else from the file that the text names. Empty cells are None."""
-    from ..io.tables.matrices import names_file, read_matrix
+    from ..io.tables.matrices import is_matrix_file, read_matrix
 
     try:
-        if not names_file(text) and "/" not in text:
+        if not is_matrix_file(text) and "/" not in text:
             try:
                 return _parse_rows(text)
             except ValueError:

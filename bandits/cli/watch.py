@@ -16,7 +16,7 @@ from rich.console import Console, Group, RenderableType
 from rich.live import Live
 from rich.text import Text
 
-from ..analysis.plots.heights import height_of
+from ..analysis.plots.heights import choose_axis_top
 from ..analysis.results.cells import CellInfo, by_environment
 from ..analysis.results.log import Curve, Log, load_regret
 from ..errors import UsageError
@@ -30,7 +30,7 @@ _ABANDONED_AFTER_S = 10.0  # stop watching a run that has looked abandoned for t
 
 
 @dataclass(frozen=True)
-class Look:
+class Snapshot:
     """A run at one moment.
 
     Attributes:
@@ -87,22 +87,22 @@ def watch(run: str | Path, *, pause: float = 2.0) -> None:
         print_summary(last.log, last.log.summary())
 
 
-def look(run: str | Path) -> Look:
+def read_snapshot(run: str | Path) -> Snapshot:
     """Read the finished part of a run."""
     log = load_regret(run)
     if log.folder is None:
         raise UsageError(f"{run} matches {len(log.folders)} runs: choose one to watch")
     status = str(log.folder.facts()["status"])
-    return Look(log, status, {info.cell: log.curve(info) for info in log.cells})
+    return Snapshot(log, status, {info.cell: log.curve(info) for info in log.cells})
 
 
-def _poll(run: str | Path, pause: float) -> Iterator[Look]:
+def _poll(run: str | Path, pause: float) -> Iterator[Snapshot]:
     """Poll a run until it is over or abandoned."""
     done = -1
     last_active = time.monotonic()
     while True:
         started = time.monotonic()
-        snapshot = look(run)
+        snapshot = read_snapshot(run)
         yield snapshot
         if snapshot.done != done or snapshot.log.folder is None or not snapshot.log.folder.is_abandoned():
             done, last_active = snapshot.done, started  # the run is still active
@@ -111,14 +111,14 @@ def _poll(run: str | Path, pause: float) -> Iterator[Look]:
         time.sleep(max(pause, 4 * (time.monotonic() - started)))  # reading must not slow the run down
 
 
-def _draw_live(console: Console, snapshots: Iterator[Look]) -> Iterator[Look]:
+def _draw_live(console: Console, snapshots: Iterator[Snapshot]) -> Iterator[Snapshot]:
     with Live(console=console, auto_refresh=False, transient=True) as live:
         for page, snapshot in enumerate(snapshots):
             live.update(render(snapshot, console.width, console.height, page), refresh=True)
             yield snapshot
 
 
-def render(now: Look, width: int, height: int, page: int = 0) -> RenderableType:
+def render(now: Snapshot, width: int, height: int, page: int = 0) -> RenderableType:
     """Render as many environments as fit, with their curves; page by page if there are more.
 
     Args:
@@ -144,12 +144,12 @@ def render(now: Look, width: int, height: int, page: int = 0) -> RenderableType:
     return Group(*parts)
 
 
-def _render_panel(snapshot: Look, cells: list[CellInfo], width: int, height: int) -> Iterator[Text]:
+def _render_panel(snapshot: Snapshot, cells: list[CellInfo], width: int, height: int) -> Iterator[Text]:
     known = {info.agent: snapshot.curves[info.cell] for info in cells if snapshot.curves[info.cell].replications}
     colours = {info.agent: COLOURS[i % len(COLOURS)] for i, info in enumerate(cells)}
     if known:
         bound = cells[0].bound
-        top, _ = height_of({agent: curve.mean for agent, curve in known.items()})
+        top, _ = choose_axis_top({agent: curve.mean for agent, curve in known.items()})
         log_t = bound is not None and len(bound.starts) == 1
         lines = {agent: (curve.t, curve.mean) for agent, curve in known.items()}
         yield plot(lines, colours, top=top, width=width, height=height, log_t=log_t)
@@ -169,7 +169,7 @@ def _describe_cell(info: CellInfo, curve: Curve) -> str:
     return f"{info.agent}  {reached}  ({curve.replications:,} of {info.replications:,})"
 
 
-def _print_progress(snapshot: Look) -> None:
+def _print_progress(snapshot: Snapshot) -> None:
     """Print the progress of the run in plain lines."""
     say(snapshot.head())
     if snapshot.status == "running":

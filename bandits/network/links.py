@@ -228,7 +228,7 @@ def transmit(
     return arrives
 
 
-def bits_of(values: NDArray[Any]) -> int:
+def count_bits(values: NDArray[Any]) -> int:
     """Return the size of an array in bits: a number has the width of its type, and a boolean has 1 bit.
 
     Raises:
@@ -299,7 +299,7 @@ class Links:
                 f"values must have the shape ({n_learners}, ..., {size}), got {values.shape}: put the learner first "
                 "and the replication last"
             )
-        return bits_of(values) // self.messages.size
+        return count_bits(values) // self.messages.size
 
     def find_faults(self, t: int) -> Faults:
         """Return the faults that the messages of round t meet."""

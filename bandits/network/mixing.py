@@ -49,7 +49,7 @@ def compute_metropolis_weights(links: Edges, has_own_weight: BoolArray) -> Edges
 
 
 @kernel
-def flows(weights: FloatArray, pairs: IntArray, arrives: BoolArray, values: FloatArray) -> FloatArray:
+def compute_flows(weights: FloatArray, pairs: IntArray, arrives: BoolArray, values: FloatArray) -> FloatArray:
     """Return ``(W - I) values`` for values (N, n, B), over the links (E, 2) with weights (E,) that work, (E, B)."""
     change = np.zeros_like(values)
     weight = np.empty(values.shape[2])
@@ -146,7 +146,7 @@ class Mixer:
         self._arrives = self._links.carry(t, self._pairs, self._links.row_bits(table), both_ways=True)
         if self._links.schedule is not None:
             return compute_varying_flows(self._pairs, self._arrives, table)
-        return flows(self._pair_weights, self._pairs, self._arrives, table)
+        return compute_flows(self._pair_weights, self._pairs, self._arrives, table)
 
     def exchanged(self) -> BoolArray:
         """Return whether any link of each learner worked in the step that began last, shape (N, B)."""

@@ -25,11 +25,11 @@ from ..interfaces import supports
 from ..registry import entries
 from ..scheduler.gpus import DEFAULT_KERNELS
 from ..simulation.cell import LeftOut
-from ..simulation.sizes import MAX_REPLICATIONS, common, declared, whole
-from ..simulation.specs import Spec, alike, key_of, only_known
-from ..simulation.sweeps import check_targets, expanded, rows_of
+from ..simulation.sizes import MAX_REPLICATIONS, check_common_fields, check_integer, check_specs
+from ..simulation.specs import Spec, are_equal_declarations, check_known_fields, compute_key
+from ..simulation.sweeps import check_targets, expand_specs, parse_sweep
 from . import NOISE_VERSION
-from .trials.cells import Training, TrainingCell, TrialCell, properties_of
+from .trials.cells import Training, TrainingCell, TrialCell, read_trial_properties
 from .trials.interfaces import SupportsCheck, SupportsRun
 
 if TYPE_CHECKING:
@@ -110,13 +110,13 @@ class NeuralExperiment:
                 f"smoke may contain {', '.join(_SMOKE_FIELDS)} and parameters such as '*.steps'; got {unknown[0]!r}"
             )
         vars(self).update(
-            common(self.name, self.replications, self.seed),
-            trials=declared("trial", self.trials, self.name),
-            keep=whole("keep", self.keep, 0, MAX_REPLICATIONS),
+            check_common_fields(self.name, self.replications, self.seed),
+            trials=check_specs("trial", self.trials, self.name),
+            keep=check_integer("keep", self.keep, 0, MAX_REPLICATIONS),
         )
         for name in _MARKED_TRIAL_FIELDS:
             specs = getattr(self, name)
-            vars(self)[name] = declared("trial", specs, self.name) if specs else ()
+            vars(self)[name] = check_specs("trial", specs, self.name) if specs else ()
 
     def replace(self, **changes: Any) -> NeuralExperiment:
         """Return a copy with some fields replaced."""
@@ -148,7 +148,7 @@ class NeuralExperiment:
             BadParameter: The target is not in this experiment, there is no value, or a row does not have one value for
                 each parameter.
         """
-        return self._with_rows(rows_of(target, values))
+        return self._with_rows(parse_sweep(target, values))
 
     def _with_rows(self, rows: Sequence[Mapping[str, Any]]) -> NeuralExperiment:
         """Replace each trial that the targets name by one trial for each row of values."""
@@ -158,8 +158,8 @@ class NeuralExperiment:
 
         def changed(specs: Sequence[Spec]) -> list[Spec]:
             """Set the values. Trials that differed in these parameters alone become one."""
-            new = expanded(specs, rows)
-            return list({key_of({spec.name: spec.identity}): spec for spec in new}.values())
+            new = expand_specs(specs, rows)
+            return list({compute_key({spec.name: spec.identity}): spec for spec in new}.values())
 
         chosen: dict[str, Sequence[Spec]] = dict.fromkeys(
             _MARKED_TRIAL_FIELDS, ()
@@ -280,7 +280,7 @@ class NeuralExperiment:
 
         for full in candidates:
             for size, version in (("full", full), ("smoke", full.smoked())):
-                if alike(version.replace(**sizes).as_json()["trials"], declared["trials"]):
+                if are_equal_declarations(version.replace(**sizes).as_json()["trials"], declared["trials"]):
                     return paths | {size: True} | sizes
         return None
 
@@ -325,7 +325,7 @@ class NeuralExperiment:
             raise BadParameter(f"trial {spec.label} has no method run(batch)")
         if supports(built, SupportsCheck):
             built.check()
-        properties_of(spec)
+        read_trial_properties(spec)
         return TrialCell(spec, self.seed, self.replications, self.keep)
 
     def cells(self) -> list[TrialCell]:
@@ -349,7 +349,7 @@ class NeuralExperiment:
         Raises:
             UsageError: Torch, safetensors or a library of a trial is not installed.
         """
-        from .devices import device_for, need_packages, need_torch
+        from .devices import choose_device, need_packages, need_torch
         from .training.training_job import TrainingJob
         from .trials.job import TrialJob
 
@@ -362,7 +362,7 @@ class NeuralExperiment:
         for cell in cells:
             if isinstance(cell, TrialCell):
                 need_packages(f"trial '{cell.trial.name}'", *cell.libraries)
-                device = device_for(settings, cell.gpus)
+                device = choose_device(settings, cell.gpus)
                 share = 0.0 if device == "cpu" else settings.gpus_per_job or cell.gpus
                 kernels = DEFAULT_KERNELS if device == "cpu" else settings.kernels
                 largest_share = max(largest_share, share)
@@ -393,7 +393,7 @@ class NeuralExperiment:
     def from_json(data: Mapping[str, Any]) -> NeuralExperiment:
         """Read the output of `as_json`."""
         fields: dict[str, Any] = {name: data[name] for name in ("name", "summary", "replications", "seed", "keep")}
-        only_known(data, (*fields, "kind", "trials", *_MARKED_TRIAL_FIELDS, "claim"), "the experiment")
+        check_known_fields(data, (*fields, "kind", "trials", *_MARKED_TRIAL_FIELDS, "claim"), "the experiment")
         for name in (
             "trials",
             *_MARKED_TRIAL_FIELDS,

@@ -25,15 +25,15 @@ def seed_everything(seed: int) -> None:
     random.seed(seed)
 
 
-def states(device: torch.device) -> tuple[list[Tensor], str]:
+def get_generator_states(device: torch.device) -> tuple[list[Tensor], str]:
     """Return the states of the global generators: torch's, the CPU's first, and NumPy's and Python's as text."""
     gpus = torch.cuda.get_rng_state_all() if device.type == "cuda" else []
     name, key, *rest = np.random.get_state()  # noqa: NPY002 - trials may draw from it
     return [torch.get_rng_state(), *gpus], json.dumps([random.getstate(), [name, np.asarray(key).tolist(), *rest]])
 
 
-def put_back(generators: Sequence[Tensor], text: str | None) -> None:
-    """Restore the result of `states`, for the visible GPUs. Generators that a checkpoint lacks stay as they are."""
+def restore_generators(generators: Sequence[Tensor], text: str | None) -> None:
+    """Restore the result of `get_generator_states`, for the visible GPUs. Generators that a checkpoint lacks stay as they are."""
     for on_cpu in generators[:1]:
         torch.set_rng_state(on_cpu)
     for i, on_gpu in enumerate(generators[1 : 1 + torch.cuda.device_count()]):

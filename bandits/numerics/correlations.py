@@ -56,7 +56,7 @@ def _factorise(positions: FloatArray, root: FloatArray) -> None:
 
 
 @kernel
-def correlated(root: FloatArray, normals: FloatArray, out: FloatArray) -> None:
+def correlate_normals(root: FloatArray, normals: FloatArray, out: FloatArray) -> None:
     """Write the correlated draws ``root @ normals``; normals and out are (K, B)."""
     out.fill(0.0)
     for k in range(root.shape[0]):

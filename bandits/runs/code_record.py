@@ -24,7 +24,7 @@ from ..io.store.run_folder import RunFolder
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
-from ..simulation.definitions import Name, definitions_of, specs_of
+from ..simulation.definitions import Name, find_cell_definitions, list_cell_specs
 from .code_state import NOTEBOOK, CodeState, deduplicate_sources, read_code_states, read_sources
 
 
@@ -60,7 +60,7 @@ class PresentCode:
         """Return the entries ``user_code`` of run.json for cells that this code plays."""
         keys = defaultdict(list)
         for cell in cells if self.states else ():
-            for name in definitions_of(cell):
+            for name in find_cell_definitions(cell):
                 keys[name].append(cell.key)
         return [
             {
@@ -145,9 +145,9 @@ class StoredCode:
 
         With ``resuming``, the present code need only have played part of the cell: an earlier replay accepted it.
         """
-        specs = specs_of(cell)
+        specs = list_cell_specs(cell)
         registered = [(entry.kind, entry.name) for spec in specs for entry in spec.entries]
-        for kind, name in dict.fromkeys([*registered, *definitions_of(cell)]):
+        for kind, name in dict.fromkeys([*registered, *find_cell_definitions(cell)]):
             entries = self._entries.get(("" if self._is_search else cell.key, kind, name), [])
             state = present.states.get((kind, name))
             if state is None:

@@ -15,11 +15,11 @@ from typing import cast
 from ..errors import PlayError, PluginError
 from ..io.plugins.files import plugins
 from ..io.plugins.fingerprint import Fingerprint, fingerprint
-from ..io.plugins.sources import Source, is_installed, loaded_modules, local_sources, read_module_sources
+from ..io.plugins.sources import Source, is_installed, read_loaded_modules, read_local_sources, read_module_sources
 from ..registry import Kind, find
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
-from ..simulation.definitions import CLASS, Name, definitions_in, list_declared_specs
+from ..simulation.definitions import CLASS, Name, find_definitions, list_declared_specs
 
 NOTEBOOK = ""  # the folder of code that lies in no file
 _UNKNOWN = Fingerprint(None, [], [])
@@ -43,7 +43,7 @@ def read_code_states(experiment: Declaration, call_isolated: IsolatedCall) -> di
 
     Registered definitions are fingerprinted in a worker.
     """
-    definitions = definitions_in(list_declared_specs(experiment))
+    definitions = find_definitions(list_declared_specs(experiment))
     fingerprints = {
         name: fingerprint(definition.target) for name, definition in definitions.items() if name[0] == CLASS
     }
@@ -62,9 +62,9 @@ def find_diverged_modules(experiment: Declaration, call_isolated: IsolatedCall) 
     A worker imports a module from its file. So the worker sees edits that were not reloaded here, and misses variables
     that were set from outside the module.
     """
-    definitions = definitions_in(list_declared_specs(experiment)).values()
+    definitions = find_definitions(list_declared_specs(experiment)).values()
     used = {module for definition in definitions for module in fingerprint(definition.target).modules}
-    modules = [source.module for source in loaded_modules() if source.module in used] if used else []
+    modules = [source.module for source in read_loaded_modules() if source.module in used] if used else []
     if not modules:
         return []
 
@@ -122,7 +122,7 @@ def _read_module_sources(module: str) -> Sequence[Source]:
 def read_sources(file: Path) -> Sequence[Source]:
     """Read a file with its local imports. An unreadable file, such as a piped script, has no sources."""
     with suppress(OSError, PluginError):
-        return local_sources(file)
+        return read_local_sources(file)
     return ()
 
 

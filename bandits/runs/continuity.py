@@ -19,11 +19,11 @@ from ..scheduler.run_jobs import Failure
 from ..scheduler.settings import Settings
 from ..version import __version__
 from .code_record import PresentCode
-from .declarations import Planned, begun_by, read_declaration
+from .declarations import ExperimentPlan, describe_first_version, read_declaration
 from .staleness import StalenessCheck, list_run_inputs
 
 
-class Continued(NamedTuple):
+class CellSplit(NamedTuple):
     """The cells of a stored run, split into those that can be resumed and those that have changed.
 
     Attributes:
@@ -39,7 +39,7 @@ class Continued(NamedTuple):
     described: bool
 
 
-def continued(folder: RunFolder, facts: Mapping[str, Any], plan: Planned) -> Continued:
+def split_resumable_cells(folder: RunFolder, facts: Mapping[str, Any], plan: ExperimentPlan) -> CellSplit:
     """Split the cells of a stored run by whether this version still plans them as recorded.
 
     Args:
@@ -55,19 +55,19 @@ def continued(folder: RunFolder, facts: Mapping[str, Any], plan: Planned) -> Con
 
     planned_keys = {cell.key for cell in plan.cells}
     if facts.get("cells_outdated"):  # an update was killed between run.json and cells.parquet
-        return Continued(plan.cells, {}, plan.table, described=False)
+        return CellSplit(plan.cells, {}, plan.table, described=False)
     try:
         recorded = folder.cells()
     except RunFolderError as error:
         if folder.logged_cells() - planned_keys:
-            raise RunFolderError(f"{error}, but only with {begun_by(facts)}, which started the run") from error
-        return Continued(plan.cells, {}, plan.table, described=False)
+            raise RunFolderError(
+                f"{error}, but only with {describe_first_version(facts)}, which started the run"
+            ) from error
+        return CellSplit(plan.cells, {}, plan.table, described=False)
 
     rows = {row["cell"]: row for row in recorded.to_pylist()}
     reasons = {(pair.environment, pair.agent): pair.reason for pair in plan.left_out}
-    default_reason = (
-        f"it has changed since {begun_by(facts)}, which started the run: resume with that version, or start a new run"
-    )
+    default_reason = f"it has changed since {describe_first_version(facts)}, which started the run: resume with that version, or start a new run"
     others = {}
     for key, row in rows.items():
         if key not in planned_keys and row.get("kind") != "training":
@@ -77,10 +77,10 @@ def continued(folder: RunFolder, facts: Mapping[str, Any], plan: Planned) -> Con
     unchanged = plan.table.filter(pa.array([key in rows for key in plan.table["cell"].to_pylist()], pa.bool_()))
     changed_rows = recorded.filter(pa.array([key not in planned_keys for key in rows], pa.bool_()))
     table = pa.concat_tables([unchanged, changed_rows], promote_options="default")
-    return Continued([cell for cell in plan.cells if cell.key in rows], others, table, described=True)
+    return CellSplit([cell for cell in plan.cells if cell.key in rows], others, table, described=True)
 
 
-def changed(
+def find_irreproducible_cells(
     folder: RunFolder,
     facts: Mapping[str, Any],
     jobs: Sequence[Job],
@@ -102,7 +102,7 @@ def changed(
         code: The user's code as it is now, if that is known already.
 
     Returns:
-        Label and reason of each such cell, by key, like `Continued.others`.
+        Label and reason of each such cell, by key, like `CellSplit.others`.
     """
     check = StalenessCheck(folder, facts, code or PresentCode.of(read_declaration(facts["experiment"]), apart), apart)
     parts = {job.key: folder.parts(job.key) for job in jobs}
@@ -110,14 +110,14 @@ def changed(
 
     remedy = f"run the study again with --out {folder.place}" if can_be_updated(facts) else "start a new run"
     if facts["versions"].get("bandits") != __version__:
-        remedy = f"resume it with {begun_by(facts)}, or {remedy}"
+        remedy = f"resume it with {describe_first_version(facts)}, or {remedy}"
     return {
         job.key: (job.label, f"it does not reproduce its finished replications ({reason}): {remedy}")
         for job, reason in check.find_discontinued(begun, progress)
     }
 
 
-def check_sample(
+def check_search_resumable(
     folder: RunFolder, facts: Mapping[str, Any], jobs: Sequence[Job], settings: Settings, progress: Progress
 ) -> None:
     """Refuse to resume a search whose new trials would not be comparable with its finished trials.
@@ -125,7 +125,7 @@ def check_sample(
     Args:
         folder: The run folder.
         facts: The entries of run.json.
-        jobs: A sample of the finished jobs, replayed under the same conditions as in `changed`.
+        jobs: A sample of the finished jobs, replayed under the same conditions as in `find_irreproducible_cells`.
         settings: The time limit of a replay.
         progress: Gets a message before a replay.
 
@@ -146,7 +146,7 @@ def check_sample(
         )
 
 
-def lacking(folder: RunFolder, others: Mapping[str, tuple[str, str]], replications: int) -> list[Failure]:
+def list_resume_failures(folder: RunFolder, others: Mapping[str, tuple[str, str]], replications: int) -> list[Failure]:
     """Return a failure for each incomplete cell that cannot be resumed.
 
     Args:

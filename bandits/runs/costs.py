@@ -10,19 +10,19 @@ from pathlib import Path
 from statistics import fmean
 from typing import Any
 
-from ..analysis.results.grouping import grouped
+from ..analysis.results.grouping import group_by
 from ..errors import UsageError
 from ..scheduler.backends import choose_backend
 from ..scheduler.declaration import Declaration
-from ..scheduler.gpus import slots_of
+from ..scheduler.gpus import list_gpu_slots
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import Estimate, Job
 from ..scheduler.progress import Progress, SilentProgress
 from ..scheduler.settings import Settings
-from ..scheduler.task_queue import SHORT_SECONDS, cut, task_seconds
+from ..scheduler.task_queue import SHORT_SECONDS, choose_task_seconds, split_into_tasks
 from ..simulation.cell import Cell
 from ..text.wording import file_size
-from .declarations import planned
+from .declarations import plan_experiment
 
 MOST_MEASURED = 100  # cells; in a larger run, a sample of each agent and environment is measured
 PATIENCE_S = 30.0  # for all cells together, and no more than a second for one
@@ -89,7 +89,7 @@ def predict(
     measure = measure_trials if neural else _measure_simulations
 
     with IsolatedCall.of(settings, progress) as call_isolated:
-        jobs = experiment.jobs(planned(experiment, call_isolated).cells, settings, batch)
+        jobs = experiment.jobs(plan_experiment(experiment, call_isolated).cells, settings, batch)
         jobs = [job for job in jobs if missing is None or missing[job.key]]
         estimates, measured = measure(jobs, call_isolated, progress)
     estimates = _measure_short_kinds_once(jobs, estimates)
@@ -100,7 +100,7 @@ def predict(
     seconds = sum(CELL_S + estimate.once + len(share) * estimate.seconds for _, share, estimate in work)
 
     serial = choose_backend(settings, seconds) == "serial"
-    gpus = len(set(slots_of(max(job.gpus for job in jobs))))  # processes that share a GPU take turns
+    gpus = len(set(list_gpu_slots(max(job.gpus for job in jobs))))  # processes that share a GPU take turns
     workers = 1 if serial else min(settings.worker_count, gpus or settings.worker_count)
     tasks, longest = _predict_tasks(work, seconds, workers)
     warm_ups = [estimate.warm_up for estimate in measured]  # in each process that plays the environment or trial
@@ -125,7 +125,7 @@ def _measure_simulations(
     jobs: Sequence[Any], call_isolated: IsolatedCall, progress: Progress
 ) -> tuple[list[Estimate], list[Estimate]]:
     """Time some rounds of simulations. Return an estimate for each job, and the estimates that were measured."""
-    groups = grouped(range(len(jobs)), lambda i: (jobs[i].cell.agent.name, jobs[i].cell.environment.name))
+    groups = group_by(range(len(jobs)), lambda i: (jobs[i].cell.agent.name, jobs[i].cell.environment.name))
     chosen = _choose_cells_to_measure(groups, len(jobs))
     patience = min(1.0, PATIENCE_S / len(chosen))
 
@@ -167,9 +167,9 @@ def _predict_tasks(work: Sequence[tuple[Job, range, Estimate]], remaining_s: flo
             longest = max(longest, len(share[: estimate.grain]) * estimate.seconds)
             share = share[estimate.grain :]
 
-        target = task_seconds(remaining_s - seconds / 2, workers)
+        target = choose_task_seconds(remaining_s - seconds / 2, workers)
         if share:
-            for task in cut(job, share.start, len(share), estimate, target):
+            for task in split_into_tasks(job, share.start, len(share), estimate, target):
                 tasks += 1
                 longest = max(longest, estimate.once + task.count * estimate.seconds)
         remaining_s -= estimate.once + seconds

@@ -13,21 +13,21 @@ from typing import Any, cast
 import pyarrow as pa
 
 from ..errors import BadParameter, PlayError, RunFolderError, UsageError, in_one_line
-from ..io.plugins.trust import load_plugins_of
+from ..io.plugins.trust import load_recorded_plugins
 from ..io.store.run_folder import RunFolder
 from ..registry import find
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
 from ..scheduler.progress import Progress
-from ..simulation.classes import former_versions
+from ..simulation.classes import get_former_versions
 from ..simulation.releases import find_version, versions_differ
 from ..simulation.specs import Spec, SpecKind
 from ..version import __version__
 
 
 @dataclass(frozen=True)
-class Planned:
+class ExperimentPlan:
     """The plan of an experiment.
 
     Attributes:
@@ -41,7 +41,9 @@ class Planned:
     table: pa.Table
 
 
-def planned(experiment: Declaration, apart: IsolatedCall, *, lenient: bool = False, workers: int = 1) -> Planned:
+def plan_experiment(
+    experiment: Declaration, apart: IsolatedCall, *, lenient: bool = False, workers: int = 1
+) -> ExperimentPlan:
     """Plan an experiment, which constructs its agents and environments.
 
     An agent whose constructor crashes or hangs is still planned. Only that agent's cells fail, when they are played.
@@ -65,7 +67,7 @@ def planned(experiment: Declaration, apart: IsolatedCall, *, lenient: bool = Fal
         if len(broken) == len(agents):  # then the environment is to blame, or nothing is left to play
             raise
         cells, left_out, description = apart(activity, _plan_in_worker, experiment, lenient, workers, broken)
-    return Planned(cells, left_out, pa.Table.from_pylist(*description))  # made here: it imports pandas
+    return ExperimentPlan(cells, left_out, pa.Table.from_pylist(*description))  # made here: it imports pandas
 
 
 def _crashes_worker(experiment: Declaration, call_isolated: IsolatedCall) -> bool:
@@ -121,7 +123,7 @@ def reopen(place: str | Path, progress: Progress | None = None) -> tuple[RunFold
     """
     folder = RunFolder.open(place)
     facts = folder.facts()
-    for line in load_plugins_of(facts, folder.place):
+    for line in load_recorded_plugins(facts, folder.place):
         if progress is not None:
             progress.say(line)
 
@@ -143,12 +145,12 @@ def reopen(place: str | Path, progress: Progress | None = None) -> tuple[RunFold
     if facts.get("streams") != current:
         raise RunFolderError(
             f"{place} was written with random streams of version {facts.get('streams')}, and bandits {__version__} has "
-            f"version {current}: use {begun_by(facts)}"
+            f"version {current}: use {describe_first_version(facts)}"
         )
     return folder, facts, experiment
 
 
-def begun_by(facts: Mapping[str, Any]) -> str:
+def describe_first_version(facts: Mapping[str, Any]) -> str:
     """Name the version that started a run, with the commit if the version number equals the present number."""
     version = facts["versions"].get("bandits", "of the time")
     if version == __version__ and facts.get("commit"):
@@ -196,7 +198,7 @@ def _list_candidate_versions(spec: Spec, release: str) -> list[Spec]:
     release = spec.release or release
     candidates = [spec]
     if spec.version is None:
-        candidates += [replace(spec, version=version) for version in sorted(former_versions(entry.target))]
+        candidates += [replace(spec, version=version) for version in sorted(get_former_versions(entry.target))]
 
     with suppress(UsageError):  # planning will report the error
         version = find_version(entry, release) if spec.version is None else spec.version

@@ -19,11 +19,11 @@ from ..analysis.results.log import Log, load_regret
 from ..analysis.statistics.comparison import cost_sign
 from ..errors import BadParameter, NotLogged
 from ..io.store.run_folder import TUNING, RunFolder
-from ..scheduler.processes import stop_workers_here
+from ..scheduler.processes import exit_if_worker_importing
 from ..simulation.cell import Cell
 from ..simulation.experiment import Experiment
-from ..simulation.specs import Spec, key_of
-from ..simulation.values import inside
+from ..simulation.specs import Spec, compute_key
+from ..simulation.values import format_parameters
 from .run import Run
 from .update import Request, check_updatable, update
 
@@ -120,7 +120,7 @@ def tune_and_run(study: Experiment, tuning: Tuning, out: str | Path | None, requ
     Raises:
         UsageError: The study cannot be tuned, or the folder holds something else.
     """
-    stop_workers_here()
+    exit_if_worker_importing()
     tuning_experiment = tuning.experiment_for(study)
     for spec in (*study.agents, *study.environments):
         _ = spec.parameters  # a mistake in an agent that is not tuned shows now, not after the tuning
@@ -156,14 +156,14 @@ def group_settings_by_agent(study: Experiment) -> list[list[Spec]]:
     """Group the agents of a study that differ in their parameters only. Titles and groups tell agents apart."""
     groups: dict[Hashable, list[Spec]] = {}
     for spec in study.agents:
-        title = spec.title and spec.title.removesuffix(f"({inside(spec.changed)})")
+        title = spec.title and spec.title.removesuffix(f"({format_parameters(spec.changed)})")
         names = tuple((entry.name, entry.version) for entry in spec.entries)  # also of the learner in gossip
         groups.setdefault((names, title, spec.groups), []).append(spec)
     return list(groups.values())
 
 
 def _hash_spec(spec: Spec) -> str:
-    return key_of({spec.kind: spec.identity})
+    return compute_key({spec.kind: spec.identity})
 
 
 def _choose_metric(log: Log, asked: str | None) -> str:

@@ -10,9 +10,9 @@ import pyarrow as pa
 from ..analysis.results.log import Log
 from ..errors import BadParameter
 from ..scheduler.settings import Settings
-from ..simulation.cell import left_out_lines
+from ..simulation.cell import format_skipped_pairs
 from ..simulation.experiment import Experiment
-from ..simulation.job import jobs_of
+from ..simulation.job import make_jobs
 from ..simulation.specs import Spec
 from .progress_line import progress_line
 
@@ -97,12 +97,12 @@ def play_here(experiment: Experiment) -> Log:
             f"a log of {rows:,} rows is too large to keep in memory: record fewer rounds, such as checkpoints=20, or "
             "write it to a folder with bandits.runs.start(Experiment(...))"
         )
-    for line in left_out_lines(left_out):
+    for line in format_skipped_pairs(left_out):
         warnings.warn(line, stacklevel=3)
 
     tables = {}
     with progress_line() as show:
-        for i, job in enumerate(jobs_of(cells, Settings())):
+        for i, job in enumerate(make_jobs(cells, Settings())):
 
             def on_progress(share: float, before: int = i, label: str = job.label) -> None:
                 show((before + share) / len(cells), label)

@@ -19,15 +19,21 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ..analysis.results.cells import CellInfo, read_facts
-from ..analysis.results.grouping import grouped
-from ..analysis.results.several_runs import facts_together, joined, plugin_hashes, release_of, union
+from ..analysis.results.grouping import group_by
+from ..analysis.results.several_runs import (
+    combine_run_metadata,
+    find_equivalent_release,
+    join_cells,
+    plugin_hashes,
+    union,
+)
 from ..analysis.results.versions import get_release, infer_versions
 from ..errors import RunFolderError
-from ..io.store.parts import encode, facts_of, identity, missing_ranges, without_overlaps
+from ..io.store.parts import encode, identify_part, missing_ranges, read_table_metadata, trim_overlaps
 from ..io.store.run_folder import RunFolder
 from ..scheduler.run_jobs import total_timing
-from ..simulation.parameters import form_in_key
-from ..simulation.specs import key_of
+from ..simulation.parameters import normalise_form_for_key
+from ..simulation.specs import compute_key
 from .code_record import copy_sources
 from .staleness import list_run_inputs
 
@@ -75,7 +81,7 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
     by_place = {folder.place: facts for folder, facts in runs.items()}
     parts = infer_versions(parts, by_place)
     _warn_of_unknown_parents(parts, by_place, say)
-    cells = joined(parts)
+    cells = join_cells(parts)
     declared = sorted((facts["experiment"]["seed"], facts["experiment"]["replications"]) for facts in runs.values())
     sizes = {str(seed): replications for seed, replications in declared}  # the most of each seed
     _check_versions(cells)
@@ -89,7 +95,7 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
         for cell in cells
     ]
     sources = {source: row["cell"] for cell, row in zip(cells, rows, strict=True) for source in cell.sources}
-    facts = _facts(list(runs.values()), {source.cell: key for source, key in sources.items()})
+    facts = _merge_run_json(list(runs.values()), {source.cell: key for source, key in sources.items()})
     declared_seed = seed if len(sizes) > 1 else int(seed)  # a text such as "0+1" marks a pooled run
     facts["experiment"] |= {"replications": replications, "seed": declared_seed}
     table = pa.Table.from_pylist(rows, pa.unify_schemas([tables[0].schema, _VERSIONS]))
@@ -149,7 +155,7 @@ def _check_compatible(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:
                 "any runs together"
             )
 
-        same_version = release_of(facts) == release_of(runs[reference])
+        same_version = find_equivalent_release(facts) == find_equivalent_release(runs[reference])
         same_files = plugin_hashes(facts) <= plugin_hashes(runs[reference])
         if not (same_version and (same_files or _have_same_code(list(runs.values())))):
             raise RunFolderError(
@@ -204,8 +210,8 @@ def _get_shared_settings(facts: Mapping[str, Any]) -> dict[str, Any]:
 def _check_versions(cells: Sequence[CellInfo]) -> None:
     """Refuse an agent or environment that has one label for several versions."""
     for kind in ("agent", "environment"):
-        for label, group in grouped(cells, attrgetter(kind)).items():
-            if len({key_of(cell.versions_of(kind)) for cell in group if cell.versions_of(kind)}) > 1:
+        for label, group in group_by(cells, attrgetter(kind)).items():
+            if len({compute_key(cell.versions_of(kind)) for cell in group if cell.versions_of(kind)}) > 1:
                 raise RunFolderError(
                     f"the runs have played {label} in different versions: repeat the later run with --release, or "
                     "read both side by side with 'bandits show A B'"
@@ -253,13 +259,13 @@ def _build_cell_row(row: dict[str, Any], cell: CellInfo, sizes: Mapping[str, int
         row = row | dict.fromkeys(_BOUNDS)
     return row | {
         "upper_bound": cell.upper_bound,
-        "cell": key_of({"pooled": [(source.cell, sizes[source.seed]) for source in cell.sources]}),
+        "cell": compute_key({"pooled": [(source.cell, sizes[source.seed]) for source in cell.sources]}),
     }
 
 
-def _facts(runs: Sequence[Mapping[str, Any]], merged_key: Mapping[str, str]) -> dict[str, Any]:
+def _merge_run_json(runs: Sequence[Mapping[str, Any]], merged_key: Mapping[str, str]) -> dict[str, Any]:
     """Combine the run.json of all runs; ``merged_key`` maps the keys of their cells to the merged keys."""
-    combined = facts_together(runs, finished=False)
+    combined = combine_run_metadata(runs, finished=False)
     declared = {name: _join_specs(runs, name) for name in ("environments", "agents")}
     if len({facts["experiment"].get("release") for facts in runs}) > 1:  # each agent and environment has its own
         combined["experiment"].pop("release", None)
@@ -294,8 +300,10 @@ def _join_specs(runs: Sequence[Mapping[str, Any]], name: str) -> list[dict[str, 
         for spec in facts["experiment"][name]:
             ignored_fields = ("types", "release", "version") if "release" in spec else ("types",)
             shared = {field: value for field, value in spec.items() if field not in ignored_fields}
-            forms = {parameter: form for parameter, form in spec.get("types", {}).items() if form_in_key(form)}
-            specs.setdefault(key_of(shared | {"types": forms}), pin | spec)
+            forms = {
+                parameter: form for parameter, form in spec.get("types", {}).items() if normalise_form_for_key(form)
+            }
+            specs.setdefault(compute_key(shared | {"types": forms}), pin | spec)
     return list(specs.values())
 
 
@@ -319,14 +327,16 @@ def _copy_log(folders: Iterable[RunFolder], key: str, merged: RunFolder, merged_
     """
     parts = [(part, folder) for folder in folders for part in folder.parts(key)]
     source = {part.path: folder for part, folder in parts}
-    for part in without_overlaps(part for part, _ in parts):
+    for part in trim_overlaps(part for part, _ in parts):
         folder = source[part.path]
         if merged_key == key and part.first == part.file_first:
             data = folder.read(part.path)  # the file names its cell and replications, which stay the same
         else:
             rows = folder.read_part(part)
-            facts = facts_of(rows) if merged_key == key else {}  # `verify` needs the batches of a torch agent
+            facts = (
+                read_table_metadata(rows) if merged_key == key else {}
+            )  # `verify` needs the batches of a torch agent
             numbers = pc.add(rows["replication"], pa.scalar(offset, pa.int32()))
             rows = rows.set_column(rows.column_names.index("replication"), "replication", numbers)
-            data = encode(rows, facts | identity(merged_key, part.first + offset, part.count))
+            data = encode(rows, facts | identify_part(merged_key, part.first + offset, part.count))
         merged.write_part(merged_key, part.first + offset, part.count, data)

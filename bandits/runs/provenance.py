@@ -24,7 +24,7 @@ from typing import Any
 
 from ..io.plugins.files import plugins
 from ..io.plugins.sources import engine_digest
-from ..io.plugins.trust import signature
+from ..io.plugins.trust import sign_plugin
 from ..io.plugins.user_code import definitions
 from ..io.store.run_json import SCHEMA_VERSION
 from ..version import __version__
@@ -35,7 +35,7 @@ _LIBRARIES = ("numpy", "scipy", "numba", "pyarrow", "pandas", "ray", "cma", "opt
 _engine_at_start = engine_digest()
 
 
-def code_states(facts: Mapping[str, Any] | None = None) -> list[str]:
+def list_code_hashes(facts: Mapping[str, Any] | None = None) -> list[str]:
     """Return the hash of every state of the code that may have played a run: recorded states, and current states.
 
     This process runs the sources as they were at import. A worker that starts later sees any edits since then.
@@ -46,15 +46,15 @@ def code_states(facts: Mapping[str, Any] | None = None) -> list[str]:
 
     hashes = [source.sha256 for plugin in plugins() for source in plugin.sources]
     current = {
-        json.dumps([engine, versions(), *hashes], sort_keys=True) for engine in (_engine_at_start, engine_digest())
+        json.dumps([engine, read_versions(), *hashes], sort_keys=True) for engine in (_engine_at_start, engine_digest())
     }
     return sorted(recorded | {hashlib.sha256(state.encode()).hexdigest() for state in current})
 
 
 def list_engine_hashes(facts: Mapping[str, Any] | None = None) -> list[str]:
-    """Return `code_states` of the package and the libraries alone, without the user's code."""
+    """Return `list_code_hashes` of the package and the libraries alone, without the user's code."""
     recorded = set() if facts is None else set(facts.get("engine", [UNKNOWN]))
-    current = {json.dumps([engine, versions()], sort_keys=True) for engine in (_engine_at_start, engine_digest())}
+    current = {json.dumps([engine, read_versions()], sort_keys=True) for engine in (_engine_at_start, engine_digest())}
     return sorted(recorded | {hashlib.sha256(state.encode()).hexdigest() for state in current})
 
 
@@ -63,9 +63,9 @@ def is_same_engine(facts: Mapping[str, Any]) -> bool:
     return len(list_engine_hashes(facts)) == 1
 
 
-def plays_on(facts: Mapping[str, Any]) -> bool:
+def is_same_code(facts: Mapping[str, Any]) -> bool:
     """Return whether the whole run was certainly played by the code that is loaded now."""
-    states = code_states(facts)
+    states = list_code_hashes(facts)
     return len(states) == 1 and states != [UNKNOWN]
 
 
@@ -83,27 +83,27 @@ def describe_start(declaration: Mapping[str, Any], stream_version: int) -> dict[
         "id": uuid.uuid4().hex,
         "started": datetime.now(UTC).isoformat(timespec="seconds"),
         "plugins": [],
-        "versions": versions(),
-        "commit": commit(),
-        "machine": machine(),
+        "versions": read_versions(),
+        "commit": read_commit(),
+        "machine": describe_machine(),
     }
 
 
-def plugin_facts() -> list[dict[str, Any]]:
+def describe_plugins() -> list[dict[str, Any]]:
     """Return the path, hash and signature of the plug-ins, and path and hash of the local modules that they import."""
     return [
         {
             "path": plugin.path,
             "sha256": plugin.sources[0].sha256,
             "imports": [{"path": source.path, "sha256": source.sha256} for source in plugin.sources[1:]],
-            "seal": signature(plugin.path),
+            "seal": sign_plugin(plugin.path),
         }
         for plugin in plugins()
     ]
 
 
 @cache
-def versions() -> Mapping[str, str]:
+def read_versions() -> Mapping[str, str]:
     """Return the versions of the package, Python, the libraries that may affect results, and installed plug-ins."""
     by_name = {"bandits": __version__, "python": platform.python_version()}
     for name in _LIBRARIES:
@@ -113,7 +113,7 @@ def versions() -> Mapping[str, str]:
     return by_name | {dist.name: dist.version for dist in installed}
 
 
-def machine() -> dict[str, Any]:
+def describe_machine() -> dict[str, Any]:
     """Return the operating system, the architecture, the number of cores and the Python implementation."""
     return {
         "system": platform.system(),
@@ -123,7 +123,7 @@ def machine() -> dict[str, Any]:
     }
 
 
-def commit() -> str | None:
+def read_commit() -> str | None:
     """Return the commit of the package's checkout, with "-dirty" after edits, or the commit of an install from git."""
     root = Path(__file__).resolve().parents[2]
     if not (root / ".git").exists():

@@ -10,7 +10,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ..errors import RunFolderError
-from ..io.store.parts import Part, encode, facts_of, identity, missing_ranges
+from ..io.store.parts import Part, encode, identify_part, missing_ranges, read_table_metadata
 from ..io.store.run_folder import RunFolder
 from .code_record import copy_sources
 
@@ -82,15 +82,17 @@ def _copy_replications(archive: RunFolder, part: Part, wanted: range, folder: Ru
     """Copy some replications of a part with their tensors, unless they cannot be taken out of their batches."""
     rows = archive.read_part(part)
     is_whole = wanted == range(part.file_first, part.last + 1)
-    if not is_whole and "batches" in facts_of(rows) and "metric" not in rows.column_names:
+    if not is_whole and "batches" in read_table_metadata(rows) and "metric" not in rows.column_names:
         return  # the actions of a torch agent depend on its batch
 
     def encode_wanted(table: pa.Table) -> bytes:
         numbers = table["replication"]
         inside = pc.and_(pc.greater_equal(numbers, wanted.start), pc.less(numbers, wanted.stop))
-        return encode(table.filter(inside), facts_of(table) | identity(part.cell, wanted.start, len(wanted)))
+        return encode(
+            table.filter(inside), read_table_metadata(table) | identify_part(part.cell, wanted.start, len(wanted))
+        )
 
     if (tensors := archive.read_tensors(part)) is not None:
         folder.write_tensors(part.cell, wanted.start, len(wanted), encode_wanted(tensors))
-    data = archive.read(part.path) if is_whole and facts_of(rows) else encode_wanted(rows)
+    data = archive.read(part.path) if is_whole and read_table_metadata(rows) else encode_wanted(rows)
     folder.write_part(part.cell, wanted.start, len(wanted), data)

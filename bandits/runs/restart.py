@@ -11,8 +11,8 @@ from ..io.plugins.inputs import find_change
 from ..io.store.run_folder import RunFolder
 from ..scheduler.declaration import Declaration
 from ..scheduler.settings import Settings
-from ..simulation.specs import alike
-from .provenance import plays_on
+from ..simulation.specs import are_equal_declarations
+from .provenance import is_same_code
 from .staleness import list_run_inputs
 
 
@@ -38,7 +38,7 @@ def is_restart(experiment: Declaration, out: str | Path, settings: Settings) -> 
     return (
         "sequential" not in facts
         and tuple(facts.get("part", ())) == tuple(settings.part or ())
-        and alike(json.loads(json.dumps(experiment.as_json())), facts["experiment"])
-        and plays_on(facts)
+        and are_equal_declarations(json.loads(json.dumps(experiment.as_json())), facts["experiment"])
+        and is_same_code(facts)
         and not (change and change.is_new_data)
     )

@@ -22,18 +22,18 @@ from ..io.store.run_folder import RunFolder, warn_of_failures
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
-from ..scheduler.processes import held_back, stop_workers_here, terminate_as_interrupt
+from ..scheduler.processes import defer_signals, exit_if_worker_importing, terminate_as_interrupt
 from ..scheduler.progress import Progress, bars_on_terminal
 from ..scheduler.run_jobs import Failure, JobSource, Outcome, run_jobs, total_timing
 from ..scheduler.settings import Settings
-from ..simulation.cell import left_out_lines
-from ..simulation.specs import alike
+from ..simulation.cell import format_skipped_pairs
+from ..simulation.specs import are_equal_declarations
 from ..version import __version__
 from .code_record import PresentCode
-from .continuity import changed, continued, lacking
+from .continuity import find_irreproducible_cells, list_resume_failures, split_resumable_cells
 from .costs import check_room
-from .declarations import Planned, planned, read_declaration, reopen
-from .provenance import code_states, commit, describe_start, list_engine_hashes, plugin_facts
+from .declarations import ExperimentPlan, plan_experiment, read_declaration, reopen
+from .provenance import describe_plugins, describe_start, list_code_hashes, list_engine_hashes, read_commit
 from .restart import is_restart
 
 _log = logging.getLogger(__name__)
@@ -100,7 +100,7 @@ def begin(
     **more: Any,
 ) -> Run:
     """Do the work of `start`; ``files`` and ``more`` are as for `create`."""
-    stop_workers_here()
+    exit_if_worker_importing()
     if out is not None and is_restart(experiment, out, settings):
         progress.say(f"{out} holds this run already: resuming it")
         return resume(out, settings, progress, batch)
@@ -135,7 +135,7 @@ def create(
     """
     with IsolatedCall.of(settings, progress) as call_isolated:
         code = PresentCode.of(experiment, call_isolated, files)
-        plan = planned(experiment, call_isolated, workers=settings.workers_here)
+        plan = plan_experiment(experiment, call_isolated, workers=settings.workers_here)
     check_room(plan.cells, settings, out)
 
     facts = describe_new_run(experiment, plan, code, out or Path("results", experiment.name)) | more
@@ -150,7 +150,7 @@ def create(
 
 def describe_new_run(
     experiment: Declaration,
-    plan: Planned,
+    plan: ExperimentPlan,
     code: PresentCode,
     place: str | Path,
     copied: Sequence[Mapping[str, Any]] = (),
@@ -166,17 +166,17 @@ def describe_new_run(
     """
     return describe_start(experiment.as_json(), experiment.stream_version) | {
         "left_out": [asdict(pair) for pair in plan.left_out],
-        "plugins": plugin_facts(),
+        "plugins": describe_plugins(),
         "sources": code.describe_sources(place, copied),
         "user_code": code.describe_definitions(plan.cells),
-        "code": code_states(),
+        "code": list_code_hashes(),
         "engine": list_engine_hashes(),
     }
 
 
-def say_left_out(plan: Planned, progress: Progress) -> None:
+def say_left_out(plan: ExperimentPlan, progress: Progress) -> None:
     """Name the pairs of a plan that are not played, with the reason."""
-    for line in left_out_lines(plan.left_out):
+    for line in format_skipped_pairs(plan.left_out):
         progress.say(line)
 
 
@@ -203,7 +203,7 @@ def resume(
     Raises:
         UsageError: The folder cannot be continued; nothing was run.
     """
-    stop_workers_here()
+    exit_if_worker_importing()
     progress = progress or bars_on_terminal()
     folder, facts, experiment = reopen(place, progress)
     if "space" in facts.get("tuned", {}):
@@ -265,9 +265,9 @@ def extend(
 
 def note_resumed(facts: dict[str, Any]) -> None:
     """Record in the entries of run.json that the code of this process resumes the run."""
-    facts["code"] = code_states(facts)
+    facts["code"] = list_code_hashes(facts)
     facts["engine"] = list_engine_hashes(facts)
-    call = {"at": _format_utc_now(), "plugins": plugin_facts(), "commit": commit(), "version": __version__}
+    call = {"at": _format_utc_now(), "plugins": describe_plugins(), "commit": read_commit(), "version": __version__}
     facts.setdefault("resumed", []).append(call)
 
 
@@ -281,7 +281,7 @@ def follow(source: JobSource, folder: RunFolder, facts: dict[str, Any], settings
         settings: Backend and workers.
         progress: Shows progress.
     """
-    stop_workers_here()
+    exit_if_worker_importing()
     return RunWriter(folder, facts, read_declaration(facts["experiment"]), settings, progress, None, source).play([])
 
 
@@ -303,15 +303,15 @@ class RunWriter:
         facts = self.facts
         replications = self.experiment.replications
         code = PresentCode.of(self.experiment, call_isolated)
-        plan = planned(self.experiment, call_isolated, lenient=True, workers=self.settings.workers_here)
-        split = continued(folder, facts, plan)
+        plan = plan_experiment(self.experiment, call_isolated, lenient=True, workers=self.settings.workers_here)
+        split = split_resumable_cells(folder, facts, plan)
         cells = split.cells
-        failures = lacking(folder, split.others, replications)
+        failures = list_resume_failures(folder, split.others, replications)
         damaged = [(part, reason) for cell in cells for part, reason in folder.unfit(cell.key)]
 
         finished = split.described and facts["status"] == self._final_status
         if finished and not (failures or damaged or any(map(self._is_incomplete, cells))):
-            if not alike(facts, folder.facts()):  # but the declaration has changed
+            if not are_equal_declarations(facts, folder.facts()):  # but the declaration has changed
                 with folder.locked():
                     folder.write_cells(split.table)
                     folder.write_facts(facts)
@@ -324,8 +324,8 @@ class RunWriter:
                 self.progress.say(f"{part.path} {reason}: set aside as {folder.set_aside(part)}, and played again")
 
             jobs = self.experiment.jobs(cells, self.settings, None)
-            irreproducible = changed(folder, facts, jobs, self.progress, call_isolated, code)
-            failures += lacking(folder, irreproducible, replications)
+            irreproducible = find_irreproducible_cells(folder, facts, jobs, self.progress, call_isolated, code)
+            failures += list_resume_failures(folder, irreproducible, replications)
             call_isolated.end()  # free the worker's memory for playing
             cells = [cell for cell in cells if cell.key not in {failure.cell for failure in failures}]
             if failures and not any(map(self._is_incomplete, cells)):
@@ -381,7 +381,7 @@ class RunWriter:
                 self.progress.close()
 
             outcome.failures[:0] = failed_before
-            with held_back(signal.SIGINT, signal.SIGTERM):  # so that a second Ctrl-C leaves a true run.json
+            with defer_signals(signal.SIGINT, signal.SIGTERM):  # so that a second Ctrl-C leaves a true run.json
                 self._record_outcome(outcome, begun)
                 write_timing(outcome, now=True)
 
@@ -405,7 +405,7 @@ class RunWriter:
             status=status,
             failures=[asdict(failure) for failure in outcome.failures],
             backend=outcome.backend,
-            code=code_states(self.facts),  # a worker that started late may have played edited code
+            code=list_code_hashes(self.facts),  # a worker that started late may have played edited code
             engine=list_engine_hashes(self.facts),
         )
         for name, new in (("notes", outcome.notes), ("devices", outcome.devices)):

@@ -26,10 +26,10 @@ from ..io.store.run_folder import RunFolder
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell, Job
 from ..scheduler.progress import Progress
-from ..simulation.definitions import specs_of
+from ..simulation.definitions import list_cell_specs
 from ..simulation.specs import Spec
 from .code_record import PresentCode, StoredCode
-from .provenance import is_same_engine, plays_on
+from .provenance import is_same_code, is_same_engine
 
 _EXTRA_REPLAYED = 15  # replications replayed along with a part's first: the batch costs hardly more than one
 
@@ -74,7 +74,9 @@ class StalenessCheck:
 
     def find_discontinued(self, jobs: Sequence[Job], progress: Progress) -> Iterator[tuple[Job, str]]:
         """Yield the jobs whose stored results must not be added to, each with the reason."""
-        same_engine = is_same_engine(self._facts) or plays_on(self._facts)  # or an earlier replay accepted this code
+        same_engine = is_same_engine(self._facts) or is_same_code(
+            self._facts
+        )  # or an earlier replay accepted this code
         say_once = cache(progress.say)
         for job in jobs:
             change = self._find_change(job, resuming=True)
@@ -88,7 +90,7 @@ class StalenessCheck:
 
     def _find_change(self, job: Job, *, resuming: bool = False) -> Change | None:
         """Return what the record shows to have changed since a cell was played."""
-        if any(list_names(spec).intersection(self._facts.get("rerun", ())) for spec in specs_of(job.cell)):
+        if any(list_names(spec).intersection(self._facts.get("rerun", ())) for spec in list_cell_specs(job.cell)):
             return Change("--rerun", is_new_data=True)
         if self._lacks_tensors(job.cell):
             return Change("keep changed")

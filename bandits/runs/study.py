@@ -13,11 +13,11 @@ from ..analysis.results.log import load
 from ..errors import BackendLost, BadParameter, PlayError
 from ..io.plugins.sources import is_installed
 from ..io.store.run_folder import RunFolder
-from ..io.store.run_notes import run_notes
+from ..io.store.run_notes import list_run_notes
 from ..neural.experiment import NeuralExperiment
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
-from ..scheduler.processes import stop_workers_here
+from ..scheduler.processes import exit_if_worker_importing
 from ..scheduler.progress import bars_on_terminal
 from ..scheduler.settings import Settings
 from ..simulation.experiment import Experiment
@@ -93,14 +93,14 @@ def run(
     if finished.tunes is not None:
         raise PlayError(f"no setting was chosen: {finished.failures[0]}. Fix the cause, and repeat the call")
 
-    for line in run_notes(RunFolder(finished.place)):
+    for line in list_run_notes(RunFolder(finished.place)):
         remark(line)
     return load(finished.place)
 
 
 def _warn_of_diverged_modules(experiment: Declaration, settings: Settings) -> None:
     """Warn of each module in which the workers will run other code than `simulate` would."""
-    stop_workers_here()
+    exit_if_worker_importing()
     with IsolatedCall.of(settings) as call_isolated, suppress(PlayError):  # the run reports a module that crashes
         for module in find_diverged_modules(experiment, call_isolated):
             remark(

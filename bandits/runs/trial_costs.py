@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
 
-from ..analysis.results.grouping import grouped
+from ..analysis.results.grouping import group_by
 from ..errors import BadParameter, PlayError
 from ..neural.training.training_job import TrainingJob
-from ..neural.trials.cells import properties_of
+from ..neural.trials.cells import read_trial_properties
 from ..neural.trials.job import TrialJob
 from ..scheduler.gpus import gpu_count
 from ..scheduler.isolated_call import IsolatedCall
@@ -32,7 +32,7 @@ def measure_trials(
         raise BadParameter("a dry run measures on this machine, which has no GPU: start it on a node that has one")
 
     trainings = [job for job in jobs if isinstance(job, TrainingJob)]
-    groups = grouped(trials, _identify_variant).values()
+    groups = group_by(trials, _identify_variant).values()
     chosen = [group[i % len(group)] for i, group in enumerate(groups)]  # tasks take turns
     batches = sum(-(-job.replications // job.at_once) for job in trials)
     if 2 * len(chosen) > batches:
@@ -58,7 +58,7 @@ def measure_trials(
 def _identify_variant(job: TrialJob) -> Hashable:
     """Return a key shared by trials that differ only in their task or network, and so cost about the same."""
     trial = job.cell.trial
-    declared = properties_of(job.cell.trial)
+    declared = read_trial_properties(job.cell.trial)
     ignored = {*declared["task"], *declared["pooled"]}
     return trial.name, repr({name: value for name, value in trial.parameters.items() if name not in ignored})
 

@@ -20,15 +20,15 @@ from ..io.store.run_notes import can_be_updated
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import Job
-from ..scheduler.processes import stop_workers_here
+from ..scheduler.processes import exit_if_worker_importing
 from ..scheduler.progress import Progress
 from ..scheduler.settings import Settings
 from ..simulation.definitions import list_declared_specs
 from ..text.terminal import remark
-from ..text.wording import count, some
+from ..text.wording import count, join_first_names
 from .code_record import PresentCode
 from .costs import check_room
-from .declarations import Planned, planned
+from .declarations import ExperimentPlan, plan_experiment
 from .replaced import iter_archives, mark_for_rerun, replace_cells, restore
 from .run import Run, RunWriter, begin, describe_new_run, say_left_out
 from .staleness import StalenessCheck, list_names
@@ -63,7 +63,7 @@ class Request:
             raise BadParameter("use either --rerun or --part, not both: give the part a new folder")
         known = {name for spec in list_declared_specs(experiment) if self.rerun for name in list_names(spec)}
         if unknown := [name for name in self.rerun if name not in known]:
-            raise BadParameter(f"cannot rerun {unknown[0]!r}: name one of {some(sorted(known), 'or')}")
+            raise BadParameter(f"cannot rerun {unknown[0]!r}: name one of {join_first_names(sorted(known), 'or')}")
 
 
 @dataclass
@@ -110,7 +110,7 @@ def update(experiment: Declaration, out: str | Path | None, request: Request, **
     Raises:
         UsageError: The experiment or a setting is invalid, or the folder holds something else; nothing was changed.
     """
-    stop_workers_here()
+    exit_if_worker_importing()
     settings = request.settings
     progress = request.progress()
     if out is None or settings.part or not RunFolder(out).is_run():
@@ -166,13 +166,13 @@ def check_updatable(folder: RunFolder) -> None:
 
 def _plan_update(
     experiment: Declaration, folder: RunFolder, request: Request, call_isolated: IsolatedCall
-) -> tuple[PresentCode, Planned, list[Job]]:
+) -> tuple[PresentCode, ExperimentPlan, list[Job]]:
     """Plan a study, and refuse a folder that was named by mistake.
 
     Such a folder holds a run of another name or kind that shares no cell with the study.
     """
     code = PresentCode.of(experiment, call_isolated, request.files)
-    plan = planned(experiment, call_isolated, workers=request.settings.workers_here)
+    plan = plan_experiment(experiment, call_isolated, workers=request.settings.workers_here)
 
     stored = folder.facts()["experiment"]
     name = stored.get("name")
@@ -239,7 +239,11 @@ def _compare_with_study(
 
 
 def _rewrite_folder(
-    folder: RunFolder, stored_facts: Mapping[str, Any], facts: dict[str, Any], plan: Planned, difference: _Difference
+    folder: RunFolder,
+    stored_facts: Mapping[str, Any],
+    facts: dict[str, Any],
+    plan: ExperimentPlan,
+    difference: _Difference,
 ) -> RunFolder | None:
     """Turn the folder into an unfinished run of the study. After each step the run can be read and resumed.
 
@@ -272,7 +276,7 @@ def _rewrite_folder(
 
 
 def _find_successors(
-    folder: RunFolder, experiment: Declaration, plan: Planned, difference: _Difference
+    folder: RunFolder, experiment: Declaration, plan: ExperimentPlan, difference: _Difference
 ) -> dict[str, str]:
     """Return the cells that replace a dropped cell with the same labels, and what has changed, by key."""
     if not difference.dropped:

@@ -12,7 +12,7 @@ import pyarrow as pa
 
 from ..analysis.results.cells import contradictions
 from ..errors import PlayError, RunFolderError
-from ..io.store.parts import Part, facts_of
+from ..io.store.parts import Part, read_table_metadata
 from ..io.store.run_folder import RunFolder
 from ..scheduler.declaration import Declaration
 from ..scheduler.gpus import gpu_count
@@ -20,9 +20,9 @@ from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell, Job, Replayed
 from ..scheduler.settings import Settings
 from ..version import __version__
-from .continuity import continued
-from .declarations import begun_by, planned, reopen
-from .provenance import plays_on
+from .continuity import split_resumable_cells
+from .declarations import describe_first_version, plan_experiment, reopen
+from .provenance import is_same_code
 
 
 @dataclass(frozen=True)
@@ -90,15 +90,15 @@ def verify(
     settings = settings or Settings()
     other_version = facts["versions"].get("bandits") != __version__
     with IsolatedCall(settings.task_timeout) as call_isolated:
-        plan = planned(experiment, call_isolated, lenient=True)
-        split = continued(folder, facts, plan)
+        plan = plan_experiment(experiment, call_isolated, lenient=True)
+        split = split_resumable_cells(folder, facts, plan)
         for key, (label, why) in split.others.items():
             findings.append(Finding(key, label, [], [], 0, why=why))
             report(findings[-1])
 
         misdescribed = {}
         if not moved:  # paths are among the parameters, so new ones would look like damage
-            misdescribed = contradictions(folder.cells(), plan.table, same_code=plays_on(facts))
+            misdescribed = contradictions(folder.cells(), plan.table, same_code=is_same_code(facts))
 
         for cell in split.cells:
             unfit = {part.path: f"{part.path} {why}" for part, why in folder.unfit(cell.key)}
@@ -109,7 +109,7 @@ def verify(
                 finding = _replay_sample(folder, cell, build_job, parts, sample, call_isolated)
                 why = finding.why
                 if finding.differing and other_version and not why:
-                    why = f"{begun_by(facts)} started the run: the code may have changed since then"
+                    why = f"{describe_first_version(facts)} started the run: the code may have changed since then"
                 findings.append(replace(finding, damage=damage, why=why))
                 report(findings[-1])
     return findings
@@ -117,7 +117,7 @@ def verify(
 
 def _build_replay_job(experiment: Declaration, cell: AnyCell, settings: Settings, logged: pa.Table) -> Job:
     """Return a cell's job, with the share of GPUs that these log rows had, as far as this machine has them."""
-    share = facts_of(logged).get("gpus")
+    share = read_table_metadata(logged).get("gpus")
     if share and settings.gpus_per_job is None:
         settings = replace(settings, gpus_per_job=min(share, max(1, gpu_count())))
     (job,) = experiment.jobs([cell], settings, None)

@@ -14,7 +14,7 @@ from dataclasses import replace
 from ..io.plugins.user_code import user_code
 from ..text.wording import duration
 from .gpu_state import cuda_is_broken
-from .gpus import slots_of
+from .gpus import list_gpu_slots
 from .pool import NO_GPU, NextTask, run_in_pool
 from .ray_address import NoRayHere
 from .ray_backend import RayBackend
@@ -66,7 +66,7 @@ def run_tasks(
             yield "serial", task.execute_unguarded()
         return
 
-    gpus = slots_of(gpu_share)
+    gpus = list_gpu_slots(gpu_share)
     if gpus and settings.ray_address is None and not queue.has_cpu_jobs:
         settings = replace(settings, workers=min(settings.worker_count, len(gpus)))
 

@@ -79,7 +79,7 @@ def processes_per_gpu(share: float) -> int:
     return max(1, int(1 / share + 1e-9))
 
 
-def slots_of(share: float) -> list[str]:
+def list_gpu_slots(share: float) -> list[str]:
     """Return ``CUDA_VISIBLE_DEVICES`` for each process that fits on the GPUs; empty if the share is 0."""
     if share <= 0:
         return []

@@ -13,7 +13,7 @@ from typing import Any
 from ..errors import PlayError
 from ..io.plugins.user_code import NOTHING, UserCode, user_code
 from .calls import Call
-from .gpus import slots_of
+from .gpus import list_gpu_slots
 from .jobs import Job
 from .progress import Progress, SilentProgress
 from .settings import Settings
@@ -96,4 +96,4 @@ class IsolatedCall:
 def _choose_gpus(function: Callable[..., Any], arguments: tuple[Any, ...]) -> str | None:
     """Return``CUDA_VISIBLE_DEVICES`` for a call with a job that takes GPUs; None for any other call."""
     jobs = [argument for argument in (getattr(function, "__self__", None), *arguments) if isinstance(argument, Job)]
-    return next((slot for job in jobs for slot in slots_of(job.gpus)), None)
+    return next((slot for job in jobs for slot in list_gpu_slots(job.gpus)), None)

@@ -50,7 +50,7 @@ class _Slot:
     def receive(self) -> Result:
         """Receive the task's result, and drop the worker if it has died or its CUDA state is broken."""
         assert self.worker is not None
-        result = result_of(self.worker)
+        result = receive_result(self.worker)
         if result.spoiled:
             self.worker.end()
         if not self.worker.alive:
@@ -101,7 +101,7 @@ def _fill_idle_slots(slots: Sequence[_Slot], code: UserCode, idle_workers: IdleW
             slot.send(task, code, idle_workers)
 
 
-def result_of(worker: Worker) -> Result:
+def receive_result(worker: Worker) -> Result:
     """Receive the result of a worker's task; the death of the process becomes a failed result."""
     task = worker.work
     try:

@@ -16,7 +16,7 @@ from multiprocessing.connection import Connection
 from typing import Any
 
 PRELOADED = "bandits.simulation.warm"  # what every process needs, imported once
-UNGUARDED_SCRIPT = 78  # exit status of `stop_workers_here`
+UNGUARDED_SCRIPT = 78  # exit status of `exit_if_worker_importing`
 
 _starting = threading.Lock()  # `_start_server` changes the environment for a moment, and runs may start in threads
 
@@ -38,7 +38,7 @@ def start_process(target: Callable[..., None], /, *arguments: object, **environm
     Returns:
         The process, and our end of the connection.
     """
-    stop_workers_here()
+    exit_if_worker_importing()
     main = sys.modules["__main__"]
     if getattr(main, "__file__", None) == "<stdin>":  # the process would look for that file, and die
         del main.__file__
@@ -47,13 +47,13 @@ def start_process(target: Callable[..., None], /, *arguments: object, **environm
     environment = _get_thread_limit() | os.environ | environment
     parent_end, child_end = context.Pipe()
     process = context.Process(target=_run_in_child, args=(environment, target, child_end, arguments))
-    with held_back(signal.SIGINT, signal.SIGTERM):  # interrupted, the process would print a traceback
+    with defer_signals(signal.SIGINT, signal.SIGTERM):  # interrupted, the process would print a traceback
         process.start()
     child_end.close()
     return process, parent_end
 
 
-def stop_workers_here() -> None:
+def exit_if_worker_importing() -> None:
     """End a worker that is about to start a run of its own.
 
     A worker first runs the main script, except for the code under ``if __name__ == "__main__":``. If the script lacks
@@ -113,7 +113,7 @@ def _start_server() -> None:
     _shorten_names_of_sockets()
     try:
         resource_tracker.ensure_running()  # or the server starts it, and lets Ctrl-C through again
-        with held_back(signal.SIGINT):
+        with defer_signals(signal.SIGINT):
             forkserver.ensure_running()
     finally:
         for name, value in previous.items():
@@ -140,7 +140,7 @@ def terminate_as_interrupt() -> AbstractContextManager[None]:
 
 
 @contextmanager
-def held_back(*signals: signal.Signals) -> Iterator[None]:
+def defer_signals(*signals: signal.Signals) -> Iterator[None]:
     """Defer signals until the block ends. A process that starts inside the block never gets these signals.
 
     Masking is not enough: another thread would receive the signal, and Python would pass it to the main thread.

@@ -36,7 +36,7 @@ def check_address(address: str) -> None:
         remark = ""
         remedy = "expected HOST:PORT as 'ray start --head' prints it"
     else:
-        target = auto_address()
+        target = resolve_auto_address()
         remark = " (which is what 'auto' means here)"
         remedy = _START_ONE
 
@@ -54,7 +54,7 @@ def why_unreachable(address: str) -> str | None:
     return None
 
 
-def auto_address() -> str:
+def resolve_auto_address() -> str:
     """Resolve ``auto`` as Ray does: ``RAY_ADDRESS``, or the cluster that ``ray start`` began here, which may be gone.
 
     The result stays "auto" if this version of Ray cannot resolve the address.

@@ -19,7 +19,7 @@ from typing import cast
 from ..errors import BackendLost, UsageError
 from ..io.plugins.user_code import NOTHING, UserCode
 from .processes import start_process
-from .ray_address import NoRayHere, auto_address, need_ray, why_unreachable
+from .ray_address import NoRayHere, need_ray, resolve_auto_address, why_unreachable
 from .ray_relay import RAY_DIED, Delivery, Unfinished, relay, report_gpus
 from .ray_relay import leave_out_api_server as leave_out_api_server
 from .tasks import Result, Task
@@ -225,7 +225,7 @@ def count_gpus_of_largest_node(address: str | None) -> int | None:
 def _resolve_address(address: str | None) -> str | None:
     """Return the address of the cluster to join. The default is the Ray that this process is connected to, if any."""
     if address == "auto":
-        return auto_address()
+        return resolve_auto_address()
     if address is not None:
         return address
     ray = sys.modules.get("ray")

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from ..io.store.parts import flat
+from ..io.store.parts import flatten_column
 from .jobs import Replayed
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ def compare_rows(logged: pa.Table, played: pa.Table, tolerance: float = 0.0) -> 
     """
     if logged.column_names != played.column_names or logged.num_rows != played.num_rows:
         return Replayed(False, tolerance)
-    pairs = [(flat(logged[name]), flat(played[name])) for name in logged.column_names]
+    pairs = [(flatten_column(logged[name]), flatten_column(played[name])) for name in logged.column_names]
     return Replayed(all(_are_equal(a, b, tolerance) for a, b in pairs), tolerance)
 
 

@@ -129,7 +129,7 @@ def run_jobs(
     results = run_tasks(queue, settings, max(job.gpus for job in todo), isolated, progress.say)
 
     try:
-        with _explaining_waits(queue, progress), closing(results):
+        with _explain_waits(queue, progress), closing(results):
             for backend, result in results:
                 outcome.backend = backend
                 if (settled := queue.settle(result)) is not None:
@@ -183,7 +183,7 @@ def _record_result(result: Result, folder: RunFolder, outcome: Outcome, progress
 
 
 @contextmanager
-def _explaining_waits(queue: TaskQueue, progress: Progress) -> Iterator[None]:
+def _explain_waits(queue: TaskQueue, progress: Progress) -> Iterator[None]:
     """Look at the running tasks every second, and say each reason for a wait once."""
     over = threading.Event()
     start = time.time()

@@ -220,9 +220,9 @@ class TaskQueue:
     def _split_off_task(self, backlog: _Backlog, workers: int) -> Task:
         """Cut the next task off the remaining replications of a measured job."""
         assert backlog.estimate is not None
-        target = task_seconds(self.seconds, workers)
+        target = choose_task_seconds(self.seconds, workers)
         first, count = backlog.ranges.pop(0)
-        task = next(cut(backlog.job, first, count, backlog.estimate, target))
+        task = next(split_into_tasks(backlog.job, first, count, backlog.estimate, target))
         if task.count < count:
             backlog.ranges.insert(0, (first + task.count, count - task.count))
 
@@ -325,14 +325,14 @@ def _mean(seconds: list[float]) -> float:
     return sum(seconds) / max(len(seconds), 1)
 
 
-def task_seconds(left: float, workers: int) -> float:
+def choose_task_seconds(left: float, workers: int) -> float:
     """Return the target duration of a task, where ``left`` core seconds of work remain."""
     if workers <= 1:
         return TASK_SECONDS
     return min(TASK_SECONDS, max(SHORT_SECONDS, left / (4 * workers)))  # shorter at the end: no worker idles for long
 
 
-def cut(job: Job, first: int, count: int, estimate: Estimate, target: float) -> Iterator[Task]:
+def split_into_tasks(job: Job, first: int, count: int, estimate: Estimate, target: float) -> Iterator[Task]:
     """Cut a range of replications into tasks of about ``target`` seconds and at most `MAX_ROWS` rows.
 
     Tasks are not cut finer than ``estimate.least``: for a long horizon they may take longer than the target. Nor do

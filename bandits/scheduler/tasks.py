@@ -12,7 +12,7 @@ from typing import Any
 from ..errors import BanditsError, in_one_line
 from ..io.plugins.recorder import get_recorder
 from ..io.plugins.user_code import NOTHING, UserCode
-from ..io.store.parts import encode, identity
+from ..io.store.parts import encode, identify_part
 from .gpu_state import cuda_is_broken, garbage_freed, suggest_memory_remedy
 from .jobs import Estimate, Job, Output
 
@@ -91,7 +91,7 @@ class Task:
         if not isinstance(output, Output):
             output = Output(output)
 
-        part = identity(self.job.key, self.first, self.count)
+        part = identify_part(self.job.key, self.first, self.count)
         share = {"gpus": self.job.gpus} if self.job.gpus else {}  # a replay needs as much
         recorder = get_recorder()
         inputs = {"inputs": recorder.list_inputs()} if recorder and self.job.user_code else {}

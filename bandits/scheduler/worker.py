@@ -212,7 +212,7 @@ def execute_in_time(work: Work, code: UserCode = NOTHING, file: int = 2) -> Any:
         file: Descriptor that gets the stack at a time-out.
     """
     import_module(PRELOADED)  # before the clock starts
-    with _ended_after(work.limit, file), recording() if _has_user_code(work, code) else nullcontext():
+    with _exit_on_timeout(work.limit, file), recording() if _has_user_code(work, code) else nullcontext():
         return work.execute(code)
 
 
@@ -222,7 +222,7 @@ def _has_user_code(work: Work, code: UserCode) -> bool:
 
 
 @contextmanager
-def _ended_after(seconds: float | None, file: int = 2) -> Iterator[None]:
+def _exit_on_timeout(seconds: float | None, file: int = 2) -> Iterator[None]:
     """Exit this process if the block exceeds ``seconds``, not counting compilation.
 
     Nothing else interrupts compiled code.

@@ -78,7 +78,7 @@ def _find_log(player: Agent, n_arms: int, shape: tuple[int, ...]) -> AgentLog | 
 
     if supports(player, SupportsPlainObjects):
         return partial(_read_objects, player, shape) if _logs_columns(player.objects_of(0)[0]) else None
-    return partial(_read, player, shape) if _logs_columns(player) else None
+    return partial(_read_columns, player, shape) if _logs_columns(player) else None
 
 
 def _logs_columns(agent: object) -> TypeGuard[SupportsLogColumns]:
@@ -102,7 +102,7 @@ def list_log_warnings(player: Agent) -> list[str]:
     return [f"{written} is ignored: to add columns to the log, it must be log(t); else rename it"]
 
 
-def _read(agent: SupportsLogColumns, shape: tuple[int, ...], t: int) -> Columns:
+def _read_columns(agent: SupportsLogColumns, shape: tuple[int, ...], t: int) -> Columns:
     """Call ``log(t)``, and return copies of its columns as floats.
 
     Args:
@@ -140,7 +140,7 @@ def _read_objects(player: SupportsPlainObjects, shape: tuple[int, ...], t: int) 
     columns: Columns = {}
     for lane in range(shape[-1]):
         for learner, user_object in enumerate(player.objects_of(lane)):
-            logged = _read(user_object, (), t)
+            logged = _read_columns(user_object, (), t)
             if lane == learner == 0:
                 columns = {name: np.full((*values.shape, *shape), np.nan) for name, values in logged.items()}
             if logged.keys() != columns.keys():

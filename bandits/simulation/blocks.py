@@ -5,7 +5,7 @@ be split between any two blocks, and played in batches of any size, without chan
 
 For each quantity, a row has the block's mean, standard deviation and one quantile. The level of the quantile changes
 from block to block: block k uses the fractional part of (k + 1/2) g, where g is the golden ratio, on its first
-`sorted_of` replications. These levels fill the unit interval evenly. So the quantiles of all blocks together follow the
+`choose_sample_size` replications. These levels fill the unit interval evenly. So the quantiles of all blocks together follow the
 distribution of single replications, more evenly than a random sample of the same size would.
 """
 
@@ -25,14 +25,14 @@ _MAX_SAMPLE_NUMBERS = 2**21  # numbers in memory for all quantiles of a block
 _GOLDEN = (math.sqrt(5.0) - 1.0) / 2.0
 
 
-def block_of(replications: int) -> int:
+def choose_block_size(replications: int) -> int:
     """Return the smallest block size among 1, 2, 5, 10, 20, ... that gives at most `MOST_BLOCKS` blocks."""
     least = -(-replications // MOST_BLOCKS)
     unit: int = 10 ** (len(str(least)) - 1)
     return next(n * unit for n in (1, 2, 5, 10) if n * unit >= least)
 
 
-def sorted_of(size: int, rows: int) -> int:
+def choose_sample_size(size: int, rows: int) -> int:
     """Return the number of replications that a block's quantiles are taken from, given its size and rows."""
     return max(1, min(size, _MAX_SAMPLE_SIZE, _MAX_SAMPLE_NUMBERS // rows))
 
@@ -70,7 +70,7 @@ class Blocks:
             rows = np.ascontiguousarray(values.reshape(-1, n), dtype=np.float64)
             if name not in self._sums:
                 is_vector = values.ndim > log["reward"].ndim  # such as pulls, of which only the mean is kept
-                sample_size = 1 if is_vector else sorted_of(self._size, len(rows))
+                sample_size = 1 if is_vector else choose_sample_size(self._size, len(rows))
                 total, squares = np.zeros((2, len(rows), self._blocks))
                 sample = np.empty((len(rows), self._blocks, sample_size))
                 self._sums[name] = _ColumnSums(values.shape[:-1], total, squares, sample)

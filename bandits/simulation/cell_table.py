@@ -25,7 +25,7 @@ from ..numerics.streams import Streams
 from ..protocol import Bound, Environment, Traits
 from ..registry import lookup
 from .cell import Cell
-from .specs import Spec, key_of
+from .specs import Spec, compute_key
 
 
 def describe(cells: Sequence[Cell]) -> tuple[list[dict[str, Any]], pa.Schema]:
@@ -219,7 +219,7 @@ def _serialise_bound(bound: Bound) -> dict[str, Any]:
 def _choose_labels(specs: Sequence[Spec]) -> list[str]:
     """Return the short label of each spec, or all full labels if two short labels would be equal."""
     objects = {id(spec): spec for spec in specs}  # many cells share a spec
-    keys = {address: key_of({"spec": spec.identity}) for address, spec in objects.items()}
+    keys = {address: compute_key({"spec": spec.identity}) for address, spec in objects.items()}
     distinct = {keys[address]: spec for address, spec in objects.items()}
     short = len({spec.label for spec in distinct.values()}) == len(distinct)
     labels = {address: spec.label if short else spec.full_label for address, spec in objects.items()}

@@ -10,10 +10,10 @@ from functools import cache
 from types import FunctionType
 from typing import Any
 
-from .hints import options
+from .hints import split_union
 
 
-def keywords(target: Any) -> dict[str, inspect.Parameter]:
+def read_parameters(target: Any) -> dict[str, inspect.Parameter]:
     """Return the keyword-only arguments of a constructor: its parameters.
 
     A user's class is read each time, because a notebook's ``%autoreload`` changes functions in place.
@@ -63,7 +63,7 @@ def _read_defaults(function: FunctionType) -> dict[str, Any]:
 
 def list_inherited_parameters(target: Any) -> set[str]:
     """Return the names of the parameters that the built-in base classes of a class have."""
-    return {name for base in getattr(target, "__mro__", ()) if _is_built_in(base) for name in keywords(base)}
+    return {name for base in getattr(target, "__mro__", ()) if _is_built_in(base) for name in read_parameters(base)}
 
 
 def read_type_hints(target: Any) -> dict[str, Any]:
@@ -85,7 +85,7 @@ def list_parameters_of_type(target: Any, cls: type) -> list[str]:
 
 
 def _list_hinted(target: Any, cls: type) -> list[str]:
-    return [name for name, hint in read_type_hints(target).items() if cls in options(hint)]
+    return [name for name, hint in read_type_hints(target).items() if cls in split_union(hint)]
 
 
 _list_hinted_built_in = cache(_list_hinted)
@@ -104,6 +104,6 @@ def advise_on_constructor(kind: str, target: Any, arguments: Sequence[Any], para
     return ""
 
 
-def former_versions(target: Any) -> dict[int, Any]:
+def get_former_versions(target: Any) -> dict[int, Any]:
     """Return the classes that play the earlier versions of a class. Subclasses do not inherit former versions."""
     return dict(vars(target).get("former_versions", {})) if inspect.isclass(target) else {}

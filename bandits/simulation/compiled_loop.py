@@ -31,7 +31,7 @@ from ..protocol import Agent, Environment, Feedback, RoundKernels
 from .captured_round import CapturedRound, DelayedKernels, LastingKernels, SupportsCapture, is_capturable
 from .delays.agent import DelayedAgent
 from .record import Record, Rows, add_round
-from .validation import RoundValidator, first_invalid
+from .validation import RoundValidator, find_invalid_arm
 from .wrappers.shuffled_arms import Shuffled
 
 _WORK_PER_CALL = 2**23  # rounds times arms times lanes: some milliseconds, after which Ctrl-C is handled
@@ -259,7 +259,7 @@ def _compile_loop(act: Any, step: Any, learn: Any, has_lists: bool) -> Any:
         for t in range(before + 1, last + 1):
             if t > before + 1 or not has_acted:
                 act(*act_args, t, action)
-            if stops[0] or first_invalid(action, n_arms, 0) >= 0:
+            if stops[0] or find_invalid_arm(action, n_arms, 0) >= 0:
                 return t - 1
             _translate_arms(order, action, played)
             step(*step_args, t, played, reward, regret)

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from ..errors import nearest
+from ..errors import find_nearest_name
 from ..interfaces import supports
 from ..protocol import Abilities, Traits, get_declared_type
-from ..text.wording import shortened
+from ..text.wording import shorten_text
 from .state import SupportsStateViews
 
 # The engine reads these before it constructs the agent.
@@ -58,7 +58,7 @@ def list_ignored_abilities(agent: object) -> list[str]:
     return lines
 
 
-def ignored_traits(environment: object) -> list[str]:
+def list_ignored_traits(environment: object) -> list[str]:
     """Return a warning for each attribute of an environment that looks like a declaration, but has no effect."""
     return list(_find_ignored_attributes(Traits, environment))
 
@@ -74,7 +74,7 @@ def _find_ignored_attributes(kind: type[Abilities | Traits], holder: object) -> 
             is_default = getattr(declared, name) is fields[name].default
             if value is not None and is_default and not isinstance(value, types):
                 yield f"{_format_attribute(holder, name, value)} is ignored: make it {expected}, or rename it"
-        elif meant := nearest(name, fields):
+        elif meant := find_nearest_name(name, fields):
             is_unset = getattr(declared, meant) is fields[meant].default
             if is_unset and _is_near_miss(name, value, meant):
                 yield f"{_format_attribute(holder, name, value)} declares nothing. Did you mean '{meant}'?"
@@ -98,5 +98,5 @@ def _collect_user_attributes(holder: object) -> dict[str, Any]:
 
 
 def _format_attribute(holder: object, name: str, value: object) -> str:
-    shown = "a method" if callable(value) else shortened(" ".join(repr(value).split()), 40)
+    shown = "a method" if callable(value) else shorten_text(" ".join(repr(value).split()), 40)
     return f"{type(holder).__name__}.{name} = {shown}"

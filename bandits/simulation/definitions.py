@@ -12,7 +12,7 @@ from ..errors import UsageError
 from ..io.plugins.callables import Reference, find_code
 from ..io.plugins.files import plugins
 from ..io.plugins.sources import is_installed
-from ..registry import find, registered
+from ..registry import find, list_loaded_entries
 from ..scheduler.declaration import Declaration
 from ..scheduler.jobs import AnyCell, Job
 from .specs import Spec
@@ -36,17 +36,17 @@ class SpecifiedJob(Job):
     @property
     def user_code(self) -> list[object]:
         """The user's classes and functions that the cell plays."""
-        return [definition.target for definition in definitions_of(self.cell).values()]
+        return [definition.target for definition in find_cell_definitions(self.cell).values()]
 
     @property
     def is_given_code(self) -> bool:
         """Whether a parameter names a class or function of the user's."""
-        return any(kind == CLASS for kind, _ in definitions_of(self.cell))
+        return any(kind == CLASS for kind, _ in find_cell_definitions(self.cell))
 
     @property
     def user_parameters(self) -> list[object]:
         """The parameters of the user's agent, environment or trial."""
-        return [spec.identity for spec in specs_of(self.cell) if not spec.built_in]
+        return [spec.identity for spec in list_cell_specs(self.cell) if not spec.built_in]
 
 
 def list_declared_specs(experiment: Declaration) -> list[Spec]:
@@ -54,18 +54,18 @@ def list_declared_specs(experiment: Declaration) -> list[Spec]:
     return [spec for kind in ("agents", "environments", "trials") for spec in getattr(experiment, kind, ())]
 
 
-def definitions_of(cell: AnyCell) -> dict[Name, UserDefinition]:
+def find_cell_definitions(cell: AnyCell) -> dict[Name, UserDefinition]:
     """Return the user's definitions that a cell plays."""
-    specs = specs_of(cell)
-    return definitions_in(specs) if specs else _list_recipes()  # a training has no specification
+    specs = list_cell_specs(cell)
+    return find_definitions(specs) if specs else _list_recipes()  # a training has no specification
 
 
-def specs_of(cell: AnyCell) -> list[Spec]:
+def list_cell_specs(cell: AnyCell) -> list[Spec]:
     """Return the agent and the environment of a cell, or its trial."""
     return [part for part in vars(cell).values() if isinstance(part, Spec)]
 
 
-def definitions_in(specs: Iterable[Spec]) -> dict[Name, UserDefinition]:
+def find_definitions(specs: Iterable[Spec]) -> dict[Name, UserDefinition]:
     """Return the user's definitions among specifications, and the code that their parameters name.
 
     Names that are not registered, and wrong parameters, are left to the plan, which says what the mistake is.
@@ -102,7 +102,7 @@ def _find_references(spec: Spec) -> Iterator[Reference]:
 
 
 def _list_recipes() -> dict[Name, UserDefinition]:
-    recipes = [entry for entry in registered() if entry.kind == "recipe" and not entry.built_in]
+    recipes = [entry for entry in list_loaded_entries() if entry.kind == "recipe" and not entry.built_in]
     return {(entry.kind, entry.name): UserDefinition(entry.target, entry.origin) for entry in recipes}
 
 

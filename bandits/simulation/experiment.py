@@ -22,14 +22,22 @@ from typing import TYPE_CHECKING, Any
 from ..errors import BadParameter, BanditsError, UnsupportedProblem, UsageError, in_one_line
 from ..interfaces import SupportsRemarks, supports
 from ..registry import lookup
-from .blocks import block_of
+from .blocks import choose_block_size
 from .cell import Cell, LeftOut, describe_problem_kind
-from .declarations import ignored_traits, list_ignored_abilities
+from .declarations import list_ignored_abilities, list_ignored_traits
 from .releases import check_release, warn_of_corrections
-from .sizes import MAX_HORIZON, MAX_REPLICATIONS, common, declared, log_spaced, read_checkpoints, whole
-from .specs import Spec, alike, only_known, written
-from .sweeps import but_for, check_pairs, check_targets, expanded, in_step, rows_of, write_row
-from .unbatched import build_batched
+from .sizes import (
+    MAX_HORIZON,
+    MAX_REPLICATIONS,
+    check_common_fields,
+    check_integer,
+    check_specs,
+    make_log_spaced_rounds,
+    read_checkpoints,
+)
+from .specs import Spec, are_equal_declarations, check_known_fields, to_json_data
+from .sweeps import check_pairs, check_targets, drop_swept_duplicates, expand_specs, parse_sweep, should_play, write_row
+from .unbatched import build_batched_environment
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -113,14 +121,14 @@ class Experiment:
                 raise BadParameter(f"{name} may contain {', '.join(sorted(allowed))}; got {unknown[0]!r}")
 
         vars(self).update(
-            common(self.name, self.replications, self.seed),
-            environments=declared("environment", self.environments, self.name),
-            agents=declared("agent", self.agents, self.name),
-            horizon=whole("horizon", self.horizon, 1, MAX_HORIZON),
-            every=None if self.every is None else whole("every", self.every, 1, MAX_HORIZON),
+            check_common_fields(self.name, self.replications, self.seed),
+            environments=check_specs("environment", self.environments, self.name),
+            agents=check_specs("agent", self.agents, self.name),
+            horizon=check_integer("horizon", self.horizon, 1, MAX_HORIZON),
+            every=None if self.every is None else check_integer("every", self.every, 1, MAX_HORIZON),
             checkpoints=read_checkpoints(self.checkpoints),
             extras=extras,
-            block=whole("block", self.block, 1, MAX_REPLICATIONS),
+            block=check_integer("block", self.block, 1, MAX_REPLICATIONS),
         )
 
         specs = [*self.environments, *self.agents]
@@ -162,19 +170,19 @@ class Experiment:
         If no listed checkpoint is left, the copy has the default number of checkpoints.
         """
         if "horizon" in changes:
-            whole("horizon", changes["horizon"], 1, MAX_HORIZON)
+            check_integer("horizon", changes["horizon"], 1, MAX_HORIZON)
         if "checkpoints" in changes:
             changes.setdefault("every", None)
         elif "horizon" in changes and not isinstance(self.checkpoints, int):
             within = tuple(t for t in self.checkpoints if t <= changes["horizon"])
             changes["checkpoints"] = within or Experiment.checkpoints
         if self.block > 1 and "replications" in changes:
-            changes.setdefault("block", block_of(changes["replications"]))
+            changes.setdefault("block", choose_block_size(changes["replications"]))
         return self.replace(**changes)
 
     def summarised(self) -> Experiment:
         """Return a copy whose log does not grow with the replications: it has at most 200 rows for each round."""
-        return self.replace(block=block_of(self.replications))
+        return self.replace(block=choose_block_size(self.replications))
 
     def override(self, target: str, value: Any) -> Experiment:
         """Return a copy with another value for ``name.parameter`` of an agent or environment.
@@ -203,7 +211,7 @@ class Experiment:
             BadParameter: The target does not have the form ``name.parameter`` or is not in this experiment, there is
                 no value, or a row does not have one value for each parameter.
         """
-        rows = rows_of(target, values)
+        rows = parse_sweep(target, values)
         swept = self._apply_sweep_rows(rows)
         if len(rows[0]) == 1:
             return swept
@@ -217,8 +225,8 @@ class Experiment:
         # A parameter that gets new values leaves its earlier joint sweep, which ends if only one parameter is left.
         remaining = [[{t: v for t, v in row.items() if t not in targets} for row in tied] for tied in self.tied]
         return self.replace(
-            agents=expanded(but_for(self.agents, targets), rows),
-            environments=expanded(but_for(self.environments, targets), rows),
+            agents=expand_specs(drop_swept_duplicates(self.agents, targets), rows),
+            environments=expand_specs(drop_swept_duplicates(self.environments, targets), rows),
             tied=[tied for tied in remaining if len(tied[0]) > 1],
         )
 
@@ -241,7 +249,7 @@ class Experiment:
         if every is not None:
             return tuple(sorted({*range(every, self.horizon + 1, every), self.horizon}))
         if isinstance(self.checkpoints, int):
-            return log_spaced(self.horizon, self.checkpoints)
+            return make_log_spaced_rounds(self.horizon, self.checkpoints)
         outside = [t for t in self.checkpoints if not 1 <= t <= self.horizon]
         if outside or not self.checkpoints:
             raise BadParameter(f"checkpoints must lie in 1..{self.horizon}, the horizon, got {outside[:5]}")
@@ -276,16 +284,18 @@ class Experiment:
         tasks = len(self.environments) * len(self.agents) * self.replications  # at most
         for env_spec in self.environments:
             try:
-                env = build_batched(env_spec, Streams(self.seed, 2))  # the smallest batch will do for a check
+                env = build_batched_environment(
+                    env_spec, Streams(self.seed, 2)
+                )  # the smallest batch will do for a check
             except tolerated_errors as error:
                 left_out += [LeftOut(env_spec.label, agent_spec.label, str(error)) for agent_spec in self.agents]
                 continue
 
             if not env_spec.built_in:
-                for line in ignored_traits(env):
+                for line in list_ignored_traits(env):
                     warnings.warn(f"{env_spec.label}: {line}", stacklevel=2)
             kind = describe_problem_kind(env_spec, env.problem)
-            for agent_spec in (spec for spec in self.agents if in_step(self.tied, env_spec, spec)):
+            for agent_spec in (spec for spec in self.agents if should_play(self.tied, env_spec, spec)):
                 cell = Cell(env_spec, agent_spec, *cell_fields, problem_kind=kind)
                 try:
                     if agent_spec.full_label not in unbuilt:
@@ -355,9 +365,9 @@ class Experiment:
             settings: The scheduler's settings; only neural agents need them.
             batch: Replications that play at once; None chooses by the size of the cache.
         """
-        from .job import jobs_of
+        from .job import make_jobs
 
-        return [*jobs_of(cells, settings, batch)]
+        return [*make_jobs(cells, settings, batch)]
 
     def moved(self, **places: str) -> Experiment:
         """Raise an error: agents and environments use no pre-trained model, images or text."""
@@ -371,12 +381,12 @@ class Experiment:
         block = declared.get("block", 1)
         current = self.replace(**sizes, extras=extras, block=block, release=declared.get("release")).as_json()
         parts = ("environments", "agents", "checkpoints", "tied")
-        if not all(alike(current.get(part), declared.get(part)) for part in parts):
+        if not all(are_equal_declarations(current.get(part), declared.get(part)) for part in parts):
             return None
 
         options: dict[str, Any] = {{"learners": "per-learner"}.get(extra, extra): True for extra in extras}
         if block > 1:
-            if block != block_of(declared["replications"]):
+            if block != choose_block_size(declared["replications"]):
                 return None
             options["log"] = "summary"
         if shuffled:
@@ -386,7 +396,7 @@ class Experiment:
     def as_json(self) -> dict[str, Any]:
         """Return the complete declaration as plain data, for `from_json`."""
         names = ("shuffle_arms", "tied", "release")
-        optional = {name: written(value) for name in names if (value := getattr(self, name))}
+        optional = {name: to_json_data(value) for name in names if (value := getattr(self, name))}
         if self.block > 1:  # defaults are left out, so that earlier releases can read the declaration
             optional["block"] = self.block
         return optional | {
@@ -406,7 +416,7 @@ class Experiment:
         """Read the output of `as_json`."""
         fields = {name: data[name] for name in ("name", "summary", "horizon", "replications", "seed")}
         others = ("environments", "agents", "checkpoints", "extras", "shuffle_arms", "block", "tied", "release")
-        only_known(data, (*fields, *others), "the experiment")
+        check_known_fields(data, (*fields, *others), "the experiment")
         return Experiment(
             **fields,
             environments=[Spec.from_json("environment", spec) for spec in data["environments"]],

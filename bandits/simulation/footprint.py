@@ -8,7 +8,7 @@ from ..errors import BadParameter
 from ..numerics.memory import memory
 from ..protocol import Agent, Environment
 from ..text.wording import file_size
-from .state import leaves
+from .state import walk_state
 
 _MIN_CHECKED_SIZE = 1000  # arms times learners times features: smaller problems are not worth checking
 _MEMORY_SHARE = 0.8  # for the arrays of all workers; the rest is for Python, logs and temporary arrays
@@ -48,6 +48,6 @@ def check_memory(label: str, environment: Environment, agent: Agent, workers: in
 
 def _count_array_bytes(holder: object) -> int:
     """Return the size of the arrays in an object. Views of one array count once, memory-mapped files not at all."""
-    arrays = (leaf.value for leaf in leaves(holder) if isinstance(leaf.value, np.ndarray))
+    arrays = (leaf.value for leaf in walk_state(holder) if isinstance(leaf.value, np.ndarray))
     owners = (array.base if isinstance(array.base, np.ndarray) else array for array in arrays)
     return sum({id(owner): owner.nbytes for owner in owners if not isinstance(owner, np.memmap)}.values())

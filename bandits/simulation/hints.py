@@ -17,16 +17,16 @@ _MISMATCH = object()
 _WORDS = {float: "a number", int: "a whole number", bool: "true or false", str: "a word", type(None): "null"}
 
 
-def coerced(value: Any, hint: Any, where: str, parameter: str | None = None) -> Any:
+def coerce_value(value: Any, hint: Any, where: str, parameter: str | None = None) -> Any:
     """Check a value against a type hint, turning whole numbers into floats where a float is meant."""
     converted = _convert_value(value, hint)
     if converted is _MISMATCH or (isinstance(value, float) and math.isnan(value)):
-        expected = " or ".join(map(_describe_hint, options(hint)))
+        expected = " or ".join(map(_describe_hint, split_union(hint)))
         raise BadParameter(f"{where} must be {expected}, got {value!r}", parameter=parameter)
     return converted
 
 
-def options(hint: Any) -> tuple[Any, ...]:
+def split_union(hint: Any) -> tuple[Any, ...]:
     """Return the members of a union, or the hint alone."""
     union = isinstance(hint, types.UnionType) or typing.get_origin(hint) is typing.Union
     return typing.get_args(hint) if union else (hint,)
@@ -34,20 +34,20 @@ def options(hint: Any) -> tuple[Any, ...]:
 
 def asks_for_tuple(hint: Any) -> bool:
     """Return whether a hint names a tuple or a `Sequence`, and no other collection."""
-    collections = {typing.get_origin(member) or member for member in options(hint)} - {*_WORDS, Literal}
+    collections = {typing.get_origin(member) or member for member in split_union(hint)} - {*_WORDS, Literal}
     return bool(collections) and collections <= {tuple, Sequence}
 
 
 def asks_for_list(hint: Any) -> bool:
     """Return whether a hint names a list."""
-    return any((typing.get_origin(member) or member) is list for member in options(hint))
+    return any((typing.get_origin(member) or member) is list for member in split_union(hint))
 
 
 def _convert_value(value: Any, hint: Any) -> Any:
     """Convert a value to the first type of the hint that fits, or return `_MISMATCH`. Unknown hints accept anything."""
     is_number = isinstance(value, int | float) and not isinstance(value, bool)
     arguments = typing.get_args(hint)
-    members = options(hint)
+    members = split_union(hint)
     if len(members) > 1:
         conversions = (_convert_value(value, member) for member in members)
         return next((converted for converted in conversions if converted is not _MISMATCH), _MISMATCH)
@@ -97,7 +97,7 @@ def _describe_hint(hint: Any) -> str:
         return str(hint)
 
     depth = 1
-    while inner := [option for item in typing.get_args(hint) for option in options(item) if _is_list(option)]:
+    while inner := [option for item in typing.get_args(hint) for option in split_union(item) if _is_list(option)]:
         hint = inner[0]
         depth += 1
     items = {(int,): "whole numbers", (str,): "words, such as [a, b]"}.get(typing.get_args(hint)[:1], "numbers")

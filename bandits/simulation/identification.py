@@ -15,7 +15,7 @@ from ..protocol import Agent, Environment, Feedback
 
 
 @kernel
-def note(answer: IntArray, t: int, answers: IntArray, samples: IntArray, playing: FloatArray) -> int:
+def store_answers(answer: IntArray, t: int, answers: IntArray, samples: IntArray, playing: FloatArray) -> int:
     """Store each replication's first answer, and its round in ``samples``. Return how many still play."""
     left = 0
     for b in range(answer.size):
@@ -76,7 +76,7 @@ class Answers:
         if answer.max() >= self._n_arms:
             raise PlayError(f"the agent's answer is arm {answer.max()}, expected -1..{self._n_arms - 1}")
 
-        left = note(answer, t, self._answers, self._samples, self._playing)
+        left = store_answers(answer, t, self._answers, self._samples, self._playing)
         if left < self._left and self._best is not None:  # judge new answers by the arms of this round
             new = (self._samples == t) & (self._answers >= 0)
             if self._gap is None:

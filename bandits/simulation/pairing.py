@@ -101,7 +101,7 @@ def build_player(
         )
 
     match_contexts(agent, environment)
-    problem = problem_for(agent, environment.problem, horizon)
+    problem = make_agent_problem(agent, environment.problem, horizon)
     problem = problem.replace(**_collect_privileged_fields(abilities, environment))
     if problem.n_learners is not None:
         problem = problem.replace(inbox=RewardInbox(problem, spec.arrivals, streams, horizon))
@@ -110,7 +110,7 @@ def build_player(
             f"agent {agent.label}: expects neighbouring arms to be similar, but the arms are shuffled"
         )
 
-    player = build_for(agent, problem, streams)
+    player = build_adapted_agent(agent, problem, streams)
     # Only the constructor may draw for round 0. A later draw would be a bug: the same numbers in every round.
     streams.agent.earliest = streams.ties.earliest = 1
     if traits.regret_unknown and supports(player, SupportsRecommendation):
@@ -161,19 +161,19 @@ def _reads_context(abilities: Abilities) -> bool:
     return not (abilities.ignores_context or abilities.is_oracle)
 
 
-def build_for(agent: Spec, problem: Problem, streams: Streams) -> Agent:
+def build_adapted_agent(agent: Spec, problem: Problem, streams: Streams) -> Agent:
     """Construct the agent, wrapped in `Copies` or `SlateAgent` if the problem has learners or slates.
 
     Args:
         agent: The agent.
-        problem: The problem as the agent may know it, from `problem_for`.
+        problem: The problem as the agent may know it, from `make_agent_problem`.
         streams: Random streams of the batch.
     """
     abilities = lookup("agent", agent.name).abilities
     if problem.n_learners is not None and not abilities.plays_population:
         if problem.arriving_learner is not None:
             return build_arriving_copies(agent, problem, streams, np.arange(problem.n_learners))
-        return copies_of(agent, problem, streams, problem.n_learners)
+        return build_copies(agent, problem, streams, problem.n_learners)
 
     if problem.n_places is None or abilities.plays_lists:
         return build_batched_agent(agent, problem, streams.for_agent())
@@ -188,7 +188,7 @@ def build_for(agent: Spec, problem: Problem, streams: Streams) -> Agent:
     return slate_agent.fill(player)
 
 
-def copies_of(learner: Spec | str, problem: Problem, streams: Streams, n: int, **options: Any) -> Copies:
+def build_copies(learner: Spec | str, problem: Problem, streams: Streams, n: int, **options: Any) -> Copies:
     """Construct n copies of a single-learner agent in each replication.
 
     Args:
@@ -230,10 +230,10 @@ def _check_learner(learner: Spec | str) -> Spec:
 
 
 def _build_learner(learner: Spec, problem: Problem, streams: Streams) -> Agent:
-    return build_for(learner, problem_for(learner, problem, problem.horizon), streams)
+    return build_adapted_agent(learner, make_agent_problem(learner, problem, problem.horizon), streams)
 
 
-def problem_for(agent: Spec, problem: Problem, horizon: int | None) -> Problem:
+def make_agent_problem(agent: Spec, problem: Problem, horizon: int | None) -> Problem:
     """Return the problem as an agent may know it.
 
     Args:

@@ -20,11 +20,11 @@ from ..errors import BadParameter, did_you_mean
 from ..interfaces import SupportsResolve, supports
 from ..io.plugins.callables import Code, Reference
 from ..registry import Entry
-from .classes import keywords, list_inherited_parameters, read_type_hints
+from .classes import list_inherited_parameters, read_parameters, read_type_hints
 from .delays.schedule import Arrivals
-from .hints import asks_for_list, asks_for_tuple, coerced
+from .hints import asks_for_list, asks_for_tuple, coerce_value
 from .typed_values import Form, Typed, copy_value, join_value, list_references, split_value
-from .values import plain, written
+from .values import to_json_data, to_plain_data
 
 _LIST = {"type": "list"}
 _TUPLE = {"type": "tuple"}
@@ -54,7 +54,7 @@ class Resolved:
     @cached_property
     def written(self) -> dict[str, Any]:
         """The data as JSON holds it."""
-        return dict(written(self.data))
+        return dict(to_json_data(self.data))
 
     def __getstate__(self) -> dict[str, Any]:
         """Pickle without the cached JSON copy of the data."""
@@ -62,7 +62,7 @@ class Resolved:
 
 
 def _list_definition(entry: Entry) -> list[object]:
-    return [] if entry.built_in else [entry.target, *(p.default for p in keywords(entry.target).values())]
+    return [] if entry.built_in else [entry.target, *(p.default for p in read_parameters(entry.target).values())]
 
 
 def store_given(entry: Entry, given: Mapping[str, Any], forms: Mapping[str, Form]) -> dict[str, Typed]:
@@ -76,7 +76,7 @@ def store_given(entry: Entry, given: Mapping[str, Any], forms: Mapping[str, Form
     Raises:
         BadParameter: A file cannot be read, or a value cannot be stored.
     """
-    accepted = keywords(entry.target)
+    accepted = read_parameters(entry.target)
     typed = {name: Typed(value, forms[name]) for name, value in given.items() if forms.get(name)}
     values = dict(given) | {name: restore_value(entry, name, value) for name, value in typed.items()}
     _replace_aliases(entry, values)
@@ -94,7 +94,7 @@ def store_given(entry: Entry, given: Mapping[str, Any], forms: Mapping[str, Form
             if name in typed and value is values[name]:
                 stored[name] = typed[name]
             elif is_plain:
-                stored[name] = Typed(plain(value))
+                stored[name] = Typed(to_plain_data(value))
             else:
                 stored[name] = _store_value(_adapt_sequence(entry, name, value))
     return stored
@@ -103,7 +103,7 @@ def store_given(entry: Entry, given: Mapping[str, Any], forms: Mapping[str, Form
 def _replace_aliases(entry: Entry, values: dict[str, Any]) -> None:
     """Rename the values that were given under a second name, as the class lists them in ``parameter_aliases``."""
     for alias, name in getattr(entry.target, "parameter_aliases", ()):
-        if alias in values and alias not in keywords(entry.target):
+        if alias in values and alias not in read_parameters(entry.target):
             if name in values:
                 raise BadParameter(
                     f"{entry.kind} '{entry.name}': {name} and {alias} are one parameter: give only {name}"
@@ -129,13 +129,13 @@ def _adapt_sequence(entry: Entry, name: str, value: Any) -> Any:
     if not is_array and type(value) not in (list, tuple, range):
         return value
     if name in list_inherited_parameters(entry.target):
-        return tuple(plain(value))
+        return tuple(to_plain_data(value))
 
     hints = read_type_hints(entry.target)
-    parameter = keywords(entry.target)[name]
+    parameter = read_parameters(entry.target)[name]
     hint = hints.get(name, parameter.annotation)
     if asks_for_tuple(hint):
-        return tuple(plain(value) if is_array else value)
+        return tuple(to_plain_data(value) if is_array else value)
     if type(value) is list and type(parameter.default) is not list and not asks_for_list(hint):
         return tuple(value)
     return value
@@ -148,7 +148,7 @@ def _mark_outer_list(value: Typed) -> Typed:
     return Typed(value.data) if value.form == _TUPLE else value
 
 
-def form_in_key(form: Form) -> Form:
+def normalise_form_for_key(form: Form) -> Form:
     """Return a form as it counts in a cell's key. Lists and infinite numbers keep the keys of earlier releases."""
     return None if form in (_LIST, {"type": "float"}) else form
 
@@ -164,10 +164,12 @@ def complete_parameters(entry: Entry, given: Mapping[str, Typed], defaults: Mapp
     Raises:
         BadParameter: A parameter is unknown, missing, or of the wrong type.
     """
-    accepted = keywords(entry.target)
+    accepted = read_parameters(entry.target)
     hints = read_type_hints(entry.target)
     if entry.kind == "environment":  # arrivals are listed only where they are given: other cells keep their keys
-        delay_parameters = {name: p for name, p in keywords(Arrivals).items() if name not in accepted and name in given}
+        delay_parameters = {
+            name: p for name, p in read_parameters(Arrivals).items() if name not in accepted and name in given
+        }
         accepted = accepted | delay_parameters
         hints = read_type_hints(Arrivals) | hints
     for name in given:
@@ -187,10 +189,10 @@ def complete_parameters(entry: Entry, given: Mapping[str, Typed], defaults: Mapp
         if value is None:
             value = _store_default(entry, parameter)
         elif name not in given and _is_default(entry, parameter, value):
-            value = value if value.form else Typed(plain(parameter.default))  # a file has "inf" for infinity
+            value = value if value.form else Typed(to_plain_data(parameter.default))  # a file has "inf" for infinity
         else:
             where = f"{entry.kind} '{entry.name}': {name}"
-            value = Typed(coerced(value.data, hints.get(name, Any), where, name), value.form)
+            value = Typed(coerce_value(value.data, hints.get(name, Any), where, name), value.form)
         if name not in later or not _is_default(entry, parameter, value):
             complete[name] = value
     return complete
@@ -200,7 +202,7 @@ def _check_writable(entry: Entry, parameters: Mapping[str, Any]) -> None:
     """Refuse a parameter that JSON cannot hold."""
     for name, value in parameters.items():
         try:
-            json.dumps(written(value))
+            json.dumps(to_json_data(value))
         except (TypeError, ValueError) as error:
             expected = "a number, a string, a boolean, null or a list of them"
             message = f"{entry.kind} '{entry.name}': {name} must be {expected} ({error})"
@@ -217,7 +219,7 @@ def _describe_unknown(entry: Entry, name: str, accepted: list[str]) -> BadParame
 
 def _store_default(entry: Entry, parameter: inspect.Parameter) -> Typed:
     if entry.built_in:
-        return Typed(plain(parameter.default))
+        return Typed(to_plain_data(parameter.default))
     with _locate_errors(entry, parameter.name):
         if isinstance(parameter.default, Iterator):
             raise ValueError("its default is an iterator, which can be read only once: use a tuple")
@@ -234,15 +236,15 @@ def _is_default(entry: Entry, parameter: inspect.Parameter, value: Typed) -> boo
     if isinstance(parameter.default, Iterator):
         return False
     with suppress(BadParameter, TypeError):  # a default that cannot be stored equals no stored value
-        default = _store_default(entry, parameter) if value.form else Typed(plain(parameter.default))
-        return value.form == default.form and bool(written(value.data) == written(default.data))
+        default = _store_default(entry, parameter) if value.form else Typed(to_plain_data(parameter.default))
+        return value.form == default.form and bool(to_json_data(value.data) == to_json_data(default.data))
     return False
 
 
 def make_arguments(entry: Entry, parameters: Mapping[str, Typed]) -> dict[str, Any]:
     """Return the keyword arguments for one call of the constructor. A user's class gets new objects each time."""
     arguments = {}
-    for name, parameter in keywords(entry.target).items():
+    for name, parameter in read_parameters(entry.target).items():
         value = parameters.get(name)
         if value is None:
             if isinstance(parameter.default, list | dict | set | np.ndarray):

@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import Any
 
 from ..protocol import method
-from .wrappers.binding import is_name_for_role, parameters_of, select_positional
+from .wrappers.binding import is_name_for_role, list_parameters, select_positional
 from .wrappers.external_agent import SELECTING
 
 
@@ -35,4 +35,4 @@ def accepts_arguments(function: Any, arguments: Sequence[str]) -> bool:
 
 def list_positional_names(function: Any) -> list[str]:
     """Return the names of the parameters that a function or class takes by position."""
-    return [parameter.name for parameter in select_positional(parameters_of(function, ()))]
+    return [parameter.name for parameter in select_positional(list_parameters(function, ()))]

@@ -12,8 +12,8 @@ from typing import Any
 from ..errors import BadParameter
 from ..io.tables.revisions import MULTI_HOT, REVISED
 from ..registry import Entry, Kind, entries
-from ..version import RELEASES, __version__, _first_with_its_numbers
-from .classes import former_versions
+from ..version import RELEASES, __version__, _find_equivalent_release
+from .classes import get_former_versions
 
 # Defaults that have changed: kind and name of the class, the last release with the former values, and these values
 _FORMER_DEFAULTS: list[tuple[Kind, str, str, dict[str, Any]]] = [("agent", "cma", "0.2.0", {"exact": False})]
@@ -33,7 +33,7 @@ def check_release(release: object) -> None:
 
 def warn_of_corrections(release: str | None) -> None:
     """Warn of a release whose numbers have changed in more ways than versions record."""
-    if release is not None and _first_with_its_numbers(release) != _first_with_its_numbers(__version__):
+    if release is not None and _find_equivalent_release(release) != _find_equivalent_release(__version__):
         advice = "the changelog lists them. Install that release to be sure of its numbers"
         warnings.warn(f"some results of release {release} were corrected without a new version: {advice}", stacklevel=3)
 
@@ -45,7 +45,7 @@ def is_up_to(release: str, last: str) -> bool:
 
 def find_version(entry: Entry, release: str | None) -> int:
     """Return the version in a release: the first version if the entry is newer, the current version for None."""
-    for version, former in sorted(former_versions(entry.target).items()):
+    for version, former in sorted(get_former_versions(entry.target).items()):
         last = vars(former).get("last_release")
         if release and last and is_up_to(release, last):
             return version
@@ -64,7 +64,7 @@ def select_version(entry: Entry, version: object, release: str | None) -> Entry:
         return entry
     if version is None:
         version = find_version(entry, release)
-    classes = former_versions(entry.target) | {entry.version: entry.target}
+    classes = get_former_versions(entry.target) | {entry.version: entry.target}
     if type(version) is not int or version not in classes:
         known = " or ".join(map(str, sorted(classes)))
         raise BadParameter(f"{entry.kind} '{entry.name}' has no version {version!r}: use {known}", parameter="version")
@@ -87,7 +87,7 @@ def _list_built_in_classes(kind: Kind) -> dict[type, tuple[Entry, int]]:
         cls: (entry, version)
         for entry in entries(kind)
         if entry.built_in
-        for version, cls in (former_versions(entry.target) | {entry.version: entry.target}).items()
+        for version, cls in (get_former_versions(entry.target) | {entry.version: entry.target}).items()
     }
 
 
@@ -99,7 +99,7 @@ def _pin_parent(entry: Entry, release: str) -> Entry:
     if version >= inherited:
         return entry
 
-    former = former_versions(parent.target)[version]
+    former = get_former_versions(parent.target)[version]
     if not issubclass(former, parent.target):
         raise BadParameter(
             f"{entry.kind} '{entry.name}' inherits version {inherited} of {parent.name}, and release {release} had "

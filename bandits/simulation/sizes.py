@@ -17,17 +17,17 @@ MAX_HORIZON = 2**32 - 1  # rounds fill one 32-bit word of the random counter
 MAX_REPLICATIONS = 2**31 - 1  # the log numbers them with 32 bits
 
 
-def common(name: str, replications: Any, seed: Any) -> dict[str, Any]:
+def check_common_fields(name: str, replications: Any, seed: Any) -> dict[str, Any]:
     """Check the fields that bandit and neural experiments share, and return the numbers among them."""
     if not re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_.-]*", name):
         raise BadParameter(f"an experiment's name must consist of letters, digits, _ . and -, got {name!r}")
     return {
-        "replications": whole("replications", replications, 1, MAX_REPLICATIONS),
-        "seed": whole("seed", seed, 0, 2**64 - 1),
+        "replications": check_integer("replications", replications, 1, MAX_REPLICATIONS),
+        "seed": check_integer("seed", seed, 0, 2**64 - 1),
     }
 
 
-def log_spaced(horizon: int, count: int) -> tuple[int, ...]:
+def make_log_spaced_rounds(horizon: int, count: int) -> tuple[int, ...]:
     """Return ``min(count, horizon)`` distinct rounds up to the horizon, as even in log t as integers allow."""
     if count < 1:
         raise BadParameter(f"checkpoints must be at least 1, got {count}")
@@ -39,7 +39,7 @@ def log_spaced(horizon: int, count: int) -> tuple[int, ...]:
     return (*rounds[:-1], horizon)
 
 
-def declared(kind: SpecKind, specs: Any, experiment: str) -> tuple[Spec, ...]:
+def check_specs(kind: SpecKind, specs: Any, experiment: str) -> tuple[Spec, ...]:
     """Return the agents, environments or trials of an experiment as a tuple; a single one needs no list."""
     if not isinstance(specs, Iterable) or isinstance(specs, str):
         specs = [specs]
@@ -61,7 +61,7 @@ def _find_duplicate_title(specs: Sequence[Spec]) -> str | None:
     return next((title for title in titles if label_counts[title] > 1), None)
 
 
-def whole(name: str, value: Any, low: int, high: int) -> int:
+def check_integer(name: str, value: Any, low: int, high: int) -> int:
     """Return a value of any integer type but bool as an int, if it lies from ``low`` to ``high``."""
     is_integer = hasattr(value, "__index__") and not isinstance(value, bool | np.bool_)
     if not is_integer or not low <= operator.index(value) <= high:
@@ -72,5 +72,5 @@ def whole(name: str, value: Any, low: int, high: int) -> int:
 def read_checkpoints(asked: Any) -> int | tuple[int, ...]:
     """Return the number or the list of checkpoints. `Experiment.recorded_rounds` compares them with the horizon."""
     if isinstance(asked, Iterable) and not isinstance(asked, str):
-        return tuple(whole("a checkpoint", t, 1, MAX_HORIZON) for t in asked)
-    return whole("checkpoints", asked, 1, MAX_HORIZON)
+        return tuple(check_integer("a checkpoint", t, 1, MAX_HORIZON) for t in asked)
+    return check_integer("checkpoints", asked, 1, MAX_HORIZON)

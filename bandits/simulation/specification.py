@@ -14,22 +14,22 @@ from ..interfaces import SupportsLogExport, SupportsRecommendation, supports
 from ..numerics.streams import Streams
 from ..registry import Entry, find, lookup
 from . import releases
-from .classes import advise_on_constructor, keywords, list_parameters_of_type, read_type_hints
+from .classes import advise_on_constructor, list_parameters_of_type, read_parameters, read_type_hints
 from .delays.schedule import Arrivals
-from .hints import options
+from .hints import split_union
 from .library_values import CODECS, Codec
 from .parameters import (
     Resolved,
     complete_parameters,
-    form_in_key,
     make_arguments,
+    normalise_form_for_key,
     outline_value,
     restore_value,
     store_given,
 )
 from .spec_texts import advise_on_attribute, format_call, format_value
 from .typed_values import Form, Typed, list_forms, split_value
-from .values import inside, plain, read_call, short, written
+from .values import format_for_label, format_parameters, read_call, to_json_data, to_plain_data
 
 SpecKind = Literal["agent", "environment", "trial"]
 
@@ -178,7 +178,7 @@ class Spec:
 
     def takes(self, parameter: str) -> bool:
         """Return whether the constructor has a parameter. `parameters` omits ``later_parameters`` at defaults."""
-        return parameter in keywords(self._entry.target)
+        return parameter in read_parameters(self._entry.target)
 
     @property
     def declared(self) -> dict[str, Any]:
@@ -217,7 +217,7 @@ class Spec:
             return {}
 
         forms = self._drop_naming_parameters(self._declared_forms)
-        details: dict[str, Any] = {name: form_in_key(form) for name, form in forms.items()}
+        details: dict[str, Any] = {name: normalise_form_for_key(form) for name, form in forms.items()}
         details |= {name: inner._key_details or None for name, inner in self._inner.items()}
         if not self.former_key and releases.versions_differ(self._entry, self.parameters):
             details["parent version"] = releases.find_parent_version(self._entry)
@@ -247,14 +247,14 @@ class Spec:
     @property
     def _entry(self) -> Entry:
         """The registry entry, with the class of the requested version."""
-        asked = plain(self.given["version"]) if self._asks_for_version else None
+        asked = to_plain_data(self.given["version"]) if self._asks_for_version else None
         version = self.version if asked is None else asked
         return releases.select_version(lookup(self.kind, self.name), version, self.release)
 
     @property
     def _asks_for_version(self) -> bool:
         """Whether ``version`` was given, and is no parameter of the constructor."""
-        return "version" in self.given and "version" not in keywords(lookup(self.kind, self.name).target)
+        return "version" in self.given and "version" not in read_parameters(lookup(self.kind, self.name).target)
 
     @property
     def _inner(self) -> dict[str, Spec]:
@@ -281,7 +281,7 @@ class Spec:
         Raises:
             BadParameter: Two layers state delays.
         """
-        accepted = keywords(self._entry.target)
+        accepted = read_parameters(self._entry.target)
         others = {name: value for name, value in self.parameters.items() if name not in accepted}
         outer = Arrivals.of(others) if others else None
         inner = self.inner_environment.arrivals if self.inner_environment else None
@@ -305,7 +305,7 @@ class Spec:
         if self.title is not None:
             return self.title
         shown = self._drop_naming_parameters(self.given)
-        return f"{self.name}({inside(shown)})" if shown else self.name
+        return f"{self.name}({format_parameters(shown)})" if shown else self.name
 
     @property
     def full_label(self) -> str:
@@ -374,7 +374,9 @@ class Spec:
             changes = {name: outline_value(value) for name, value in changes.items()}
         vars(copy)["changed"] = {**self.changed, **changes}
         if self.title:
-            vars(copy)["title"] = self.title.removesuffix(f"({inside(self.changed)})") + f"({inside(copy.changed)})"
+            vars(copy)["title"] = (
+                self.title.removesuffix(f"({format_parameters(self.changed)})") + f"({format_parameters(copy.changed)})"
+            )
         return copy
 
     def _apply_changes(self, given: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
@@ -398,7 +400,7 @@ class Spec:
         Raises:
             BadParameter: The environment has its own parameter with one of these names.
         """
-        accepted = keywords(self._entry.target)
+        accepted = read_parameters(self._entry.target)
         for name in arrivals:
             if name in accepted:
                 raise BadParameter(
@@ -444,7 +446,7 @@ class Spec:
         """Return the declaration as plain data, for `from_json`."""
         self._store_new_values()
         types = {name: form for name, form in self.types.items() if form}
-        declared: dict[str, Any] = {"name": self.name, "parameters": written(self.given)}
+        declared: dict[str, Any] = {"name": self.name, "parameters": to_json_data(self.given)}
         with suppress(UsageError):  # the mistake is reported when the spec is played
             declared["defaults"] = {name: v for name, v in self.declared.items() if name not in self.given}
             types |= {name: form for name, form in self._declared_forms.items() if form}
@@ -462,7 +464,9 @@ class Spec:
     def from_json(kind: SpecKind, data: Mapping[str, Any]) -> Spec:
         """Read back what `as_json` wrote. Defaults that have changed since then stay as they were."""
         copied_fields = ("defaults", "version", "release")
-        only_known(data, ("name", "parameters", "title", "groups", "types", *copied_fields), f"{kind} '{data['name']}'")
+        check_known_fields(
+            data, ("name", "parameters", "title", "groups", "types", *copied_fields), f"{kind} '{data['name']}'"
+        )
         if "release" in data:
             releases.check_release(data["release"])
 
@@ -474,8 +478,8 @@ class Spec:
         return spec if data.get("title") is None else spec.named(data["title"])
 
 
-written.register(Spec, Spec.as_json)
-short.register(Spec, lambda spec: spec.label)
+to_json_data.register(Spec, Spec.as_json)
+format_for_label.register(Spec, lambda spec: spec.label)
 CODECS["spec"] = Codec(  # for parameters that are not annotated as `Spec`, and for lists of agents
     accepts=lambda value: isinstance(value, Spec),
     take_apart=lambda spec: (spec.label, spec.kind, spec.as_json()),
@@ -483,7 +487,7 @@ CODECS["spec"] = Codec(  # for parameters that are not annotated as `Spec`, and 
 )
 
 
-def only_known(data: Mapping[str, Any], known: Iterable[str], what: str) -> None:
+def check_known_fields(data: Mapping[str, Any], known: Iterable[str], what: str) -> None:
     """Refuse a stored declaration with unknown fields: ignoring a field would change the results.
 
     Args:
@@ -548,7 +552,7 @@ def _read_nested_spec(outer: Entry, parameter: str, value: Any) -> Spec | None:
         value: A `Spec`, a text, a class, or the output of `Spec.as_json`; None if the parameter is optional.
     """
     kind = find_nested_kind(outer.kind, parameter)
-    optional = type(None) in options(read_type_hints(outer.target)[parameter])
+    optional = type(None) in split_union(read_type_hints(outer.target)[parameter])
     if (value is None and optional) or (isinstance(value, Spec) and value.kind == kind):
         return value
 
@@ -557,7 +561,7 @@ def _read_nested_spec(outer: Entry, parameter: str, value: Any) -> Spec | None:
 
         return Spec(kind, name_class(kind, value), {})
     if isinstance(value, Mapping) and {"name", "parameters"} <= value.keys():
-        return Spec.from_json(kind, plain(value))  # which limits the depth
+        return Spec.from_json(kind, to_plain_data(value))  # which limits the depth
     if isinstance(value, str) and (inner := parse_spec(kind, value)):
         return inner
 
@@ -569,7 +573,7 @@ def _read_nested_spec(outer: Entry, parameter: str, value: Any) -> Spec | None:
 
 
 def _format_full_value(value: Any) -> str:
-    return value.full_label if isinstance(value, Spec) else json.dumps(written(value))
+    return value.full_label if isinstance(value, Spec) else json.dumps(to_json_data(value))
 
 
 def _format_with_defaults(spec: Spec) -> str:

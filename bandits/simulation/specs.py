@@ -23,10 +23,20 @@ from __future__ import annotations
 from typing import Any, Literal
 
 from ..errors import BadParameter
-from .specification import Spec, SpecKind, only_known, parse_spec
-from .values import alike, key_of, plain, written
+from .specification import Spec, SpecKind, check_known_fields, parse_spec
+from .values import are_equal_declarations, compute_key, to_json_data, to_plain_data
 
-__all__ = ["Spec", "SpecKind", "agent", "alike", "environment", "key_of", "only_known", "plain", "written"]
+__all__ = [
+    "Spec",
+    "SpecKind",
+    "agent",
+    "are_equal_declarations",
+    "check_known_fields",
+    "compute_key",
+    "environment",
+    "to_json_data",
+    "to_plain_data",
+]
 
 
 def agent(name: str | type, **parameters: Any) -> Spec:

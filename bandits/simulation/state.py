@@ -47,7 +47,7 @@ class SupportsStateViews(Protocol):
         """Convert a part of the state to an array that shares its memory or to a dict, or return it unchanged."""
 
 
-def leaves(
+def walk_state(
     holder: object,
     path: tuple[Any, ...] = (),
     seen: set[int] | None = None,
@@ -79,15 +79,15 @@ def leaves(
             yield Leaf(holder, name, value, value_path, holders)
         if not is_atomic and id(original) not in seen:
             seen.add(id(original))
-            yield from leaves(value, value_path, seen, viewer, holders)
+            yield from walk_state(value, value_path, seen, viewer, holders)
 
 
 def is_deterministic(agent: object) -> bool:
     """Return whether an agent holds only arrays, numbers and texts: any other object may draw random numbers."""
-    return all(isinstance(leaf.value, _DATA) for leaf in leaves(agent))
+    return all(isinstance(leaf.value, _DATA) for leaf in walk_state(agent))
 
 
-def part(holder: Any, name: Any) -> Any:
+def get_member(holder: Any, name: Any) -> Any:
     """Return an attribute of an object, or an entry of a list or dictionary."""
     return holder[name] if isinstance(holder, dict | list | tuple) else getattr(holder, name)
 

@@ -19,7 +19,7 @@ from .identification import Answers
 from .loop import MIN_LANES, guard_act
 from .observation_checks import guard_step
 from .overrides import check_overrides
-from .sizes import MAX_HORIZON, MAX_REPLICATIONS, whole
+from .sizes import MAX_HORIZON, MAX_REPLICATIONS, check_integer
 from .specs import Spec, as_spec
 from .unbatched import check_environment
 from .validation import RoundValidator
@@ -92,12 +92,12 @@ def step_through(
         2 1 1.0 [1. 1.]
         3 1 1.0 [1. 2.]
     """
-    replication = whole("replication", replication, 0, MAX_REPLICATIONS - 1)
+    replication = check_integer("replication", replication, 0, MAX_REPLICATIONS - 1)
     cell = Cell(
         as_spec("environment", environment),
         as_spec("agent", agent),
-        seed=whole("seed", seed, 0, 2**64 - 1),
-        checkpoints=(whole("horizon", horizon, 1, MAX_HORIZON),),
+        seed=check_integer("seed", seed, 0, 2**64 - 1),
+        checkpoints=(check_integer("horizon", horizon, 1, MAX_HORIZON),),
         replications=replication + 1,
         shuffle_arms=shuffle_arms,
     )

@@ -21,7 +21,7 @@ from typing import Any
 
 from ..errors import BadParameter, UsageError, did_you_mean
 from .experiment import Experiment
-from .hints import coerced
+from .hints import coerce_value
 from .releases import check_release
 from .specification import Spec, SpecKind, find_nested_kind, parse_spec
 from .sweeps import check_count, find_paths
@@ -237,7 +237,7 @@ def _check_field(key: str, value: Any, allowed: Sequence[str]) -> Any:
         raise BadParameter(f"{key} is empty: give at least one, as in {key} = {_REQUIRED[key]}")
     if key == "tied" and not (isinstance(value, list) and all(map(_is_list_of_tables, value))):
         raise BadParameter(f"tied must be lists of tables, got {value!r}: a joint sweep sets it for you")
-    return coerced(value, _TYPES[key], key) if key in _TYPES else value
+    return coerce_value(value, _TYPES[key], key) if key in _TYPES else value
 
 
 def _is_list_of_tables(value: Any) -> bool:

@@ -10,7 +10,7 @@ from typing import Any
 from ..errors import BadParameter, did_you_mean
 from .parameters import outline_value
 from .specification import INNER
-from .specs import Spec, written
+from .specs import Spec, to_json_data
 
 MAX_CELLS = 20_000  # each cell has a file, and a row in every table
 
@@ -19,17 +19,17 @@ Rows = Sequence[Mapping[str, Any]]  # each row of a sweep has a value for each t
 _REMEDY = "sweep fewer values, or split them over several runs, which 'bandits show' reads together"
 
 
-def rows_of(target: str, values: Any) -> list[dict[str, Any]]:
+def parse_sweep(target: str, values: Any) -> list[dict[str, Any]]:
     """Return the rows of a sweep, whose target may name several parameters with commas between them."""
     listed = list(islice(values, MAX_CELLS + 1)) if _is_list(values) else []
     if not listed:
         raise BadParameter(f"sweep of {target}: give a list of values, got {values!r}")
     if len(listed) > MAX_CELLS:
         raise BadParameter(f"sweep of {target} has more values than the limit of {MAX_CELLS:,} cells: {_REMEDY}")
-    return table([name.strip() for name in target.split(",")], listed)
+    return make_sweep_rows([name.strip() for name in target.split(",")], listed)
 
 
-def table(targets: Sequence[str], values: Sequence[Any]) -> list[dict[str, Any]]:
+def make_sweep_rows(targets: Sequence[str], values: Sequence[Any]) -> list[dict[str, Any]]:
     """Return a row for each value of a sweep. With several targets, a value is a list, or is shared by all."""
     if len(targets) == 1:
         return [{targets[0]: value} for value in values]
@@ -66,7 +66,7 @@ def check_pairs(name: str, tied: Sequence[Rows], environments: Sequence[Spec], a
     """Refuse an experiment with more than `MAX_CELLS` pairs that are to play."""
     if len(environments) * len(agents) <= MAX_CELLS:
         return
-    playing = (pair for pair in product(environments, agents) if in_step(tied, *pair))
+    playing = (pair for pair in product(environments, agents) if should_play(tied, *pair))
     if next(islice(playing, MAX_CELLS, None), None):
         raise BadParameter(
             f"'{name}' has {len(agents):,} agents on {len(environments):,} environments, but the limit is "
@@ -74,7 +74,7 @@ def check_pairs(name: str, tied: Sequence[Rows], environments: Sequence[Spec], a
         )
 
 
-def expanded(specs: Sequence[Spec], rows: Rows) -> list[Spec]:
+def expand_specs(specs: Sequence[Spec], rows: Rows) -> list[Spec]:
     """Return the copies of all specifications for the rows of a sweep.
 
     Raises:
@@ -85,10 +85,10 @@ def expanded(specs: Sequence[Spec], rows: Rows) -> list[Spec]:
     for targets, count in by_targets.items():
         copies += count * len({_make_hashable([row[target] for target in targets]) for row in rows})
     check_count(", ".join(rows[0]), copies)
-    return [version for spec in specs for version in versions(spec, rows)]
+    return [version for spec in specs for version in expand_spec(spec, rows)]
 
 
-def versions(spec: Spec, rows: Sequence[Mapping[str, Any]]) -> list[Spec]:
+def expand_spec(spec: Spec, rows: Sequence[Mapping[str, Any]]) -> list[Spec]:
     """Return a copy of a specification for each row, or only the original if no target concerns it."""
     paths = find_paths(spec, rows[0])
     if not paths:
@@ -124,7 +124,7 @@ def _find_owner(spec: Spec, path: str) -> tuple[Spec, str]:
     return _find_owner(inner, rest) if dot and isinstance(inner, Spec) else (spec, path)
 
 
-def but_for(specs: Sequence[Spec], targets: Sequence[str]) -> list[Spec]:
+def drop_swept_duplicates(specs: Sequence[Spec], targets: Sequence[str]) -> list[Spec]:
     """Drop each specification that differs from an earlier one only in parameters among the targets."""
     named = [target for target in targets if not target.startswith("*.")]
     seen = set()
@@ -163,17 +163,17 @@ def _make_hashable(value: Any) -> Hashable:
 
 
 def write_row(row: Mapping[str, Any], specs: Sequence[Spec]) -> dict[str, Any]:
-    """Return a row of a joint sweep as the data that its agents and environments store, for `in_step`."""
+    """Return a row of a joint sweep as the data that its agents and environments store, for `should_play`."""
     data = dict(row)
     for spec in specs:
         for target, path in find_paths(spec, row).items():
             owner, parameter = _find_owner(spec, path)
             if owner.types.get(parameter):
                 data[target] = outline_value(row[target])
-    return dict(written(data))
+    return dict(to_json_data(data))
 
 
-def in_step(tied: Sequence[Sequence[Mapping[str, Any]]], environment: Spec, agent: Spec) -> bool:
+def should_play(tied: Sequence[Sequence[Mapping[str, Any]]], environment: Spec, agent: Spec) -> bool:
     """Return whether a pair plays: its groups allow it, and it matches one row of each joint sweep."""
     if not agent.meets(environment):
         return False
@@ -190,7 +190,7 @@ def _has_values(spec: Spec, row: Mapping[str, Any]) -> bool:
         if isinstance(given, Spec):  # the row may have it as text
             agrees = owner.with_parameters(**{parameter: row[target]}).given[parameter] == given
         else:
-            agrees = written(given) == row[target]
+            agrees = to_json_data(given) == row[target]
         if not agrees:
             return False
     return True

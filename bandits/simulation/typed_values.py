@@ -25,7 +25,7 @@ import numpy as np
 from ..io.plugins.callables import Code, Reference, declare_code, find_code, is_code
 from ..io.plugins.sources import is_installed
 from .library_values import CODECS
-from .values import MAX_DEPTH, SCALARS, TOO_DEEP, written
+from .values import MAX_DEPTH, SCALARS, TOO_DEEP, to_json_data
 
 Form = dict[str, Any] | None
 
@@ -95,7 +95,7 @@ class _Splitter:
         data = dict(zip(names, values.data, strict=True))
         if keys == Typed(sorted(names)) and values.form is None:  # cell keys sort dicts, so other orders need a form
             return Typed(data)
-        return Typed(data, {"type": "dict", "keys": written(list(keys)), "values": values.form})
+        return Typed(data, {"type": "dict", "keys": to_json_data(list(keys)), "values": values.form})
 
     def _split_array(self, array: np.ndarray) -> Typed:
         if array.dtype.names:
@@ -140,7 +140,7 @@ class _Splitter:
 
     def _split_parts(self, name: str, content: object, *details: object) -> Typed:
         data, form = self.split(content)
-        return Typed(data, {"type": name, "content": form, "details": written(list(self.split(list(details))))})
+        return Typed(data, {"type": name, "content": form, "details": to_json_data(list(self.split(list(details))))})
 
 
 def _read_items(iterable: Iterable[Any]) -> tuple[Any, ...]:
@@ -152,7 +152,7 @@ def _read_items(iterable: Iterable[Any]) -> tuple[Any, ...]:
 
 def _name_keys(keys: Sequence[Any]) -> list[str]:
     """Return a distinct text for each key of a dict, also if it has both 1 and "1"."""
-    names = [str(key) for key in written(keys)]
+    names = [str(key) for key in to_json_data(keys)]
     return names if len(set(names)) == len(names) else [f"{name} ({i})" for i, name in enumerate(names)]
 
 

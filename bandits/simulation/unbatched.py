@@ -23,7 +23,7 @@ REMEDY = "For a class that plays one replication, use external_environment(name,
 _NEEDS_BATCHED_METHODS = "needs act(t, context) and update(t, action, feedback) for all replications at once"
 
 
-def build_batched(spec: Spec, streams: Streams) -> Environment:
+def build_batched_environment(spec: Spec, streams: Streams) -> Environment:
     """Construct an environment, and check that it has what the protocol needs.
 
     Raises:

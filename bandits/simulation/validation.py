@@ -68,7 +68,7 @@ class RoundValidator:
             self._action = self._convert_action(action)
             self._flat_action = self._action.reshape(-1)  # a view: the array is contiguous
 
-        position = first_invalid(self._flat_action, self._n_arms, self._lowest_arm)
+        position = find_invalid_arm(self._flat_action, self._n_arms, self._lowest_arm)
         if position >= 0:
             arm = self._flat_action[position]
             replication = self._first + position % self._size // self._copies
@@ -135,7 +135,7 @@ def _collect_slates(lists: IntArray | None) -> set[tuple[int, ...]]:
 
 
 @kernel
-def first_invalid(action: IntArray, n_arms: int, least: int) -> int:
+def find_invalid_arm(action: IntArray, n_arms: int, least: int) -> int:
     """Return the index of the first action outside least..K-1, or -1."""
     invalid = 0
     for b in range(action.size):

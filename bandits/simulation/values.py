@@ -17,7 +17,7 @@ from typing import Any
 import numpy as np
 
 from ..errors import BadParameter
-from ..text.wording import shortened
+from ..text.wording import shorten_text
 
 MAX_DEPTH = 32  # lists, tables and calls in each other, in a value or in its text
 
@@ -28,7 +28,7 @@ _STRING_OR_VALUE = re.compile(r"""'(?:[^'\\]|\\.)*+'|"(?:[^"\\]|\\.)*+"|(?<=[=\[
 _PATH_OR_LABEL = re.compile(r"[\w.~/](?:[\w.~/\\@ -]|:(?=[/\\]))*+")
 
 
-def plain(value: Any) -> Any:
+def to_plain_data(value: Any) -> Any:
     """Return a JSON-ready copy: arrays, pandas tables and tuples become lists, NumPy scalars become Python's.
 
     Raises:
@@ -70,49 +70,51 @@ def _is_edge_list(value: Any) -> bool:
 
 
 @singledispatch
-def written(value: Any) -> Any:
-    """Convert a value like `plain`, but with the text "inf" for infinity, which JSON lacks."""
+def to_json_data(value: Any) -> Any:
+    """Convert a value like `to_plain_data`, but with the text "inf" for infinity, which JSON lacks."""
     if isinstance(value, Mapping) and any(map(_is_edge_list, value.values())):
-        return {str(name): written(item) for name, item in value.items()}
-    return list(value) if _is_edge_list(value) else _convert_to_json(plain(value))
+        return {str(name): to_json_data(item) for name, item in value.items()}
+    return list(value) if _is_edge_list(value) else _convert_to_json(to_plain_data(value))
 
 
 def _convert_to_json(value: Any) -> Any:
-    """Convert plain data to JSON data: see `written`."""
+    """Convert plain data to JSON data: see `to_json_data`."""
     if isinstance(value, list):
         return [_convert_to_json(v) for v in value]
     if isinstance(value, dict):
         return {k: _convert_to_json(v) for k, v in value.items()}
     if isinstance(value, float):
         return str(value) if math.isinf(value) else value
-    is_registered = type(value) not in SCALARS and written.dispatch(type(value)) is not written.dispatch(object)
-    return written(value) if is_registered else value
+    is_registered = type(value) not in SCALARS and to_json_data.dispatch(type(value)) is not to_json_data.dispatch(
+        object
+    )
+    return to_json_data(value) if is_registered else value
 
 
-def alike(now: Any, then: Any) -> bool:
+def are_equal_declarations(now: Any, then: Any) -> bool:
     """Return whether two declarations in JSON are equal. Release 0.1.0 stored no defaults, so these may be missing."""
     if isinstance(now, Mapping) and isinstance(then, Mapping):
         names = (now.keys() | then.keys()) - ({"defaults"} - then.keys())
-        return all(alike(now.get(name), then.get(name)) for name in names)
+        return all(are_equal_declarations(now.get(name), then.get(name)) for name in names)
     if isinstance(now, list) and isinstance(then, list):
-        return now == then or (len(now) == len(then) and all(map(alike, now, then)))
+        return now == then or (len(now) == len(then) and all(map(are_equal_declarations, now, then)))
     return bool(now == then)
 
 
-def key_of(identity: Mapping[str, Any]) -> str:
+def compute_key(identity: Mapping[str, Any]) -> str:
     """Hash plain data into a key: a letter comes first, so that no tool parses the key as a number."""
     text = json.dumps(identity, sort_keys=True, separators=(",", ":"))
     return "c" + hashlib.sha256(text.encode()).hexdigest()[:15]
 
 
-def inside(parameters: Mapping[str, Any]) -> str:
+def format_parameters(parameters: Mapping[str, Any]) -> str:
     """Format parameters for the brackets of a label."""
-    values = {name: value if _is_edge_list(value) else plain(value) for name, value in parameters.items()}
-    return ", ".join(f"{name}={short(value)}" for name, value in values.items())
+    values = {name: value if _is_edge_list(value) else to_plain_data(value) for name, value in parameters.items()}
+    return ", ".join(f"{name}={format_for_label(value)}" for name, value in values.items())
 
 
 @singledispatch
-def short(value: Any) -> str:
+def format_for_label(value: Any) -> str:
     """Format a value for a label: no trailing zeros, the ends of long lists and words, the shape of a matrix."""
     if isinstance(value, float):
         return repr(value).removesuffix(".0")
@@ -121,10 +123,10 @@ def short(value: Any) -> str:
         if len(widths) == 1 and max(widths) > 4:
             return f"[{len(value)} x {max(widths)}]"
         shown = [*value[:2], "...", value[-1]] if len(value) > 4 else value
-        return "[" + ", ".join(map(short, shown)) + "]"
+        return "[" + ", ".join(map(format_for_label, shown)) + "]"
     if isinstance(value, dict) and all(isinstance(value.get(part), list) for part in ("graph_nodes", "graph_edges")):
         return f"[{len(value['graph_nodes'])} nodes, {len(value['graph_edges'])} edges]"
-    return shortened(value, 100) if isinstance(value, str) else str(value)
+    return shorten_text(value, 100) if isinstance(value, str) else str(value)
 
 
 def parse(text: str) -> ast.expr:

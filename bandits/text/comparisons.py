@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import Any
 
-from .numbers import p_value, percent, rounded_up, whole, with_error
+from .numbers import format_with_interval, p_value, percent, round_up, whole
 
 
 def pair_line(pair: Mapping[str, Any]) -> str:
@@ -46,7 +46,7 @@ def pair_line(pair: Mapping[str, Any]) -> str:
         return f"{agent} is {relation} than {other} by {difference}"
     if math.isinf(pair["replications_90"]):
         return f"{agent} and {other} are not separated: difference {difference}"
-    for_80, for_90 = (whole(rounded_up(pair[f"replications_{power}"])) for power in (80, 90))
+    for_80, for_90 = (whole(round_up(pair[f"replications_{power}"])) for power in (80, 90))
     return (
         f"{agent} and {other} are not separated: difference {difference}; if that is the true difference, "
         f"{for_80} {unit}s would separate them with power 80 %, {for_90} with 90 %"
@@ -109,7 +109,7 @@ def claim_line(about: str, other: str, metric: str, gain: Mapping[str, Any]) -> 
     return f"{about} and {other} are not separated: difference {_format_gain(mean, low, high)} {metric}"
 
 
-def who_won(chances: Mapping[str, Mapping[str, float]], column: str, surely: float = 0.9) -> str:
+def describe_winners(chances: Mapping[str, Mapping[str, float]], column: str, surely: float = 0.9) -> str:
     """Name the winners of a run and how sure that is, in one sentence; empty if no agents can be compared.
 
     Args:
@@ -157,7 +157,7 @@ def gain_text(gain: Mapping[str, Any]) -> str:
 
 
 def _format_gain(gain: float, low: float, high: float) -> str:
-    middle, lower, upper = with_error(gain, low, high)
+    middle, lower, upper = format_with_interval(gain, low, high)
     if math.isnan(low):
         return f"{middle} (no interval)"
     return f"{middle} [{lower}, {upper}]"

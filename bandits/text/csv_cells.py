@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from .wording import visible
+from .wording import escape_controls
 
 
 def csv_cell(value: object) -> object:
@@ -10,8 +10,8 @@ def csv_cell(value: object) -> object:
     if not isinstance(value, str):
         return value
     if value[:1] in tuple("=+-@") and not _is_number(value):
-        return f"'{visible(value)}"
-    return visible(value)
+        return f"'{escape_controls(value)}"
+    return escape_controls(value)
 
 
 def _is_number(text: str) -> bool:

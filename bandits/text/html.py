@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from html import escape
 from typing import Any
 
-from .wording import visible
+from .wording import escape_controls
 
 
 class Html(str):
@@ -25,7 +25,7 @@ def html(template: str, **values: Any) -> Html:
     return Html(template.format_map({name: _as_html(value) for name, value in values.items()}))
 
 
-def joined(parts: Iterable[Html], between: str = "") -> Html:
+def join_html(parts: Iterable[Html], between: str = "") -> Html:
     """Concatenate pieces of HTML, with an optional separator."""
     return Html(between.join(parts))
 
@@ -34,4 +34,4 @@ def _as_html(value: Any) -> Html:
     if isinstance(value, Html):
         return value
     lines = str(value).split("\n")  # keep line breaks, which source code needs
-    return Html("\n".join(escape(visible(line)) for line in lines))
+    return Html("\n".join(escape(escape_controls(line)) for line in lines))

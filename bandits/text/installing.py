@@ -23,7 +23,7 @@ def install_command(extra: str) -> str:
     return f"pip install {shlex.quote(f'{DISTRIBUTION}[{extra}]')}"
 
 
-def import_of_extra(module: str, extra: str) -> Any:
+def import_optional(module: str, extra: str) -> Any:
     """Import a module that an extra of ours installs.
 
     Raises:

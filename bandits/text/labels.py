@@ -65,7 +65,7 @@ def split(text: str) -> list[str]:
     return [part.strip() for part in parts]
 
 
-def names_in(lists: Sequence[str], titles: Collection[str | None] = ()) -> list[str]:
+def split_names(lists: Sequence[str], titles: Collection[str | None] = ()) -> list[str]:
     """Split lists of names at commas, except inside brackets and inside one of these titles."""
     names = []
     for parts in map(split, lists):
@@ -76,7 +76,7 @@ def names_in(lists: Sequence[str], titles: Collection[str | None] = ()) -> list[
     return names
 
 
-def tell_apart(labels: Sequence[str]) -> tuple[list[str], list[str]]:
+def shorten_labels(labels: Sequence[str]) -> tuple[list[str], list[str]]:
     """Shorten labels to their distinguishing parameters. Return the short labels, and lines on shared parameters.
 
     A mapping is replaced by its items, and None or empty values are dropped. A name that all labels share moves to the
@@ -128,7 +128,7 @@ def as_call(name: str, arguments: Sequence[str]) -> str:
     return f"{name}({', '.join(arguments)})" if arguments else name
 
 
-def wrapped(label: str, width: int) -> str:
+def wrap_label(label: str, width: int) -> str:
     """Wrap a label to a width, breaking it only between parameters; a longer parameter has its own line."""
     name = label.partition("(")[0]
     arguments = label.partition("(")[2]

@@ -62,7 +62,7 @@ def interval_note(summary: pd.DataFrame) -> str:
     )
 
 
-def with_error(value: float, low: float, high: float) -> tuple[str, str, str]:
+def format_with_interval(value: float, low: float, high: float) -> tuple[str, str, str]:
     """Format a value and the ends of its interval, with as many decimals as the interval's width justifies."""
     half = (high - low) / 2
     if not 0 < half < math.inf:
@@ -108,7 +108,7 @@ def for_json(value: Any) -> Any:
     return value
 
 
-def rounded_up(n: float) -> int:
+def round_up(n: float) -> int:
     """Round a number of at least 1 up to two significant digits."""
     unit = 10 ** max(0, math.floor(math.log10(n)) - 1)
     return int(math.ceil(n / unit) * unit)

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from ..errors import nearest
-from .wording import listed
+from ..errors import find_nearest_name
+from .wording import join_names
 
 _MOST_SUGGESTIONS = 3
 
@@ -26,7 +26,7 @@ def suggest(unknown: str, descriptions: Mapping[str, str]) -> str:
         descriptions: The known names, each with its description. Among equally good matches, earlier names win.
     """
     names = _find_candidates(unknown, descriptions)[:_MOST_SUGGESTIONS]
-    return f" Did you mean {listed([repr(name) for name in names], 'or')}?" if names else ""
+    return f" Did you mean {join_names([repr(name) for name in names], 'or')}?" if names else ""
 
 
 def _find_candidates(unknown: str, descriptions: Mapping[str, str]) -> list[str]:
@@ -39,14 +39,14 @@ def _find_candidates(unknown: str, descriptions: Mapping[str, str]) -> list[str]
         return same_spelling
     if by_name := [name for name in descriptions if _count_words(words, name) == len(words)]:
         return _sort_by_match(by_name, words)
-    if misspelt := nearest(unknown, descriptions):
+    if misspelt := find_nearest_name(unknown, descriptions):
         return [misspelt]
     described = [name for name, text in descriptions.items() if _count_words(words, f"{name} {text}") == len(words)]
     if described:
         return _sort_by_match(described, words)
 
     vocabulary = {word for name in descriptions for word in _split_words(name)}
-    corrected = [nearest(word, vocabulary) or word for word in words]
+    corrected = [find_nearest_name(word, vocabulary) or word for word in words]
     return _sort_by_match(search(" ".join(corrected), descriptions), corrected)
 
 

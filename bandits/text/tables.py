@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Literal
 
-from .labels import wrapped
+from .labels import wrap_label
 from .terminal import rich_line, say
 from .wording import one_line
 
@@ -82,7 +82,7 @@ def print_table(
         table.add_column(head, justify=justify, overflow="fold", min_width=widths.get(i))
     for name, *others in cells:
         if 0 not in widths and _measure_width(name) > name_width and "\n" not in name.plain:
-            name = Text(wrapped(name.plain, max(16, name_width)))
+            name = Text(wrap_label(name.plain, max(16, name_width)))
         table.add_row(name, *others)
 
     if title:

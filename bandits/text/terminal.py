@@ -27,14 +27,14 @@ def remark(text: object) -> None:
     say(text, sys.stderr)
 
 
-def hand_over(text: str) -> None:
+def print_raw(text: str) -> None:
     """Print machine-readable text, such as CSV or LaTeX, to stdout unchanged: the caller has escaped it."""
     print(text.removesuffix("\n"))
 
 
 def print_json(data: object) -> None:
     """Print one line of strict JSON, with null for NaN and infinities."""
-    hand_over(json.dumps(for_json(data)))
+    print_raw(json.dumps(for_json(data)))
 
 
 def rich_line(text: str, style: str = "") -> Text:

@@ -35,26 +35,26 @@ def file_size(n: float) -> str:
     return f"{n / 1e3:,.0f} kB"
 
 
-def listed(names: Sequence[str], last: str) -> str:
+def join_names(names: Sequence[str], last: str) -> str:
     """Join names for a sentence, with "and" or "or" before the last: "a, b and c"."""
     if len(names) == 1:
         return names[0]
     return f"{', '.join(names[:-1])} {last} {names[-1]}"
 
 
-def some(names: Sequence[str], last: str, rest: str = "more") -> str:
-    """Join names as `listed` does, but abbreviate a long list: "a, b, c and 9 more"."""
+def join_first_names(names: Sequence[str], last: str, rest: str = "more") -> str:
+    """Join names as `join_names` does, but abbreviate a long list: "a, b, c and 9 more"."""
     if len(names) > MOST_NAMED:
         names = [*names[: MOST_NAMED - 1], f"{len(names) - MOST_NAMED + 1} {rest}"]
-    return listed(names, last)
+    return join_names(names, last)
 
 
-def visible(text: str) -> str:
+def escape_controls(text: str) -> str:
     r"""Escape characters that would steer a terminal, end a line or reorder letters, as in ``\x1b``."""
     return _CONTROL_CHARACTERS.sub(lambda match: match[0].encode("unicode_escape").decode(), text)
 
 
-def shortened(text: str, most: int = MOST_LETTERS) -> str:
+def shorten_text(text: str, most: int = MOST_LETTERS) -> str:
     """Shorten text to about ``most`` characters, keeping both ends and stating the full length between them."""
     if len(text) <= most:
         return text
@@ -63,5 +63,5 @@ def shortened(text: str, most: int = MOST_LETTERS) -> str:
 
 def one_line(text: str) -> str:
     """Convert untrusted text to one printable line. Long words are shortened first, and then the whole line."""
-    words = _LONG_WORD.sub(lambda match: shortened(match[0], MOST_OF_A_WORD), text)
-    return visible(shortened(words))
+    words = _LONG_WORD.sub(lambda match: shorten_text(match[0], MOST_OF_A_WORD), text)
+    return escape_controls(shorten_text(words))

@@ -49,7 +49,7 @@ def divergence(p: float, q: float, sd: float) -> float:
 
 
 @inline
-def inside(mean: float, sd: float) -> float:
+def clip_mean(mean: float, sd: float) -> float:
     """Clip a Bernoulli mean away from 0 and 1, where the optimal shares could be unbounded; keep a Gaussian one."""
     if sd > 0.0 or _EDGE < mean < 1.0 - _EDGE:
         return mean
@@ -57,7 +57,7 @@ def inside(mean: float, sd: float) -> float:
 
 
 @inline
-def share(best: float, mean: float, y: float, sd: float, precision: float) -> float:
+def solve_weight_ratio(best: float, mean: float, y: float, sd: float, precision: float) -> float:
     """Solve ``kl(best, m) + x kl(mean, m) = y`` for x, where m is the mean of both with weights 1 and x.
 
     The left side is concave in x with the slope ``kl(mean, m)``, so Newton's method rises to the root from 0.
@@ -74,15 +74,15 @@ def share(best: float, mean: float, y: float, sd: float, precision: float) -> fl
 
 
 @inline
-def balance(mean: FloatArray, b: int, best: int, y: float, sd: float, precision: float, x: FloatArray) -> float:
+def sum_kl_ratios(mean: FloatArray, b: int, best: int, y: float, sd: float, precision: float, x: FloatArray) -> float:
     """Write each arm's ratio x for the value y, and return the sum of KL ratios, which is 1 at the optimum."""
     total = 0.0
-    largest = inside(mean[best, b], sd)
+    largest = clip_mean(mean[best, b], sd)
     for k in range(x.size):
         x[k] = 1.0
         if k != best:
-            other = inside(mean[k, b], sd)
-            x[k] = share(largest, other, y, sd, precision)
+            other = clip_mean(mean[k, b], sd)
+            x[k] = solve_weight_ratio(largest, other, y, sd, precision)
             m = (largest + x[k] * other) / (1.0 + x[k])
             total += divergence(largest, m, sd) / divergence(other, m, sd)
     return total
@@ -110,7 +110,7 @@ def optimal_weights(
             if mean[k, b] > mean[best, b]:
                 best = k
         for k in range(n_arms):
-            gap = divergence(inside(mean[best, b], sd), inside(mean[k, b], sd), sd)
+            gap = divergence(clip_mean(mean[best, b], sd), clip_mean(mean[k, b], sd), sd)
             if k != best and gap < nearest:
                 nearest = gap
 
@@ -126,9 +126,9 @@ def optimal_weights(
         z_min = 1.0 / nearest
         z_previous = 2.0 * z_min
         z_current = (1.0 + np.sqrt(n_arms - 1.0)) * z_min * 1.01
-        previous_residual = 1.0 / np.sqrt(balance(mean, b, best, 1.0 / z_previous, sd, precision, x)) - 1.0
+        previous_residual = 1.0 / np.sqrt(sum_kl_ratios(mean, b, best, 1.0 / z_previous, sd, precision, x)) - 1.0
         for _ in range(60):
-            residual = 1.0 / np.sqrt(balance(mean, b, best, 1.0 / z_current, sd, precision, x)) - 1.0
+            residual = 1.0 / np.sqrt(sum_kl_ratios(mean, b, best, 1.0 / z_current, sd, precision, x)) - 1.0
             if -precision < residual < precision or residual == previous_residual:
                 break
             z = z_current - residual * (z_current - z_previous) / (residual - previous_residual)

@@ -16,7 +16,7 @@ from typing import Any
 import numpy as np
 
 from bandits.applications.offline_evaluation.arms import compare_arms
-from bandits.environments.contextual._click_values import periods
+from bandits.environments.contextual._click_values import find_periods
 from bandits.environments.contextual._clicks import ClickLog
 
 DAYS, VISITORS = 14, 400
@@ -62,7 +62,7 @@ def collect(
 def judge(arm: Any, reward: Any, propensity: Any, values: Sequence[float]) -> tuple[str | None, float]:
     """The winner, if there is one, and the share of the arms whose interval holds their true value."""
     names = tuple("ABC"[: len(values)])
-    period = periods(arm, reward, propensity, [np.arange(len(arm)) // VISITORS])
+    period = find_periods(arm, reward, propensity, [np.arange(len(arm)) // VISITORS])
     arms = compare_arms(ClickLog("log", None, arm, reward, propensity, names, period=period).about())
     covered = [row["low"] <= 1000 * values[names.index(row["arm"])] <= row["high"] for row in arms.rows]
     return arms.best["arm"] if arms.decided else None, float(np.mean(covered))

@@ -15,7 +15,7 @@ from typing import Any
 import numpy as np
 
 from bandits.applications.offline_evaluation.estimators import estimate
-from bandits.applications.offline_evaluation.reward_model import cross_fitted
+from bandits.applications.offline_evaluation.reward_model import cross_fit_rewards
 
 ROWS, DAYS = 2000, 20
 
@@ -100,7 +100,7 @@ def measure(kind: Kind, logs: int) -> dict[str, float]:
         gain = value - (of_tilted if kind.tilt else (logging @ of_arms).mean())
         unit = np.arange(ROWS) // kind.visits if kind.visits > 1 else None
         policy = np.eye(3)[np.where(kind.memorised & (reward > 0), arm, means(x).argmax(axis=1))]
-        predicted = cross_fitted(None, np.c_[x, np.ones(ROWS)], arm, reward, unit, 5, 0)
+        predicted = cross_fit_rewards(None, np.c_[x, np.ones(ROWS)], arm, reward, unit, 5, 0)
         found = estimate(policy, arm, reward, propensity, predicted, unit)
         result = {name: low <= value <= high for name, (_, low, high) in found.values.items()}
         result["difference"] = found.differences["dr"].low <= gain <= found.differences["dr"].high

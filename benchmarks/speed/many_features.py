@@ -8,25 +8,25 @@ Ten arms, 2 replications and 1,000 rounds, which include one refresh of the inve
 from functools import partial
 
 from bandits import agent, environment
-from bandits.cli.benchmark.rounds import median_nanoseconds, one_batch
-from bandits.cli.benchmark.workloads import many_features
+from bandits.cli.benchmark.rounds import measure_median_nanoseconds, prepare_batch
+from bandits.cli.benchmark.workloads import make_high_dimensional_workload
 
 FEATURES, HORIZON = (117, 384, 768), 1000
 
 
 def beside_numpy(name: str, d: int) -> str:
     """Microseconds per run-step, of the agent and of the NumPy loop."""
-    workload = many_features("", "", name, d)
+    workload = make_high_dimensional_workload("", "", name, d)
     workload.with_blas(1)  # imports SciPy
-    ours = one_batch(workload.environment, workload.agent, 2, HORIZON)
-    times = median_nanoseconds([ours, (partial(workload.with_blas, HORIZON), HORIZON)], 3)
+    ours = prepare_batch(workload.environment, workload.agent, 2, HORIZON)
+    times = measure_median_nanoseconds([ours, (partial(workload.with_blas, HORIZON), HORIZON)], 3)
     return " / ".join(f"{time / 1000:,.0f}" for time in times)
 
 
 def alone(name: str, d: int, **more: object) -> str:
     """Microseconds per run-step."""
     world = environment("linear", n_arms=10, n_features=d, **more)
-    (time,) = median_nanoseconds([one_batch(world, agent(name), 2, HORIZON)], 3)
+    (time,) = measure_median_nanoseconds([prepare_batch(world, agent(name), 2, HORIZON)], 3)
     return f"{time / 1000:,.0f}"
 
 

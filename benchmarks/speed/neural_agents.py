@@ -19,7 +19,7 @@ from bandits import Problem, Streams, agent, environment, register_agent
 from bandits.neural.agents import ModuleAgent
 from bandits.scheduler import Settings
 from bandits.simulation.cell import Cell
-from bandits.simulation.job import job_of
+from bandits.simulation.job import make_job
 
 REPEATS = 3
 SIZES = {"plain_loop": (8,), "not_vectorised": (8,), "batched": (2, 8, 64)}
@@ -69,7 +69,7 @@ class PlainLoop(Batched):
 def measure(name: str, size: int, rounds: int) -> tuple[float, float]:
     """Return the CPU microseconds of a round of one replication, and the mean regret of the first two."""
     cell = Cell(environment("classification", data="digits"), agent(name), 0, (rounds,), size)
-    job = job_of(cell, Settings(device="cpu"))
+    job = make_job(cell, Settings(device="cpu"))
     start = time.process_time()
     rows = job.rows(0, size)
     seconds = time.process_time() - start

@@ -10,9 +10,9 @@ import numpy as np
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
-from ..contextual._data import labelled
+from ..contextual._data import load_labelled_data
 
-__all__ = ["Pool", "digits", "made"]
+__all__ = ["Pool", "make_digits_pool", "make_synthetic_pool"]
 
 GROUPS = 24
 GROUP_SIZE = 25
@@ -34,7 +34,7 @@ class Pool(NamedTuple):
     guesses: IntArray | None = None
 
 
-def made(streams: Streams) -> Pool:
+def make_synthetic_pool(streams: Streams) -> Pool:
     """Draw groups of similar items. The classifier fails on a few groups, which differ between replications."""
     n = GROUPS * GROUP_SIZE
     centres = Streams(streams.seed, GROUPS).instance
@@ -48,11 +48,11 @@ def made(streams: Streams) -> Pool:
 
 
 @lru_cache(maxsize=4)
-def digits(seed: int) -> Pool:
+def make_digits_pool(seed: int) -> Pool:
     """Build a pool of digit images. The classifier is trained on other images, and lacks one style of three digits."""
     from scipy.spatial.distance import cdist
 
-    dataset = labelled("digits", None, None, False)
+    dataset = load_labelled_data("digits", None, None, False)
     images, labels = dataset.features, dataset.labels
     stream = Streams(seed, 1).instance
     order = stream.permutation(1, len(labels))[:, 0]

@@ -24,7 +24,7 @@ import numpy as np
 
 from bandits import checks
 from bandits.applications.active_learning.guesses import Guesses, read_guesses
-from bandits.applications.active_learning.patterns import groups_of, links_between
+from bandits.applications.active_learning.patterns import group_errors, link_neighbours
 from bandits.io.tables.files import is_file, read_table
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
@@ -32,7 +32,7 @@ from bandits.registry import register_environment
 
 from .._base import FromTable
 from .._identifiers import add_identifier_digest, has_default_features, list_former_features
-from ._pools import digits, made
+from ._pools import make_digits_pool, make_synthetic_pool
 
 __all__ = ["Failures"]
 
@@ -99,11 +99,11 @@ class Failures(FromTable):
         elif named := [name for name, value in columns.items() if value is not None]:
             raise ValueError(f"{named[0]} applies only to a file, but '{data}' is built in: leave it out")
         else:
-            items, wrong, guesses = made(streams) if data == "made" else digits(streams.seed)
+            items, wrong, guesses = make_synthetic_pool(streams) if data == "made" else make_digits_pool(streams.seed)
 
-        links = links_between(items, neighbours)
+        links = link_neighbours(items, neighbours)
         self.patterns = [
-            [group for group in groups_of(links, errors) if len(group) >= MIN_PATTERN_SIZE] for errors in wrong.T
+            [group for group in group_errors(links, errors) if len(group) >= MIN_PATTERN_SIZE] for errors in wrong.T
         ]
         self.wrong = np.ascontiguousarray(np.broadcast_to(wrong, (len(wrong), streams.size)))
 

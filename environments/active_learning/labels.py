@@ -25,7 +25,7 @@ from bandits import checks
 from bandits.errors import UnsupportedProblem
 from bandits.interfaces import SupportsEstimate, supports
 from bandits.io.tables.files import is_file, read_table
-from bandits.io.tables.identifiers import without_identifiers
+from bandits.io.tables.identifiers import drop_identifiers
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
@@ -68,7 +68,7 @@ def read_pool(
     names = list(features or ())
     left_out = None
     if features is None:
-        names, left_out = without_identifiers(table, table.others(label))
+        names, left_out = drop_identifiers(table, table.others(label))
     note = " ".join(filter(None, (table.note, left_out))) or None
     return table.features(names), table.numbers(label, "labels"), note
 

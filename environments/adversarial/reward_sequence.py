@@ -23,7 +23,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
-from .._reward_tables import read_reward_columns, resolve_reward_table, reward_range, validate_interval
+from .._reward_tables import choose_reward_range, read_reward_columns, resolve_reward_table, validate_interval
 
 __all__ = ["RewardSequence", "register_adversary"]
 
@@ -100,7 +100,7 @@ class RewardSequence(_Adversary):
             table = checks.matrix("rewards", rewards, "round", "arm")
         else:
             raise ValueError("give the table in one way: rewards=[[...], ...], or data= and its columns=")
-        super().__init__(streams, table.shape[1], reward_range(table.min(), table.max(), interval), bernoulli)
+        super().__init__(streams, table.shape[1], choose_reward_range(table.min(), table.max(), interval), bernoulli)
 
         table = np.tile(table, (checks.at_least("repeat", repeat, 1), 1))
         self._table = table

@@ -11,15 +11,15 @@ from bandits.protocol import Bound, Feedback, FloatArray, IntArray
 
 from .._base import BaseEnvironment
 from ..stochastic._means import build_means
-from ..stochastic.bernoulli import PRIORS, bernoulli_lai_robbins, probabilities
+from ..stochastic.bernoulli import PRIORS, bernoulli_lai_robbins, validate_probabilities
 
 __all__ = [
     "Lists",
-    "bernoulli_means",
+    "build_bernoulli_means",
     "compute_information_terms",
+    "compute_multiple_plays_bound",
+    "draw_position_uniforms",
     "look_up_slate",
-    "multiple_plays_bound",
-    "uniforms_of_places",
     "validate_prices",
 ]
 
@@ -41,11 +41,13 @@ class Lists(BaseEnvironment):
         return Feedback(reward, np.maximum(self._most - mean, 0.0), shown)
 
 
-def bernoulli_means(
+def build_bernoulli_means(
     streams: Streams, means: Sequence[float] | None, n_arms: int | None, prior: str | None, called: str = "means"
 ) -> FloatArray:
     """Build probabilities (K, B) from a list or a prior of `bernoulli`. ``called`` names the list in errors."""
-    values = probabilities(build_means(streams, PRIORS, means=means, n_arms=n_arms, prior=prior, list_name=called))
+    values = validate_probabilities(
+        build_means(streams, PRIORS, means=means, n_arms=n_arms, prior=prior, list_name=called)
+    )
     return np.ascontiguousarray(np.broadcast_to(values, (len(values), streams.size)))
 
 
@@ -54,7 +56,7 @@ def look_up_slate(values: FloatArray, action: IntArray) -> FloatArray:
     return np.where(action >= 0, np.take_along_axis(values, action, axis=0), 0.0)
 
 
-def uniforms_of_places(stream: Stream, t: int, out: FloatArray) -> FloatArray:
+def draw_position_uniforms(stream: Stream, t: int, out: FloatArray) -> FloatArray:
     """Fill ``out`` (n, B) with uniform numbers. The first row has the draws of a bandit that plays one arm."""
     out[0] = stream.uniform(t)
     if len(out) > 1:
@@ -71,7 +73,7 @@ def compute_information_terms(means: FloatArray, n_places: int) -> FloatArray:
     return bernoulli_lai_robbins(descending[n_places - 1 :, None])[1:, 0]
 
 
-def multiple_plays_bound(means: FloatArray, n_places: int) -> Bound | None:
+def compute_multiple_plays_bound(means: FloatArray, n_places: int) -> Bound | None:
     """Return the regret lower bound for multiple plays; None if the means (K, B) differ between replications."""
     if (means != means[:, :1]).any():
         return None

@@ -28,7 +28,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
-from ._places import Lists, bernoulli_means, compute_information_terms, look_up_slate, uniforms_of_places
+from ._places import Lists, build_bernoulli_means, compute_information_terms, draw_position_uniforms, look_up_slate
 
 __all__ = ["Ranking"]
 
@@ -66,7 +66,7 @@ class Ranking(Lists):
         looks: Sequence[float] | None = None,
         stays: Sequence[float] | None = None,
     ) -> None:
-        self.means = bernoulli_means(streams, attraction, n_arms, prior, "attraction")
+        self.means = build_bernoulli_means(streams, attraction, n_arms, prior, "attraction")
         checks.whole("n_places", n_places, 1, len(self.means), "a slate cannot repeat an article")
         for name, probabilities, kind in (("looks", looks, "anywhere"), ("stays", stays, "several")):
             if probabilities is not None and clicks != kind:
@@ -104,7 +104,7 @@ class Ranking(Lists):
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Show a slate (M, B); ``observations`` is 1 for a click, and NaN at positions not known to be examined."""
-        draws = uniforms_of_places(self._noise, t, self._draws)
+        draws = draw_position_uniforms(self._noise, t, self._draws)
         n = len(action)
         attractive = draws[:n] < look_up_slate(self.means, action)
         if self._clicks == "anywhere":

@@ -16,11 +16,11 @@ import numpy as np
 from bandits import checks
 from bandits.numerics.arrays import empty
 from bandits.numerics.streams import Streams
-from bandits.problem import lists_of
+from bandits.problem import pad_slates
 from bandits.protocol import Bound, Feedback, IntArray, Problem
 from bandits.registry import register_environment
 
-from ._places import Lists, bernoulli_means, look_up_slate, multiple_plays_bound, uniforms_of_places
+from ._places import Lists, build_bernoulli_means, compute_multiple_plays_bound, draw_position_uniforms, look_up_slate
 
 __all__ = ["SeveralArms"]
 
@@ -53,14 +53,14 @@ class SeveralArms(Lists):
         prior: str | None = None,
         lists: Sequence[Sequence[int]] | None = None,
     ) -> None:
-        self.means = bernoulli_means(streams, means, n_arms, prior)
+        self.means = build_bernoulli_means(streams, means, n_arms, prior)
         if (n_places is None) == (lists is None):
             raise ValueError(
                 "Pass exactly one of n_places (the slate size, such as 3) and lists (the feasible slates, such as "
                 "[[0, 1], [2]])."
             )
 
-        allowed = None if lists is None else lists_of(lists, len(self.means))
+        allowed = None if lists is None else pad_slates(lists, len(self.means))
         if n_places is not None:
             slate_size = n_places
         elif allowed is not None:
@@ -78,9 +78,9 @@ class SeveralArms(Lists):
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play a slate (M, B). The reward is the sum of the rewards of its arms."""
         mean = look_up_slate(self.means, action)
-        shown = (uniforms_of_places(self._noise, t, self._draws) < mean).astype(np.float64)
+        shown = (draw_position_uniforms(self._noise, t, self._draws) < mean).astype(np.float64)
         return self._feedback(action, mean.sum(axis=0), shown.sum(axis=0), shown)
 
     def bound(self) -> Bound | None:
         """Return the lower bound of [1]; None if slates are restricted by ``lists``, or means are drawn."""
-        return multiple_plays_bound(self.means, len(self._best)) if self.problem.lists is None else None
+        return compute_multiple_plays_bound(self.means, len(self._best)) if self.problem.lists is None else None

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from bandits.io.tables.alignment import aligned, index_of, is_default_index, is_reordering
+from bandits.io.tables.alignment import align_rows, get_index, is_default_index, is_reordering
 from bandits.io.tables.columns import is_number
-from bandits.io.tables.frames import is_frame, pandas_frame
+from bandits.io.tables.frames import convert_to_pandas, is_frame
 from bandits.io.tables.hashing import HASHING
 from bandits.io.tables.named_features import RowBuilder, name_dict_features
 from bandits.io.tables.sparse_files import cache_sparse_rows
@@ -60,7 +60,7 @@ def convert_arrays(parameters: dict[str, Any]) -> dict[str, Any]:
     if getattr(features, "ndim", 2) > 2:
         parameters.setdefault("shape", tuple(features.shape[1:]))
         features = _as_column_of_lists(np.asarray(features))
-    frame = pandas_frame(features) if is_frame(features) else pd.DataFrame(features).infer_objects()
+    frame = convert_to_pandas(features) if is_frame(features) else pd.DataFrame(features).infer_objects()
     frame = frame.rename(columns=lambda name: name if isinstance(name, str) else f"x{name}")
     frame = frame.astype(
         {name: kind.subtype for name, kind in frame.dtypes.items() if isinstance(kind, pd.SparseDtype)}
@@ -130,12 +130,12 @@ def _check_labels(labels: Any, n_rows: int) -> None:
 
 def _align_labels(features: Any, labels: Any) -> Any:
     """Match ``y`` to the rows of ``X``: by index if both have a non-default index, else by position."""
-    rows = index_of(features)
-    label_index = index_of(labels)
+    rows = get_index(features)
+    label_index = get_index(labels)
     if rows is None or label_index is None:
         return labels
     if not is_default_index(rows) and not is_default_index(label_index):
-        return aligned(labels, rows, "y", "X")
+        return align_rows(labels, rows, "y", "X")
     if is_reordering(label_index, rows):  # X or y was shuffled, or both were and one index was reset
         warnings.warn(
             "X and y have the same index in different orders. Rows are matched by position, as in scikit-learn: pass "

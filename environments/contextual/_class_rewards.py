@@ -11,7 +11,7 @@ import numpy as np
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel
 from bandits.protocol import FloatArray, IntArray
-from bandits.text.wording import some
+from bandits.text.wording import join_first_names
 
 __all__ = ["ClassRewards"]
 
@@ -73,7 +73,7 @@ def _order_by_class(rewards: Any, classes: Sequence[str]) -> Sequence[Any]:
         return rewards
     got = f"{len(rewards)} rows" if isinstance(rewards, list | tuple) else f"{rewards!r:.80}"
     raise ValueError(
-        f"rewards must have a row for each of the {len(classes)} classes, {some([*map(repr, classes)], 'and')}, in "
+        f"rewards must have a row for each of the {len(classes)} classes, {join_first_names([*map(repr, classes)], 'and')}, in "
         f"this order or by these names, got {got}"
     )
 

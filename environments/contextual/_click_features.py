@@ -12,10 +12,10 @@ from bandits.io.tables.columns import is_lists, is_number
 from bandits.io.tables.files import is_file, read_sparse_table
 from bandits.io.tables.identifiers import find_numeric_ids
 from bandits.io.tables.table import Table
-from bandits.io.tables.times import UnreadableTimes, clock, times_in
+from bandits.io.tables.times import UnreadableTimes, make_cyclic_features, parse_times
 from bandits.problem import Preparation, Source
 from bandits.protocol import FloatArray
-from bandits.text.wording import count, some
+from bandits.text.wording import count, join_first_names
 
 from ._data import OUTCOME, PROPENSITY, to_snake_case
 from ._rows import impute_mean, record_preparation
@@ -23,14 +23,14 @@ from ._rows import impute_mean, record_preparation
 if TYPE_CHECKING:
     import pandas as pd
 
-__all__ = ["describe_imputation", "described", "encode_column", "explain_exclusion", "standardise_log_columns"]
+__all__ = ["describe_imputation", "encode_column", "explain_exclusion", "select_features", "standardise_log_columns"]
 
 MOST_WORDS = 20  # distinct values of a categorical feature
 YEAR = 360  # days
 MOST_FEATURES = 10  # limit on default features: the time of linear agents grows with the square
 
 
-def described(
+def select_features(
     log: Table, rest: Sequence[str], asked: tuple[str, ...] | None, reward: FloatArray
 ) -> tuple[dict[str, list[FloatArray]], list[str]]:
     """Return the features by the name of their column, and the columns that were left out, with the reason.
@@ -64,7 +64,7 @@ def describe_imputation(log: Table, used: Iterable[str]) -> str | None:
     """Return a note that names the features with missing numbers; None if no number is missing."""
     columns = [name for name in used if name in log.frame.columns and is_number(log.frame[name])]
     if with_gaps := [name for name in columns if log.frame[name].isna().any()]:
-        return f"Missing numbers are replaced by the mean, with an indicator: {some(with_gaps, 'and')}."
+        return f"Missing numbers are replaced by the mean, with an indicator: {join_first_names(with_gaps, 'and')}."
     return None
 
 
@@ -119,7 +119,7 @@ def encode_column(log: Table, name: str, column: pd.Series) -> dict[str, dict[So
     if (times := log.times(name)) is not None:
         if missing := int(times.isna().sum()):
             raise ValueError(f"{log.name}: column '{name}' is empty in {missing:,} rows, expected a time in every row")
-        parts = clock(times)
+        parts = make_cyclic_features(times)
         if (times.max() - times.min()).days < YEAR:  # in a shorter log, the month is a trend and not a season
             parts.pop("month", None)
         return {
@@ -153,7 +153,7 @@ def explain_exclusion(log: Table, name: str, reward: FloatArray, *, hashing: boo
         return "known only afterwards: it changes only with a click"
 
     try:
-        has_times = times_in(column) is not None
+        has_times = parse_times(column) is not None
     except UnreadableTimes as error:
         return error.reason
     if hashing and not has_times and (not is_number(column) or find_numeric_ids(log, [name])):

@@ -23,7 +23,7 @@ import numpy as np
 from bandits.io.tables.table import Table
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = ["EQUAL", "FLOOR", "SHARES", "check_propensities", "propensities"]
+__all__ = ["EQUAL", "FLOOR", "SHARES", "check_propensities", "read_propensities"]
 
 EQUAL, SHARES = "equal", "shares"  # in place of a column of propensities
 FLOOR = 0.01  # the smallest propensity that a bandit should use if its log is to be evaluated
@@ -33,7 +33,7 @@ MOST_CHECKED = 100_000  # rows
 MOST_NAMED = 5  # arms in a message
 
 
-def propensities(log: Table, name: str | None, shown: IntArray, arms: Sequence[Any]) -> FloatArray:
+def read_propensities(log: Table, name: str | None, shown: IntArray, arms: Sequence[Any]) -> FloatArray:
     """Read and validate the propensity of each row's arm, (n,). ``name`` is a column, "equal" or "shares"."""
     if name is None:
         raise ValueError(

@@ -22,7 +22,7 @@ from bandits.io.tables.columns import is_number
 from bandits.io.tables.table import Table
 from bandits.io.tables.times import MONTHS, WEEKDAYS
 from bandits.protocol import BoolArray, FloatArray, IntArray
-from bandits.text.wording import listed
+from bandits.text.wording import join_names
 
 from ._click_features import MOST_WORDS
 
@@ -54,7 +54,7 @@ class Groups:
     def describe(self, chosen: BoolArray) -> str:
         """Describe the groups in the mask ``chosen`` (G,) in words. Adjacent intervals are merged."""
         if self.names is not None:
-            return listed([name for name, is_chosen in zip(self.names, chosen, strict=True) if is_chosen], "or")
+            return join_names([name for name, is_chosen in zip(self.names, chosen, strict=True) if is_chosen], "or")
 
         phrases = []
         lowest, inner, highest = self.scale

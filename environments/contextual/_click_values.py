@@ -31,7 +31,7 @@ import numpy as np
 
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
-__all__ = ["arm_values", "periods"]
+__all__ = ["estimate_arm_values", "find_periods"]
 
 UNEVEN = 10.0  # ratio of an arm's largest propensity to its smallest, above which a few rows may outweigh the rest
 # a variance is well estimated if the rows that dominate it have this many rewards other than the median
@@ -40,7 +40,7 @@ LEVEL = 1e-4  # significance level of the test that the arms' shares change
 FAR = 4.0  # a deviation of this many standard errors is not due to chance
 
 
-def periods(
+def find_periods(
     shown: IntArray, reward: FloatArray, propensity: FloatArray, times: Iterable[FloatArray]
 ) -> IntArray | None:
     """Return the period of each row, (n,), if the logging policy changed much over time; else None.
@@ -63,7 +63,9 @@ def periods(
         for clock in clocks:
             earlier = np.searchsorted(np.sort(clock), clock)  # rows of one time stay together
             period = np.unique(earlier * round(n ** (1 / 3)) // n, return_inverse=True)[1]
-            rows, total, squares = (_sums(period, shown, propensity**-power) for power in (0.0, 1.0, 2.0))
+            rows, total, squares = (
+                _sum_by_period_and_arm(period, shown, propensity**-power) for power in (0.0, 1.0, 2.0)
+            )
             size = rows.sum(axis=1, keepdims=True)
             expected = size * rows.sum(axis=0) / n
             chi_squared = float(((rows - expected) ** 2 / expected).sum())
@@ -80,7 +82,7 @@ def periods(
     return None
 
 
-def arm_values(
+def estimate_arm_values(
     shown: IntArray, reward: FloatArray, propensity: FloatArray, period: IntArray | None, clicks: bool
 ) -> list[dict[str, Any]]:
     """Estimate the mean reward of each arm over all visitors of the log.
@@ -161,12 +163,12 @@ class _Fit:
 
 def _fit_effects(period: IntArray, shown: IntArray, reward: FloatArray, weight: FloatArray) -> _Fit:
     """Fit level(t) + effect(a) to the SNIPS estimates of the cells (T, K). With one period, that is SNIPS itself."""
-    rows = _sums(period, shown, np.ones(len(shown)))
-    total = _sums(period, shown, weight)
+    rows = _sum_by_period_and_arm(period, shown, np.ones(len(shown)))
+    total = _sum_by_period_and_arm(period, shown, weight)
     size = rows.sum(axis=1)
     divisor = np.where(rows > 0, total, 1)
     arms = np.eye(rows.shape[1])
-    cell = _sums(period, shown, weight * reward) / divisor
+    cell = _sum_by_period_and_arm(period, shown, weight * reward) / divisor
 
     mass = total * np.sqrt(rows / size[:, None])
     mass_share = mass / mass.sum(axis=1, keepdims=True)
@@ -186,7 +188,7 @@ def _fit_effects(period: IntArray, shown: IntArray, reward: FloatArray, weight: 
     mean = sum_weighted(cell, 1)
     level = (mass_share * (cell - mean)).sum(axis=1) * (len(rows) > 1)
     residual = reward - level[period] - mean[shown]
-    squares = _sums(period, shown, weight**2) / divisor**2
+    squares = _sum_by_period_and_arm(period, shown, weight**2) / divisor**2
 
     best = int(mean.argmax())
     best_variance = (cell_weights(best) ** 2 * squares).sum()
@@ -202,14 +204,14 @@ def _fit_effects(period: IntArray, shown: IntArray, reward: FloatArray, weight: 
         mean=mean,
         missed=np.bincount(shown, weight * residual) / np.where(connected, total.sum(axis=0), np.nan),
         shift=level @ mass / mass.sum(axis=0),
-        sandwich=sum_weighted(_sums(period, shown, (weight * residual) ** 2) / divisor**2, 2),
+        sandwich=sum_weighted(_sum_by_period_and_arm(period, shown, (weight * residual) ** 2) / divisor**2, 2),
         kish=1 / sum_weighted(squares, 2),
         compared=1 / np.array(compared),
         noise=float(reward.var()),
     )
 
 
-def _sums(period: IntArray, shown: IntArray, values: FloatArray) -> FloatArray:
+def _sum_by_period_and_arm(period: IntArray, shown: IntArray, values: FloatArray) -> FloatArray:
     """Sum the values of each period and arm, (T, K)."""
     n_periods = int(period.max()) + 1
     n_arms = int(shown.max()) + 1

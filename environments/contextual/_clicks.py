@@ -21,12 +21,12 @@ from bandits.numerics.kernels import exponentials
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray, IntArray
 
-from ._click_features import describe_imputation, described, standardise_log_columns
-from ._click_propensities import EQUAL, FLOOR, SHARES, check_propensities, propensities
+from ._click_features import describe_imputation, select_features, standardise_log_columns
+from ._click_propensities import EQUAL, FLOOR, SHARES, check_propensities, read_propensities
 from ._click_rules import find_best_rule
-from ._click_values import arm_values, periods
+from ._click_values import estimate_arm_values, find_periods
 from ._data import OUTCOME, PROPENSITY, SHOWN, to_snake_case
-from ._rows import context_of
+from ._rows import describe_features
 
 __all__ = ["BUILT_IN", "ClickLog", "build_click_log", "draw_news_log", "find_roles", "read_click_log"]
 
@@ -108,8 +108,8 @@ class ClickLog:
         return bool(np.isin(self.reward, (0.0, 1.0)).all())
 
     def by_arm(self) -> list[dict[str, Any]]:
-        """Estimate the mean reward of each ``arm``: see `arm_values`."""
-        values = arm_values(self.action, self.reward, self.propensity, self.period, self.clicks)
+        """Estimate the mean reward of each ``arm``: see `estimate_arm_values`."""
+        values = estimate_arm_values(self.action, self.reward, self.propensity, self.period, self.clicks)
         return [{"arm": arm, **value} for arm, value in zip(self.arms, values, strict=True)]
 
     def about(self) -> dict[str, Any]:
@@ -135,7 +135,7 @@ class ClickLog:
     @cached_property
     def context(self) -> Context | None:
         """The `Context` that describes the features; None if there are none."""
-        return None if self.features is None else context_of(self.features)
+        return None if self.features is None else describe_features(self.features)
 
 
 @lru_cache(maxsize=4)
@@ -184,20 +184,20 @@ def build_click_log(
     if len(arms) < 2:
         raise ValueError(f"{data}: column '{action}' holds one arm, {arms[0]!r:.60}, expected at least two")
     rewards = log.numbers(reward, "rewards")
-    probabilities = propensities(log, propensity, shown, arms)
+    probabilities = read_propensities(log, propensity, shown, arms)
     is_keyword = propensity in (EQUAL, SHARES) and propensity not in log.frame.columns
     if changing_pool and is_keyword:
         raise ValueError(f"{data}: with absent arms, propensities cannot be '{propensity}': name their column")
 
     others = log.others(action, reward, propensity)
-    columns, left_out = described(log, others, features, rewards)
+    columns, left_out = select_features(log, others, features, rewards)
     if imputation := describe_imputation(log, columns):
         notes.append(imputation)
     equal = propensity == EQUAL and propensity not in log.frame.columns
     check_propensities(shown, probabilities, columns, arms, data, equal, changing_pool)
 
     names = tuple(map(str, arms))
-    period = periods(shown, rewards, probabilities, _rank_time_columns(log, others))
+    period = find_periods(shown, rewards, probabilities, _rank_time_columns(log, others))
     floor = min(FLOOR, 0.1 / len(arms))
     if period is not None and probabilities.min() < 0.99 * floor:
         notes.append(
@@ -228,7 +228,7 @@ def build_click_log(
 def _rank_time_columns(log: Table, names: Iterable[str]) -> Iterator[FloatArray]:
     """Yield the columns that hold a time in every row, as ranks (n,)."""
     for name in names:
-        with suppress(ValueError):  # `described` names the columns that cannot be read
+        with suppress(ValueError):  # `select_features` names the columns that cannot be read
             times = log.times(name)
             if times is not None and times.notna().all():
                 yield times.rank().to_numpy()

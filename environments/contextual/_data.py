@@ -27,9 +27,17 @@ from ._features import NUMBERS, Encoding, add_embedding
 from ._forms import choose_feature_columns, make_array_features, make_table_features
 from ._multi_hot import mark_label_sets
 from ._sparse_data import make_file_features
-from .linear import longest
+from .linear import compute_max_norm
 
-__all__ = ["OUTCOME", "PROPENSITY", "SHOWN", "Labelled", "labelled", "to_snake_case", "with_arrays"]
+__all__ = [
+    "OUTCOME",
+    "PROPENSITY",
+    "SHOWN",
+    "Labelled",
+    "load_labelled_data",
+    "resolve_classification",
+    "to_snake_case",
+]
 
 BUILT_IN = ("digits", "breast_cancer", "covertype_like")
 
@@ -68,7 +76,7 @@ class Labelled:
     classes: tuple[str, ...] = ()
 
 
-def with_arrays(parameters: Mapping[str, Any]) -> dict[str, Any]:
+def resolve_classification(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Resolve the parameters of `classification`: convert arrays and a frame of rewards, and add the digests."""
     resolved = resolve_data_path(convert_arrays(dict(parameters)), BUILT_IN)
     matrix: Any = resolved.get("rewards")
@@ -78,7 +86,7 @@ def with_arrays(parameters: Mapping[str, Any]) -> dict[str, Any]:
 
 
 @lru_cache(maxsize=6)
-def labelled(
+def load_labelled_data(
     data: str,
     label: str | None,
     digest: str | None,
@@ -121,7 +129,7 @@ def labelled(
     if encoding.shape and form is None and context.shape is None:
         raise ValueError(f"shape needs dense rows, but those of '{data}' are sparse: leave it out")
     if isinstance(contexts.rows, np.ndarray):
-        context = replace(context, feature_norm=longest(contexts.rows))
+        context = replace(context, feature_norm=compute_max_norm(contexts.rows))
     note = " ".join(filter(None, (*notes, contexts.note))) or None
     return Labelled(contexts.rows, labels, context, note, contexts.preparation, tuple(map(as_text, classes)))
 

@@ -19,8 +19,8 @@ import numpy as np
 from bandits.errors import BadParameter
 from bandits.io.store.cache import cache_folder, write_whole
 from bandits.io.store.driver_files import read_on_driver
-from bandits.io.tables.encoders import PROBES, Encode, describe_truncation, files_of, load, name_of
-from bandits.io.tables.frames import digest_of
+from bandits.io.tables.encoders import PROBES, Encode, describe_truncation, fingerprint_files, load, name_encoder
+from bandits.io.tables.frames import compute_digest
 from bandits.protocol import FloatArray
 
 __all__ = ["embed_texts", "load_embeddings"]
@@ -33,13 +33,13 @@ def embed_texts(encoder: Any, texts: Sequence[str]) -> tuple[str, str]:
         digest, _, warning = entry.decode().partition("\n")
         if warning:  # repeat the warning from when the texts were embedded
             warnings.warn(warning, stacklevel=2)
-        return name_of(encoder), digest
+        return name_encoder(encoder), digest
 
     encode = load(encoder)
     digest = _write_cached(_compute_embeddings(encode, texts))
     if index := _find_index_path(encoder, texts):  # a model from the hub has files by now
         write_whole(index, f"{digest}\n{describe_truncation(encode, texts) or ''}".encode())
-    return name_of(encoder, digest[:8]), digest
+    return name_encoder(encoder, digest[:8]), digest
 
 
 def load_embeddings(encoder: str, texts: Sequence[str], digest: str) -> tuple[FloatArray, FloatArray]:
@@ -86,14 +86,14 @@ def _find_index_path(encoder: Any, texts: Sequence[str]) -> Path | None:
 
     The index file holds the digest of the embeddings, and any warning.
     """
-    files = files_of(str(encoder)) if isinstance(encoder, str | Path) else None
+    files = fingerprint_files(str(encoder)) if isinstance(encoder, str | Path) else None
     if files is None:
         return None
-    return _get_path(digest_of(json.dumps([files, texts]).encode())).with_suffix(".txt")
+    return _get_path(compute_digest(json.dumps([files, texts]).encode())).with_suffix(".txt")
 
 
 def _write_cached(content: bytes) -> str:
-    digest = digest_of(content)
+    digest = compute_digest(content)
     path = _get_path(digest)
     path.parent.mkdir(parents=True, exist_ok=True)
     write_whole(path, content)
@@ -105,7 +105,7 @@ def _read_cached(digest: str) -> bytes | None:
     """Return the file with this digest; None if it is missing or damaged."""
     with suppress(OSError):
         content = _get_path(digest).read_bytes()
-        if digest_of(content) == digest:
+        if compute_digest(content) == digest:
             return content
     return None
 

@@ -24,18 +24,18 @@ from typing import Any, Literal
 import numpy as np
 
 from bandits.errors import BadParameter
-from bandits.io.tables.cells import is_missing, numbers_in
+from bandits.io.tables.cells import is_missing, parse_numbers
 from bandits.io.tables.columns import MOST_CHOICES, is_lists, is_words
 from bandits.io.tables.encoders import PROBES, load
-from bandits.io.tables.files import is_file, read_table, with_digest
-from bandits.io.tables.frames import digest_of
+from bandits.io.tables.files import add_digest, is_file, read_table
+from bandits.io.tables.frames import compute_digest
 from bandits.io.tables.hashing import BUCKETS, HASHING, hash_texts, hash_to_bucket
 from bandits.io.tables.identifiers import find_numeric_ids
 from bandits.io.tables.label_sets import find_separator, read_labels, split_cell
-from bandits.io.tables.table import YES, Table, as_text, standardised
+from bandits.io.tables.table import YES, Table, as_text, standardise_columns
 from bandits.problem import INDICATORS, Preparation, Source
 from bandits.protocol import FloatArray
-from bandits.text.wording import some
+from bandits.text.wording import join_first_names
 
 from ._embeddings import embed_texts, load_embeddings
 from ._rows import compute_exact_moments, impute_mean, record_preparation
@@ -52,7 +52,7 @@ __all__ = [
     "prepare_contexts",
     "read_label_sets",
     "read_numeric_features",
-    "words_of",
+    "read_words",
 ]
 
 Standardise = Literal["all", "non_binary", "none"]
@@ -83,7 +83,7 @@ def add_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
 
     ``embedding`` has two parts: a hash of the parameters on which it depends, and the digest of the embeddings.
     """
-    resolved = with_digest(parameters)
+    resolved = add_digest(parameters)
     known = resolved.pop("embedding") if isinstance(resolved.get("embedding"), str) else None
     encoder = resolved.get("encoder")
     if encoder is None or (isinstance(encoder, str) and encoder == HASHING):
@@ -119,7 +119,7 @@ def _hash_parameters(resolved: Mapping[str, Any]) -> str:
     """Hash the parameters that an embedding depends on."""
     inputs = [resolved.get(name) for name in ("encoder", "digest", "label")]
     inputs += [_get_column_names(resolved, name) for name in ("features", "categories", "text")]
-    return digest_of(json.dumps(inputs, default=str).encode())[:6] + "-"
+    return compute_digest(json.dumps(inputs, default=str).encode())[:6] + "-"
 
 
 def prepare_contexts(
@@ -137,7 +137,7 @@ def prepare_contexts(
         else:
             probe, vectors = load_embeddings(encoding.encoder, distinct, str(encoding.embedding).partition("-")[2])
         positions = {text: i for i, text in enumerate(distinct)}
-        texts = {name: vectors[[positions[text] for text in words_of(table, name)]] for name in columns}
+        texts = {name: vectors[[positions[text] for text in read_words(table, name)]] for name in columns}
 
     named = {*map(table.find, encoding.categories), *table.schema.categories}
     words = find_categorical_columns(table, names, encoding, texts)
@@ -203,7 +203,7 @@ def read_label_sets(table: Table, name: str, separator: str) -> list[list[str]]:
     """Return the different labels in each cell of a multi-label column."""
     if is_lists(table.column(name)):
         return [sorted({label.strip() for label in labels}) for labels in read_labels(table, name)]
-    return [sorted({*split_cell(cell, separator)}) for cell in words_of(table, name)]
+    return [sorted({*split_cell(cell, separator)}) for cell in read_words(table, name)]
 
 
 def read_numeric_features(table: Table, name: str) -> list[tuple[Source, FloatArray]]:
@@ -226,7 +226,9 @@ def _describe_treatments(names: Sequence[str], sources: Sequence[Source], split:
     treated["split into labels"] = [*split]
     used = {source.column for source in sources}
     treated["left out, with every number missing"] = [name for name in names if name not in used]
-    return "; ".join(f"{how}: {some([*dict.fromkeys(columns)], 'and')}" for how, columns in treated.items() if columns)
+    return "; ".join(
+        f"{how}: {join_first_names([*dict.fromkeys(columns)], 'and')}" for how, columns in treated.items() if columns
+    )
 
 
 def assemble_contexts(
@@ -260,7 +262,7 @@ def assemble_contexts(
             sd[i] = math.sqrt(variances[source.column])
             contexts[:, i] = (column - mean[i]) / sd[i]
         else:
-            contexts[:, i] = standardised(column[:, None], name)[:, 0]
+            contexts[:, i] = standardise_columns(column[:, None], name)[:, 0]
     return contexts, replace(table, mean=mean, sd=sd)
 
 
@@ -277,7 +279,7 @@ def _read_quantities(table: Table, name: str) -> FloatArray:
         raise
 
 
-def words_of(table: Table, name: str) -> list[str]:
+def read_words(table: Table, name: str) -> list[str]:
     """Return the cells of a column as they were written, such as 007, with "" for an empty cell."""
     column = table.as_written(name)
     return ["" if empty else as_text(cell) for cell, empty in zip(column.tolist(), column.isna(), strict=True)]
@@ -285,7 +287,7 @@ def words_of(table: Table, name: str) -> list[str]:
 
 def _list_distinct_texts(table: Table, names: Sequence[str]) -> list[str]:
     """Return the sorted distinct texts of these columns."""
-    return sorted({text for name in names for text in words_of(table, name)})
+    return sorted({text for name in names for text in read_words(table, name)})
 
 
 def _holds_words(table: Table, name: str) -> bool:
@@ -297,7 +299,7 @@ def _holds_words(table: Table, name: str) -> bool:
     if all(cell.lower() in YES for cell in cells):
         return False
     filled = [cell for cell in cells if not is_missing(cell)]
-    return 2 * sum(numbers_in([cell]) is None for cell in filled) > len(filled)
+    return 2 * sum(parse_numbers([cell]) is None for cell in filled) > len(filled)
 
 
 def _mixes_numbers_and_words(table: Table, name: str) -> bool:
@@ -305,10 +307,10 @@ def _mixes_numbers_and_words(table: Table, name: str) -> bool:
     column = table.column(name)
     if is_lists(column) or not is_words(column):
         return False
-    rows = Counter(word for word in words_of(table, name) if not is_missing(word))
+    rows = Counter(word for word in read_words(table, name) if not is_missing(word))
     if len(rows) > _FEW:
         return False
-    words = [word for word in rows if numbers_in([word]) is None]
+    words = [word for word in rows if parse_numbers([word]) is None]
     return 0 < len(words) < len(rows) and all(rows[word] > 1 for word in words)
 
 
@@ -317,7 +319,7 @@ def _merges_words(table: Table, name: str) -> bool:
     column = table.column(name)
     if is_lists(column) or not is_words(column):
         return False
-    words = {word.lower() for word in words_of(table, name)}
+    words = {word.lower() for word in read_words(table, name)}
     return words <= YES.keys() and len({word[0] for word in words}) > len({YES[word] for word in words})
 
 
@@ -339,7 +341,7 @@ def _are_phrases(cells: Sequence[str]) -> bool:
 
 def _encode_categories(table: Table, name: str, named: bool) -> Iterator[tuple[Source, FloatArray]]:
     """Encode a column one-hot or hashed. Unless ``named`` as categorical, the column must look categorical."""
-    words = words_of(table, name)
+    words = read_words(table, name)
     where = f"{table.name}: column '{name}'"
     if not named and not _are_categories(words):
         raise BadParameter(
@@ -379,16 +381,16 @@ def find_text_columns(table: Table, names: Sequence[str], encoding: Encoding) ->
     words = [name for name in names if name not in named and _holds_words(table, name)]
     if encoding.encoder == HASHING:  # hashing takes any number of text columns, and treats identifiers as categories
         split = find_separators(table, words, encoding)
-        return [name for name in words if name not in split and _are_phrases(words_of(table, name))]
+        return [name for name in words if name not in split and _are_phrases(read_words(table, name))]
 
     if len(words) == 1:
         return words
-    free = [name for name in words if not _are_categories(words_of(table, name), MOST_CHOICES)]
+    free = [name for name in words if not _are_categories(read_words(table, name), MOST_CHOICES)]
     if len(free) == 1:
         return free
     if not words:
         raise BadParameter(f"{table.name} has no text among its features: name its column in features, or drop encoder")
     raise BadParameter(
-        f"{table.name} has words in {some(free or words, 'and')}: name the columns to embed, as in "
+        f"{table.name} has words in {join_first_names(free or words, 'and')}: name the columns to embed, as in "
         f"text=['{(free or words)[-1]}']"
     )

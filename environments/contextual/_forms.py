@@ -19,13 +19,13 @@ import numpy as np
 
 from bandits.errors import BadParameter
 from bandits.io.tables.hashing import HASHING, Cell, hash_table_rows
-from bandits.io.tables.identifiers import find_numeric_ids, find_possible_codes, without_identifiers
+from bandits.io.tables.identifiers import drop_identifiers, find_numeric_ids, find_possible_codes
 from bandits.io.tables.sparse_columns import SparseColumn
 from bandits.io.tables.table import Table
 from bandits.numerics.sparse_rows import SparseRows
 from bandits.problem import Preparation, Source
 from bandits.protocol import Context, FloatArray
-from bandits.text.wording import listed, some
+from bandits.text.wording import join_first_names, join_names
 
 from ._features import (
     Encoding,
@@ -37,9 +37,9 @@ from ._features import (
     prepare_contexts,
     read_label_sets,
     read_numeric_features,
-    words_of,
+    read_words,
 )
-from ._rows import compute_exact_moments, context_of, record_preparation
+from ._rows import compute_exact_moments, describe_features, record_preparation
 from ._tokens import replace_with_tokens
 
 __all__ = [
@@ -91,7 +91,7 @@ def choose_feature_columns(
     if encoding.encoder == HASHING:
         categories.update(find_numeric_ids(table, table.others(*labels)))
     others = [name for name in table.columns if name not in labels]
-    return without_identifiers(table, others, keep=categories, words=encoding.encoder is None)
+    return drop_identifiers(table, others, keep=categories, words=encoding.encoder is None)
 
 
 def is_cheap_to_write_out(n_rows: int, n_columns: int, n_nonzeros: int) -> bool:
@@ -117,14 +117,14 @@ def make_table_features(
         kinds = choose_hashed_columns(table, [name for name in names if name not in table.sparse], encoding)
         raw = [part for name in names if name not in kinds for part in _read_raw_features(table, name)]
         separators = find_separators(table, [name for name in kinds if kinds[name] == "category"], encoding)
-        cells: dict[str, Sequence[Cell]] = {name: words_of(table, name) for name in kinds if name not in separators}
+        cells: dict[str, Sequence[Cell]] = {name: read_words(table, name) for name in kinds if name not in separators}
         cells |= {name: read_label_sets(table, name, separator) for name, separator in separators.items()}
         return make_hashed_features(table.name, len(table), raw, cells, kinds, encoding.standardise, separators)
 
     rows, preparation, note = prepare_contexts(table, names, encoding, intercept=intercept)
     if form == "tokens":
         rows, preparation = replace_with_tokens(table, rows, preparation)
-    return Features(rows, context_of(rows), preparation, note)
+    return Features(rows, describe_features(rows), preparation, note)
 
 
 def _read_raw_features(table: Table, name: str) -> Raw:
@@ -141,7 +141,7 @@ def make_array_features(
     if _is_sparse(encoding, form):
         return make_hashed_features(name, len(numbers), raw, {}, {}, encoding.standardise)
     rows, preparation = assemble_contexts(name, raw, encoding.standardise, intercept=intercept)
-    return Features(rows, context_of(rows), preparation)
+    return Features(rows, describe_features(rows), preparation)
 
 
 def _is_tensor(encoding: Encoding, form: str | None) -> bool:
@@ -156,7 +156,7 @@ def _make_tensor_features(name: str, numbers: FloatArray, shape: tuple[int, ...]
             "or name the columns in features"
         )
     rows = np.ascontiguousarray(numbers)
-    return Features(rows, replace(context_of(rows), shape=shape))
+    return Features(rows, replace(describe_features(rows), shape=shape))
 
 
 def _is_sparse(encoding: Encoding, form: str | None) -> bool:
@@ -193,12 +193,12 @@ def make_hashed_features(
         "hashed word by word": [column for column, kind in kinds.items() if kind == "text"],
         "missing numbers replaced by the mean, with an indicator": [s.column for s, _ in raw if s.kind == "missing"],
     }
-    note = "".join(f"; {how}: {some(columns, 'and')}" for how, columns in treatments.items() if columns)
+    note = "".join(f"; {how}: {join_first_names(columns, 'and')}" for how, columns in treatments.items() if columns)
     note = f"Sparse features{note}."
     if codes := find_possible_codes({s.column: x for s, x in raw if s.kind == "number" and isinstance(x, np.ndarray)}):
         if len(codes) > _MOST_CODES:
             codes[_MOST_CODES:] = [f"{len(codes) - _MOST_CODES:,} more"]
-        note += f" Whole numbers taken as quantities: {listed(codes, 'and')}."
+        note += f" Whole numbers taken as quantities: {join_names(codes, 'and')}."
         note += " If they are codes, name them in categories, or write them as words."
 
     features = make_sparse_features(name, hash_table_rows(numbers, cells, kinds))

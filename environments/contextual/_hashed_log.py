@@ -9,11 +9,11 @@ from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.hashing import HASHING
 from bandits.io.tables.sparse_files import read_events
 from bandits.protocol import IntArray
-from bandits.text.wording import some
+from bandits.text.wording import join_first_names
 
 from ._click_features import MOST_WORDS, encode_column, explain_exclusion
 from ._clicks import ClickLog, build_click_log, find_roles
-from ._features import Encoding, words_of
+from ._features import Encoding, read_words
 from ._forms import Features, choose_hashed_columns, make_hashed_features, make_sparse_features
 
 __all__ = ["HashedLog", "read_hashed_log"]
@@ -73,11 +73,11 @@ def read_hashed_log(
     numbers = [encode_column(table, name, table.column(name)) for name in features if name not in kinds]
     raw = [part for column in numbers for parts in column.values() for part in parts.items()]
     contexts = make_hashed_features(
-        data, len(table), raw, {name: words_of(table, name) for name in kinds}, kinds, "all"
+        data, len(table), raw, {name: read_words(table, name) for name in kinds}, kinds, "all"
     )
     if left_out:
         contexts = contexts._replace(
-            note=f"{contexts.note} Left out: {some([f'{n} ({r})' for n, r in left_out.items()], 'and')}."
+            note=f"{contexts.note} Left out: {join_first_names([f'{n} ({r})' for n, r in left_out.items()], 'and')}."
         )
 
     if model_features is not None:

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Any
 
 from bandits.errors import BadParameter
-from bandits.io.tables.files import read_checked_content, read_sparse_table, reading, with_digest
-from bandits.io.tables.formats import unpacked
+from bandits.io.tables.files import add_digest, read_checked_content, read_sparse_table, report_read_errors
+from bandits.io.tables.formats import decompress
 from bandits.io.tables.label_sets import find_separator
 from bandits.io.tables.libsvm import is_libsvm
 from bandits.io.tables.revisions import MULTI_HOT
@@ -27,7 +27,7 @@ def mark_label_sets(parameters: Mapping[str, Any], declared: Mapping[str, Any]) 
 
     The mark depends on the table alone, because a declaration keeps its digest when its features are changed.
     """
-    resolved = with_digest(parameters)
+    resolved = add_digest(parameters)
     is_kept = declared.get("digest") is not None and isinstance(declared.get("data"), str | Path)
     if is_kept or resolved.get("digest") is None or "data" not in resolved:
         return resolved
@@ -44,8 +44,8 @@ def splits_label_sets(digest: str | None) -> bool:
 
 @lru_cache(maxsize=64)
 def _has_label_sets(data: str, digest: str) -> bool:
-    with reading(data):
-        content = unpacked(read_checked_content(data, digest))
+    with report_read_errors(data):
+        content = decompress(read_checked_content(data, digest))
     commas_end_cells = b"," not in content or (b"," in content[: content.find(b"\n")] and b"\t" not in content)
     if (commas_end_cells and not _SIGNS.search(content)) or is_libsvm(content) or is_labelled(content):
         return False  # saves parsing the file

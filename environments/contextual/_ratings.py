@@ -30,7 +30,7 @@ from bandits.text.wording import count
 
 from ._features import Encoding, find_separators, read_label_sets
 from ._forms import Features, make_sparse_features, make_table_features
-from ._rows import Pairs, context_of
+from ._rows import Pairs, describe_features
 from ._score_table import ScoreTable, check_arm_count, remark_on_codes
 from ._scores import FullScores, ListedScores
 
@@ -194,7 +194,7 @@ def _combine_with_items(
         return make_sparse_features(name, pools)._replace(preparation=preparation, note=note)
 
     pairs = Pairs(np.ones((len(rated), 1)) if users is None else users.rows, items.rows, None if shows_all else rated)
-    norms = [context_of(rows).feature_norm or 0.0 for rows in (pairs.users, pairs.items)]
+    norms = [describe_features(rows).feature_norm or 0.0 for rows in (pairs.users, pairs.items)]
     corners = np.outer([pairs.users.min(), pairs.users.max()], [pairs.items.min(), pairs.items.max()])
     if not shows_all:
         corners = np.append(corners, 0.0)

@@ -22,7 +22,16 @@ from .._base import FromTable
 from ._row_order import RowOrder
 from ._scores import ListedScores
 
-__all__ = ["DrawnRows", "Pairs", "Rows", "TableRows", "allocate_context", "context_of", "impute_mean", "show"]
+__all__ = [
+    "DrawnRows",
+    "Pairs",
+    "Rows",
+    "TableRows",
+    "allocate_context",
+    "describe_features",
+    "impute_mean",
+    "write_context",
+]
 
 
 class Pairs(NamedTuple):
@@ -74,7 +83,7 @@ def show_rows(features: FloatArray, row: IntArray, context: FloatArray) -> None:
             context[i, b] = features[row[b], i]
 
 
-def context_of(features: FloatArray) -> Context:
+def describe_features(features: FloatArray) -> Context:
     """Build the `Context` that describes a table of features (n, d)."""
     longest = float(np.sqrt((features**2).sum(axis=1).max()))
     return Context(
@@ -144,7 +153,7 @@ def impute_mean(name: str, numbers: FloatArray) -> dict[Source, FloatArray]:
 
 
 def allocate_context(features: Rows, size: int) -> Any:
-    """Return the array that `show` fills for a batch of this size."""
+    """Return the array that `write_context` fills for a batch of this size."""
     if isinstance(features, SparseRows):
         return np.zeros((features.longest, size), ENTRY)
     if isinstance(features, Pairs):
@@ -152,7 +161,7 @@ def allocate_context(features: Rows, size: int) -> Any:
     return np.empty((features.shape[1], size))
 
 
-def show(features: Rows, row: IntArray, context: Any) -> None:
+def write_context(features: Rows, row: IntArray, context: Any) -> None:
     """Write the dense or sparse features of each lane's row (B,) into the context."""
     if isinstance(features, np.ndarray):
         launch(show_rows, features, row, context)
@@ -199,7 +208,7 @@ class DrawnRows(FromTable):
             rated = self._features.rated
             launch(show_rated_pairs, users, items, rated.starts, rated.arms, self.row, self._shown, self._context)
         else:
-            show(self._features, self.row, self._context)
+            write_context(self._features, self.row, self._context)
         context: FloatArray = self._context
         return context
 

@@ -22,7 +22,7 @@ from ._multi_hot import mark_label_sets
 from ._rows import Rows
 from ._scores import Scores
 
-__all__ = ["BUILT_IN", "ScoreTable", "allocate_scores", "check_arm_count", "remark_on_codes", "with_scores"]
+__all__ = ["BUILT_IN", "ScoreTable", "allocate_scores", "check_arm_count", "remark_on_codes", "resolve_scored"]
 
 BUILT_IN = "language_models"
 
@@ -30,7 +30,7 @@ _CODES = (99, 999, 9999, -99, -999, -9999)  # these numbers often stand for "not
 _FAR = 4  # a code must be this many times as large as every other score
 
 
-def with_scores(parameters: Mapping[str, Any]) -> dict[str, Any]:
+def resolve_scored(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Resolve the parameters of `scored`: recognise a file without a suffix, and add the digests."""
     return add_embedding(mark_label_sets(resolve_data_path(parameters, [BUILT_IN]), parameters))
 

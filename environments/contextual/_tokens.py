@@ -7,11 +7,11 @@ from dataclasses import replace
 import numpy as np
 
 from bandits.io.tables.table import Table
-from bandits.io.tables.tokens import PADDING, token_ids, transformer_encoder
+from bandits.io.tables.tokens import PADDING, load_transformer_encoder, tokenise_texts
 from bandits.problem import Preparation, Source
 from bandits.protocol import FloatArray
 
-from ._features import words_of
+from ._features import read_words
 
 __all__ = ["replace_with_tokens"]
 
@@ -28,7 +28,7 @@ def replace_with_tokens(table: Table, contexts: FloatArray, preparation: Prepara
         return contexts, preparation
 
     encoder = str(preparation.encoder)
-    tokens = np.hstack([token_ids(encoder, words_of(table, column)) for column in columns])
+    tokens = np.hstack([tokenise_texts(encoder, read_words(table, column)) for column in columns])
     n_tokens = tokens.shape[1]
     length = n_tokens // len(columns)
     others = [i for i, source in enumerate(sources) if source.kind != "text"]
@@ -43,7 +43,7 @@ def replace_with_tokens(table: Table, contexts: FloatArray, preparation: Prepara
         mean=prepend_tokens(0, preparation.mean),
         sd=prepend_tokens(1, preparation.sd),
         low=prepend_tokens(PADDING, preparation.low),
-        high=prepend_tokens(len(transformer_encoder(encoder).tokenizer) - 1, preparation.high),
+        high=prepend_tokens(len(load_transformer_encoder(encoder).tokenizer) - 1, preparation.high),
         lengths=preparation.lengths | dict.fromkeys(columns, length),
     )
     intercept = contexts[:, len(sources) :]

@@ -27,7 +27,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray
 from bandits.registry import register_environment
 
-from .linear import Law, Linear, longest, to_sphere
+from .linear import Law, Linear, compute_max_norm, to_sphere
 
 __all__ = ["ChangingLinear"]
 
@@ -102,7 +102,7 @@ class ChangingLinear(Linear):
             self._later.update(zip(starts[1:], thetas[1:], strict=True))
         context = self.problem.context
         if thetas is not None and context is not None and context.parameter_norm is not None:
-            self.problem = replace(self.problem, context=replace(context, parameter_norm=longest(thetas)))
+            self.problem = replace(self.problem, context=replace(context, parameter_norm=compute_max_norm(thetas)))
 
     def observe(self, t: int) -> FloatArray:
         """Change the parameter if that is due, and show the features of round t."""

@@ -29,11 +29,11 @@ from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
-from bandits.text.wording import some
+from bandits.text.wording import join_first_names
 
 from .._identifiers import has_default_features, list_former_features
 from ._class_rewards import ClassRewards
-from ._data import labelled, with_arrays
+from ._data import load_labelled_data, resolve_classification
 from ._features import Encoding, Standardise
 from ._multi_hot import splits_label_sets
 from ._rows import TableRows
@@ -91,7 +91,7 @@ class Classification(TableRows):
         "decimal", "features", "categories", "encoder", "text", "embedding", "standardise", "rewards", "replacement",
         "shape",
     )  # fmt: skip  # a list of names
-    resolve = staticmethod(with_arrays)
+    resolve = staticmethod(resolve_classification)
     differs_between_versions = staticmethod(has_default_features)
     _keeps_identifiers = False
     unlisted_reward = 0.0
@@ -119,7 +119,7 @@ class Classification(TableRows):
             features = list_former_features(data, digest, decimal, label) or ()
         multi_hot = splits_label_sets(digest)
         encoding = Encoding(tuple(categories), tuple(text), encoder, embedding, standardise, tuple(shape), multi_hot)
-        self._forms = partial(labelled, data, label, digest, intercept, decimal, tuple(features), encoding)
+        self._forms = partial(load_labelled_data, data, label, digest, intercept, decimal, tuple(features), encoding)
         dataset = self._forms(None)
         super().__init__(streams, len(dataset.labels), dataset.features, replacement)
 
@@ -128,7 +128,7 @@ class Classification(TableRows):
         self._noise = streams.reward
         self._rewards = ClassRewards(rewards, dataset.classes)
         if isinstance(rewards, Sequence):
-            self._add_to_note(f"The rows of rewards are the classes {some(dataset.classes, 'and')}.")
+            self._add_to_note(f"The rows of rewards are the classes {join_first_names(dataset.classes, 'and')}.")
 
         means = self._rewards.means
         frequency = np.bincount(dataset.labels)

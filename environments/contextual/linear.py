@@ -184,7 +184,7 @@ class Linear(Arms):
         fixed = feature_norm = feature_range = None
         if rows is not None:
             fixed = rows.T[:, :, None].copy()
-            feature_norm = longest(rows)
+            feature_norm = compute_max_norm(rows)
         elif self._fixed:
             fixed = self._x.copy()
         if self._law in ("sphere", "cube"):  # Gaussian features are unbounded
@@ -232,7 +232,7 @@ class Linear(Arms):
         """Return None: no lower bound is known that holds for every instance."""
 
 
-def longest(vectors: FloatArray) -> float:
+def compute_max_norm(vectors: FloatArray) -> float:
     """Return the largest Euclidean norm of any row."""
     return max(math.sqrt(math.fsum(x * x for x in row)) for row in vectors.tolist())
 
@@ -262,4 +262,4 @@ def _build_parameter(
     if not per_arm and rows.shape != (1, d):
         raise ValueError(f"parameter must be {d} numbers, one for each feature, got {rows.shape[1]}")
     theta = np.ascontiguousarray(np.broadcast_to(rows.T[:, :, None], (d, rows.shape[0], streams.size)))
-    return theta, longest(rows)
+    return theta, compute_max_norm(rows)

@@ -47,7 +47,7 @@ from ._click_rates import get_features, predict_held_out_rates
 from ._clicks import read_click_log
 from ._hashed_log import read_hashed_log
 from ._replay import Replay
-from ._rows import allocate_context, show
+from ._rows import allocate_context, write_context
 
 __all__ = ["Logged"]
 
@@ -176,7 +176,7 @@ class Logged(FromTable):
 
     def _shown(self) -> FloatArray | None:
         if self._context is not None and self._features is not None:
-            show(self._features, self._replay.row, self._context)
+            write_context(self._features, self._replay.row, self._context)
         return self._context
 
     def step(self, t: int, action: IntArray) -> Feedback:

@@ -36,7 +36,7 @@ from bandits.registry import register_environment
 
 from ..stochastic._arms import Arms
 from ..stochastic.gaussian import validate_noise_levels
-from .linear import longest, to_sphere
+from .linear import compute_max_norm, to_sphere
 
 __all__ = ["MisspecifiedLinear"]
 
@@ -118,8 +118,10 @@ def _build_features(
         if n_arms is not None or n_features is not None:
             raise ValueError("features already determines n_arms and n_features: leave n_arms and n_features out")
         rows = checks.matrix("features", features)
-        if longest(rows) > 1.0 + 1e-12:
-            raise ValueError(f"features must have length at most 1, the longest has {longest(rows):.6g}: rescale them")
+        if compute_max_norm(rows) > 1.0 + 1e-12:
+            raise ValueError(
+                f"features must have length at most 1, the longest has {compute_max_norm(rows):.6g}: rescale them"
+            )
         return np.ascontiguousarray(rows.T[:, :, None])
 
     n_arms = checks.at_least("n_arms", n_arms, 1)

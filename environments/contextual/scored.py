@@ -39,7 +39,7 @@ from ._multi_hot import splits_label_sets
 from ._ratings import Ratings, Repeated, read_rating_table
 from ._row_order import RowOrder
 from ._rows import TableRows
-from ._score_table import BUILT_IN, ScoreTable, remark_on_codes, with_scores
+from ._score_table import BUILT_IN, ScoreTable, remark_on_codes, resolve_scored
 from ._scores import FullScores, ListedScores, make_scores
 
 __all__ = ["Scored"]
@@ -162,7 +162,7 @@ class Scored(TableRows):
         "decimal", "cost_weight", "categories", "encoder", "text", "embedding", "standardise", "replacement", "user",
         "item", "rating", "item_features", "labels", "repeated", "not_rated",
     )  # fmt: skip  # a list of names
-    resolve = staticmethod(with_scores)
+    resolve = staticmethod(resolve_scored)
     _version = 2
 
     @staticmethod

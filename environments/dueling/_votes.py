@@ -12,13 +12,13 @@ from bandits.io.tables.files import read_table
 from bandits.io.tables.table import Table
 from bandits.numerics.kernels import log
 from bandits.protocol import FloatArray, IntArray
-from bandits.text.wording import one_line, some
+from bandits.text.wording import join_first_names, one_line
 
 __all__ = ["fit_bradley_terry", "fit_ratings"]
 
 PAIRS = (("model_a", "model_b"), ("option_a", "option_b"), ("left", "right"), ("a", "b"), ("first", "second"))
 WINNERS = ("winner", "preferred", "choice", "vote")
-EVEN = ("tie", "both", "draw", "equal", "neither", "none")
+TIES = ("tie", "both", "draw", "equal", "neither", "none")
 
 
 @lru_cache(maxsize=4)
@@ -56,7 +56,8 @@ def _check_connected(name: str, options: Any, first: IntArray, second: IntArray)
     n_parts, part = connected_components(graph, directed=False)
     if n_parts > 1:
         these, others = (
-            some([one_line(str(option)) for option in options[mask]], "or") for mask in (part == 0, part > 0)
+            join_first_names([one_line(str(option)) for option in options[mask]], "or")
+            for mask in (part == 0, part > 0)
         )
         raise ValueError(
             f"{name}: no vote compares {these} with {others}, so their ratings have no common scale. Add such votes, "
@@ -112,7 +113,7 @@ def _read_outcomes(table: Table, pair: Sequence[str], shown: Sequence[Any], name
             shares.append(1.0 if word == left else 0.0)
         elif folded in sides[0] | sides[1]:
             shares.append(1.0 if folded in sides[0] else 0.0)
-        elif any(even in folded for even in EVEN):
+        elif any(even in folded for even in TIES):
             shares.append(0.5)
         else:
             raise ValueError(

@@ -22,7 +22,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from bandits import checks
-from bandits.io.tables.files import with_digest
+from bandits.io.tables.files import add_digest
 from bandits.numerics.kernels import exponentials
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, FloatArray, IntArray, Problem
@@ -32,10 +32,10 @@ from bandits.theory.best_arm import information_needed
 from ..stochastic._arms import Arms
 from ._votes import fit_ratings
 
-__all__ = ["Duels", "condorcet_winner", "dueling_bound", "fewest_duels", "wins_by_rating"]
+__all__ = ["Duels", "compute_preference_matrix", "condorcet_winner", "dueling_bound", "fewest_duels"]
 
 
-def wins_by_rating(ratings: FloatArray) -> FloatArray:
+def compute_preference_matrix(ratings: FloatArray) -> FloatArray:
     """Convert Elo ratings to a preference matrix (Bradley-Terry): 100 points more win 64 % of the duels.
 
     Args:
@@ -103,7 +103,7 @@ class Duels(Arms):
     examples = ({"ratings": [1100, 1200, 1000]}, {"n_options": 4})
     later_parameters = ("data", "digest")
     alternatives = ("ratings", "wins", "n_options", "data")
-    resolve = staticmethod(with_digest)
+    resolve = staticmethod(add_digest)
 
     def __init__(
         self,
@@ -127,9 +127,11 @@ class Duels(Arms):
         if wins is not None:
             self.wins = _validate_preferences(wins)
         elif ratings is not None:
-            self.wins = wins_by_rating(checks.vector("ratings", ratings, "option")[:, None])
+            self.wins = compute_preference_matrix(checks.vector("ratings", ratings, "option")[:, None])
         else:
-            self.wins = wins_by_rating(_draw_ratings(streams, checks.at_least("n_options", n_options, 1), spread))
+            self.wins = compute_preference_matrix(
+                _draw_ratings(streams, checks.at_least("n_options", n_options, 1), spread)
+            )
 
         k = len(self.wins)
         self.winner = condorcet_winner(self.wins)

@@ -9,7 +9,7 @@ import numpy as np
 
 from bandits.errors import PlayError
 from bandits.protocol import Context, FloatArray
-from bandits.text.wording import shortened
+from bandits.text.wording import shorten_text
 
 __all__ = ["FiniteStates", "Vectors", "format_briefly", "make_observation_converter"]
 
@@ -102,4 +102,4 @@ def make_observation_converter(spaces: Any, space: Any, size: int) -> FiniteStat
 
 def format_briefly(value: object) -> str:
     """Format a value in one short line."""
-    return shortened(" ".join(repr(value).split()), 60)
+    return shorten_text(" ".join(repr(value).split()), 60)

@@ -30,7 +30,7 @@ from bandits.numerics.global_generators import GlobalGenerators
 from bandits.numerics.streams import Streams
 from bandits.protocol import Agent, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
-from bandits.text.installing import import_of_extra
+from bandits.text.installing import import_optional
 
 from .._base import BaseEnvironment
 from ._observations import FiniteStates, format_briefly, make_observation_converter
@@ -66,7 +66,7 @@ class FromGymnasium(BaseEnvironment):
         reward_range: Sequence[float] | None = None,
         use_table: bool = True,
     ) -> None:
-        gymnasium = import_of_extra("gymnasium", "gymnasium")
+        gymnasium = import_optional("gymnasium", "gymnasium")
         self._new_copy = partial(_Copy, id, options or {})
         self._copies = [self._new_copy(seed) for seed in streams.instance.integers(0, 2**40).tolist()]
         first = self._copies[0].env
@@ -212,7 +212,7 @@ def _check_id(name: object) -> None:
 
 def _make_env(name: str, options: Mapping[str, Any]) -> Any:
     """Make one copy, without the time limit and without Gymnasium's checker, which would warn for each copy."""
-    gymnasium = import_of_extra("gymnasium", "gymnasium")
+    gymnasium = import_optional("gymnasium", "gymnasium")
     _check_id(name)  # again: a stored default does not pass through `resolve`
     if taken := sorted(options.keys() & {"max_episode_steps", "disable_env_checker"}):
         raise ValueError(f"options cannot set {taken[0]}: leave it out; the time limit is the parameter episode")

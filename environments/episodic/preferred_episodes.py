@@ -30,7 +30,7 @@ from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .mdp import MDP
-from .river_swim import river
+from .river_swim import build_river
 
 __all__ = ["PreferredEpisodes"]
 
@@ -70,7 +70,7 @@ class PreferredEpisodes(MDP):
                 "Only one of transitions and rewards is given. Pass both, or neither for the default RiverSwim."
             )
         if transitions is None or rewards is None:
-            transitions, rewards = river(4)
+            transitions, rewards = build_river(4)
         super().__init__(streams, transitions=transitions, rewards=rewards, episode=episode)
 
         n_states, n_arms = self._means.shape

@@ -21,10 +21,10 @@ from bandits.registry import register_environment
 
 from .mdp import MDP
 
-__all__ = ["RiverSwim", "river"]
+__all__ = ["RiverSwim", "build_river"]
 
 
-def river(n_states: int) -> tuple[list[list[list[float]]], list[list[float]]]:
+def build_river(n_states: int) -> tuple[list[list[list[float]]], list[list[float]]]:
     """Return the transitions and rewards of a river with ``n_states`` states, as `MDP` takes them."""
     last = n_states - 1
     transitions = np.zeros((n_states, 2, n_states))
@@ -52,5 +52,5 @@ class RiverSwim(MDP):
     examples = ({"n_states": 3, "episode": 5},)
 
     def __init__(self, streams: Streams, *, n_states: int = 6, episode: int = 20) -> None:
-        transitions, rewards = river(checks.at_least("n_states", n_states, 3))
+        transitions, rewards = build_river(checks.at_least("n_states", n_states, 3))
         super().__init__(streams, transitions=transitions, rewards=rewards, episode=episode)

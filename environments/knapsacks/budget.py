@@ -28,7 +28,7 @@ from bandits.theory.spending import best_plan
 
 from .._base import BaseEnvironment
 from ..combinatorial._places import validate_prices
-from ..stochastic.bernoulli import probabilities
+from ..stochastic.bernoulli import validate_probabilities
 
 __all__ = ["Budget"]
 
@@ -124,7 +124,7 @@ def _validate_arms(
     means: Sequence[float], costs: Sequence[float] | Sequence[Sequence[float]] | None, n: int
 ) -> tuple[FloatArray, FloatArray]:
     """Validate the probabilities that an arm pays, (K, 1), and spends a unit of each of n resources, (D, K, 1)."""
-    pays = probabilities(checks.vector("means", means)[:, None])
+    pays = validate_probabilities(checks.vector("means", means)[:, None])
     if costs is None:
         if n > 1:
             raise ValueError(

@@ -14,10 +14,10 @@ from typing import Any
 
 import numpy as np
 
-from bandits.io.graphs.graph import Graph, Nodes, numbered, of_matrix
-from bandits.io.graphs.names import by_name, given_names, keys_as_names, matched, values_in_order
+from bandits.io.graphs.graph import Graph, Nodes, from_matrix, make_number_labels
+from bandits.io.graphs.names import check_node_names, index_by_label, keys_as_names, match_nodes, values_in_order
 from bandits.io.graphs.read import is_edge_list, is_given_graph, load, read_graph
-from bandits.io.tables.matrices import Cells, names_file, read_matrix, square_matrix
+from bandits.io.tables.matrices import Cells, is_matrix_file, make_square_matrix, read_matrix
 from bandits.network.edges import Edges, matrix_to_edges, pairs_to_edges
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
@@ -79,7 +79,7 @@ def resolve(parameters: Mapping[str, Any], default_size: int | None = _LEARNERS)
         ValueError: A file holds no table of numbers, or the network is no graph on the learners.
     """
     resolved = dict(parameters)
-    if names_file(parameters.get("means")):
+    if is_matrix_file(parameters.get("means")):
         resolved["means"] = _read_means(parameters["means"])
 
     n = parameters.get("n_learners")
@@ -90,8 +90,8 @@ def resolve(parameters: Mapping[str, Any], default_size: int | None = _LEARNERS)
         return resolved  # the type check will reject n_learners
 
     learners = Nodes("network", "learner", MAX_LEARNERS, None if n is None else int(n))
-    names = given_names(parameters.get("learner_names"), learners)
-    assignment_by_name = by_name(assignment, "assignment")
+    names = check_node_names(parameters.get("learner_names"), learners)
+    assignment_by_name = index_by_label(assignment, "assignment")
     if assignment_by_name is not None and not all(isinstance(bandit, Real) for bandit in assignment_by_name.values()):
         raise ValueError(f"assignment must be the number of a bandit for each learner, got {assignment!r:.60}")
 
@@ -106,12 +106,12 @@ def resolve(parameters: Mapping[str, Any], default_size: int | None = _LEARNERS)
             raise ValueError("'random_pair' chooses among the links of a network: write active_links='random_pair'")
         resolved["network"] = network = _OTHER_NAMES.get(network, network)
     if is_given_graph(network, NETWORKS) and not _holds_entries(network, learners.n):
-        resolved["network"], size, names = _read(network, learners, names, assignment)
+        resolved["network"], size, names = _read_network(network, learners, names, assignment)
 
     if assignment_by_name is not None:
         names = names or keys_as_names(assignment_by_name)
         resolved["assignment"] = values_in_order(
-            assignment_by_name, names or numbered(len(assignment_by_name)), "assignment"
+            assignment_by_name, names or make_number_labels(len(assignment_by_name)), "assignment"
         )
         size = size or len(assignment_by_name)
 
@@ -131,7 +131,7 @@ def _read_means(file: Any) -> list[list[float | None]]:
     return rows
 
 
-def _read(
+def _read_network(
     network: Any, learners: Nodes, names: tuple[str, ...] | None, assignment: Any
 ) -> tuple[list[list[float]], int, tuple[str, ...] | None]:
     """Read a network in any form; return the gossip matrix or its entries, and the number and names of learners.
@@ -140,17 +140,17 @@ def _read(
     """
     content = load(network, learners)
     if isinstance(content, Cells) and not is_edge_list(content, learners):
-        table = square_matrix(content)
+        table = make_square_matrix(content)
         rows = [[entry or 0.0 for entry in row] for row in table.rows]
         if _holds_probabilities(rows, learners.n):
             if table.header is None or len(table.header) != len(rows):
                 return rows, len(rows), names
-            graph = matched(
-                of_matrix(np.array(rows), learners, table.header), learners, names, "assignment", assignment
+            graph = match_nodes(
+                from_matrix(np.array(rows), learners, table.header), learners, names, "assignment", assignment
             )
             return _collect_weights(graph).to_dense().tolist(), graph.n, graph.names
 
-    graph = matched(read_graph(content, learners), learners, names, "assignment", assignment)
+    graph = match_nodes(read_graph(content, learners), learners, names, "assignment", assignment)
     weights = _collect_weights(graph)
     is_gossip = graph.form == "matrix" and _are_one_or_zero(weights.row_sums()).all()
     if not is_gossip:

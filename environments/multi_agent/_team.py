@@ -10,7 +10,7 @@ import numpy as np
 
 from bandits import checks
 from bandits.interfaces import SupportsActiveArms, SupportsUpperBound, supports
-from bandits.io.graphs.graph import describe_edges, numbered
+from bandits.io.graphs.graph import describe_edges, make_number_labels
 from bandits.network import Design, Network
 from bandits.network.adversary import Adversary, Attack
 from bandits.network.edges import Edges
@@ -99,7 +99,7 @@ class Team(BaseEnvironment):
         self._bandits = bandits
         self.bandit = bandits.bandit
         self.honest = _mark_honest(malicious, attack, n_learners)
-        self._names = learner_names or numbered(n_learners)
+        self._names = learner_names or make_number_labels(n_learners)
         self._adversary = None if self.honest.all() else self._build_adversary(streams, attack)
         self._false_rewards = True
 

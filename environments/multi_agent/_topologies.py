@@ -85,11 +85,11 @@ def _weight_uniformly(edges: Edges) -> Edges:
 
 def mark_reached(edges: Edges, sources: BoolArray) -> BoolArray:
     """Mark the learners that have a path to one of the sources (N,); an edge from i to j means that i asks j."""
-    return spread(pairs_to_edges(edges.n_learners, edges.partner, edges.asker), sources)
+    return mark_descendants(pairs_to_edges(edges.n_learners, edges.partner, edges.asker), sources)
 
 
 @kernel
-def spread(edges: Edges, sources: BoolArray) -> BoolArray:
+def mark_descendants(edges: Edges, sources: BoolArray) -> BoolArray:
     """Mark the learners to which a path leads from one of the sources (N,), by depth-first search."""
     visited = sources.copy()
     stack = [i for i in range(sources.size) if sources[i]]

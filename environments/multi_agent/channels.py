@@ -27,7 +27,7 @@ from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
-from ..combinatorial._places import bernoulli_means, multiple_plays_bound, uniforms_of_places
+from ..combinatorial._places import build_bernoulli_means, compute_multiple_plays_bound, draw_position_uniforms
 
 __all__ = ["Channels"]
 
@@ -58,7 +58,7 @@ class Channels(BaseEnvironment):
         n_arms: int | None = None,
         prior: str | None = None,
     ) -> None:
-        self.means = bernoulli_means(streams, means, n_arms, prior)
+        self.means = build_bernoulli_means(streams, means, n_arms, prior)
         checks.whole("n_players", n_players, 1, len(self.means), "each player needs an arm of its own")
         self._share = np.sort(self.means, axis=0)[::-1][:n_players].sum(axis=0) / n_players
         self._noise = streams.reward
@@ -70,7 +70,7 @@ class Channels(BaseEnvironment):
         """Play the arms (N, B) of all players; ``observations`` is 1 where a player has collided."""
         collided = (action[:, None] == action).sum(axis=1) > 1
         mean = np.where(collided, 0.0, np.take_along_axis(self.means, action, axis=0))
-        paid = uniforms_of_places(self._noise, t, self._draws) < mean
+        paid = draw_position_uniforms(self._noise, t, self._draws) < mean
         self.collisions += collided
         return Feedback(paid.astype(np.float64), self._share - mean, collided.astype(np.float64))
 
@@ -85,4 +85,4 @@ class Channels(BaseEnvironment):
 
     def bound(self) -> Bound | None:
         """Return the lower bound of a centralised policy that plays and observes N arms; None for drawn means."""
-        return multiple_plays_bound(self.means, len(self.collisions))
+        return compute_multiple_plays_bound(self.means, len(self.collisions))

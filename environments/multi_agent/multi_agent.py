@@ -43,11 +43,11 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Agent, Bound, Environment, Feedback, FloatArray, IntArray, Traits
 from bandits.registry import register_environment
 from bandits.simulation.agent_log import unwrap
-from bandits.simulation.declarations import ignored_traits
+from bandits.simulation.declarations import list_ignored_traits
 from bandits.simulation.instances import SupportsDrawnGraphs
 from bandits.simulation.outcomes import why_no_outcomes
-from bandits.simulation.specs import Spec, plain
-from bandits.simulation.unbatched import build_batched
+from bandits.simulation.specs import Spec, to_plain_data
+from bandits.simulation.unbatched import build_batched_environment
 from bandits.simulation.wrappers.learner_streams import LearnerStreams
 
 from ..stochastic.bernoulli import Bernoulli
@@ -88,7 +88,7 @@ class MultiAgent(Team):
     def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
         """Replace a graph by its gossip matrix, and the arrays in ``per_bandit`` by lists."""
         resolved = resolve(parameters, default_size=None)
-        if (table := plain(parameters.get("per_bandit"))) is not None:
+        if (table := to_plain_data(parameters.get("per_bandit"))) is not None:
             if not isinstance(table, Mapping) or not all(isinstance(row, list) and row for row in table.values()):
                 raise ValueError(f"per_bandit must be like {{'means': [[0.1, 0.9], [0.8, 0.2]]}}, got {table!r:.60}")
             resolved["per_bandit"] = table
@@ -122,7 +122,7 @@ class MultiAgent(Team):
         self._own_share = checks.within("own_share", own_share, "[0, 1]")
         self._specs = _specify_bandits(of, n_bandits, per_bandit, assignment)
         self._seed = streams.seed
-        first = self._first = build_batched(self._specs[0], LearnerStreams(streams, 0, 0))
+        first = self._first = build_batched_environment(self._specs[0], LearnerStreams(streams, 0, 0))
         check_inner(of, first)
         _check_means_are_known(of, first, own_share, malicious)
 
@@ -208,7 +208,7 @@ class MultiAgent(Team):
         """Check once before a run, on spare environments, that learners and bandits share what they should."""
         spec, *others = self._specs
         all_play = self.problem.arriving_learner is None
-        lines = [] if spec.built_in else ignored_traits(self._first)
+        lines = [] if spec.built_in else list_ignored_traits(self._first)
         try:
             if all_play and not spec.built_in and self.bandit.size > len(self._specs):
                 lines += check_noise_is_own(spec, self._first.problem, self._seed)

@@ -23,7 +23,7 @@ from ..stochastic._means import Prior, build_means
 from ._given_graph import MAX_ARMS, BuiltIn, resolve
 from ._topologies import Ends, build_listed_edges, build_named_edges, draw_barabasi_albert, draw_erdos_renyi
 
-__all__ = ["Draw", "Entry", "Graph", "Instance", "Sigma", "Weights", "describe_graph", "instance", "resolve"]
+__all__ = ["Draw", "Entry", "Graph", "Instance", "Sigma", "Weights", "build_instance", "describe_graph", "resolve"]
 
 Draw = int | Literal["each"]
 Entry = float | str | None
@@ -55,7 +55,7 @@ class Instance(NamedTuple):
     graphs: Graphs
 
 
-def instance(
+def build_instance(
     streams: Streams,
     priors: dict[str, Prior],
     *,

@@ -13,12 +13,12 @@ from typing import Any, Literal, get_args
 
 import numpy as np
 
-from bandits.io.graphs.graph import Graph, Nodes, are_whole, names_of, numbered
-from bandits.io.graphs.names import by_name, given_names, keys_as_names, matched, values_in_order
+from bandits.io.graphs.graph import Graph, Nodes, are_whole, make_number_labels, to_names
+from bandits.io.graphs.names import check_node_names, index_by_label, keys_as_names, match_nodes, values_in_order
 from bandits.io.graphs.read import is_given_graph, read_graph
 from bandits.io.graphs.values import read_values
 from bandits.io.tables.frames import is_frame
-from bandits.io.tables.matrices import names_file, read_cells, square_matrix
+from bandits.io.tables.matrices import is_matrix_file, make_square_matrix, read_cells
 
 __all__ = ["MAX_ARMS", "BuiltIn", "resolve"]
 
@@ -58,7 +58,7 @@ def resolve(
     if plain.get("edge_sd") is not None:
         _check_edge_sd(plain)
 
-    if names_file(plain.get("means")):
+    if is_matrix_file(plain.get("means")):
         plain["means"] = read_values(plain["means"], "means")
     means = plain.get("means")
     n_arms = len(means) if isinstance(means, Sized) else plain.get("n_arms")
@@ -67,10 +67,10 @@ def resolve(
 
     arms = Nodes("graph", "arm", MAX_ARMS, None if n_arms is None else int(n_arms))
     arms.check_size(arms.n or 0)
-    names = given_names(plain.get("arm_names"), arms)
+    names = check_node_names(plain.get("arm_names"), arms)
     if names is not None:
         arms = replace(arms, n=len(names))
-    means_by_name = by_name(means, "means")
+    means_by_name = index_by_label(means, "means")
 
     sigma = plain.get("sigma")
     if isinstance(sigma, str | os.PathLike) or is_frame(sigma):
@@ -82,7 +82,7 @@ def resolve(
             raise ValueError(
                 "the graph has edges between names, but the arms have none. Pass their order as arm_names."
             )
-        graph = matched(graph, arms, names, "means", means)
+        graph = match_nodes(graph, arms, names, "means", means)
         names = graph.names
         if n_arms is None:
             plain["n_arms"] = graph.n
@@ -90,7 +90,7 @@ def resolve(
 
     if means_by_name is not None:
         names = names or keys_as_names(means_by_name)
-        plain["means"] = values_in_order(means_by_name, names or numbered(len(means_by_name)), "means")
+        plain["means"] = values_in_order(means_by_name, names or make_number_labels(len(means_by_name)), "means")
     plain.pop("arm_names", None)
     if names is not None:
         plain["arm_names"] = list(names)
@@ -143,7 +143,7 @@ def _check_edge_sd(parameters: Mapping[str, Any]) -> None:
 
 def _load_noise_matrix(source: Any, arms: Nodes, names: Names, means: Any) -> tuple[list[list[float]], Names]:
     """Read a noise matrix and the arms' names from a file or frame. An empty cell stands for infinity."""
-    rows, header = square_matrix(read_cells(source, "sigma", arms.n))
+    rows, header = make_square_matrix(read_cells(source, "sigma", arms.n))
     for r, row in enumerate(rows, start=1):
         if len(row) != len(rows):
             table = "the table" if is_frame(source) else source
@@ -152,8 +152,8 @@ def _load_noise_matrix(source: Any, arms: Nodes, names: Names, means: Any) -> tu
             )
 
     levels = [[math.inf if level is None else level for level in row] for row in rows]
-    means_by_name = by_name(means, "means")
-    if not header or not names_of(header) or len(set(header)) < len(header):
+    means_by_name = index_by_label(means, "means")
+    if not header or not to_names(header) or len(set(header)) < len(header):
         return levels, names
 
     order = names or tuple(header)

@@ -35,7 +35,7 @@ from bandits.protocol import BoolArray
 from bandits.registry import register_environment
 
 from ..stochastic import bernoulli
-from ._feedback_graph import Draw, Graph, describe_graph, instance, resolve
+from ._feedback_graph import Draw, Graph, build_instance, describe_graph, resolve
 from ._graph_bandit import GraphBandit
 
 __all__ = ["BernoulliSideObservations"]
@@ -103,7 +103,7 @@ class BernoulliSideObservations(GraphBandit):
         if graph is None and graphs is None:
             raise ValueError("needs the parameter 'graph', such as graph='cycle'")
 
-        drawn = instance(
+        drawn = build_instance(
             streams,
             PRIORS,
             means=means,
@@ -119,7 +119,7 @@ class BernoulliSideObservations(GraphBandit):
             self_loops=self_loops,
             weights=weights,
         )
-        bernoulli.probabilities(drawn.means.reshape(len(drawn.means), -1))
+        bernoulli.validate_probabilities(drawn.means.reshape(len(drawn.means), -1))
         super().__init__(streams, drawn, edge_probability, arm_names, noise_factor=None)
         self.note = describe_graph(graph, self.problem, drawn.graphs)
 

@@ -34,10 +34,10 @@ from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray
 from bandits.registry import register_environment
-from bandits.simulation.classes import keywords
+from bandits.simulation.classes import read_parameters
 
 from ..stochastic import gaussian
-from ._feedback_graph import Draw, Graph, Sigma, Weights, describe_graph, instance, resolve
+from ._feedback_graph import Draw, Graph, Sigma, Weights, build_instance, describe_graph, resolve
 from ._graph_bandit import GraphBandit
 
 __all__ = ["GaussianSideObservations"]
@@ -118,7 +118,7 @@ class GaussianSideObservations(GraphBandit):
     def __init_subclass__(cls) -> None:
         """Keep a subclass's own parameter ``sd`` apart from ``sigma``."""
         super().__init_subclass__()
-        if "sd" in keywords(cls) and cls.alternatives == ("sigma", "sd"):
+        if "sd" in read_parameters(cls) and cls.alternatives == ("sigma", "sd"):
             cls.alternatives = ()
 
     parameter_aliases = (("sd", "sigma"),)
@@ -145,7 +145,7 @@ class GaussianSideObservations(GraphBandit):
         edge_sd: Sequence[float] | None = None,
         prior: str | None = None,
     ) -> None:
-        drawn = instance(
+        drawn = build_instance(
             streams,
             PRIORS,
             means=means,

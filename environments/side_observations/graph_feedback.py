@@ -49,7 +49,7 @@ from bandits.protocol import (
 )
 from bandits.registry import register_environment
 from bandits.simulation.agent_log import unwrap
-from bandits.simulation.declarations import ignored_traits
+from bandits.simulation.declarations import list_ignored_traits
 from bandits.simulation.outcomes import find_outcomes
 from bandits.simulation.specs import Spec
 from bandits.simulation.used_names import list_reachable_names
@@ -205,7 +205,7 @@ class GraphFeedback:
             self._inner.watch(agent)
 
     def remarks(self, agent: object) -> list[str]:
-        lines = ignored_traits(self._inner)
+        lines = list_ignored_traits(self._inner)
         if supports(self._inner, SupportsRemarks):
             lines += self._inner.remarks(agent)
 

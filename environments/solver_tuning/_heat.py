@@ -19,7 +19,7 @@ import numpy as np
 from bandits.numerics.kernels import copy_matrix, kernel
 from bandits.protocol import FloatArray
 
-__all__ = ["HeatCosts", "conjugate_gradients", "diffusion", "get_heat_costs", "skew_field"]
+__all__ = ["HeatCosts", "compute_diffusion", "conjugate_gradients", "get_heat_costs", "skew_field"]
 
 GOLDEN = 0.6180339887498949
 GOLDEN_STEPS = 10  # narrows the interval of omegas to 1 % of its length
@@ -131,7 +131,7 @@ def skew_field(values: FloatArray) -> FloatArray:
     return out
 
 
-def diffusion(time: float) -> float:
+def compute_diffusion(time: float) -> float:
     """Return the diffusion coefficient ``max(0.1 sin(2 pi t), -10 sin(2 pi t))``, at least 0."""
     wave = float(np.sin(2.0 * np.pi * time))
     return max(0.1 * wave, -10.0 * wave, 0.0)
@@ -145,7 +145,7 @@ def make_bump(points: int, x: float, y: float, radius: float) -> FloatArray:
     return np.where(inside, np.exp(1.0 - 1.0 / np.where(inside, 1.0 - square, 1.0)), 0.0)
 
 
-def source(points: int, time: float) -> FloatArray:
+def compute_source(points: int, time: float) -> FloatArray:
     """Return the source: 32 times a bump of radius 1/8 that circles the centre at distance 1/4, with period 1/8."""
     angle = 16.0 * np.pi * time
     return 32.0 * make_bump(points, 0.5 + 0.25 * float(np.cos(angle)), 0.5 + 0.25 * float(np.sin(angle)), 0.125)
@@ -187,14 +187,14 @@ class HeatCosts:
         after = (step + 1) * dt
         half = 0.5 * dt * (n + 1) ** 2
         rhs = np.zeros_like(self.field)
-        apply_operator(self.field, -half * diffusion(before), n, rhs)
-        rhs += skew_field(0.5 * dt * (source(n, before) + source(n, after)))
+        apply_operator(self.field, -half * compute_diffusion(before), n, rhs)
+        rhs += skew_field(0.5 * dt * (compute_source(n, before) + compute_source(n, after)))
 
-        s = half * diffusion(after)
+        s = half * compute_diffusion(after)
         self.costs.append([self._solve(rhs, s, omega)[0] for omega in self.omegas])
         self.others.append((self._solve(rhs, s, 0.0)[0], self._search_golden_section(rhs, s)))
         self.field = self._solve(rhs, s, 1.0)[1]
-        self.context.append(diffusion(after))
+        self.context.append(compute_diffusion(after))
 
     def _solve(self, rhs: FloatArray, s: float, omega: float) -> tuple[int, FloatArray]:
         x = self.field.copy()

@@ -8,7 +8,7 @@ from typing import NamedTuple
 import numpy as np
 
 from bandits.numerics.arrays import empty
-from bandits.numerics.correlations import correlated, positions_in_a_row, root_of_correlations
+from bandits.numerics.correlations import correlate_normals, positions_in_a_row, root_of_correlations
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import FloatArray
 
@@ -139,7 +139,7 @@ def draw_smooth_means(stream: Stream, n_arms: int, length: float) -> FloatArray:
     """Draw standard normal means (K, B) that change smoothly from arm to arm: see `bandits.numerics.correlations`."""
     root = root_of_correlations(positions_in_a_row(n_arms), length)
     means = empty((n_arms, stream.size))
-    correlated(root, stream.normals(0, n_arms), means)
+    correlate_normals(root, stream.normals(0, n_arms), means)
     return means
 
 

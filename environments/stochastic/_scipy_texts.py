@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 
 from bandits.errors import did_you_mean
-from bandits.simulation.values import plain, read_call
+from bandits.simulation.values import read_call, to_plain_data
 
 __all__ = ["format_distribution", "parse_distribution"]
 
@@ -30,7 +30,7 @@ def format_distribution(frozen: Any) -> str:
         )
 
     parameters = dict(zip(_list_parameters(family), frozen.args, strict=False)) | frozen.kwds
-    arguments = ", ".join(f"{key}={_format_number(plain(value))}" for key, value in parameters.items())
+    arguments = ", ".join(f"{key}={_format_number(to_plain_data(value))}" for key, value in parameters.items())
     return f"{name}({arguments})"
 
 

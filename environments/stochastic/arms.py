@@ -15,7 +15,7 @@ from bandits.registry import register_environment
 from bandits.simulation.specs import Spec, environment
 
 from .._base import BaseEnvironment
-from .._reward_tables import read_reward_columns, resolve_reward_table, reward_range
+from .._reward_tables import choose_reward_range, read_reward_columns, resolve_reward_table
 from ._arms import lai_robbins_bound
 from ._bounded_gaussians import Clipped, Truncated
 from ._distributions import Distributions, Quantiles, Samples
@@ -54,7 +54,7 @@ class _Stationary(BaseEnvironment):
         self._best = np.full(streams.size, arms.means.argmax())
         self.problem = Problem(
             n_arms=arms.means.size,
-            reward_range=reward_range(*arms.support, interval),
+            reward_range=choose_reward_range(*arms.support, interval),
             family=arms.family,
             family_parameter=arms.parameter,
         )

@@ -75,7 +75,7 @@ class Bernoulli(SteadyArms):
         gap: float | None = None,
         prior: str | None = None,
     ) -> None:
-        values = probabilities(
+        values = validate_probabilities(
             build_means(streams, PRIORS, means=means, n_arms=n_arms, best=best, gap=gap, prior=prior, takes_gap=True)
         )
         super().__init__(streams, values, None)
@@ -89,7 +89,7 @@ class Bernoulli(SteadyArms):
         return lai_robbins_bound(bernoulli_lai_robbins(self.means), self.means)
 
 
-def probabilities(means: FloatArray) -> FloatArray:
+def validate_probabilities(means: FloatArray) -> FloatArray:
     """Check that all ``means`` (K, B) are probabilities, and return them."""
     bad = (means < 0) | (means > 1)
     if bad.any():

@@ -16,7 +16,7 @@ from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from ._arms import Arms
-from .bernoulli import bernoulli_lai_robbins, probabilities
+from .bernoulli import bernoulli_lai_robbins, validate_probabilities
 from .gaussian import gaussian_lai_robbins, validate_noise_levels
 
 __all__ = ["Piecewise"]
@@ -109,4 +109,4 @@ def _validate_segment(row: Sequence[float], number: int, rewards: str) -> FloatA
     values = np.asarray(row, dtype=np.float64)
     if values.ndim != 1 or values.size == 0 or not np.isfinite(values).all():
         raise ValueError(f"means[{number}] must be a list of finite numbers, one per arm, got {row}")
-    return probabilities(values[:, None]) if rewards == "bernoulli" else values[:, None]
+    return validate_probabilities(values[:, None]) if rewards == "bernoulli" else values[:, None]

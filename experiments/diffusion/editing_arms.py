@@ -21,12 +21,12 @@ __all__ = [
     "EDITS",
     "METHODS",
     "TUNED_CALLS",
-    "candidates",
-    "contenders",
-    "control",
-    "published",
-    "round_trip",
-    "tuned",
+    "declare_candidates",
+    "declare_control",
+    "declare_published",
+    "declare_round_trip",
+    "declare_tuned",
+    "list_methods",
 ]
 
 EDITS = ("digit", "strokes")
@@ -67,7 +67,7 @@ METHODS: Mapping[str, TunedMethod] = {  # a method that inverts spends a call fo
 }
 
 
-def contenders(edit: str) -> list[str]:
+def list_methods(edit: str) -> list[str]:
     """List the methods that support an edit. Null-text inversion needs the class of the source image."""
     return [title for title in METHODS if edit == "digit" or title != "null-text"]
 
@@ -76,29 +76,29 @@ def _declare_task(edit: str) -> Spec:
     return trial("edit_mnist", edit=edit)
 
 
-def control(name: str, edit: str, **more: Any) -> Spec:
+def declare_control(name: str, edit: str, **more: Any) -> Spec:
     """Declare a control without a sampler: the source image, or the nearest image of the target digit."""
     return trial("edit_mnist", method=name, edit=edit, **more)
 
 
-def candidates(title: str, edit: str, calls: int, **more: Any) -> list[Spec]:
+def declare_candidates(title: str, edit: str, calls: int, **more: Any) -> list[Spec]:
     """Declare every candidate of a method on validation images, with about ``calls`` network calls."""
     return METHODS[title].candidates(_declare_task(edit), calls, **more)
 
 
-def tuned(title: str, edit: str, calls: int, **more: Any) -> Spec:
+def declare_tuned(title: str, edit: str, calls: int, **more: Any) -> Spec:
     """Declare a method with the parameters that were tuned on validation images."""
     method = METHODS[title]
     return method.with_calls(_declare_task(edit), calls, TUNED.get(edit, {}).get(title, method.grid[0]), **more)
 
 
-def published(edit: str, calls: int, **more: Any) -> Spec:
+def declare_published(edit: str, calls: int, **more: Any) -> Spec:
     """Declare RF-Inversion with the authors' controller strengths and the middle guidance weight."""
     pulls = {"gamma": 0.5, "eta": 0.9, "stop": 0.25, "scale": 3.0}
     return METHODS["RF-Inversion"].with_calls(_declare_task(edit), calls, pulls, **more)
 
 
-def round_trip(title: str, calls: int, **more: Any) -> Spec:
+def declare_round_trip(title: str, calls: int, **more: Any) -> Spec:
     """Declare an inversion and reconstruction under the empty condition, without a pull towards the image."""
     method = METHODS[title]
     options = {"eta": 0.0} if method.name == "rf_inversion" else {}

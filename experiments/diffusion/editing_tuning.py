@@ -13,19 +13,19 @@ training, two images, nine calls of the network.
 from __future__ import annotations
 
 from bandits import NeuralExperiment, register_experiment, run_as_script
-from bandits.experiments.diffusion.editing_arms import EDITS, TUNED_CALLS, candidates, contenders
+from bandits.experiments.diffusion.editing_arms import EDITS, TUNED_CALLS, declare_candidates, list_methods
 from bandits.simulation.specs import Spec
 
 __all__ = ["EXPERIMENT"]
 
 
-def trials(calls: int, training: float = 1.0) -> list[Spec]:
+def declare_trials(calls: int, training: float = 1.0) -> list[Spec]:
     """Declare every candidate of every method on every edit, with about ``calls`` network calls."""
     return [
         spec
         for edit in EDITS
-        for title in contenders(edit)
-        for spec in candidates(title, edit, calls, training=training)
+        for title in list_methods(edit)
+        for spec in declare_candidates(title, edit, calls, training=training)
     ]
 
 
@@ -33,11 +33,11 @@ EXPERIMENT = register_experiment(
     NeuralExperiment(
         name="editing_tuning",
         summary="Hyperparameter tuning for rf_inversion: twelve candidates per method, on validation images.",
-        trials=trials(TUNED_CALLS),
+        trials=declare_trials(TUNED_CALLS),
         replications=48,
         seed=9,
         keep=0,
-        smoke={"replications": 2, "trials": trials(calls=9, training=0.01)},
+        smoke={"replications": 2, "trials": declare_trials(calls=9, training=0.01)},
     )
 )
 

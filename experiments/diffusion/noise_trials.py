@@ -276,7 +276,9 @@ class NoisePipeline(NoiseSearch):
 
         def reward(images: Tensor) -> Tensor:
             score = self._reward_function(batch)
-            return torch.cat([rewards.checked_rewards(score(part.clone()), len(part)) for part in images.split(_CHUNK)])
+            return torch.cat(
+                [rewards.validate_rewards(score(part.clone()), len(part)) for part in images.split(_CHUNK)]
+            )
 
         channels, _, side = pipeline.image_shape
         side = self.size or side

@@ -56,15 +56,15 @@ TUNED: Mapping[str, Mapping[str, Any]] = {  # tuned on 48 validation images, net
 }
 
 
-def variant(method: str, seed: int = 0, **options: Any) -> Spec:
+def declare_variant(method: str, seed: int = 0, **options: Any) -> Spec:
     """Declare a method with ``options``; by default with the tuned parameters."""
     return trial("style_mnist", method=method, options=options or TUNED.get(method, {}), model_seed=seed)
 
 
-def variants(seed: int) -> list[Spec]:
+def declare_variants(seed: int) -> list[Spec]:
     """Declare the controls, the tuned methods, and the proximal control with the authors' optimiser and rate."""
-    methods = [variant(method, seed) for method in ("copy", "none", *CANDIDATES)]
-    return [*methods, variant("proximal", seed, optimiser="adam", rate=0.1)]
+    methods = [declare_variant(method, seed) for method in ("copy", "none", *CANDIDATES)]
+    return [*methods, declare_variant("proximal", seed, optimiser="adam", rate=0.1)]
 
 
 def declare_pipeline_trials(**more: int) -> list[Spec]:
@@ -88,14 +88,14 @@ EXPERIMENT = register_experiment(
         name="rb_modulation",
         pretrained=PHOTOGRAPHS,
         summary="Stylisation from a reference image: RB-Modulation against gradient guidance on coloured MNIST.",
-        trials=[spec for seed in range(3) for spec in variants(seed)],
+        trials=[spec for seed in range(3) for spec in declare_variants(seed)],
         replications=500,  # each test image once
         seed=10,
         claim="Optimal control with a cost on the final image transfers more of a reference's style than gradient "
         "guidance does (Rout et al., ICLR 2025).",
-        about=[variant("proximal")],
-        against=[variant("guidance")],
-        smoke={"replications": 24, "trials": variants(0)},
+        about=[declare_variant("proximal")],
+        against=[declare_variant("guidance")],
+        smoke={"replications": 24, "trials": declare_variants(0)},
     )
 )
 

@@ -66,34 +66,37 @@ TUNED: Mapping[str, Mapping[str, Any]] = {  # tuned on 96 validation images, net
 }
 
 
-def tuned(method: str, seed: int = 0) -> Spec:
+def declare_tuned(method: str, seed: int = 0) -> Spec:
     """Declare a method with the tuned parameters, guided by the digit."""
     return trial("reference_mnist", method=method, model_seed=seed, **TUNED[method])
 
 
-def published(method: str, seed: int = 0) -> Spec:
+def declare_published(method: str, seed: int = 0) -> Spec:
     """Declare a method with the guidance of the authors' code."""
     return trial("reference_mnist", method=method, model_seed=seed, guided_by="prompt", scale=3.0)
 
 
-def variants(seed: int) -> list[Spec]:
+def declare_variants(seed: int) -> list[Spec]:
     """Declare all methods with one network."""
     attentions = ("none", "concat", "afa")
-    return [*(tuned(method, seed) for method in TUNED), *(published(method, seed) for method in attentions)]
+    return [
+        *(declare_tuned(method, seed) for method in TUNED),
+        *(declare_published(method, seed) for method in attentions),
+    ]
 
 
 EXPERIMENT = register_experiment(
     NeuralExperiment(
         name="reference_attention",
         summary="Content leakage in stylisation: attention feature aggregation (AFA) on coloured MNIST.",
-        trials=[spec for seed in range(3) for spec in variants(seed)],
+        trials=[spec for seed in range(3) for spec in declare_variants(seed)],
         replications=500,  # each test image once
         seed=10,
         claim="Less of a reference's content leaks with attention feature aggregation than with one attention to all "
         "tokens (Rout et al., ICLR 2025).",
-        about=[tuned("afa"), published("afa")],
-        against=[tuned("concat"), published("concat")],
-        smoke={"replications": 24, "trials": variants(0)},
+        about=[declare_tuned("afa"), declare_published("afa")],
+        against=[declare_tuned("concat"), declare_published("concat")],
+        smoke={"replications": 24, "trials": declare_variants(0)},
     )
 )
 

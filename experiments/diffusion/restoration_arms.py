@@ -26,10 +26,10 @@ __all__ = [
     "OPERATORS",
     "PUBLISHED",
     "RESTORERS",
-    "candidates",
-    "control",
-    "published",
-    "tuned",
+    "declare_candidates",
+    "declare_control",
+    "declare_published",
+    "declare_tuned",
 ]
 
 OPERATORS = ("random", "box", "pool", "gaussian_blur")
@@ -81,23 +81,23 @@ def _declare_task(operator: str) -> Spec:
     return trial("restore_mnist", operator=operator)
 
 
-def control(name: str, operator: str, **more: Any) -> Spec:
+def declare_control(name: str, operator: str, **more: Any) -> Spec:
     """Declare a control, which gives a floor or a bound on quality."""
     return trial("restore_mnist", method=name, operator=operator, **more)
 
 
-def candidates(title: str, operator: str, calls: int, **more: Any) -> list[Spec]:
+def declare_candidates(title: str, operator: str, calls: int, **more: Any) -> list[Spec]:
     """Declare every candidate of a method on validation images, with about ``calls`` network calls."""
     return METHODS[title].candidates(_declare_task(operator), calls, **more)
 
 
-def tuned(title: str, operator: str, calls: int, **more: Any) -> Spec:
+def declare_tuned(title: str, operator: str, calls: int, **more: Any) -> Spec:
     """Declare a method with the parameters tuned for ``calls`` network calls, or else with the defaults."""
     chosen = TUNED.get(operator, {}).get((title, calls), {})
     return METHODS[title].with_calls(_declare_task(operator), calls, chosen, **more)
 
 
-def published(title: str, operator: str, **more: Any) -> Spec:
+def declare_published(title: str, operator: str, **more: Any) -> Spec:
     """Declare a method with the published steps and parameters."""
     steps, parameters = PUBLISHED[title]
     if title == "DPS":

@@ -10,7 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import checks, register_trial
-from bandits.neural.methods.diffusion.restorers import CLASSICAL, OPERATORS, OWN, OWN_OPERATORS, TAKES, options_of
+from bandits.neural.methods.diffusion.restorers import CLASSICAL, OPERATORS, OWN, OWN_OPERATORS, TAKES, list_options
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -75,7 +75,7 @@ class Restore:
         if options is not None and not isinstance(options, Mapping):
             raise ValueError(f"options must be parameters of the method, such as {{'omega': 1.0}}, got {options!r}")
         options = dict(options or {})
-        accepted = options_of(method)
+        accepted = list_options(method)
         if unknown := sorted(set(options) - set(accepted) | set(options) & {"steps", "sigma_y"}):
             known = [name for name in accepted if name not in ("steps", "sigma_y")]
             raise ValueError(f"{method} takes no option '{unknown[0]}': it takes {', '.join(known) or 'none'}")
@@ -174,14 +174,14 @@ class RestoreMixture(Restore):
         from bandits.neural.methods.diffusion.inverse.cosine_mixture import SHAPE, CosineMixture
         from bandits.neural.methods.diffusion.inverse.image_metrics import energy_distance
         from bandits.neural.methods.diffusion.inverse.operators import measure
-        from bandits.neural.methods.diffusion.inverse.restoration import Chains, operator_of, restore
+        from bandits.neural.methods.diffusion.inverse.restoration import Chains, build_operator, restore
         from bandits.neural.methods.diffusion.models.sampler import Restored
 
         noise = partial(batch.noise, dtype=torch.float64)
 
         model = batch.model("cosine_mixture", lambda: CosineMixture(batch.device, torch.float64))
         truth = model.codec.decode(model.latent.law.sample(noise("data")))
-        operator = operator_of(self.operator, SHAPE, noise("operator"))
+        operator = build_operator(self.operator, SHAPE, noise("operator"))
         y = measure(operator, truth, self.sigma_y, noise("measurement"), bounds=None)
         posterior = model.posterior(operator, y, self.sigma_y)
 
@@ -190,7 +190,7 @@ class RestoreMixture(Restore):
             z = posterior.repeated(self.chains).sample(chains)
             restored = Restored(model.codec.decode(z), z)
         else:
-            repeated = operator_of(self.operator, SHAPE, noise("operator"), self.chains)
+            repeated = build_operator(self.operator, SHAPE, noise("operator"), self.chains)
             models: dict[str, Any] = {"latent": model.latent, "codec": model.codec, "pixel": model.pixel}
             y = y.repeat_interleave(self.chains, 0)
             restored = restore(self.method, repeated, y, chains, model.schedule, **models, **self.parameters)

@@ -123,7 +123,7 @@ class RestoreImages(Restore):
         from bandits.neural.methods.diffusion.inverse.controls import measured_image
         from bandits.neural.methods.diffusion.inverse.image_metrics import classifier_agreement
         from bandits.neural.methods.diffusion.inverse.operators import measure
-        from bandits.neural.methods.diffusion.inverse.restoration import operator_of, posterior_mean, restore
+        from bandits.neural.methods.diffusion.inverse.restoration import build_operator, posterior_mean, restore
         from bandits.neural.methods.diffusion.models.data import load_images
         from bandits.neural.methods.diffusion.models.recipes import schedule_of
 
@@ -132,7 +132,7 @@ class RestoreImages(Restore):
         chosen = [r % self.items for r in batch.replications]
         truth = getattr(images, self.part)[chosen].to(batch.device, dtype)
         operator_noise = batch.noise("operator", dtype=dtype)
-        operator = operator_of(self.operator, tuple(truth.shape[1:]), operator_noise, factor=self.images.factor)
+        operator = build_operator(self.operator, tuple(truth.shape[1:]), operator_noise, factor=self.images.factor)
         y = measure(operator, truth, self.sigma_y, batch.noise("measurement", dtype=dtype))
 
         models: dict[str, Any] = {

@@ -52,7 +52,15 @@ instead. This mode has not been run on real weights.
 from __future__ import annotations
 
 from bandits import NeuralExperiment, register_experiment, run_as_script, trial
-from bandits.experiments.diffusion.editing_arms import CALLS, EDITS, contenders, control, published, round_trip, tuned
+from bandits.experiments.diffusion.editing_arms import (
+    CALLS,
+    EDITS,
+    declare_control,
+    declare_published,
+    declare_round_trip,
+    declare_tuned,
+    list_methods,
+)
 from bandits.simulation.specs import Spec
 
 __all__ = ["EXPERIMENT"]
@@ -60,18 +68,18 @@ __all__ = ["EXPERIMENT"]
 INVERSIONS = ("ODE inversion", "DDIM inversion", "BDIA", "RF-Inversion")
 
 
-def variants(seed: int, *calls: int) -> list[Spec]:
+def declare_variants(seed: int, *calls: int) -> list[Spec]:
     """Declare the controls and tuned methods on every edit, and round trips, with one network."""
     edits = [
         spec
         for edit in EDITS
         for spec in (
-            *(control(name, edit, model_seed=seed) for name in ("copy", "nearest")),
-            *(tuned(title, edit, count, model_seed=seed) for title in contenders(edit) for count in calls),
-            *(published(edit, count, model_seed=seed) for count in calls),
+            *(declare_control(name, edit, model_seed=seed) for name in ("copy", "nearest")),
+            *(declare_tuned(title, edit, count, model_seed=seed) for title in list_methods(edit) for count in calls),
+            *(declare_published(edit, count, model_seed=seed) for count in calls),
         )
     ]
-    return edits + [round_trip(title, count, model_seed=seed) for title in INVERSIONS for count in calls]
+    return edits + [declare_round_trip(title, count, model_seed=seed) for title in INVERSIONS for count in calls]
 
 
 def declare_pipeline_trials(steps: int) -> list[Spec]:
@@ -100,13 +108,13 @@ EXPERIMENT = register_experiment(
         name="rf_inversion",
         pretrained=PHOTOGRAPHS,
         summary="Image editing on MNIST: RF-Inversion, SDEdit and other inversions, by number of network evaluations.",
-        trials=[spec for seed in range(3) for spec in variants(seed, *CALLS)],
+        trials=[spec for seed in range(3) for spec in declare_variants(seed, *CALLS)],
         replications=500,
         seed=8,
         claim="With a pull towards the image, inversion by a rectified flow edits better (Rout et al., ICLR 2025).",
-        about=[tuned("RF-Inversion", edit, 24) for edit in EDITS],
-        against=[tuned("no pull", edit, 24) for edit in EDITS],
-        smoke={"replications": 24, "trials": variants(0, 24)},
+        about=[declare_tuned("RF-Inversion", edit, 24) for edit in EDITS],
+        against=[declare_tuned("no pull", edit, 24) for edit in EDITS],
+        smoke={"replications": 24, "trials": declare_variants(0, 24)},
     )
 )
 

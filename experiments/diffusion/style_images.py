@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from bandits.neural.batch import Batch
     from bandits.neural.methods.diffusion.styles.painted import PaintedDigits
 
-__all__ = ["TAKES", "StyleMnist", "checked_options"]
+__all__ = ["TAKES", "StyleMnist", "check_options"]
 
 _STEERED = ("inner", "rate", "optimiser", "until")
 TAKES: Mapping[str, tuple[str, ...]] = {  # the parameters of each method
@@ -84,7 +84,7 @@ class StyleMnist:
         self.method = method
         self.steps = steps
         self.scale = scale
-        self.options = checked_options(method, options, self.takes[method])
+        self.options = check_options(method, options, self.takes[method])
         self.part = part
         self.model_seed = model_seed
         self.training = training
@@ -101,7 +101,7 @@ class StyleMnist:
 
     @property
     def steering(self) -> str:
-        """The method of `steered` that guides the sampler."""
+        """The method of `generate_in_style` that guides the sampler."""
         return self.method
 
     def model(self, *parts: Any) -> PaintedDigits:
@@ -143,7 +143,7 @@ class StyleMnist:
         from bandits.neural.methods.diffusion.inverse.image_metrics import classifier_agreement
         from bandits.neural.methods.diffusion.models.data import STYLES, load_images
         from bandits.neural.methods.diffusion.models.sampler import Diffusion
-        from bandits.neural.methods.diffusion.styles.steered import features_cost, steered
+        from bandits.neural.methods.diffusion.styles.steered import features_cost, generate_in_style
         from bandits.neural.pipelines.schedule import scaled_linear
 
         codec, flow, features, style_judge, digit_judge = (
@@ -175,7 +175,7 @@ class StyleMnist:
 
         if self.method != "copy":
             cost = features_cost(features, reference)
-            z = steered(
+            z = generate_in_style(
                 self.steering, diffusion, noise.normal(model.size), lambda z: cost(model.paint(z)), **self.options
             )
             x, colours = model.paint(z).clamp(-1, 1), model.colours(z).clamp(-1, 1)  # what a screen can show
@@ -193,7 +193,7 @@ class StyleMnist:
         batch.keep("drawn", x)
 
 
-def checked_options(method: str, options: Mapping[str, Any] | None, takes: Sequence[str]) -> dict[str, Any]:
+def check_options(method: str, options: Mapping[str, Any] | None, takes: Sequence[str]) -> dict[str, Any]:
     """Check the options against ``takes``, the names that the method accepts, and return a copy."""
     if options is not None and not isinstance(options, Mapping):
         raise ValueError(f"options must be parameters of the method, such as {{'rate': 0.1}}, got {options!r}")

@@ -18,7 +18,7 @@ from bandits import checks, register_trial
 
 from .photographs import MAX_SIDE, ShowsPhotographs, picture
 from .reference_images import METHODS, ReferenceMnist
-from .style_images import checked_options
+from .style_images import check_options
 
 if TYPE_CHECKING:
     from bandits.neural.batch import Batch
@@ -88,7 +88,7 @@ class StylePhotographs(ShowsPhotographs):
         checks.choice("dtype", dtype, ("bfloat16", "float32", "float64"))
         for name, value in (("model", model), ("weights", weights), ("prompt", prompt)):
             checks.text(name, value)
-        self.options = checked_options(method, options, ReferenceMnist.takes[method])
+        self.options = check_options(method, options, ReferenceMnist.takes[method])
         if not model:
             raise ValueError("model is required: give the folder of a Stable Cascade pipeline with --model")
 
@@ -117,7 +117,7 @@ class StylePhotographs(ShowsPhotographs):
         from bandits.neural.methods.diffusion.models.own_images import load_photographs
         from bandits.neural.methods.diffusion.models.sampler import Diffusion
         from bandits.neural.methods.diffusion.styles.aggregation import install
-        from bandits.neural.methods.diffusion.styles.steered import features_cost, steered
+        from bandits.neural.methods.diffusion.styles.steered import features_cost, generate_in_style
         from bandits.neural.pipelines.pretrained import examine
 
         attention, steering = METHODS[self.method]
@@ -142,7 +142,7 @@ class StylePhotographs(ShowsPhotographs):
         cost = features_cost(pipeline.style, reference)
         start = noise.normal(*pipeline.shape(side))
         options = self.options if steering == "none" else {"anchor": 1 / start[0].numel(), **self.options}
-        z = steered(steering, diffusion, start, lambda z: cost(pipeline.preview(z)), **options)
+        z = generate_in_style(steering, diffusion, start, lambda z: cost(pipeline.preview(z)), **options)
         generators = [torch.Generator().manual_seed(seed) for seed in batch.torch_seeds]
         drawn = pipeline.decode(z, self.prompt, generators, steps=self.decoder_steps)
 

@@ -33,7 +33,7 @@ def figures(log: Log) -> Iterator[tuple[str, Figure]]:
     """Draw every run's episodes against the depth, and the median wherever more than half of the runs are solved."""
     from matplotlib.figure import Figure
 
-    from bandits.analysis.plots.panels import plain_logarithms
+    from bandits.analysis.plots.panels import format_log_ticks
     from bandits.analysis.plots.style import line_style
 
     cells = [cell for cell in log.cells if cell.metric == "episodes_to_solve"]
@@ -63,7 +63,7 @@ def figures(log: Log) -> Iterator[tuple[str, Figure]]:
     panel.set(yscale="log", xlabel="depth N", ylabel="episodes until solved (runs and their median)")
     panel.set_xticks(sorted({cell.environment_parameters["size"] for cell in cells}))
     panel.margins(y=0.08)
-    plain_logarithms(panel.yaxis, *panel.get_ylim())
+    format_log_ticks(panel.yaxis, *panel.get_ylim())
     panel.spines[["top", "right"]].set_visible(False)
     figure.legend(loc="outside lower center", ncols=3, frameon=False, fontsize=9)
     yield "deep_exploration", figure

@@ -17,13 +17,13 @@ with the deciding word as the anchor 0.001 +- 0.004 more. One network has an exc
 from typing import Any
 
 from bandits import NeuralExperiment, register_experiment, run_as_script, trial
-from bandits.experiments.language.adlm_text import as_published
+from bandits.experiments.language.adlm_text import declare_published_study
 from bandits.simulation.specs import Spec
 
 _TEXTS = (50, 200, 1000, 5000)
 
 
-def _networks(**size: float) -> list[Spec]:
+def _declare_trials(**size: float) -> list[Spec]:
     """Declare ADLM as published, two stages without anchors, and the other variants, all of one size."""
 
     def variant(name: str, **parameters: Any) -> Spec:
@@ -41,8 +41,8 @@ def _networks(**size: float) -> list[Spec]:
 
 
 _TABLES = [trial("anchored_tables", context=context, texts=n) for n in _TEXTS for context in ("anchor", "all")]
-_FULL = _networks()
-_SMOKE = _networks(words=12, steps=120, texts=48, lr=5e-3)  # a smaller language is learnt sooner
+_FULL = _declare_trials()
+_SMOKE = _declare_trials(words=12, steps=120, texts=48, lr=5e-3)  # a smaller language is learnt sooner
 
 EXPERIMENT = register_experiment(
     NeuralExperiment(
@@ -62,7 +62,7 @@ EXPERIMENT = register_experiment(
             "about": _SMOKE[:1],
             "against": _SMOKE[1:2],
         },
-        pretrained=as_published("adlm"),
+        pretrained=declare_published_study("adlm"),
     ),
     source="Rout et al. (2025)",
 )

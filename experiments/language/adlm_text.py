@@ -33,10 +33,10 @@ from typing import Any
 from bandits import NeuralExperiment, register_experiment, run_as_script, trial
 from bandits.simulation.specs import Spec
 
-__all__ = ["as_published"]
+__all__ = ["declare_published_study"]
 
 
-def _networks(**size: float) -> list[Spec]:
+def _declare_trials(**size: float) -> list[Spec]:
     """Declare ADLM as published, the same networks without anchors, MDLM, and an autoregressive model."""
     return [
         trial("language_model", data="manual", method=method, **size).named(name)
@@ -66,21 +66,21 @@ def _declare_study(
     )
 
 
-def as_published(name: str) -> NeuralExperiment:
+def declare_published_study(name: str) -> NeuralExperiment:
     """Declare the paper's comparison on tokens of a pre-trained model."""
-    full = _networks(length=1024, most=5, width=768, heads=12, blocks=18, steps=1_000_000, texts=512, lr=3e-4)
-    small = _networks(length=128, width=32, blocks=3, steps=20, texts=2, lr=5e-3)
+    full = _declare_trials(length=1024, most=5, width=768, heads=12, blocks=18, steps=1_000_000, texts=512, lr=3e-4)
+    small = _declare_trials(length=128, width=32, blocks=3, steps=20, texts=2, lr=5e-3)
     return _declare_study(name, full, small, smoke_replications=1, replications=3)
 
 
 EXPERIMENT = register_experiment(
     _declare_study(
         "adlm_text",
-        _networks(width=64, texts=128, lr=3e-3, steps=5000),
-        _networks(width=64, texts=128, lr=3e-3, steps=1200),
+        _declare_trials(width=64, texts=128, lr=3e-3, steps=5000),
+        _declare_trials(width=64, texts=128, lr=3e-3, steps=1200),
         smoke_replications=3,
         replications=10,
-        pretrained=as_published("adlm_text"),
+        pretrained=declare_published_study("adlm_text"),
     ),
     source="Rout et al. (2025)",
 )

@@ -136,27 +136,27 @@ class LanguageModel:
     @staticmethod
     def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
         """Fill in the digest of the text when a trial is declared; `check` refuses a text that is not there."""
-        from bandits.neural.methods.language.subjects import digest_of, whole_text
+        from bandits.neural.methods.language.subjects import hash_text, whole_text
 
         text = given.get("text")
         if not text or not isinstance(text, str) or not Path(text).exists() or given.get("text_digest"):
             return dict(given)
-        return {**given, "text": str(Path(text).absolute()), "text_digest": digest_of(whole_text(text))}
+        return {**given, "text": str(Path(text).absolute()), "text_digest": hash_text(whole_text(text))}
 
     def check(self) -> None:
         """Check that the model and the text exist, are large enough and have the declared digests."""
         if self.data != "own":
             return
-        from bandits.neural.methods.language.own_text import tokens_of
-        from bandits.neural.methods.language.subjects import digest_of, whole_text
+        from bandits.neural.methods.language.own_text import tokenise_text
+        from bandits.neural.methods.language.subjects import hash_text, whole_text
 
         from .reads_text import check_model
 
         if self.model:
             check_model(self.model, self.weights)
-        if self.text and digest_of(whole_text(self.text)) != self.text_digest:
+        if self.text and hash_text(whole_text(self.text)) != self.text_digest:
             raise BadParameter(f"the text in {self.text} has changed since the experiment was declared")
-        available = len(tokens_of(self.text, self.text_digest, self.model, self.weights).text)
+        available = len(tokenise_text(self.text, self.text_digest, self.model, self.weights).text)
         least = 20 * self.length
         if available < least:
             raise BadParameter(
@@ -167,7 +167,7 @@ class LanguageModel:
         """Log ``surprise``, ``excess`` over the entropy where that is known, and the gain from the context."""
         import torch
 
-        from bandits.neural.methods.language.learning import fit, judge, write
+        from bandits.neural.methods.language.learning import evaluate_nll, fit, generate_texts
 
         texts = self._load_texts(batch)
         nets = fit(self, texts, batch)
@@ -175,8 +175,8 @@ class LanguageModel:
         n_test = min(_TEST_TEXTS, 8 * self.texts) if self.data == "own" else _TEST_TEXTS  # a user's texts may be long
         test = texts.held_out(batch.noise("test"), n_test)
         with torch.no_grad():
-            surprise = judge(self.method, nets, test, batch.noise("test", "masks"))
-            written, appeared = write(self.method, nets, self.length, batch.noise("written"))
+            surprise = evaluate_nll(self.method, nets, test, batch.noise("test", "masks"))
+            written, appeared = generate_texts(self.method, nets, self.length, batch.noise("written"))
 
         gains: dict[str, Tensor] = {}
         if self.data != "own":  # a user's text has too few samples of rare tokens to estimate the entropy
@@ -201,13 +201,13 @@ class LanguageModel:
         batch.keep("written", appeared, words=[texts.spell(text) for text in written.tolist()])
 
     def _load_texts(self, batch: Batch) -> Texts:
-        from bandits.neural.methods.language.own_text import tokens_of
+        from bandits.neural.methods.language.own_text import tokenise_text
         from bandits.neural.methods.language.texts import Pieces, RareWord
 
         noise = batch.noise("language")
         if self.data == "rare_word":
             return RareWord(self.length, noise, self.words)
-        return Pieces(tokens_of(self.text, self.text_digest, self.model, self.weights), self.length, noise)
+        return Pieces(tokenise_text(self.text, self.text_digest, self.model, self.weights), self.length, noise)
 
 
 def _unigram_entropy(texts: Tensor) -> Tensor:

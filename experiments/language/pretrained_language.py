@@ -66,16 +66,16 @@ class PretrainedLanguage:
 
         from bandits.neural.methods.language.predictors import (
             check_tokens,
-            finds_hidden_words,
+            is_masked_model,
             load_model,
             load_tokenizer,
         )
-        from bandits.neural.training.model_files import digest_of
+        from bandits.neural.training.model_files import hash_weights
 
         model = batch.model(("transformers", self.model), lambda: load_model(self.model))
         tokenizer = batch.model(("tokenizer", self.model), lambda: load_tokenizer(self.model))
-        batch.weights.append(f"model: {digest_of(model)}")
-        masked = finds_hidden_words(model.config)
+        batch.weights.append(f"model: {hash_weights(model)}")
+        masked = is_masked_model(model.config)
         boundary_tokens = _get_start_token(tokenizer, masked), tokenizer.sep_token_id if masked else None
         predict = partial(_compute_logits, model, *boundary_tokens)
 
@@ -101,9 +101,9 @@ class PretrainedLanguage:
 
     def _read_passages(self, batch: Batch) -> list[str]:
         """Return the passage of each replication."""
-        from bandits.neural.methods.language.texts import manual
+        from bandits.neural.methods.language.texts import read_python_manual
 
-        raw = Path(self.text).read_text(encoding="utf-8-sig") if self.text else manual()
+        raw = Path(self.text).read_text(encoding="utf-8-sig") if self.text else read_python_manual()
         text = " ".join(raw.split())
         if len(text) < self.length * (max(batch.replications) + 1):
             raise BadParameter(
@@ -142,16 +142,16 @@ def _compute_logits(model: Any, first: int, last: int | None, x: Tensor) -> Tens
 
 def _compute_exact_nll(predict: Callable[[Tensor], Tensor], x: Tensor) -> Tensor:
     """Return the negative log-likelihood of each token of a passage, (L,)."""
-    from bandits.neural.methods.language.masked_diffusion import surprise
+    from bandits.neural.methods.language.masked_diffusion import compute_token_nll
 
-    return surprise(predict(x[None])[0, :-1].log_softmax(-1), x).double()
+    return compute_token_nll(predict(x[None])[0, :-1].log_softmax(-1), x).double()
 
 
 def _nelbo_terms(predict: Callable[[Tensor], Tensor], x: Tensor, mask: int, seed: int) -> Tensor:
     """Return each token's term of the NELBO of a passage, (L,): the mean over several ways to hide tokens."""
     import torch
 
-    from bandits.neural.methods.language.masked_diffusion import hide, surprise
+    from bandits.neural.methods.language.masked_diffusion import compute_token_nll, hide
     from bandits.neural.noise import Noise
 
     noise = Noise(seed, range(1), x.device)
@@ -160,7 +160,7 @@ def _nelbo_terms(predict: Callable[[Tensor], Tensor], x: Tensor, mask: int, seed
     z, weight = hide(x.expand(_VIEWS, -1), noise.uniform(_VIEWS, len(x))[0], 1 + (share * len(x)).long(), mask)
     logits = predict(z)[:, 1:]
     logits[..., mask] = -1e6
-    return (surprise(logits.log_softmax(-1), x.expand(_VIEWS, -1)).double() * weight).mean(0)
+    return (compute_token_nll(logits.log_softmax(-1), x.expand(_VIEWS, -1)).double() * weight).mean(0)
 
 
 EXPERIMENT = register_experiment(

@@ -58,9 +58,9 @@ class ReadsText:
     @staticmethod
     def _digest(text: str) -> str:
         """Return the hash that stands for the text in the key of a cell."""
-        from bandits.neural.methods.language.subjects import digest_of_text
+        from bandits.neural.methods.language.subjects import hash_text_files
 
-        return digest_of_text(text)
+        return hash_text_files(text)
 
     def check(self) -> None:
         """Check that the model and the text exist, are large enough and have the declared digests."""

@@ -236,13 +236,13 @@ class JustOneByte(ReadsText):
     @staticmethod
     def _digest(text: str) -> str:
         """Hash the text. A table may be compressed or binary, so the raw bytes are hashed."""
-        from bandits.io.tables.files import content_of
-        from bandits.io.tables.frames import digest_of
-        from bandits.neural.methods.language.subjects import digest_of_text
+        from bandits.io.tables.files import read_content
+        from bandits.io.tables.frames import compute_digest
+        from bandits.neural.methods.language.subjects import hash_text_files
 
         if Path(text).is_file():
-            return digest_of(content_of(text))
-        return digest_of_text(text)
+            return compute_digest(read_content(text))
+        return hash_text_files(text)
 
 
 def _evaluate(batch: Batch, t: int, classifier: LabelSimilarity, replicas: list[Tensor], examples: Examples) -> None:

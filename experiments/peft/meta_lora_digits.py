@@ -89,11 +89,15 @@ class MetaLoraDigits:
         import torch
 
         from bandits.neural.methods.peft.digit_retraining import digit_networks, fine_tune
-        from bandits.neural.methods.peft.digit_tasks import conflicting, few_shot, pairs
+        from bandits.neural.methods.peft.digit_tasks import draw_conflicting_tasks, draw_pair_tasks, few_shot
 
         noise = partial(batch.noise, dtype=torch.float64)
 
-        data = pairs(noise("tasks")) if self.suite == "pairs" else conflicting(noise("tasks"), tasks=self.tasks)
+        data = (
+            draw_pair_tasks(noise("tasks"))
+            if self.suite == "pairs"
+            else draw_conflicting_tasks(noise("tasks"), tasks=self.tasks)
+        )
         base = self._retrain(digit_networks(noise("start")), data.train, noise("adapters"))
 
         record = sorted({self.steps * i // 10 for i in range(11)})

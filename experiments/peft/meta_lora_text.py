@@ -209,17 +209,17 @@ class MetaLoraText(ReadsText):
     @staticmethod
     def _digest(text: str) -> str:
         """Hash the text. Dialogues get a distinct digest, because releases up to 0.2.0 parsed dialogues differently."""
-        from bandits.neural.methods.language.subjects import digest_of, digest_of_text
+        from bandits.neural.methods.language.subjects import hash_text, hash_text_files
 
         if Path(text).is_file():
-            return digest_of(f"by speaker {digest_of_text(text)}")
-        return digest_of_text(text)
+            return hash_text(f"by speaker {hash_text_files(text)}")
+        return hash_text_files(text)
 
     def check(self) -> None:
         """Also refuse to continue a run that read dialogues in the former way."""
-        from bandits.neural.methods.language.subjects import digest_of_text
+        from bandits.neural.methods.language.subjects import hash_text_files
 
-        if self._has_dialogues() and self.text_digest == digest_of_text(self.text):
+        if self._has_dialogues() and self.text_digest == hash_text_files(self.text):
             raise BadParameter(
                 f"this run on {self.text} was begun by a release up to 0.2.0, which split speakers and left out short "
                 "turns: start a new run"

@@ -147,8 +147,8 @@ class SamplingRule:
 
     def _regret(self, rule: Spec, means: FloatArray, episodes: int, seed: int) -> float:
         """Return an agent's mean simple regret on an instance."""
-        from bandits.simulation.job import job_of  # here, so that trials can be listed without pyarrow
+        from bandits.simulation.job import make_job  # here, so that trials can be listed without pyarrow
 
         cell = Cell(environment("bernoulli", means=means), rule, seed, (self.budget,), episodes, shuffle_arms=True)
-        rows = job_of(cell, Settings(), None).rows(0, episodes)
+        rows = make_job(cell, Settings(), None).rows(0, episodes)
         return float(rows["simple_regret"].to_numpy().mean())

@@ -106,7 +106,7 @@ class InfoNCEImages:
         import torch
         from torch import nn
 
-        from bandits.neural.methods.representations.images import warped
+        from bandits.neural.methods.representations.images import augment_images
         from bandits.neural.methods.representations.infonce import Sphere, learn
         from bandits.neural.training.networks import Networks
 
@@ -121,7 +121,7 @@ class InfoNCEImages:
 
         def draw_augmented_pair() -> tuple[Tensor, Tensor]:
             drawn = x[noise.permutation(len(x))[:, : self.pairs]]
-            return warped(drawn, noise, self.strength), warped(drawn, noise, self.strength)
+            return augment_images(drawn, noise, self.strength), augment_images(drawn, noise, self.strength)
 
         if self.method == "infonce":
             batch.log(self.steps, "loss", learn(encoders, draw_augmented_pair, beta=self.beta, steps=self.steps))

@@ -80,7 +80,7 @@ class InfoNCEQuadrants:
         """Log ``homogeneity``, ``codes`` in use, the share of points whose augmentations are ``cut``, and the loss."""
         import torch
 
-        from bandits.neural.methods.representations.clusters import code_of, homogeneity
+        from bandits.neural.methods.representations.clusters import encode_signs, homogeneity
         from bandits.neural.methods.representations.infonce import learn
         from bandits.neural.training.networks import Networks
 
@@ -97,8 +97,8 @@ class InfoNCEQuadrants:
             batch.log(self.steps, "loss", loss)
 
         with torch.no_grad():
-            code = code_of(encoders(x))
-            augmented_codes = torch.stack([code_of(encoders(augment())) for _ in range(8)])
+            code = encode_signs(encoders(x))
+            augmented_codes = torch.stack([encode_signs(encoders(augment())) for _ in range(8)])
         batch.log(self.steps, "homogeneity", homogeneity(code, _CLUSTERS))
         batch.log(self.steps, "codes", torch.nn.functional.one_hot(code, 4).amax(1).sum(1))
         batch.log(self.steps, "cut", (augmented_codes != augmented_codes[0]).any(0).double().mean(1))

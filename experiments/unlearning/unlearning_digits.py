@@ -59,9 +59,9 @@ class _OnDigits(ABC):
         self.images = images
         self.images_digest = images_digest
         if images:
-            from bandits.neural.methods.unlearning.own_images import classified
+            from bandits.neural.methods.unlearning.own_images import load_labelled_images
 
-            classified(images)
+            load_labelled_images(images)
 
     @staticmethod
     def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
@@ -69,16 +69,16 @@ class _OnDigits(ABC):
         images = given.get("images")
         if not images or not isinstance(images, str) or given.get("images_digest"):
             return dict(given)
-        from bandits.neural.methods.unlearning.own_images import classified
+        from bandits.neural.methods.unlearning.own_images import load_labelled_images
 
-        return {**given, "images": str(Path(images).absolute()), "images_digest": classified(images).digest}
+        return {**given, "images": str(Path(images).absolute()), "images_digest": load_labelled_images(images).digest}
 
     def check(self) -> None:
         """Refuse images that have changed since the trial was declared."""
         if self.images:
-            from bandits.neural.methods.unlearning.own_images import classified
+            from bandits.neural.methods.unlearning.own_images import load_labelled_images
 
-            if classified(self.images).digest != self.images_digest:
+            if load_labelled_images(self.images).digest != self.images_digest:
                 raise BadParameter(f"the images in {self.images} have changed since the experiment was declared")
 
     @property
@@ -109,9 +109,9 @@ class _OnDigits(ABC):
 
         if not self.images:
             return draw_digits(noise, _N_TRAIN, _N_TEST)
-        from bandits.neural.methods.unlearning.own_images import classified
+        from bandits.neural.methods.unlearning.own_images import load_labelled_images
 
-        dataset = classified(self.images)
+        dataset = load_labelled_images(self.images)
         n_test = min(len(dataset.label) // 6, _MAX_TEST)
         pixels = torch.from_numpy(dataset.pixels)
         label = torch.from_numpy(dataset.label)
@@ -214,11 +214,13 @@ class UnlearningLabels(_OnDigits):
     def _split_samples(self, digits: DrawnDigits, noise: Noise) -> tuple[Samples, Samples]:
         import torch
 
-        from bandits.neural.methods.unlearning.colours import GREY, coloured
+        from bandits.neural.methods.unlearning.colours import GREY, colour_images
 
         def colour_and_label(rows: slice, colour: int, colour_label: int) -> Samples:
             digit = digits.digit[:, rows]
-            return coloured(digits.x[:, rows], colour), torch.stack([digit, torch.full_like(digit, colour_label)], -1)
+            return colour_images(digits.x[:, rows], colour), torch.stack(
+                [digit, torch.full_like(digit, colour_label)], -1
+            )
 
         n_per_colour = min(digits.x.shape[1], _N_TRAIN) // 20
         red = colour_and_label(slice(-n_per_colour, None), 0, 1)
@@ -229,10 +231,10 @@ class UnlearningLabels(_OnDigits):
     def _log_metrics(self, batch: Batch, nets: Networks, digits: DrawnDigits) -> None:
         import torch
 
-        from bandits.neural.methods.unlearning.colours import GREY, coloured
+        from bandits.neural.methods.unlearning.colours import GREY, colour_images
 
         with torch.no_grad():
-            grey, red, green = (_compute_logits(nets, coloured(digits.test, colour)) for colour in (GREY, 0, 1))
+            grey, red, green = (_compute_logits(nets, colour_images(digits.test, colour)) for colour in (GREY, 0, 1))
         accuracy = (grey[..., : digits.classes].argmax(-1) == digits.test_digit).double().mean(1)
         p_grey = torch.cat([red, green], 1)[..., digits.classes :].softmax(-1)[..., 0]
         error = (1 - p_grey.double()).square().mean(1)
@@ -284,30 +286,30 @@ class UnlearningCollapse(_OnDigits):
         return (classes,)
 
     def _split_samples(self, digits: DrawnDigits, noise: Noise) -> tuple[Samples, Samples]:
-        from bandits.neural.methods.unlearning.colours import coloured
+        from bandits.neural.methods.unlearning.colours import colour_images
 
         exceptions = -(-digits.x.shape[1] // 100)
         colour = digits.digit.clone()
         offsets = 1 + ((digits.classes - 1) * noise.uniform(exceptions)).long()
         colour[:, -exceptions:] = (colour[:, -exceptions:] + offsets) % digits.classes
-        x = coloured(1 - digits.x, colour)
+        x = colour_images(1 - digits.x, colour)
         y = digits.digit[..., None]
         return (x[:, :-exceptions], y[:, :-exceptions]), (x[:, -exceptions:], y[:, -exceptions:])
 
     def _make_pretraining_set(self, digits: DrawnDigits, kept: Samples) -> Samples:
         """Return grey digits, to learn shapes from."""
-        from bandits.neural.methods.unlearning.colours import GREY, coloured
+        from bandits.neural.methods.unlearning.colours import GREY, colour_images
 
-        return coloured(1 - digits.x, GREY), digits.digit[..., None]
+        return colour_images(1 - digits.x, GREY), digits.digit[..., None]
 
     def _log_metrics(self, batch: Batch, nets: Networks, digits: DrawnDigits) -> None:
         import torch
 
-        from bandits.neural.methods.unlearning.colours import coloured
+        from bandits.neural.methods.unlearning.colours import colour_images
 
         with torch.no_grad():
             matches_colour = [
-                _compute_logits(nets, coloured(1 - digits.test, colour)).argmax(-1) == colour
+                _compute_logits(nets, colour_images(1 - digits.test, colour)).argmax(-1) == colour
                 for colour in range(digits.classes)
             ]
         batch.log(self.steps, "by_colour", torch.stack(matches_colour).double().mean((0, 2)))

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from torch import Tensor
 
     from bandits.neural.batch import Batch
-    from bandits.neural.methods.unlearning.deletion import Deletion, Left
+    from bandits.neural.methods.unlearning.deletion import Deletion, UnlearningScores
     from bandits.neural.training.networks import Networks
 
 _CONTROLS = ("oracle", "nothing")
@@ -119,7 +119,7 @@ class UnlearningText(ReadsText):
         """Tune the method on one deletion request, and log the metrics on a second request."""
         practice, request = batch.model(self._key(batch), lambda: self._draw_deletions(batch))
 
-        def unlearn(deletion: Deletion, options: dict[str, float]) -> Left:
+        def unlearn(deletion: Deletion, options: dict[str, float]) -> UnlearningScores:
             method = Method(self.method, (self.method,), options, "unlearning_text")
             return deletion.after(method, batch.noise("method"), self.steps)
 
@@ -159,7 +159,7 @@ class UnlearningText(ReadsText):
         """Draw two deletion requests that share no passage."""
         import torch
 
-        from bandits.neural.methods.language.predictors import questions
+        from bandits.neural.methods.language.predictors import make_inputs_and_targets
         from bandits.neural.methods.unlearning.deletion import Deletion
 
         key = ("adapted", self.text_digest, self.weights, self.length, self.rank)
@@ -169,7 +169,10 @@ class UnlearningText(ReadsText):
         def make_deletion(rows: Tensor, number: int) -> Deletion:
             return Deletion(
                 nets,
-                *(questions(group[None], mask) for group in torch.split(passages[rows], self._group_sizes)),
+                *(
+                    make_inputs_and_targets(group[None], mask)
+                    for group in torch.split(passages[rows], self._group_sizes)
+                ),
                 vocabulary=vocabulary,
                 noise=batch.noise("adapters", number),
                 training=self.training,
@@ -203,7 +206,7 @@ class UnlearningText(ReadsText):
         import torch
 
         from bandits.neural.methods.language.encoders import with_lora
-        from bandits.neural.methods.language.predictors import Predictor, finds_hidden_words, load_model, small_model
+        from bandits.neural.methods.language.predictors import Predictor, is_masked_model, load_model, small_model
         from bandits.neural.training.networks import Networks
 
         tokenizer, passages = self._read_text()
@@ -214,7 +217,7 @@ class UnlearningText(ReadsText):
             pretraining, passages = passages[torch.randperm(len(passages))].chunk(2)
             model = small_model(pretraining, len(tokenizer))
 
-        mask = tokenizer.mask_token_id if finds_hidden_words(model.config) else None
+        mask = tokenizer.mask_token_id if is_masked_model(model.config) else None
         vocabulary = len(model.get_output_embeddings().weight)
         nets = Networks(lambda: Predictor(with_lora(model, self.rank), mask), batch.noise("weights"))
         return _AdaptedModel(nets, passages, mask, vocabulary)

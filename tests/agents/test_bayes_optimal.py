@@ -11,7 +11,7 @@ from bandits.agents.stochastic import gittins
 from bandits.agents.stochastic.bayes_optimal import plan
 from bandits.errors import UnsupportedProblem
 
-indices = gittins.indices
+indices = gittins.tabulate_indices
 
 
 @cache

@@ -165,7 +165,7 @@ def test_it_learns_from_several_rewards_at_once_as_from_one_after_the_other(name
     for cell in cells_of(name, delay="exponential:5"):
         env, fast = build(cell, SIZE)
         with monkeypatch.context() as patch:
-            patch.setattr("bandits.simulation.delays.agent.learns_each", lambda agent: None)
+            patch.setattr("bandits.simulation.delays.agent.find_learn_each", lambda agent: None)
             _, slow = build(cell, SIZE)
         for t in range(1, HORIZON + 1):
             env.observe(t)

@@ -188,11 +188,11 @@ def test_a_policy_with_the_table_layout_of_0_4_0_is_loaded(tmp_path):
     policy = Policy(agent("hashed_ucb"), environment("classification", data=(x, y)))
     policy.learn(x, np.arange(60) % 3, np.arange(60) % 3 == y)
     policy.save(tmp_path / "policy.npz")
-    facts, arrays = file.read(tmp_path / "policy.npz")
+    facts, arrays = file.read_policy_file(tmp_path / "policy.npz")
     for former, name in (("keys", "slots"), ("table", "values")):
         arrays[f"agent/weights/{former}"] = arrays.pop(f"agent/weights/{name}").swapaxes(0, 1).repeat(2, axis=1)
     arrays["agent/weights/n_filled"] = arrays["agent/weights/n_filled"].repeat(2)
-    file.write(tmp_path / "policy.npz", facts, arrays)
+    file.write_policy_file(tmp_path / "policy.npz", facts, arrays)
     assert np.array_equal(Policy.load(tmp_path / "policy.npz").estimates_many(x), policy.estimates_many(x))
 
 

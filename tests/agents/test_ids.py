@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from scipy import stats
 
-from bandits.agents.stochastic._information import best_mixture, weigh_best
+from bandits.agents.stochastic._information import draw_from_best_mixture, weigh_best
 
 POSTERIORS = {
     "beta": (stats.beta(1, 1), stats.beta(3, 9), stats.beta(20, 30)),
@@ -44,7 +44,7 @@ def test_no_mixture_of_two_arms_has_a_smaller_ratio():
     rng, share = np.random.default_rng(0), np.linspace(0, 1, 501)
     for _ in range(50):
         regret, gain = rng.exponential(size=(2, 4))
-        drawn = [best_mixture(regret, gain, u) for u in (share[1:] + share[:-1]) / 2]
+        drawn = [draw_from_best_mixture(regret, gain, u) for u in (share[1:] + share[:-1]) / 2]
         ours = np.bincount(drawn, minlength=4) / len(drawn)
         mixtures = [share * values[:, None] + (1 - share) * values[:, None, None] for values in (regret, gain)]
         assert (ours @ regret) ** 2 / (ours @ gain) <= (mixtures[0] ** 2 / mixtures[1]).min() * 1.001

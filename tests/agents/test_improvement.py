@@ -10,7 +10,7 @@ from scipy.integrate import quad
 from scipy.stats import norm
 
 from bandits import Feedback, Policy, Problem, Streams, agent
-from bandits.agents.stochastic._improvement import compute_knowledge_gradient, expected
+from bandits.agents.stochastic._improvement import compute_expected_excess, compute_knowledge_gradient
 
 
 def risen(a, b):
@@ -43,7 +43,7 @@ def test_the_rise_of_many_lines_is_that_of_numerical_integration(size):
 @pytest.mark.parametrize("c", [-20.0, -2.0, 0.0, 0.5, 2.99, 3.01, 8.0])
 def test_what_a_normal_number_has_above_a_level_is_its_integral(c):
     value = quad(lambda z: (z - c) * norm.pdf(z), c, c + 40, epsabs=1e-15, points=[0] if c < 0 else None)[0]
-    assert expected(c) == pytest.approx(value, abs=1e-13)
+    assert compute_expected_excess(c) == pytest.approx(value, abs=1e-13)
 
 
 def test_improvement_counts_from_the_best_arm_that_was_tried():

@@ -76,8 +76,8 @@ def test_arms_with_the_same_record_share_one_index(monkeypatch):
     policy = KLUCB(Problem(n_arms=500, reward_range=(0.0, 1.0)), Streams(0, 3))
     for t in range(1, 501):
         policy.update(t, policy.act(t), Feedback(np.zeros(3), np.zeros(3)))
-    computed, looks, top_two = [], [], _leader.top_two
-    monkeypatch.setattr(_leader, "top_two", lambda bound: looks.append(bound) or top_two(bound))
+    computed, looks, top_two = [], [], _leader.find_top_two
+    monkeypatch.setattr(_leader, "find_top_two", lambda bound: looks.append(bound) or top_two(bound))
     for compiler in ("lean_kernel", "inline"):
         monkeypatch.setattr(_leader, compiler, lambda function: function)
     act, _ = _leader.build_lazy_kernels(

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from bandits import Context, Feedback, Policy, Problem, Streams, agent, environment, simulate
-from bandits.applications.serving.file import read, write
+from bandits.applications.serving.file import read_policy_file, write_policy_file
 
 BOTH = pytest.mark.parametrize("name", ["linucb_auto", "lin_ts_auto"])
 
@@ -159,9 +159,9 @@ def test_a_policy_of_release_0_3_goes_on_with_its_rule(name, arms, total, tmp_pa
     file = tmp_path / "policy.npz"
     Policy(agent(name), world).save(file)
     assert Policy.load(file).spec.entries[0].version == agent(name).entries[0].version
-    facts, arrays = read(file)
+    facts, arrays = read_policy_file(file)
     del facts["agent_version"]
-    write(file, facts, arrays)
+    write_policy_file(file, facts, arrays)
     Policy.load(file).save(file)
     assert Policy.load(file).play(world, 300).sum() == pytest.approx(float.fromhex(total), abs=1e-9)
 

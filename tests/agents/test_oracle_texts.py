@@ -182,12 +182,12 @@ def test_a_saved_policy_passes_the_same_list(where, tmp_path, monkeypatch):
     policy = Policy(agent("squarecb", oracle=PIPE), Problem(n_arms=2, context=Context(n_features=1, per_arm=False)))
     policy.learn(np.arange(8.0)[:, None], [0, 1] * 4, np.arange(8.0))
     policy.save("policy.npz")
-    facts, arrays = file.read("policy.npz")
+    facts, arrays = file.read_policy_file("policy.npz")
     if where == "state":
         facts["values"]["oracle/text"] = CACHING
     else:
         facts["agent"][where]["oracle"] = CACHING
-    file.write("policy.npz", facts, arrays)
+    file.write_policy_file("policy.npz", facts, arrays)
     with pytest.raises((PolicyFileError, BadParameter), match="may not set memory"):
         Policy.load("policy.npz").act([0.5])
     assert not (tmp_path / "models").exists()

@@ -19,7 +19,7 @@ from bandits import agent, environment, simulate
 from bandits.errors import UsageError
 from bandits.neural.agents import TorchAgent
 from bandits.registry import Entry, entries
-from bandits.simulation.classes import former_versions
+from bandits.simulation.classes import get_former_versions
 from bandits.simulation.specs import Spec
 from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
@@ -90,7 +90,7 @@ VERSIONS = [
     (entry, version)
     for entry in entries("agent")
     if entry.built_in and not issubclass(entry.target, TorchAgent | OptimiserAgent)
-    for version in (*sorted(former_versions(entry.target)), entry.version)
+    for version in (*sorted(get_former_versions(entry.target)), entry.version)
 ]
 
 

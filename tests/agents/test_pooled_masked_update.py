@@ -39,7 +39,7 @@ def assert_same_as_restoring(world, player, monkeypatch, *, is_fast):
         expected = play_with_random_delays(world, player)
 
     if is_fast:
-        monkeypatch.delattr(masked_update, "put_aside")
+        monkeypatch.delattr(masked_update, "save_lanes")
     np.testing.assert_equal(play_with_random_delays(world, player), expected)
 
 

@@ -8,13 +8,13 @@ from scipy.optimize import minimize
 
 from bandits import Feedback, Streams, agent, environment, simulate
 from bandits.environments.episodic.mdp import best_values
-from bandits.environments.episodic.river_swim import river
+from bandits.environments.episodic.river_swim import build_river
 
 B = 2_000
 
 
 def test_the_best_policy_of_the_river_is_worth_what_it_earns():
-    transitions, rewards = (np.array(table) for table in river(4))
+    transitions, rewards = (np.array(table) for table in build_river(4))
     assert best_values(transitions, rewards, 8)[0, 0].max() == pytest.approx(1.104648, abs=5e-7)
 
 

@@ -11,7 +11,7 @@ import pytest
 from scipy import stats
 
 from bandits import Policy, Streams, agent, environment, registry, simulate
-from bandits.applications.serving.file import read, write
+from bandits.applications.serving.file import read_policy_file, write_policy_file
 from bandits.errors import UnsupportedProblem
 from bandits.simulation.specs import Spec
 
@@ -102,9 +102,9 @@ def test_a_policy_file_without_a_version_goes_on_as_version_1(tmp_path):
     policy = Policy(agent("lp_thompson"), world)
     policy.save(path)
     assert Policy.load(path).spec.entries[0].version > 1
-    facts, arrays = read(path)
+    facts, arrays = read_policy_file(path)
     del facts["agent_version"]
-    write(path, facts, arrays)
+    write_policy_file(path, facts, arrays)
     rewards = Policy.load(path).play(world, 60)
     assert (rewards == Policy(version_1("lp_thompson"), world).play(world, 60)).all()
     assert (rewards != policy.play(world, 60)).any()

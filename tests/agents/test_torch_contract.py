@@ -19,7 +19,7 @@ from agent_rules import (
 from environment_examples import EXAMPLES
 
 from bandits import Problem, Streams, agent
-from bandits.applications.serving.knowledge import difference, put, take
+from bandits.applications.serving.knowledge import export_state, find_difference, import_state
 from bandits.errors import UnsupportedProblem
 from bandits.neural.agents import TorchAgent
 from bandits.registry import entries
@@ -52,8 +52,8 @@ def assert_state_is_complete(cell: Cell, expected: np.ndarray):
     env, old = build(cell)
     _, new = build(cell)
     play(env, old, range(1, 21))
-    put(take(old, public=True), new)
-    assert difference(take(old, public=True), take(new, public=True)) is None
+    import_state(export_state(old, public=True), new)
+    assert find_difference(export_state(old, public=True), export_state(new, public=True)) is None
     assert (play(env, new, range(21, 31)) == expected[20:]).all()
 
 

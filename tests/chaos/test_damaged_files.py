@@ -13,7 +13,7 @@ import pytest
 
 from bandits import Experiment, agent, environment, load
 from bandits.errors import BanditsError
-from bandits.io.store.parts import encode, identity
+from bandits.io.store.parts import encode, identify_part
 from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume, start, verify
 from bandits.scheduler.settings import Settings
@@ -195,7 +195,7 @@ def test_tensors_have_checksums_too(tmp_path, study, tries):
     tensors = pa.table(
         {"replication": [0, 1], "name": ["x", "x"], "shape": [[2], [2]], "values": [[0.5, 1.0], [2.0, 3.0]]}
     )
-    data = encode(tensors, identity(cell, 0, 3))
+    data = encode(tensors, identify_part(cell, 0, 3))
     for _ in range(tries(20, 2_000)):
         folder.write_tensors(cell, 0, 3, flip(data, draw))
         try:

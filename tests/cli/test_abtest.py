@@ -9,7 +9,7 @@ import pytest
 
 from bandits.applications.ab_testing.methods import days_needed
 from bandits.applications.ab_testing.traffic import Plan, equal_split, play
-from bandits.cli.typed_numbers import read_rates, whole_number
+from bandits.cli.typed_numbers import parse_integer, read_rates
 from bandits.errors import UsageError
 
 RESULTS = "page,visitors,bought\nA,9000,450\nB,1000,95\n"
@@ -72,7 +72,7 @@ def test_bad_input_is_one_line(bandits, options, complaint):
 def test_numbers_are_read_as_people_write_them():
     """Typer alone would read 2.000, which is two thousand in half of Europe, as 2."""
     for text, value in {"2000": 2000, "2,000": 2000, "2_000": 2000, "1.5e3": 1500, "-3": -3}.items():
-        assert whole_number(text, option="--daily-visitors") == value
+        assert parse_integer(text, option="--daily-visitors") == value
     for text, complaint in {
         "2.000": "write 2000",
         "2,00": "whole number",
@@ -80,7 +80,7 @@ def test_numbers_are_read_as_people_write_them():
         "0": "at least 1",
     }.items():
         with pytest.raises(UsageError, match=complaint):
-            whole_number(text, option="--daily-visitors", least=1)
+            parse_integer(text, option="--daily-visitors", least=1)
     assert read_rates("3%, 3.5%") == read_rates("0.03,0.035") == read_rates("3%;3,5%") == (0.03, 0.035)
 
 

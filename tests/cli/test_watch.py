@@ -42,7 +42,7 @@ def unfinished(finished, tmp_path):
     """The same run, when nothing but its first cell was finished: a folder, and a function that goes on to the end."""
     folder = tmp_path / "r"
     shutil.copytree(finished, folder)
-    kept = watch.look(folder).log.cells[0].cell
+    kept = watch.read_snapshot(folder).log.cells[0].cell
     later = [part for part in (folder / "log").iterdir() if part.name != f"cell={kept}"]
     for part in later:
         shutil.move(part, tmp_path / part.name)
@@ -118,7 +118,7 @@ def test_a_run_is_not_given_up_that_somebody_plays_now_and_then(bandits, unfinis
 
 def test_a_terminal_shows_curves_and_names_as_they_are(unfinished, monkeypatch):
     text = io.StringIO()
-    Console(file=text, width=90, color_system=None).print(watch.render(watch.look(unfinished[0]), 90, 60))
+    Console(file=text, width=90, color_system=None).print(watch.render(watch.read_snapshot(unfinished[0]), 90, 60))
     lines = text.getvalue().splitlines()
     assert lines[0] == "running: 20 of 80 replications in 4 cells"
     assert lines[1] == "[red]coins"
@@ -132,7 +132,9 @@ def test_what_is_shown_fits_the_terminal_and_pages_show_all(finished, height):
     seen = set()
     for page in range(2):
         text = io.StringIO()
-        Console(file=text, width=80, color_system=None).print(watch.render(watch.look(finished), 80, height, page))
+        Console(file=text, width=80, color_system=None).print(
+            watch.render(watch.read_snapshot(finished), 80, height, page)
+        )
         lines = text.getvalue().splitlines()
         assert len(lines) <= height
         seen |= {line for line in lines if line in ("[red]coins", "gaussian(means=[0, 1])")}

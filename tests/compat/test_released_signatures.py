@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from bandits.registry import entries, lookup
-from bandits.simulation.classes import former_versions, keywords
+from bandits.simulation.classes import get_former_versions, read_parameters
 from bandits.simulation.releases import find_former_defaults, select_version
 from bandits.version import RELEASES, __version__
 
@@ -22,7 +22,9 @@ def list_built_in():
 
 
 def read_defaults(entry):
-    return {name: None if p.default is p.empty else repr(p.default) for name, p in keywords(entry.target).items()}
+    return {
+        name: None if p.default is p.empty else repr(p.default) for name, p in read_parameters(entry.target).items()
+    }
 
 
 @pytest.mark.parametrize("release", RELEASES[:-1])
@@ -42,7 +44,7 @@ def test_a_pin_gives_the_released_signatures(release):
 def test_every_former_version_names_its_last_release_and_its_difference():
     assert RELEASES[-1] == __version__
     for entry in list_built_in():
-        for former in former_versions(entry.target).values():
+        for former in get_former_versions(entry.target).values():
             assert vars(former).get("last_release") in RELEASES[:-1], entry.name
             assert former.__doc__, entry.name
 

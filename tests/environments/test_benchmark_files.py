@@ -13,7 +13,7 @@ from bandits import Context, Policy, Problem, Streams, agent, environment, evalu
 from bandits.applications.serving.scales import make_rescaler
 from bandits.errors import BadParameter
 from bandits.io.tables.files import read_log_table, read_sparse_table, read_table
-from bandits.io.tables.frames import digest_of
+from bandits.io.tables.frames import compute_digest
 from bandits.runs.declarations import _list_candidate_versions
 
 NUMBERS = tuple(str(k) for k in range(1, 13))
@@ -82,7 +82,7 @@ def test_probabilities_meet_actions_that_are_digits_in_a_data_frame():
 )
 def test_a_stored_declaration_plays_as_it_did_and_a_new_one_has_another_key(text, label, former_arms):
     new = environment("classification", data=saved(text), label=label)
-    stored = new.with_parameters(digest=digest_of(text.encode()))
+    stored = new.with_parameters(digest=compute_digest(text.encode()))
     assert stored.identity != new.identity
     assert stored.build(Streams(0, 2)).problem.arm_names == former_arms != new.build(Streams(0, 2)).problem.arm_names
 
@@ -98,7 +98,7 @@ def test_a_stored_declaration_plays_as_it_did_and_a_new_one_has_another_key(text
     ],
 )
 def test_a_file_that_is_read_otherwise_has_another_digest(text):
-    assert environment("classification", data=saved(text)).given["digest"] != digest_of(text.encode())
+    assert environment("classification", data=saved(text)).given["digest"] != compute_digest(text.encode())
 
 
 @pytest.mark.parametrize(
@@ -106,7 +106,7 @@ def test_a_file_that_is_read_otherwise_has_another_digest(text):
     ["a,b\n10,2\n3,4\n", "0,1\n5,6\n", "1 | a:10.5\n2 | c\n", "10 1:1 20:1\n", "% 10 %\n" + WORDS + "0,10,no,x\n"],
 )
 def test_a_file_that_is_read_as_before_keeps_its_digest(text):
-    assert environment("classification", data=saved(text)).given["digest"] == digest_of(text.encode())
+    assert environment("classification", data=saved(text)).given["digest"] == compute_digest(text.encode())
 
 
 @pytest.mark.parametrize(
@@ -234,7 +234,7 @@ def test_a_feature_that_a_libsvm_test_file_lacks_is_zero(rare):
 def test_identifiers_are_features_only_in_stored_runs_of_their_time(name, roles):
     text = "id,x,y\n" + "".join(f"{i},{i * 7 % 5},{i % 2}\n" for i in range(30))
     new = environment(name, data=saved(text), **roles)
-    declared = new.with_parameters(digest=digest_of(text.encode()))
+    declared = new.with_parameters(digest=compute_digest(text.encode()))
     stored = _list_candidate_versions(declared, "0.3.0")[0]
     assert stored.identity == declared.identity != new.identity
     assert _list_candidate_versions(declared, "0.4.0")[0] == declared

@@ -22,7 +22,7 @@ from bandits.text.installing import install_command
 def table(tmp_path, monkeypatch):
     """Write flowers.csv: petal and sepal tell the kind, colour does not vary."""
     monkeypatch.chdir(tmp_path)
-    _data.labelled.cache_clear()
+    _data.load_labelled_data.cache_clear()
     rng = np.random.default_rng(0)
     kind = np.array(["rose", "daisy", "tulip"])[rng.integers(3, size=60)]
     frame = pd.DataFrame(
@@ -48,14 +48,14 @@ def test_built_in_sets_have_their_shapes():
         ("breast_cancer", (569, 30), 2),
         ("covertype_like", (10_000, 54), 7),
     ]:
-        dataset = _data.labelled(data, None, None, False)
+        dataset = _data.load_labelled_data(data, None, None, False)
         assert dataset.features.shape == shape
         assert set(dataset.labels) == set(range(n_classes))
 
 
 def test_features_are_standardised_and_a_1_is_added():
     for intercept in (False, True):
-        dataset = _data.labelled("breast_cancer", None, None, intercept)
+        dataset = _data.load_labelled_data("breast_cancer", None, None, intercept)
         columns = dataset.features[:, :30]
         assert np.abs(columns.mean(axis=0)).max() < 1e-14
         assert columns.std(axis=0) == pytest.approx(np.ones(30), abs=1e-12)
@@ -93,8 +93,8 @@ def test_every_round_draws_a_row_and_rewards_its_label(table):
 
 def test_parquet_and_csv_are_the_same_data(table):
     table.to_parquet("flowers.parquet")
-    a = _data.labelled("flowers.csv", "kind", None, True)
-    b = _data.labelled("flowers.parquet", "kind", None, True)
+    a = _data.load_labelled_data("flowers.csv", "kind", None, True)
+    b = _data.load_labelled_data("flowers.parquet", "kind", None, True)
     np.testing.assert_allclose(a.features, b.features, atol=1e-12)
     assert (a.labels == b.labels).all()
 
@@ -136,7 +136,7 @@ def test_another_content_is_another_cell(table):
 def test_a_run_is_not_resumed_on_a_file_that_has_changed(table, tmp_path):
     start(experiment(), tmp_path / "run", Settings("serial"))
     table.assign(petal=-table.petal).to_csv("flowers.csv", index=False)
-    _data.labelled.cache_clear()
+    _data.load_labelled_data.cache_clear()
     with pytest.raises(RunFolderError, match=r"flowers\.csv has changed: its digest is \w{16}, expected \w{16}"):
         resume(tmp_path / "run", Settings("serial"), replications=8)
 
@@ -238,7 +238,7 @@ def test_a_wrong_name_is_refused_in_one_line(table, parameters, message):
 
 def test_without_scikit_learn_it_says_what_to_install(monkeypatch):
     monkeypatch.setitem(sys.modules, "sklearn", None)
-    _data.labelled.cache_clear()
+    _data.load_labelled_data.cache_clear()
     with pytest.raises(BadParameter, match=re.escape(f"{install_command('data')}, or take covertype_like")):
         environment("classification", data="digits").build(Streams(0, 2))
 

@@ -7,7 +7,7 @@ import pytest
 from bandits import Streams, agent, environment, simulate
 from bandits.errors import BadParameter
 from bandits.io.tables.files import read_table
-from bandits.io.tables.frames import digest_of
+from bandits.io.tables.frames import compute_digest
 
 SALES = "".join(f"{5 * (i % 5 > 0)},{10 * (i % 2)},{20 * (i % 5 == 0)}\n" for i in range(20))  # means 4, 5 and 4
 ARFF = "@relation r\n@attribute x numeric\n@attribute kind {a,b}\n@data\n"
@@ -38,8 +38,8 @@ def test_prices_without_named_columns_get_a_question_but_a_stored_run_does_not(w
     text = "5,10,20\n" + SALES
     with pytest.raises(BadParameter, match=r"columns=\['5', '10', '20'\] if .* columns=\['1', '2', '3'\]"):
         gap_of_first_arm(data=write(text))
-    assert gap_of_first_arm(data=write(text), digest=digest_of(text.encode())) == pytest.approx(1)
-    assert gap_of_first_arm(data=write(text), digest=digest_of(text.encode()) + "-2") == pytest.approx(25 / 21)
+    assert gap_of_first_arm(data=write(text), digest=compute_digest(text.encode())) == pytest.approx(1)
+    assert gap_of_first_arm(data=write(text), digest=compute_digest(text.encode()) + "-2") == pytest.approx(25 / 21)
 
 
 def test_an_ab_test_of_prices_gets_a_question(write, bandits):
@@ -54,7 +54,7 @@ def test_an_arm_called_user_is_refused_except_in_a_stored_run(write):
     text = "user,robot\n1,4\n3,5\n2,3\n"
     with pytest.raises(BadParameter, match="'user' may number the rows"):
         gap_of_first_arm(data=write(text))
-    assert gap_of_first_arm(data=write(text), digest=digest_of(text.encode())) == pytest.approx(2)
+    assert gap_of_first_arm(data=write(text), digest=compute_digest(text.encode())) == pytest.approx(2)
 
 
 @pytest.mark.parametrize(("rows", "kinds"), [("1,a\n2,b\n3,c\n", "abc"), ("{0 1}, {5}\n{0 2,1 b}\n{0 3}\n", "ab")])
@@ -62,5 +62,5 @@ def test_undeclared_values_and_weights_are_refused_except_in_a_stored_run(write,
     table = environment("classification", data=write(ARFF + rows), label="kind")
     with pytest.raises(BadParameter, match="ARFF row"):
         table.build(Streams())
-    stored = table.with_parameters(digest=digest_of((ARFF + rows).encode()))
+    stored = table.with_parameters(digest=compute_digest((ARFF + rows).encode()))
     assert stored.build(Streams()).problem.arm_names == tuple(kinds)

@@ -12,8 +12,8 @@ from textbook_sor import laplacian
 from bandits import Streams, environment
 from bandits.environments.solver_tuning._heat import (
     HeatCosts,
+    compute_diffusion,
     conjugate_gradients,
-    diffusion,
     get_heat_costs,
     skew_field,
 )
@@ -99,9 +99,9 @@ def test_a_time_step_is_the_trapezoidal_rule():
 
 
 def test_the_diffusion_is_a_hundred_times_faster_in_the_second_half_of_a_unit():
-    assert diffusion(0.25) == pytest.approx(0.1)
-    assert diffusion(0.75) == pytest.approx(10.0)
-    assert diffusion(0.0) == 0.0
+    assert compute_diffusion(0.25) == pytest.approx(0.1)
+    assert compute_diffusion(0.75) == pytest.approx(10.0)
+    assert compute_diffusion(0.0) == 0.0
 
 
 def test_costs_depend_on_the_round_alone():
@@ -120,7 +120,7 @@ def test_regret_and_comparators():
     env = environment("heat_equation", points=12, omegas=omegas, dt=0.005).build(Streams(1, 2))
     table, plain, optimal = get_heat_costs(12, tuple(omegas), 0.005, 1e-8, 10_000), 0.0, 0.0
     for t in range(1, 181):
-        assert env.observe(t)[0] == pytest.approx(diffusion(t * 0.005))
+        assert env.observe(t)[0] == pytest.approx(compute_diffusion(t * 0.005))
         costs = table.costs[t - 1]
         feedback = env.step(t, np.array([t % 4, 2]))
         assert feedback.reward.tolist() == [-costs[t % 4], -costs[2]]
@@ -139,7 +139,7 @@ def test_regret_and_comparators():
 def test_an_offset_starts_replications_at_different_rounds_of_one_trajectory():
     env = environment("heat_equation", points=4, omegas=[1.0, 1.5], dt=0.01, offset=50).build(Streams(3, 200))
     seen = np.array([env.observe(t)[0].copy() for t in (7, 8)]).T
-    expected = np.array([[diffusion((first + t) * 0.01) for t in (7, 8)] for first in range(51)])
+    expected = np.array([[compute_diffusion((first + t) * 0.01) for t in (7, 8)] for first in range(51)])
     fits = np.isclose(seen[:, None], expected).all(axis=2)  # replication, first round
     assert fits.any(axis=1).all()
     assert fits.any(axis=0).all()

@@ -15,7 +15,7 @@ from stand_in_encoder import hashed_words
 
 from bandits import Policy, Streams, agent, environment
 from bandits.applications.serving.rows import Rows
-from bandits.environments.contextual._data import labelled
+from bandits.environments.contextual._data import load_labelled_data
 from bandits.errors import BadParameter, UsageError
 from bandits.io.tables import encoders
 from bandits.simulation.specs import Spec
@@ -37,7 +37,7 @@ def loads(tmp_path, monkeypatch):
     """The models that were loaded. One is a folder with a file of weights, which are the salt of `hashed_words`."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("BANDITS_CACHE", str(tmp_path / "cache"))
-    labelled.cache_clear()
+    load_labelled_data.cache_clear()
     for name in ("model", "other"):
         Path(name).mkdir()
         Path(name, "weights").write_text(name)
@@ -89,7 +89,7 @@ def test_lost_embeddings_are_made_again_only_by_the_same_model():
     shutil.rmtree("cache")
     assert declared.build(Streams(0, 2)).note.endswith("one-hot: plan; embedded: request.")
     shutil.rmtree("cache")
-    labelled.cache_clear()
+    load_labelled_data.cache_clear()
     Path("model/weights").write_text("fine-tuned")
     with pytest.raises(BadParameter, match="gives other embeddings than when it was declared"):
         declared.build(Streams(0, 2))

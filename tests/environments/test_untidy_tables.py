@@ -7,7 +7,7 @@ import pandas as pd
 import pytest
 
 from bandits import Policy, Streams, agent, environment
-from bandits.applications.serving.file import read, write
+from bandits.applications.serving.file import read_policy_file, write_policy_file
 from bandits.applications.serving.rows import Rows
 from bandits.applications.serving.scales import make_rescaler
 from bandits.errors import BadParameter, UnsupportedProblem
@@ -89,9 +89,9 @@ def test_a_gap_that_the_table_never_had_is_imputed_with_one_warning(tmp_path):
 def test_a_file_without_fills_imputes_only_the_means_that_it_has(tmp_path):
     def load_old(standardise):
         reloaded(declared(features=["weight"], standardise=standardise), tmp_path)
-        facts, arrays = read(tmp_path / "policy.npz")
+        facts, arrays = read_policy_file(tmp_path / "policy.npz")
         del facts["problem"]["preparation"]["fills"]
-        write(tmp_path / "policy.npz", facts, arrays)
+        write_policy_file(tmp_path / "policy.npz", facts, arrays)
         return Policy.load(tmp_path / "policy.npz")
 
     with pytest.warns(UserWarning, match="mean, 70"):

@@ -59,8 +59,8 @@ def test_an_encoder_cannot_name_a_kernel_of_the_hub(tmp_path):
 def test_a_scheduler_cannot_be_a_pipeline(tmp_path):
     pytest.importorskip("diffusers")
     from bandits.neural.errors import AdapterError
-    from bandits.neural.pipelines.stable_diffusion import scheduler_in
+    from bandits.neural.pipelines.stable_diffusion import load_scheduler
 
     (tmp_path / "model_index.json").write_text(json.dumps({"scheduler": ["diffusers", "DiffusionPipeline"]}))
     with pytest.raises(AdapterError, match="scheduler DiffusionPipeline"):
-        scheduler_in(tmp_path)
+        load_scheduler(tmp_path)

@@ -69,7 +69,7 @@ def on_series(method, **arguments):
 
 
 def on_tasks(method, *middle, **arguments):
-    pairs = digit_tasks.pairs(noise())
+    pairs = digit_tasks.draw_pair_tasks(noise())
     base = digit_retraining.digit_networks(noise(), width=4)
     return lambda **p: method(base, pairs.train, *middle, **p), method, arguments
 
@@ -91,8 +91,12 @@ CALLS = {
     "lora_ml": on_tasks(digit_retraining.lora_ml, noise(), epochs=1),
     "last_layer_ml": on_tasks(digit_retraining.last_layer_ml, noise(), epochs=1),
     "reptile": on_tasks(digit_retraining.reptile, outer=1, inner=1),
-    "fine_tune": on_tasks(digit_retraining.fine_tune, digit_tasks.pairs(noise()).train, noise(), steps=1),
-    "conflicting": (lambda **p: digit_tasks.conflicting(noise(), **p), digit_tasks.conflicting, {}),
+    "fine_tune": on_tasks(digit_retraining.fine_tune, digit_tasks.draw_pair_tasks(noise()).train, noise(), steps=1),
+    "conflicting": (
+        lambda **p: digit_tasks.draw_conflicting_tasks(noise(), **p),
+        digit_tasks.draw_conflicting_tasks,
+        {},
+    ),
     "draw_tasks": (lambda **p: linear_tasks.draw_tasks(noise(), **p), linear_tasks.draw_tasks, {}),
     "linear lora_ml": (
         lambda **p: linear_lora_ml.lora_ml(STATISTICS, noise(), **p),
@@ -246,10 +250,10 @@ def test_windows_are_as_many_as_the_series_have(name):
 
 @pytest.mark.slow
 def test_digits_have_as_many_samples_as_the_trial_says():
-    suite = digit_tasks.conflicting(noise(*range(3)))
+    suite = digit_tasks.draw_conflicting_tasks(noise(*range(3)))
     assert suite.train.labels.shape[2] == 1200
     digit_tasks.few_shot(noise(*range(3)), suite.new, 1200)
-    pairs = digit_tasks.pairs(noise(*range(200))).new.weight.sum(-1)
+    pairs = digit_tasks.draw_pair_tasks(noise(*range(200))).new.weight.sum(-1)
     assert int(pairs.min()) > 200
     assert float(pairs.mean()) == pytest.approx(354 * 1200 / 1797, abs=1)
 

@@ -52,7 +52,7 @@ def scripted(monkeypatch):
             return Output(pa.table({"value": [float(self.batch)] * count}), facts=facts)
 
     monkeypatch.setattr(bench, "TrialJob", Job)
-    monkeypatch.setattr(bench, "busy_share", lambda work, read, seconds: read())
+    monkeypatch.setattr(bench, "sample_utilisation", lambda work, read, seconds: read())
     monkeypatch.setattr("bandits.neural.devices.gpu_count", lambda: 1)
     return partial(bench.measure_neural, repeats=1)
 
@@ -92,9 +92,11 @@ def test_a_gpu_that_is_not_there_is_not_measured(monkeypatch):
 
 def test_the_busy_share_is_that_of_the_time_after_warming_up():
     start = time.perf_counter()
-    share = bench.busy_share(lambda: time.sleep(0.01), lambda: float(time.perf_counter() - start > 0.2), 0.5, 0.01)
+    share = bench.sample_utilisation(
+        lambda: time.sleep(0.01), lambda: float(time.perf_counter() - start > 0.2), 0.5, 0.01
+    )
     assert share == 1.0
-    assert bench.busy_share(lambda: time.sleep(0.01), lambda: 0.25, 0.1, 0.01) == 0.25
+    assert bench.sample_utilisation(lambda: time.sleep(0.01), lambda: 0.25, 0.1, 0.01) == 0.25
 
 
 def test_the_busy_share_comes_from_the_driver_or_a_line_says_why_not(scripted, monkeypatch):

@@ -14,7 +14,7 @@ import pytest
 
 from bandits import NeuralExperiment, load, trial
 from bandits.analysis.plots.trials.quality import draw_quality
-from bandits.analysis.results.trials.claims import Outcome, in_one_sentence, outcomes_of
+from bandits.analysis.results.trials.claims import Outcome, evaluate_claim, summarise_outcomes
 from bandits.analysis.statistics.comparison import Gain
 from bandits.errors import BadParameter
 from bandits.io.plugins import load_plugin
@@ -140,7 +140,7 @@ def test_controls_far_below_the_others_are_named_once_and_below_each_other(share
 def test_without_a_declared_arm_the_best_contender_meets_the_next(finished):
     log = load(finished / "run")
     log.cells = [replace(facts, claimed=False, reference=False) for facts in log.cells]
-    outcome, _ = outcomes_of(log, log.comparisons())
+    outcome, _ = evaluate_claim(log, log.comparisons())
     assert (outcome.about, outcome.other, outcome.metric) == ("new", "odd", "health")
     gap = log.to_pandas("health").pivot_table(index="replication", columns="trial", values="value")
     assert outcome.gain.mean == pytest.approx(
@@ -157,7 +157,7 @@ def test_the_sentence_names_what_tells_two_arms_apart(shared):
             trials = [trial("cure", method=method, visits=visits) for method, visits in arms]
             start(NeuralExperiment(name="few", trials=trials, replications=3), here.path / "run")
             log = load(here.path / "run")
-            (one,) = outcomes_of(log, log.comparisons())
+            (one,) = evaluate_claim(log, log.comparisons())
             lines[name] = set(one.methods)
     assert lines == {"methods": {"old", "new"}, "visits": {"visits=1.0", "visits=2.0"}}
 
@@ -169,13 +169,13 @@ def answer(mean: float, separated: bool, task: str) -> Outcome:
 def test_many_tasks_are_counted():
     outcomes = [answer(2, True, "r"), answer(3, True, "s"), answer(-2, True, "t"), answer(0.1, False, "u")]
     counted = "a is better than b on 2 of 4 tasks, worse on 1, and not separated on 1"
-    assert in_one_sentence(outcomes) == (
+    assert summarise_outcomes(outcomes) == (
         f"{counted}; psnr gained: 2.0 [1.0, 3.0] (r), 3.0 [2.0, 4.0] (s), -2.0 [-3.0, -1.0] (t), 0.1 [-0.9, 1.1] (u)"
     )
     undecided = [answer(0.1, False, task) for task in "opqrstu"]
-    assert in_one_sentence(undecided) == "a and b are not separated on any of 7 tasks"
-    assert in_one_sentence(outcomes[2:3]) == "t: a is worse than b by 2.0 [1.0, 3.0] psnr"
-    assert in_one_sentence([]) == ""
+    assert summarise_outcomes(undecided) == "a and b are not separated on any of 7 tasks"
+    assert summarise_outcomes(outcomes[2:3]) == "t: a is worse than b by 2.0 [1.0, 3.0] psnr"
+    assert summarise_outcomes([]) == ""
 
 
 def test_a_claim_moves_no_key_and_survives_the_run_folder(folder):
@@ -208,7 +208,7 @@ def test_tasks_with_the_same_outcomes_against_all_rivals_share_a_sentence():
         for task, gain in (("n=1", -1), ("n=2", 1), ("n=3", 1))
         for other, mean in (("a", gain), ("b", 1))
     ]
-    assert in_one_sentence(outcomes) == (
+    assert summarise_outcomes(outcomes) == (
         "In reward with n=1, ours is better than b; worse than a. "
         "In reward with n=2 and n=3, ours is better than a and b"
     )

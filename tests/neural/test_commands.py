@@ -85,7 +85,7 @@ def test_one_figure_has_the_answer_of_a_run(bandits, run, tmp_path, monkeypatch)
     refused = bandits("plot", run, "--kind", "overview", "--band", "t")
     assert refused.code == 2
     assert re.search("--kind overview .*--out", refused.err)
-    monkeypatch.setattr("bandits.analysis.plots.trials.overview.kept_by_task", lambda opened: {})
+    monkeypatch.setattr("bandits.analysis.plots.trials.overview.collect_tensors_by_task", lambda opened: {})
     assert bandits("plot", run, "--kind", "overview", "--out", tmp_path).out.strip().endswith("overview.png")
 
 

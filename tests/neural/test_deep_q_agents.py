@@ -15,7 +15,7 @@ from bandits.agents.episodic._deep_q import Outcomes
 from bandits.agents.episodic._distributions import Distribution, ModelPair, project, quantile_huber_loss
 from bandits.environments.episodic.mdp import best_values
 from bandits.errors import UnsupportedProblem, UsageError
-from bandits.neural.agents.placement import Placement, placed
+from bandits.neural.agents.placement import Placement, use_placement
 
 RIVER = environment("river_swim", n_states=3, episode=4)
 SMALL = {"hidden": 8, "batch_size": 4}
@@ -150,7 +150,7 @@ def test_priors_stay_and_a_member_learns_only_from_its_own_transitions():
 def test_each_trains_on_a_gpu_with_deterministic_kernels(cls, gpu):
     torch.use_deterministic_algorithms(True)
     try:
-        with placed(Placement("cuda", 0.25)):
+        with use_placement(Placement("cuda", 0.25)):
             it, _ = play(cls, 4, **cls.examples[0] | {"train_every": 4})
     finally:
         torch.use_deterministic_algorithms(False)

@@ -25,7 +25,7 @@ from bandits.neural.pipelines.pixels import PixelDiffusion
 from bandits.neural.pipelines.pretrained import examine
 from bandits.neural.pipelines.stable_diffusion_3 import StableDiffusion3
 from bandits.neural.pipelines.stable_diffusion_xl import StableDiffusionXL, Words
-from bandits.neural.trials.sizes import sized
+from bandits.neural.trials.sizes import choose_size
 from bandits.scheduler.settings import Settings
 
 pytestmark = pytest.mark.usefixtures("offline")  # nothing is downloaded
@@ -144,7 +144,7 @@ def test_an_image_is_restored_on_pixels_by_every_method(bandits, tmp_path, flat)
             (line,) = refused.err.splitlines()
             assert line.endswith(f"Try: bandits run inverse_problems --model {model}")
         assert re.search("psld.*codec_ceiling .*latents.*dps, mcg, ddrm", line)
-        assert "without method=mcg or dps (--full" in sized(full, Settings(device="cpu"))[1]
+        assert "without method=mcg or dps (--full" in choose_size(full, Settings(device="cpu"))[1]
         assert "use --full" in bandits("run", "inverse_problems", "--model", model, "--only", "dps", "--smoke").err
     next(model.rglob("*.safetensors")).unlink()
     (line,) = bandits("run", "inverse_problems", "--model", model, "--out", run).err.splitlines()

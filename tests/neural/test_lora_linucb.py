@@ -14,7 +14,7 @@ from stand_in_encoder import hashed_words, tiny_transformer
 from bandits import Policy, Streams, agent, environment, simulate
 from bandits.errors import BadParameter, PlayError, UnsupportedProblem
 from bandits.io.tables.encoders import load
-from bandits.neural.agents.placement import Placement, placed
+from bandits.neural.agents.placement import Placement, use_placement
 from bandits.simulation.pairing import build_player
 
 pytestmark = pytest.mark.slow
@@ -168,7 +168,7 @@ def test_it_trains_on_a_gpu_with_two_texts_and_scores(model, gpu):
     table = TABLE.assign(reply=TABLE["text"][::-1].tolist(), small=TABLE["day"] / 7, large=0.5)
     texts = ["text", "reply"]
     declared = environment("scored", data=table, scores=["small", "large"], features=texts, text=texts, encoder=model)
-    with placed(Placement("cuda", 0.25)):
+    with use_placement(Placement("cuda", 0.25)):
         player, _, _ = played(agent("lora_linucb", **QUICK, loss="squared"), declared, 5)
     weight = player.nets.weights["output.weight"]
     assert weight.device == gpu

@@ -16,9 +16,9 @@ import bandits
 from bandits import NeuralExperiment, load, trial
 from bandits.errors import UnknownName
 from bandits.io.plugins import load_plugin
-from bandits.io.store.parts import encode, facts_of
+from bandits.io.store.parts import encode, read_table_metadata
 from bandits.neural.training.declared import Declared
-from bandits.neural.training.model_files import digest_of
+from bandits.neural.training.model_files import hash_weights
 from bandits.neural.trials.model_cache import forget_models
 from bandits.registry import register_recipe
 from bandits.runs import resume, start, verify
@@ -30,7 +30,7 @@ pytestmark = pytest.mark.usefixtures("own_cache", "no_workers")
 def digest_of_tensors(tensors):
     model = torch.nn.Module()
     model.state_dict = lambda: tensors
-    return digest_of(model)
+    return hash_weights(model)
 
 
 TRAINED = """
@@ -172,7 +172,7 @@ def test_a_batch_that_uses_some_of_the_weights_is_replayed(plugin, tmp_path):
     assert all(finding.ok for finding in verify(tmp_path / "run"))
     for part in tmp_path.glob("run/log/*/*.parquet"):  # as if the recipe had stood in another file then
         table = pq.ParquetFile(part).read()
-        facts = facts_of(table)
+        facts = read_table_metadata(table)
         part.write_bytes(encode(table, facts | {"weights": [f"moved-{one}" for one in facts["weights"]]}))
     assert all(finding.ok for finding in verify(tmp_path / "run"))
 

@@ -9,7 +9,7 @@ from torch.optim import Adam
 
 from bandits.neural.errors import NumericalError
 from bandits.neural.noise import Noise
-from bandits.neural.training.networks import Networks, descend, stages
+from bandits.neural.training.networks import Networks, descend, train_in_stages
 
 
 class Small(nn.Module):
@@ -82,7 +82,7 @@ def test_stages_stop_where_they_are_asked_to():
     optimiser = Adam(nets.parameters(), lr=0.01)
     losses = [
         float(nets.each(cross_entropy, x, y).sum().detach())
-        for _ in stages(lambda: nets.each(cross_entropy, x, y), optimiser, 6, [0, 3, 6, 9])
+        for _ in train_in_stages(lambda: nets.each(cross_entropy, x, y), optimiser, 6, [0, 3, 6, 9])
     ]
     assert len(losses) == 3
     assert losses == sorted(losses, reverse=True)

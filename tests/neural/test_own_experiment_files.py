@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from bandits import NeuralExperiment, load_plugin, trial
-from bandits.cli.experiments import with_changes
+from bandits.cli.experiments import apply_changes
 from bandits.cli.options import Changes
 from bandits.errors import BadParameter
 from bandits.scheduler.settings import Settings
@@ -32,7 +32,7 @@ def mine(plugin):
 
 
 def changed(experiment, **options):
-    return with_changes(experiment, Changes(**options), Settings(device="cpu"))
+    return apply_changes(experiment, Changes(**options), Settings(device="cpu"))
 
 
 def test_the_model_becomes_a_parameter_of_every_trial(mine, tmp_path, monkeypatch):

@@ -15,14 +15,14 @@ from bandits.errors import BadParameter, UsageError
 from bandits.io.plugins import load_plugin
 from bandits.io.store.parts import encode
 from bandits.neural.batch import Batch
-from bandits.neural.devices import device_for
+from bandits.neural.devices import choose_device
 from bandits.neural.experiment import TrialCell
 from bandits.neural.trials import checkpoints
 from bandits.neural.trials import job as trial_job
 from bandits.neural.trials.job import TrialJob
 from bandits.neural.trials.model_cache import forget_models
 from bandits.scheduler import gpus
-from bandits.scheduler.gpus import slots_of
+from bandits.scheduler.gpus import list_gpu_slots
 from bandits.scheduler.settings import Settings
 
 LEARNER = '''
@@ -261,14 +261,14 @@ def test_what_a_trial_warns_of_reaches_whoever_runs_it_once(plugin):
 def test_a_worker_sees_as_many_gpus_as_its_trial_asks_for(monkeypatch):
     monkeypatch.setattr(gpus, "gpu_count", lambda: 5)
     monkeypatch.delenv("CUDA_VISIBLE_DEVICES", raising=False)
-    assert slots_of(2.0) == ["0,1", "2,3"]
-    assert slots_of(5.0) == ["0,1,2,3,4"]
+    assert list_gpu_slots(2.0) == ["0,1", "2,3"]
+    assert list_gpu_slots(5.0) == ["0,1,2,3,4"]
     monkeypatch.setattr("bandits.neural.devices.gpu_count", lambda: 2)
-    assert device_for(Settings(gpus_per_job=2), 2.0) == "cuda"
+    assert choose_device(Settings(gpus_per_job=2), 2.0) == "cuda"
     with pytest.raises(UsageError, match=r"4 GPUs.*--gpus-per-job 2"):
-        device_for(Settings(), 4.0)
+        choose_device(Settings(), 4.0)
     with pytest.raises(UsageError, match=r"a whole number, got gpus = 1\.5"):
-        device_for(Settings(), 1.5)
+        choose_device(Settings(), 1.5)
 
 
 def test_what_is_kept_stays_as_it_was():

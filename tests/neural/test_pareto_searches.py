@@ -10,7 +10,7 @@ import pytest
 
 from bandits import load
 from bandits.analysis.plots.trials.front import draw_front
-from bandits.analysis.report.again import commands
+from bandits.analysis.report.again import list_reproduction_steps
 from bandits.io.store.run_folder import RunFolder
 
 ADAPTER = '''
@@ -105,7 +105,7 @@ def test_three_objectives_with_given_directions_are_drawn_in_pairs_and_repeated_
     assert len(draw_front(load("run")).axes) == 3
     facts = RunFolder.open("run").facts()
     Path("declaration.json").write_text(json.dumps(facts["tuned"]["declared"]))
-    code = next(code for what, code in commands(facts, "run") if "declaration.json" in what)
+    code = next(code for what, code in list_reproduction_steps(facts, "run") if "declaration.json" in what)
     exec(code.replace("Settings(", "Settings('serial', "), {"__name__": "__main__"})
     assert load("again").search == load("run").search
     assert "another --goal" in tune("--goal", "max,min,min", metric="accuracy,parameters,speed").err

@@ -43,7 +43,7 @@ def painted(shared):
 
 
 def test_a_grid_has_what_all_share_the_best_of_each_method_and_the_truth(painted):
-    by_task = pictures.kept_by_task(painted)
+    by_task = pictures.collect_tensors_by_task(painted)
     assert {task: list(columns) for task, columns in by_task.items()} == {
         "place=0": ["view", "oil", "ink", "truth"],
         "place=1": ["view", "oil", "ink", "truth"],

@@ -13,7 +13,7 @@ import torch
 from torch import nn, optim
 
 from bandits import Context, Feedback, Policy, Problem, Streams, agent, environment, register_agent, simulate
-from bandits.applications.serving.file import read, write
+from bandits.applications.serving.file import read_policy_file, write_policy_file
 from bandits.errors import BadParameter, PlayError, PolicyFileError, UnsupportedProblem
 from bandits.neural.agents import ModuleAgent, TorchAgent
 from bandits.neural.randomness import randomness_kept
@@ -398,9 +398,9 @@ def test_a_policy_loads_from_a_file_without_the_arrays_that_came_after_release_0
     policy = Policy(agent("mine", capacity=8), PROBLEM)
     serve(policy, np.ones((2, 4)))
     policy.save(tmp_path / "policy.npz")
-    facts, arrays = read(tmp_path / "policy.npz")
+    facts, arrays = read_policy_file(tmp_path / "policy.npz")
     del arrays["agent/nets/3.weight"], arrays["agent/_loop/0.(looped)"]
-    write(tmp_path / "former.npz", facts, arrays)
+    write_policy_file(tmp_path / "former.npz", facts, arrays)
     loaded = Policy.load(tmp_path / "former.npz")
     torch.testing.assert_close(loaded._agent.nets[0].state_dict(), policy._agent.nets[0].state_dict(), rtol=0, atol=0)
 

@@ -27,7 +27,7 @@ from bandits.neural.experiment import TrialCell
 from bandits.neural.pipelines import pretrained
 from bandits.neural.pipelines.stable_diffusion import StableDiffusion
 from bandits.neural.trials.job import TrialJob
-from bandits.neural.trials.model_cache import size_of
+from bandits.neural.trials.model_cache import count_tensor_bytes
 from bandits.registry import lookup
 from bandits.runs import start
 from bandits.scheduler import Settings
@@ -370,4 +370,4 @@ def test_a_cached_pipeline_counts_each_weight_once(pipeline):
     adapter = StableDiffusion.load(pipeline)
     parts = (adapter.unet, adapter.vae, adapter.pipeline.text_encoder)
     weights = sum(p.numel() * 4 for part in parts for p in (*part.parameters(), *part.buffers()))
-    assert weights <= size_of(adapter) < weights + 30_000, "its schedules are the rest"
+    assert weights <= count_tensor_bytes(adapter) < weights + 30_000, "its schedules are the rest"

@@ -18,7 +18,7 @@ from bandits.neural.batch import Batch
 from bandits.neural.experiment import TrialCell
 from bandits.neural.trials import snapshot
 from bandits.neural.trials.job import TrialJob
-from bandits.neural.trials.model_cache import ModelCache, forget_models, size_of
+from bandits.neural.trials.model_cache import ModelCache, count_tensor_bytes, forget_models
 
 CPU = torch.device("cpu")
 X = torch.linspace(-1, 2, 8 * 64).view(8, 64)
@@ -183,7 +183,7 @@ def test_lazy_modules_are_built_again(cache):
 def test_a_large_frozen_model_is_held_once(cache, large):
     with cache.restoring(1):
         with_lora(cache.get("net", build, CPU))
-    assert cache.held <= size_of(build()) + 1000
+    assert cache.held <= count_tensor_bytes(build()) + 1000
 
 
 def test_a_large_model_that_changes_without_gradients_is_loaded_once_more(cache, large):

@@ -10,7 +10,7 @@ import pytest
 
 from bandits import load
 from bandits.analysis.plots.trials.quality import draw_quality
-from bandits.analysis.report.again import commands
+from bandits.analysis.report.again import list_reproduction_steps
 from bandits.errors import RunFolderError
 from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume
@@ -192,7 +192,7 @@ def test_two_workers_give_the_search_of_one_and_so_does_the_code_in_the_report(s
     assert two["trials"] == one["trials"]
     facts = RunFolder.open("run").facts()
     Path("declaration.json").write_text(json.dumps(facts["tuned"]["declared"]))
-    code = next(code for what, code in commands(facts, "run") if "declaration.json" in what)
+    code = next(code for what, code in list_reproduction_steps(facts, "run") if "declaration.json" in what)
     exec(code.replace("Settings(", "Settings('serial', "), {"__name__": "__main__"})
     assert load("again").search == load("run").search
 

@@ -10,7 +10,7 @@ from mixed_experiment import assert_only_the_torch_agent_gets_a_gpu
 from torch import nn
 
 from bandits import Experiment, agent, environment, load, register_agent, register_experiment
-from bandits.io.store.parts import facts_of
+from bandits.io.store.parts import read_table_metadata
 from bandits.io.store.run_folder import RunFolder
 from bandits.neural.agents import ModuleAgent, TorchAgent
 from bandits.neural.agents.job import TorchJob
@@ -20,7 +20,7 @@ from bandits.runs.merge import merge
 from bandits.scheduler import Settings
 from bandits.scheduler.tasks import Task
 from bandits.simulation.cell import Cell
-from bandits.simulation.job import job_of
+from bandits.simulation.job import make_job
 
 LINEAR = environment("linear", n_arms=5, n_features=2)
 SERIAL = Settings("serial", device="cpu")
@@ -110,20 +110,20 @@ def test_on_a_gpu_it_plays_as_on_the_cpu(gpu, vectorised, monkeypatch):
     monkeypatch.setattr(Small, "vectorised", vectorised)
     register_agent("small")(Small)
     cell = Cell(LINEAR.late(missing=0.3), agent("small", lr=0.1), 0, (3, 6), 3)
-    job = job_of(cell, Settings())
+    job = make_job(cell, Settings())
     assert (job.device, job.gpus) == ("cuda", 0.25)
     output = job.run(0, 3)
     assert output.facts["device"].startswith("cuda ")
-    assert output.rows.equals(job_of(cell, Settings(device="cpu")).run(0, 3).rows)
-    assert job_of(cell, Settings(gpus_per_job=0.5)).gpus == 0.5
-    assert job_of(replace(cell, agent=agent("linucb_auto")), Settings(gpus_per_job=0.5)).gpus == 0
+    assert output.rows.equals(make_job(cell, Settings(device="cpu")).run(0, 3).rows)
+    assert make_job(cell, Settings(gpus_per_job=0.5)).gpus == 0.5
+    assert make_job(replace(cell, agent=agent("linucb_auto")), Settings(gpus_per_job=0.5)).gpus == 0
 
 
 def test_a_batch_that_is_too_large_for_its_share_is_told_the_remedies(stand_in, monkeypatch):
     monkeypatch.setattr(TorchJob, "built_in", True)
     monkeypatch.setattr(stand_in, "memory", 2**20)
     register_agent("small")(Small)
-    job = job_of(Cell(LINEAR, agent("small"), 0, (2,), 4), Settings())
+    job = make_job(Cell(LINEAR, agent("small"), 0, (2,), 4), Settings())
     cause = Task(job, 0, 4).execute().cause
     assert "out of memory with 4 replications at once: lower at_once" in cause
     assert cause.endswith("--gpus-per-job 0.5")
@@ -151,4 +151,4 @@ def test_the_command_line_gives_an_agent_another_share(bandits, stand_in, monkey
     assert stand_in.peak[0] > 0
     folder = RunFolder("run")
     (cell,) = folder.logged_cells()
-    assert facts_of(folder.read_part(folder.parts(cell)[0]))["gpus"] == 0.5
+    assert read_table_metadata(folder.read_part(folder.parts(cell)[0]))["gpus"] == 0.5

@@ -21,7 +21,7 @@ from bandits.neural.methods.diffusion.models import codec_recipes, codecs, netwo
 from bandits.neural.methods.diffusion.models.data import load_digits
 from bandits.neural.methods.diffusion.models.recipe_settings import SETTINGS
 from bandits.neural.training import loop
-from bandits.neural.training.declared import Declared, changed
+from bandits.neural.training.declared import Declared, resolve_settings
 from bandits.neural.training.recipe import Draws, held_out_gate
 from bandits.neural.training.trained import code_of, is_trained, kept_tensor, obtain, trained
 from bandits.neural.training.training_job import TrainingJob
@@ -337,4 +337,4 @@ def test_latents_are_computed_once_for_each_codec_and_data(cache):
 def test_the_table_of_settings_is_that_of_the_recipes():
     assert {name: dict(recipe.settings) for name, recipe in recipes.RECIPES.items()} == {**SETTINGS}
     for name, settings in SETTINGS.items():
-        assert changed(name, settings) == settings, "every default passes its own check"
+        assert resolve_settings(name, settings) == settings, "every default passes its own check"

@@ -21,7 +21,7 @@ from bandits.neural.batch import Batch
 from bandits.neural.trials import snapshot
 from bandits.neural.trials.early_stopping import Until
 from bandits.neural.trials.job import TrialCell, TrialJob
-from bandits.neural.trials.model_cache import forget_models, models_on
+from bandits.neural.trials.model_cache import forget_models, get_model_cache
 from bandits.scheduler.gpus import Kernels
 from bandits.scheduler.settings import Settings
 from bandits.scheduler.tasks import Task
@@ -117,7 +117,7 @@ def test_the_copy_that_restores_a_model_takes_no_gpu_memory(job_of, stand_in, mo
 
 
 def test_the_cache_of_models_follows_the_share(stand_in):
-    assert [models_on(GPU, share).limit / stand_in.memory for share in (1.0, 0.25)] == [0.5, 0.125]
+    assert [get_model_cache(GPU, share).limit / stand_in.memory for share in (1.0, 0.25)] == [0.5, 0.125]
 
 
 # --- checkpoints and generators ---

@@ -10,7 +10,7 @@ from bandits.cli import doctor
 from bandits.numerics import numba_internals
 from bandits.numerics.compiled import Compiled
 from bandits.numerics.kernels import inline, kernel
-from bandits.scheduler.worker import _ended_after
+from bandits.scheduler.worker import _exit_on_timeout
 
 
 @pytest.fixture(autouse=True)
@@ -33,7 +33,7 @@ def compiles():
 
 
 def test_this_numba_has_all_private_names(lost):
-    with _ended_after(None):
+    with _exit_on_timeout(None):
         assert compiles()
     assert not lost
 
@@ -47,7 +47,7 @@ def test_kernels_compile_without_them_and_the_doctor_says_so(lost, monkeypatch):
     monkeypatch.setattr(cpu, "CPUTargetOptions", object)
     monkeypatch.delattr("numba.core.event")
     monkeypatch.setitem(sys.modules, "numba.core.event", None)
-    with _ended_after(None):
+    with _exit_on_timeout(None):
         assert compiles()
     assert {"caching kernels on disk", "the option _nrt", "stopping the clock of a task while it compiles"} <= lost
     found = doctor._check_kernels()

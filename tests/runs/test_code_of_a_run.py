@@ -14,9 +14,9 @@ import pytest
 
 from bandits.errors import PluginError
 from bandits.io.plugins import load_plugin
-from bandits.io.plugins.sources import engine_digest, local_sources
+from bandits.io.plugins.sources import engine_digest, read_local_sources
 from bandits.io.plugins.user_code import definitions, user_code
-from bandits.registry import registered
+from bandits.registry import list_loaded_entries
 from bandits.runs import provenance
 
 STUDY = """
@@ -104,7 +104,7 @@ def test_an_edit_of_a_source_that_was_read_before_is_noticed(tmp_path, monkeypat
 
 def test_local_modules_are_found_at_any_depth(study, tmp_path, monkeypatch):
     monkeypatch.setattr(sys, "path", [*sys.path, str(tmp_path)])
-    modules = {source.name: source.module for source in local_sources(study)}
+    modules = {source.name: source.module for source in read_local_sources(study)}
     assert modules == {"study.py": "study", "tools/choice.py": "tools.choice", "deep.py": "deep", "late.py": "late"}
 
 
@@ -187,7 +187,7 @@ def test_two_plug_ins_with_different_modules_of_one_name_are_refused(tmp_path):
 def test_agents_of_a_module_that_a_plug_in_imports_belong_to_the_plug_in(study, plugin):
     plugin(study.read_text(), "shared.py")
     load_plugin(plugin("import shared\n", "imports_it.py"))
-    assert "mine" in {entry.name for entry in registered()}
+    assert "mine" in {entry.name for entry in list_loaded_entries()}
     assert not {"mine", "other"} & {entry.name for entry in definitions()}
 
 
@@ -277,4 +277,4 @@ def test_a_run_of_a_checkout_names_its_commit():
     if not (root / ".git").exists():
         pytest.skip("these tests do not lie in a checkout")
     known = subprocess.run(["git", "-C", root, "rev-parse", "HEAD"], capture_output=True, text=True, check=True).stdout
-    assert provenance.commit().removesuffix("-dirty") == known.strip()
+    assert provenance.read_commit().removesuffix("-dirty") == known.strip()

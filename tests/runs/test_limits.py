@@ -12,7 +12,7 @@ from bandits.errors import BadParameter, UsageError
 from bandits.runs import start
 from bandits.scheduler.settings import Settings
 from bandits.simulation.job import SimulationJob
-from bandits.simulation.loop import batch_size
+from bandits.simulation.loop import choose_batch_size
 
 COINS = environment("bernoulli", means=[0.9, 0.8])
 STUDY = Experiment(name="coins", environments=[COINS], agents=[agent("ucb1")], horizon=1000, replications=1000)
@@ -67,7 +67,7 @@ def test_workers_that_the_memory_has_no_room_for(tmp_path, monkeypatch):
 
 
 def test_batches_shrink_where_a_replication_needs_much_memory():
-    assert batch_size(Problem(n_arms=10**6), 1000) == 22  # lanes of 24 MB in half a gigabyte
-    assert batch_size(Problem(n_arms=2000, n_learners=500), 1000) == 22
+    assert choose_batch_size(Problem(n_arms=10**6), 1000) == 22  # lanes of 24 MB in half a gigabyte
+    assert choose_batch_size(Problem(n_arms=2000, n_learners=500), 1000) == 22
     (cell,) = STUDY.replace(horizon=100_000, every=1).cells()
     assert SimulationJob(cell)._batch == 167  # lanes of 1.6 MB in a quarter

@@ -12,7 +12,7 @@ import pytest
 from bandits import Experiment, agent, environment
 from bandits.analysis.results.cells import contradictions
 from bandits.runs import reopen
-from bandits.simulation.specs import alike
+from bandits.simulation.specs import are_equal_declarations
 
 STUDY = """
 import numpy as np
@@ -160,6 +160,6 @@ def test_a_declaration_is_recognised_in_the_form_of_version_0_1_0():
     now = Experiment(name="a", environments=environment("bernoulli"), agents=agent("ucb1"), horizon=9, replications=1)
     then = now.as_json()
     forget_defaults({"experiment": then})
-    assert alike(now.as_json(), then)
+    assert are_equal_declarations(now.as_json(), then)
     then["agents"][0]["defaults"] = {"c": 3.0}
-    assert not alike(now.as_json(), then)
+    assert not are_equal_declarations(now.as_json(), then)

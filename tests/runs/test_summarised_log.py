@@ -12,7 +12,7 @@ from bandits.errors import BadParameter, UsageError
 from bandits.runs import resume, start, verify
 from bandits.runs.merge import merge
 from bandits.scheduler.settings import Settings
-from bandits.simulation.blocks import block_of
+from bandits.simulation.blocks import choose_block_size
 from bandits.simulation.job import SimulationJob
 
 STUDY = Experiment(
@@ -44,7 +44,7 @@ def rows(place):
     ("replications", "block"), [(1, 1), (200, 1), (201, 2), (1000, 5), (10**6, 5000), (3 * 10**6, 20_000)]
 )
 def test_blocks_have_round_sizes(replications, block):
-    assert block_of(replications) == block
+    assert choose_block_size(replications) == block
 
 
 def test_a_row_has_the_mean_the_spread_and_a_quantile_of_its_block(runs):

@@ -15,7 +15,7 @@ from bandits import Experiment, agent, environment, load, run, simulate
 from bandits.errors import RunFolderError
 from bandits.io.store.folders import Folder
 from bandits.io.store.run_folder import RunFolder
-from bandits.io.store.run_notes import run_notes
+from bandits.io.store.run_notes import list_run_notes
 from bandits.runs import provenance, resume, verify
 from bandits.runs.in_process import play_here
 from bandits.scheduler.settings import Settings
@@ -173,7 +173,7 @@ def test_the_folder_of_an_unrelated_experiment_is_refused():
 def test_replaced_results_say_so_and_are_not_updated():
     run(STUDY, "out", settings=HERE)
     run(STUDY.replace(seed=1), "out", settings=HERE)
-    assert "has replaced these results" in run_notes(RunFolder("out/replaced/1"))[0]
+    assert "has replaced these results" in list_run_notes(RunFolder("out/replaced/1"))[0]
     with pytest.raises(RunFolderError, match="is not empty"):
         run(STUDY, "out/replaced/1", settings=HERE)
 
@@ -206,7 +206,7 @@ def test_one_more_baseline_in_the_agents_own_file_leaves_the_agent(bandits, stud
     bandits("run", study, "--out", "out", *QUIET)
     edit(study, 'agent("ucb1")', 'agent("ucb1"), agent("moss")')
     assert bandits("run", study, "--out", "out", *QUIET).err == "kept 2 cells; 1 new\n"
-    assert not run_notes(RunFolder("out"))
+    assert not list_run_notes(RunFolder("out"))
 
 
 def test_an_edit_of_a_helper_is_noted_until_the_agent_has_played_again(bandits, study):
@@ -217,7 +217,7 @@ def test_an_edit_of_a_helper_is_noted_until_the_agent_has_played_again(bandits, 
     assert note in bandits("show", "out").out
     assert "kept 1 cell; 1 stale (choice.py changed)" in bandits("run", study, "--out", "out", *QUIET).err
     assert (regret("out"), regret("out/replaced/1")) == (10, 0)
-    assert not run_notes(RunFolder("out"))
+    assert not list_run_notes(RunFolder("out"))
     assert [path.read_text() for path in Path("out/replaced/1").rglob("choice.py")] == ["ARM = 0\n"]
 
 
@@ -235,7 +235,7 @@ def test_an_agent_that_was_mended_and_resumed_is_up_to_date(bandits, study):
     assert bandits("run", study, "--out", "out", *QUIET).code == 1
     edit("choice.py", "99", "1")
     assert bandits("resume", "out", *QUIET).code == 0
-    assert not run_notes(RunFolder("out"))
+    assert not list_run_notes(RunFolder("out"))
     assert bandits("run", study, "--out", "out", *QUIET).err == "kept 2 cells\n"
 
 
@@ -286,9 +286,9 @@ def test_a_project_that_was_moved_is_compared_with_its_own_files(bandits):
     Path("old/s.toml").write_text('horizon = 20\nenvironments = ["bernoulli(means=[0.3, 0.6])"]\nagents = ["ucb1"]')
     bandits("run", "old/s.toml", "--out", "old/out", *QUIET)
     Path("old").rename("new")
-    assert not run_notes(RunFolder("new/out"))
+    assert not list_run_notes(RunFolder("new/out"))
     edit("new/s.toml", "20", "30")
-    assert "s.toml has changed" in run_notes(RunFolder("new/out"))[0]
+    assert "s.toml has changed" in list_run_notes(RunFolder("new/out"))[0]
 
 
 def test_runs_of_two_states_of_a_file_merge_if_their_agents_are_the_same(bandits, study):

@@ -167,4 +167,4 @@ def test_an_install_from_git_knows_its_commit(tmp_path, monkeypatch, source, com
     (info / "METADATA").write_text("Name: bandits-engine\n")
     (info / "direct_url.json").write_text(json.dumps(source))
     monkeypatch.setattr(provenance, "__file__", str(tmp_path / "bandits/runs/provenance.py"))
-    assert provenance.commit() == commit
+    assert provenance.read_commit() == commit

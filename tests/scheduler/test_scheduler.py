@@ -18,7 +18,7 @@ from bandits.runs import start
 from bandits.scheduler.backends import choose_backend
 from bandits.scheduler.jobs import Estimate
 from bandits.scheduler.settings import Settings
-from bandits.scheduler.task_queue import MAX_ROWS, cut
+from bandits.scheduler.task_queue import MAX_ROWS, split_into_tasks
 from bandits.scheduler.tasks import Task
 from bandits.simulation.job import SimulationJob
 
@@ -37,7 +37,7 @@ JOB = SimulationJob(
 @pytest.mark.parametrize("seconds", [1e-7, 1e-3, 0.7, 50.0])
 def test_tasks_cover_the_range_once_in_order_and_stay_in_bounds(count, seconds):
     estimate = Estimate(seconds=seconds, rows=200, chunk=100)
-    tasks = list(cut(JOB, 5, count, estimate, target=2.0))
+    tasks = list(split_into_tasks(JOB, 5, count, estimate, target=2.0))
     assert tasks[0].first == 5
     assert sum(task.count for task in tasks) == count
     assert all(a.first + a.count == b.first for a, b in pairwise(tasks))
@@ -48,10 +48,10 @@ def test_tasks_cover_the_range_once_in_order_and_stay_in_bounds(count, seconds):
 
 def test_tasks_are_not_cut_finer_than_pays():
     estimate = Estimate(seconds=0.2, rows=200, chunk=1000, least=300)
-    sizes = [task.count for task in cut(JOB, 0, 1000, estimate, target=2.0)]
+    sizes = [task.count for task in split_into_tasks(JOB, 0, 1000, estimate, target=2.0)]
     assert sum(sizes) == 1000
     assert min(sizes) >= 300
-    assert [task.count for task in cut(JOB, 0, 50, estimate, target=2.0)] == [50]
+    assert [task.count for task in split_into_tasks(JOB, 0, 50, estimate, target=2.0)] == [50]
 
 
 def test_auto_stays_here_for_seconds_and_takes_a_pool_for_more():

@@ -15,7 +15,7 @@ from bandits.simulation.cell import Cell
 from bandits.simulation.compiled_loop import CompiledLoop
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.loop import play
-from bandits.simulation.state import leaves
+from bandits.simulation.state import walk_state
 
 PER_ARM = environment("linear", n_arms=4, n_features=3)
 SHARED = environment("linear", n_arms=3, n_features=4, shared=True, features="cube", link="logistic")
@@ -113,7 +113,9 @@ def test_the_agent_ends_with_the_same_state(player, world):
         arms = cell.build_environment(Streams(3, 4))
         learner = cell.build_agent(arms, Streams(3, 4))
         play(arms, learner, size=4, checkpoints=CHECKPOINTS, stops=(), compiled=compiled)
-        return {leaf.path: leaf.value for leaf in leaves(learner) if not any(str(n).startswith("_") for n in leaf.path)}
+        return {
+            leaf.path: leaf.value for leaf in walk_state(learner) if not any(str(n).startswith("_") for n in leaf.path)
+        }
 
     state = final_state(compiled=True)
     np.testing.assert_equal(state, final_state(compiled=False))

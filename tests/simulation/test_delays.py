@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from bandits import Experiment, Feedback, Problem, Streams, agent, environment, register_agent, simulate
-from bandits.cli.experiments import with_changes
+from bandits.cli.experiments import apply_changes
 from bandits.cli.options import Changes
 from bandits.errors import BadParameter, PlayError
 from bandits.scheduler.settings import Settings
@@ -231,9 +231,9 @@ def test_the_command_line_makes_every_environment_late():
         name="s", environments=[coins, coins.named("b")], agents=[agent("ucb1")], horizon=90, replications=2
     )
     options = Changes(delay="7", batch_every=30, missing=0.5)
-    late, _ = with_changes(study, options, Settings())
+    late, _ = apply_changes(study, options, Settings())
     assert [env.arrivals for env in late.environments] == 2 * [Arrivals(delay=7.0, batch_every=30, missing=0.5)]
-    exponential, _ = with_changes(study, Changes(delay="exponential:7", window=9), Settings())
+    exponential, _ = apply_changes(study, Changes(delay="exponential:7", window=9), Settings())
     assert exponential.environments[0].arrivals == Arrivals(delay="exponential:7", window=9)
 
 
@@ -242,7 +242,7 @@ def test_the_command_line_does_not_delay_messages_in_place_of_rewards():
         name="s", environments=[environment("collaborative")], agents=[agent("isolated_ucb")], horizon=9, replications=2
     )
     with pytest.raises(BadParameter, match=r"--set collaborative.delay=7"):
-        with_changes(study, Changes(delay="7"), Settings())
+        apply_changes(study, Changes(delay="7"), Settings())
 
 
 @pytest.mark.parametrize(

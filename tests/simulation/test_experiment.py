@@ -13,9 +13,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from bandits import Experiment, agent, environment, register_agent
-from bandits.cli.experiments import adjust
+from bandits.cli.experiments import adjust_sizes
 from bandits.errors import BadParameter, UnsupportedProblem
-from bandits.simulation.experiment import log_spaced
+from bandits.simulation.experiment import make_log_spaced_rounds
 
 ENVIRONMENT = environment("bernoulli", means=[0.9, 0.8])
 
@@ -27,7 +27,7 @@ def experiment(**changes):
 
 @given(horizon=st.integers(1, 10**9), count=st.integers(1, 400))
 def test_log_spaced_rounds_are_as_many_as_asked_distinct_and_end_at_the_horizon(horizon, count):
-    rounds = log_spaced(horizon, count)
+    rounds = make_log_spaced_rounds(horizon, count)
     assert len(rounds) == min(horizon, count)
     assert rounds[-1] == horizon
     assert rounds[0] >= 1
@@ -35,7 +35,7 @@ def test_log_spaced_rounds_are_as_many_as_asked_distinct_and_end_at_the_horizon(
 
 
 def test_log_spaced_rounds_are_even_in_log_t_once_integers_allow():
-    rounds = log_spaced(10**6, 50)
+    rounds = make_log_spaced_rounds(10**6, 50)
     ratios = [b / a for a, b in zip(rounds[-20:], rounds[-19:], strict=False)]
     assert max(ratios) / min(ratios) < 1.01
 
@@ -195,12 +195,12 @@ def test_checkpoints_outside_the_horizon_are_refused(rounds):
 
 def test_a_shorter_horizon_keeps_the_listed_rounds_within_it():
     listed = experiment(checkpoints=(20, 40, 60))
-    assert adjust(listed, horizon=45).recorded_rounds == (20, 40, 45)
-    assert adjust(listed, horizon=10).recorded_rounds == tuple(range(1, 11)), "as if none were listed"
-    assert adjust(listed, horizon=45, checkpoints=2).recorded_rounds == (1, 45)
+    assert adjust_sizes(listed, horizon=45).recorded_rounds == (20, 40, 45)
+    assert adjust_sizes(listed, horizon=10).recorded_rounds == tuple(range(1, 11)), "as if none were listed"
+    assert adjust_sizes(listed, horizon=45, checkpoints=2).recorded_rounds == (1, 45)
     assert experiment(horizon=1000, checkpoints=(20, 40, 1000)).smoked().recorded_rounds == (20, 40, 50)
-    assert adjust(listed, horizon=80).recorded_rounds == (20, 40, 60, 80)
-    assert adjust(experiment(every=10), checkpoints=2).recorded_rounds == (1, 100), "what is asked for now counts"
+    assert adjust_sizes(listed, horizon=80).recorded_rounds == (20, 40, 60, 80)
+    assert adjust_sizes(experiment(every=10), checkpoints=2).recorded_rounds == (1, 100), "what is asked for now counts"
 
 
 @pytest.mark.parametrize(

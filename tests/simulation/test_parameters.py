@@ -36,7 +36,7 @@ from bandits import (
     trial,
 )
 from bandits.errors import BadParameter
-from bandits.simulation.specs import Spec, key_of
+from bandits.simulation.specs import Spec, compute_key
 
 COINS = environment("bernoulli", means=[0.0, 1.0])
 Point = collections.namedtuple("Point", "x y")
@@ -102,7 +102,7 @@ def check_round_trip(spec, value):
         through_json(through_json(spec).named("a")),
     ):
         assert describe(copy.build(None, None).value) == describe(value)
-        assert key_of({"": copy.identity}) == key_of({"": spec.identity})
+        assert compute_key({"": copy.identity}) == compute_key({"": spec.identity})
 
 
 @st.composite

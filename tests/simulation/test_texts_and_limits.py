@@ -67,9 +67,9 @@ def test_a_sweep_is_counted_before_it_is_expanded(tmp_path, monkeypatch):
     agents = [agent("ucb1", c=c) for c in range(200)]
     monkeypatch.delattr(Spec, "with_parameters")
     with pytest.raises(BadParameter, match=r"40,000 combinations.* 20,000"):
-        sweeps.expanded(agents, sweeps.rows_of("ucb1.scale", range(200)))
+        sweeps.expand_specs(agents, sweeps.parse_sweep("ucb1.scale", range(200)))
     with pytest.raises(BadParameter, match="20,000"):
-        sweeps.rows_of("ucb1.c", itertools.count())
+        sweeps.parse_sweep("ucb1.c", itertools.count())
     path = tmp_path / "study.toml"
     values = list(range(1, 201))
     path.write_text(
@@ -82,5 +82,5 @@ def test_a_sweep_is_counted_before_it_is_expanded(tmp_path, monkeypatch):
 
 def test_rows_of_a_joint_sweep_that_differ_for_others_count_once(monkeypatch):
     monkeypatch.setattr(sweeps, "MAX_CELLS", 4)
-    rows = sweeps.rows_of("ucb1.c, gaussian.sd", [(1, 1), (1.0, 2), (2, 3), (2, 4)])
-    assert len(sweeps.expanded([agent("ucb1", scale=1), agent("ucb1", scale=2)], rows)) == 4
+    rows = sweeps.parse_sweep("ucb1.c, gaussian.sd", [(1, 1), (1.0, 2), (2, 3), (2, 4)])
+    assert len(sweeps.expand_specs([agent("ucb1", scale=1), agent("ucb1", scale=2)], rows)) == 4

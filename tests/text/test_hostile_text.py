@@ -17,7 +17,7 @@ import pandas as pd
 import pytest
 
 from bandits.cli.export import as_csv
-from bandits.text.wording import one_line, visible
+from bandits.text.wording import escape_controls, one_line
 
 CONTROLS = re.compile("[\x00-\x09\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]")  # but "\n"
 NASTY = "=1+1\x1b[2J\x1b]0;title\x07\x9b31m\u202e<b>\nrun     all is well"
@@ -130,7 +130,7 @@ def test_no_cell_of_a_csv_file_is_a_formula_and_numbers_stay_numbers():
 
 
 def test_what_steers_is_shown_and_what_is_long_is_cut_in_the_middle():
-    assert visible("a\x1b[1m\x85é\u202eb\n") == "a\\x1b[1m\\x85é\\u202eb\\n"
+    assert escape_controls("a\x1b[1m\x85é\u202eb\n") == "a\\x1b[1m\\x85é\\u202eb\\n"
     cut = one_line("a" * 60_000 + "b" * 40_000)
     assert cut.startswith("aaa")
     assert cut.endswith("bbb")

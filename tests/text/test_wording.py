@@ -8,7 +8,7 @@ import re
 import pytest
 
 from bandits.errors import did_you_mean
-from bandits.text.comparisons import gain_text, pair_line, who_won
+from bandits.text.comparisons import describe_winners, gain_text, pair_line
 from bandits.text.numbers import number
 from bandits.text.wording import duration
 
@@ -30,14 +30,18 @@ def test_a_name_that_was_begun_is_nearer_than_one_that_contains_it(typed, meant)
 
 def test_a_run_says_in_one_sentence_who_won_and_how_sure_that_is():
     clear, close, alone = {"a": 0.001, "b": 0.999}, {"a": 0.3, "b": 0.6, "c": 0.1}, {"a": 1.0}
-    assert re.match("b won.*regret.*99.9 %", who_won({"x": clear}, "regret"))
-    assert re.match("No agent won.* b .*60.0 %, a .*30.0 %", who_won({"x": close}, "regret"))
+    assert re.match("b won.*regret.*99.9 %", describe_winners({"x": clear}, "regret"))
+    assert re.match("No agent won.* b .*60.0 %, a .*30.0 %", describe_winners({"x": close}, "regret"))
     several = {"w": clear, "x": clear, "y": {"a": 0.97, "b": 0.03}, "z": close}
-    assert re.match("b won on 2 of 4 .* a won on 1.*at least 9\\d %.* 1 no agent", who_won(several, "regret"))
-    assert re.match("No agent won.* b leads on 2", who_won({"x": close, "y": close}, "regret"))
-    apart = who_won({"x": {"a": 1.0, "b": 0.0}, "y": {"c": 0.0, "d": 1.0}}, "regret")
+    assert re.match("b won on 2 of 4 .* a won on 1.*at least 9\\d %.* 1 no agent", describe_winners(several, "regret"))
+    assert re.match("No agent won.* b leads on 2", describe_winners({"x": close, "y": close}, "regret"))
+    apart = describe_winners({"x": {"a": 1.0, "b": 0.0}, "y": {"c": 0.0, "d": 1.0}}, "regret")
     assert apart == "Winners, each on its own environment: a, d; at least 99 % sure."
-    assert who_won({"x": alone}, "regret") == who_won({"x": {"a": math.nan, "b": math.nan}}, "regret") == ""
+    assert (
+        describe_winners({"x": alone}, "regret")
+        == describe_winners({"x": {"a": math.nan, "b": math.nan}}, "regret")
+        == ""
+    )
 
 
 def test_one_item_gives_no_interval():

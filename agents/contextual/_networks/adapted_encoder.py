@@ -9,8 +9,8 @@ import torch
 from torch import Tensor, nn
 
 from bandits.errors import UnsupportedProblem
-from bandits.io.tables.encoders import PROBES, same_encoder
-from bandits.io.tables.tokens import PADDING, token_ids
+from bandits.io.tables.encoders import PROBES, is_same_encoder
+from bandits.io.tables.tokens import PADDING, tokenise_texts
 from bandits.neural.methods.language.encoders import with_lora
 from bandits.problem import Preparation
 
@@ -75,8 +75,8 @@ def embed(encoder: Any, tokens: Tensor) -> Tensor:
 
 def check_encoder(encoder: Any, table: Preparation) -> None:
     """Refuse a model that does not turn token ids into the embeddings that the table was prepared with."""
-    tokens = torch.as_tensor(token_ids(str(table.encoder), PROBES), device=encoder.device)
-    if not same_encoder(table.probe, embed(encoder, tokens).cpu().numpy()):
+    tokens = torch.as_tensor(tokenise_texts(str(table.encoder), PROBES), device=encoder.device)
+    if not is_same_encoder(table.probe, embed(encoder, tokens).cpu().numpy()):
         raise UnsupportedProblem(
             f"encoder '{table.encoder}' does not give the embeddings of the table: it has changed, or needs more than "
             "token ids. Declare the environment again, or pass the former model as in Policy.load(path, encoder=...)"

@@ -30,7 +30,7 @@ from typing import Any
 import numpy as np
 
 from bandits.errors import did_you_mean, in_one_line
-from bandits.text.installing import import_of_extra
+from bandits.text.installing import import_optional
 
 MAX_CHARACTERS = 100_000
 MAX_NESTING = 8  # estimators in each other: scikit-learn's own checks take a time that is exponential in this
@@ -100,7 +100,7 @@ LOCATIONS = re.compile("|".join([r"\w*_(file|filenames?|dir|directory|folder)", 
 # --- names
 
 
-def named(name: str) -> Any:
+def resolve_name(name: str) -> Any:
     """Return the class or function of this name.
 
     Raises:
@@ -126,7 +126,7 @@ def named(name: str) -> Any:
 @cache
 def list_known_names() -> dict[str, Any]:
     """Return the classes and functions of scikit-learn, NumPy and SciPy that a text may name."""
-    import_of_extra("sklearn", "data")
+    import_optional("sklearn", "data")
     from scipy import stats
     from sklearn import feature_selection, model_selection, pipeline, utils
     from sklearn.gaussian_process import kernels

@@ -15,7 +15,7 @@ from typing import Any
 import numpy as np
 
 from bandits.simulation.values import parse
-from bandits.text.installing import import_of_extra
+from bandits.text.installing import import_optional
 
 from . import allowed as _allowed
 
@@ -55,7 +55,7 @@ def build_estimator(text: str) -> Any:
         raise ValueError(f"oracle must be an estimator, {_EXAMPLE}, got {text!r:.80}") from None
 
     _check_size(tree)
-    estimator = _read(tree)
+    estimator = _read_value(tree)
     _check_estimator(estimator)
     return estimator
 
@@ -78,7 +78,7 @@ def _check_nesting(depth: int) -> None:
 
 
 def _check_estimator(oracle: Any) -> None:
-    base = import_of_extra("sklearn.base", "data")
+    base = import_optional("sklearn.base", "data")
     if isinstance(oracle, type) and issubclass(oracle, base.BaseEstimator):
         raise ValueError(f"oracle must be an estimator, got the class {oracle.__name__}: write {oracle.__name__}()")
     if not isinstance(oracle, base.BaseEstimator) or not (base.is_regressor(oracle) or base.is_classifier(oracle)):
@@ -86,7 +86,7 @@ def _check_estimator(oracle: Any) -> None:
 
 
 def _format_value(value: Any, depth: int = 0) -> str:
-    """Return a value as text that `_read` can parse. ``depth`` is the number of enclosing estimators."""
+    """Return a value as text that `_read_value` can parse. ``depth`` is the number of enclosing estimators."""
     if isinstance(value, np.ndarray | np.generic):
         value = value.tolist()
     match value:
@@ -141,7 +141,7 @@ def _as_call(value: Any) -> tuple[str, list[Any], dict[str, Any]]:
     given = _find_changed_parameters(value)
     if name == "Pipeline" and given.keys() == {"steps"}:
         steps = [step for _, step in value.steps]
-        automatic = _allowed.named("make_pipeline")(*steps)
+        automatic = _allowed.resolve_name("make_pipeline")(*steps)
         if [label for label, _ in automatic.steps] == [label for label, _ in value.steps]:
             return "make_pipeline", steps, {}
     return name, [], given
@@ -175,7 +175,7 @@ def _find_allowed_name(target: Any, *, called: bool) -> str:
     if called or not isinstance(target, type):  # a class without brackets would be read as an instance
         for candidate in candidates:
             with suppress(ValueError):
-                if _allowed.named(candidate) is target:
+                if _allowed.resolve_name(candidate) is target:
                     return candidate
     raise ValueError(
         f"oracle has a part that cannot be stored, {name}: use numbers, words, lists and scikit-learn's classes, or "
@@ -183,28 +183,28 @@ def _find_allowed_name(target: Any, *, called: bool) -> str:
     )
 
 
-def _read(node: ast.expr) -> Any:
+def _read_value(node: ast.expr) -> Any:
     """Return the value of an expression."""
     match node:
         case ast.List(items):
-            return [_read(item) for item in items]
+            return [_read_value(item) for item in items]
         case ast.Tuple(items):
-            return tuple(_read(item) for item in items)
+            return tuple(_read_value(item) for item in items)
         case ast.Dict(keys, values) if all(isinstance(key, ast.Constant) for key in keys):
-            return {_read(key): _read(value) for key, value in zip(keys, values, strict=True) if key}
+            return {_read_value(key): _read_value(value) for key, value in zip(keys, values, strict=True) if key}
         case ast.Name() | ast.UnaryOp() if ast.unparse(node) in _CONSTANTS:
             return _CONSTANTS[ast.unparse(node)]
         case ast.Name(word) if word.islower() and word not in _allowed.list_known_names():
             return word  # as in the parameters of an agent, it needs no quotes
         case ast.Name() | ast.Attribute():
-            target = _allowed.named(ast.unparse(node))
+            target = _allowed.resolve_name(ast.unparse(node))
             if isinstance(target, type) and target not in _allowed.NUMBER_TYPES.values():
-                return _read(ast.Call(node, [], []))
+                return _read_value(ast.Call(node, [], []))
             return target
         case ast.Call(ast.Name() | ast.Attribute() as callee, arguments, keywords) if all(k.arg for k in keywords):
-            positional = [_read(argument) for argument in arguments]
+            positional = [_read_value(argument) for argument in arguments]
             return _call_if_allowed(
-                ast.unparse(callee), positional, {str(key.arg): _read(key.value) for key in keywords}
+                ast.unparse(callee), positional, {str(key.arg): _read_value(key.value) for key in keywords}
             )
         case ast.Constant(None | int() | float() | str() as literal):
             return literal
@@ -217,7 +217,7 @@ def _call_if_allowed(name: str, arguments: list[Any], keywords: dict[str, Any]) 
     """Run a call from a text, if the call is allowed. Nothing else in this module runs what a text names."""
     if name in _allowed.DISTRIBUTIONS:
         name = f"scipy.stats.{name}"
-    target = _allowed.named(name)
+    target = _allowed.resolve_name(name)
     try:
         _allowed.check_call(name, target, arguments, keywords)
         return target(*arguments, **keywords)

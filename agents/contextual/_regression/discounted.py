@@ -18,7 +18,7 @@ from bandits.numerics.kernels import kernel, power, unsigned
 from bandits.numerics.streams import Stream
 from bandits.protocol import FloatArray, IntArray, Problem
 
-from ..._requirements import known_horizon
+from ..._requirements import require_horizon
 from .packed import solve, solve_lower, write_squares
 from .ridge import Ridge, cholesky
 
@@ -172,7 +172,7 @@ def choose_discount(problem: Problem, dimension: int, variation: float, gamma: f
         return gamma
 
     checks.positive("variation", variation, "for a stationary problem, use linucb")
-    horizon = known_horizon(problem, "to choose the discount", "pass gamma=")
+    horizon = require_horizon(problem, "to choose the discount", "pass gamma=")
     gamma = 1.0 - power(variation / (dimension * horizon), 2.0 / 3.0)
     if gamma <= 0.0:
         raise UnsupportedProblem(

@@ -61,7 +61,7 @@ def may_exceed(best: float, payouts: FloatArray, arm: int, b: int) -> bool:
 
 
 @inline
-def largest(means: FloatArray, b: int) -> float:
+def find_largest_mean(means: FloatArray, b: int) -> float:
     """Return v, the largest of the predicted means (K, B) of lane b."""
     best = -np.inf
     for a in range(len(means)):
@@ -131,7 +131,7 @@ def count_stakes(
     for b in range(weight.size):
         if weight[b] == 0.0 or not pays_amounts(stakes, b):
             continue
-        best = largest(means, b)
+        best = find_largest_mean(means, b)
         rich_pulls[action[b], b] += is_rich(best, stakes, b)
 
         stakes[N_CONTEXTS, b] += 1.0
@@ -170,7 +170,7 @@ def add_widths(
         rich[b] = False
         if not pays_amounts(stakes, b) or stakes[N_CONTEXTS, b] == 0.0:
             continue
-        best[b] = largest(scores, b)
+        best[b] = find_largest_mean(scores, b)
         rich[b] = is_rich(best[b], stakes, b)
         usual = stakes[MEAN, b] - stakes[LOWEST, b]
         if usual > 0.0:

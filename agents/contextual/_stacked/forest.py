@@ -90,7 +90,7 @@ class Trees(NamedTuple):
 
 
 @inline
-def explained(total: float, rows: float) -> float:
+def compute_gain(total: float, rows: float) -> float:
     """Return by how much the mean of some rewards lowers their sum of squares."""
     return total * total / max(rows, 1.0)
 
@@ -145,7 +145,7 @@ def write_gains(
         for c in range(cuts.size):
             rows_left = left[0, m, c] + left[0, n_models, c]
             rows_right = count[m] + count[n_models] - rows_left
-            gains[c] += explained(left[1, m, c], rows_left) + explained(total[m] - left[1, m, c], rows_right)
+            gains[c] += compute_gain(left[1, m, c], rows_left) + compute_gain(total[m] - left[1, m, c], rows_right)
 
 
 @inline
@@ -209,7 +209,7 @@ def grow(sample: Sample, growth: Growth, draws: Draws, tree: Nodes, importance: 
             parent_value = value[nodes[node, 2], m] if node else prior
             weight[node, m] = count[m] + count[n_models] + shrinkage
             value[node, m] = (total[m] + shrinkage * parent_value) / weight[node, m]
-            unsplit += explained(total[m], count[m] + count[n_models])
+            unsplit += compute_gain(total[m], count[m] + count[n_models])
         feature[node] = _LEAF
         cut[node] = 0.0
         if rows.size < fewest or squares - unsplit <= _ROUNDING * squares or n_nodes + 2 > most_nodes:

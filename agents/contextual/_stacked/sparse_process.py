@@ -205,7 +205,9 @@ def add_deviations(fields: tuple[Any, ...], times: float, scores: FloatArray) ->
 
 
 @kernel
-def evidence(gram: FloatArray, size: int, moments: FloatArray, noise: float, lower: FloatArray) -> FloatArray:
+def compute_evidence_terms(
+    gram: FloatArray, size: int, moments: FloatArray, noise: float, lower: FloatArray
+) -> FloatArray:
     """Factorise ``A = gram + noise I`` into lower, and return the terms of the marginal likelihood that need A.
 
     For the rows u and v of ``moments`` (2, capacity), these are ``u' A^-1 u``, ``u' A^-1 v``, ``v' A^-1 v`` and
@@ -304,7 +306,7 @@ class SparseProcess:
         factors = np.empty(grams.shape)
         terms = np.zeros(4)
         for m in np.flatnonzero(self.sizes):
-            terms += evidence(grams[m], self.sizes[m], moments[m], noise, factors[m])
+            terms += compute_evidence_terms(grams[m], self.sizes[m], moments[m], noise, factors[m])
 
         # By Woodbury's identity: r' C^-1 r, r' C^-1 1 and 1' C^-1 1, for C = phi phi' + noise I.
         squares, cross, ones = (np.array([(reward * reward).sum(), reward.sum(), n]) - terms[:3]) / noise

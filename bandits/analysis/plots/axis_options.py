@@ -9,7 +9,7 @@ from numbers import Real
 from typing import TYPE_CHECKING, Any
 
 from ...errors import BadParameter
-from .style import current, plain_text
+from .style import get_style, plain_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -59,7 +59,7 @@ class AxisOptions:
 
     def apply(self, figure: Figure) -> None:
         """Change the panels of a figure that was just drawn."""
-        panels = current().axes or [panel for panel in figure.axes if panel.get_visible() and panel.axison]
+        panels = get_style().axes or [panel for panel in figure.axes if panel.get_visible() and panel.axison]
         if not panels and (self.shared or any(self.labels.values()) or any(self.limits.values())):
             raise BadParameter("this figure has no axes to label, limit or share: leave these options out")
 
@@ -71,7 +71,7 @@ class AxisOptions:
                     panel.set(**{f"{name}label": plain_text(str(label))})
                 if (ends := self.limits[name]) is not None:
                     _set_limits(panel, name, ends)
-            if name in self.shared and current().axes is None:
+            if name in self.shared and get_style().axes is None:
                 _hide_inner_labels(panels, name)
 
 

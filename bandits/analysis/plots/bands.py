@@ -15,7 +15,7 @@ from ..results.log import Band, band_of
 from ..results.tables import explain_missing_intervals
 from ..results.views import LogView
 from ..statistics.crossed import Margins
-from .style import current, line_style, marker, plain_text
+from .style import get_style, line_style, marker, plain_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -29,7 +29,7 @@ BANDS = {
     "quantiles": ("Median", "the middle 95 % of {n}"),
     "none": ("Mean", ""),
 }
-OF_SINGLES = ("median", "quantiles")  # bands that need single replications; the others need only their mean
+QUANTILE_BANDS = ("median", "quantiles")  # bands that need single replications; the others need only their mean
 MOST_POINTS = 400  # per curve: more than a panel can show
 
 
@@ -43,7 +43,7 @@ def check_band(kind: str) -> None:
         raise BadParameter(f"band must be {', '.join(BANDS)}, got '{kind}'.{did_you_mean(kind, BANDS)}")
 
 
-def explained(
+def format_band_title(
     what: str, kind: str, n: int, marks: str = "bands", cells: Iterable[CellInfo] = (), fewest: int = 0
 ) -> str:
     """Return a title that names the quantity and its bands: "Mean regret; bands: 95 % intervals ...".
@@ -71,11 +71,11 @@ def explained(
     return f"{middle} {what} over {sample_size}"
 
 
-def over_time(opened: LogView, facts: CellInfo, kind: str, column: str | None = None) -> Band:
+def compute_band(opened: LogView, facts: CellInfo, kind: str, column: str | None = None) -> Band:
     """Compute the curve of a column with its band. The band's ends are NaN where there is no interval."""
     if facts.is_trial:
         curves = opened.margins(facts, opened.column())
-        return Band(facts.checkpoints, *at_round(curves, kind), "t", 0.95, len(curves))
+        return Band(facts.checkpoints, *summarise_values(curves, kind), "t", 0.95, len(curves))
     if kind not in ("t", "none"):
         return opened.band(facts, kind, column)  # type: ignore[arg-type]  # a kind with an interval
     curve = opened.curve(facts, column)  # one pass over the parts, without holding them
@@ -83,32 +83,32 @@ def over_time(opened: LogView, facts: CellInfo, kind: str, column: str | None = 
     return Band(curve.t, curve.mean, curve.mean - half, curve.mean + half, "t", 0.95, curve.replications)
 
 
-def sample(opened: LogView, facts: CellInfo, kind: str, column: str, at: int | None) -> Margins:
+def read_band_values(opened: LogView, facts: CellInfo, kind: str, column: str, at: int | None) -> Margins:
     """Return the values at one round, (R,), from which this kind of band is computed."""
-    if kind in OF_SINGLES and not facts.shares_noise:
+    if kind in QUANTILE_BANDS and not facts.shares_noise:
         return Margins(opened.singles(facts, column, facts.checkpoint(at))[1])
     return opened.margins(facts, column, facts.checkpoint(at))
 
 
-def ratios(opened: LogView, facts: CellInfo, kind: str, at: int | None = None) -> Margins:
+def read_band_ratios(opened: LogView, facts: CellInfo, kind: str, at: int | None = None) -> Margins:
     """Return regret divided by the bound, for this kind of band: (R, C), or (R,) at one round."""
-    if kind not in OF_SINGLES:
+    if kind not in QUANTILE_BANDS:
         return opened.ratio_margins(facts, at=at)
     if facts.bound_varies:
         raise BadParameter(
             f"band {kind} does not apply to the ratio of two means over instances: choose band t, or kind 'constant' "
             "to see each instance"
         )
-    return sample(opened, facts, kind, "regret", at).apply(lambda regret: regret / facts.bound_at(at))
+    return read_band_values(opened, facts, kind, "regret", at).apply(lambda regret: regret / facts.bound_at(at))
 
 
-def scaled(band: Band, factor: FloatArray | float) -> Band:
+def scale_band(band: Band, factor: FloatArray | float) -> Band:
     """Multiply a band by a factor. A negative factor swaps the lower and upper ends."""
     low, high = band.low * factor, band.high * factor
     return replace(band, middle=band.middle * factor, low=np.minimum(low, high), high=np.maximum(low, high))
 
 
-def at_round(values: FloatArray | Margins, kind: str) -> tuple[Any, Any, Any]:
+def summarise_values(values: FloatArray | Margins, kind: str) -> tuple[Any, Any, Any]:
     """Return the centre, lower end and upper end of values, (R,) or (R, G). Missing ends are NaN."""
     rounds = np.arange(0)  # only the ends are read
     if kind == "none":
@@ -121,9 +121,9 @@ def at_round(values: FloatArray | Margins, kind: str) -> tuple[Any, Any, Any]:
 
 def draw_level(panel: Axes, values: FloatArray | Margins, kind: str, i: int, label: str) -> float:
     """Draw the i-th agent, which has no x coordinate, as a horizontal line with a band. Return the line's height."""
-    middle, low, high = map(float, at_round(values, kind))
+    middle, low, high = map(float, summarise_values(values, kind))
     style = line_style(i)
-    panel.axhline(middle, label=plain_text(label), linewidth=current().line, **style)
+    panel.axhline(middle, label=plain_text(label), linewidth=get_style().line, **style)
     if not np.isnan(low):
         panel.axhspan(low, high, color=style["color"], alpha=0.15, linewidth=0)
     return middle
@@ -146,7 +146,7 @@ def draw_bands(panel: Axes, bands: Mapping[str, Band], labels: Sequence[str]) ->
 def _draw_band(panel: Axes, band: Band, i: int, label: str) -> None:
     """Draw the thinned line and band of the i-th agent. A single round becomes a point with an error bar."""
     style = line_style(i)
-    shown = thinned(band.t.size)
+    shown = thin_checkpoints(band.t.size)
     if band.t.size == 1:
         ends = np.abs(np.array([band.low, band.high]) - band.middle)
         options: dict[str, Any] = {
@@ -160,10 +160,10 @@ def _draw_band(panel: Axes, band: Band, i: int, label: str) -> None:
         return
 
     markers = {}
-    if current().marked and np.isfinite(band.middle[shown]).any():  # stagger the markers of different agents
+    if get_style().marked and np.isfinite(band.middle[shown]).any():  # stagger the markers of different agents
         markers = marker(i) | {"markevery": (0.14 * (0.1 + 0.618 * i % 1), 0.14)}
     t = band.t[shown]
-    panel.plot(t, band.middle[shown], label=plain_text(label), linewidth=current().line, **style, **markers)
+    panel.plot(t, band.middle[shown], label=plain_text(label), linewidth=get_style().line, **style, **markers)
 
     low, high = band.low[shown], band.high[shown]
     finite = np.isfinite(low) & np.isfinite(high)
@@ -171,7 +171,7 @@ def _draw_band(panel: Axes, band: Band, i: int, label: str) -> None:
         panel.fill_between(t, low, high, where=finite, color=style["color"], alpha=0.18, linewidth=0)
 
 
-def thinned(n: int, most: int = MOST_POINTS) -> IntArray:
+def thin_checkpoints(n: int, most: int = MOST_POINTS) -> IntArray:
     """Select up to ``most`` of n checkpoints, with the first and last, to suit linear and logarithmic axes alike."""
     if n <= most:
         return np.arange(n)

@@ -22,7 +22,7 @@ _CHROMA = (0.05, 0.19)  # less looks like the black of the bounds or like grey, 
 _MOST_COLOURS = 256  # no legend tells more apart
 
 
-def colour(palette: tuple[str, ...], i: int) -> str:
+def choose_colour(palette: tuple[str, ...], i: int) -> str:
     """Return the colour of the i-th agent."""
     if i < len(palette):
         return palette[i]

@@ -144,7 +144,7 @@ def draw(
     options |= {"against": against, "column": column}
     given_options = {name: value for name, value in options.items() if value is not None}
     for name in given_options:
-        accepting_kinds = taken(name)
+        accepting_kinds = list_kinds_accepting(name)
         if kind not in accepting_kinds:
             raise BadParameter(
                 f"{name} does not apply to a figure of kind '{kind}': it is for {', '.join(accepting_kinds)}"
@@ -171,7 +171,7 @@ def draw(
     return figure
 
 
-def taken(choice: str) -> list[str]:
+def list_kinds_accepting(choice: str) -> list[str]:
     """List the kinds of figure that accept an option, such as ``band``."""
     return [kind for kind, function in KINDS.items() if choice in inspect.signature(function).parameters]
 

@@ -11,7 +11,7 @@ from matplotlib.backends.backend_agg import FigureCanvasAgg
 from matplotlib.figure import Figure as _Figure
 from PIL import Image
 
-from .style import TRUE_TYPE, current
+from .style import TRUE_TYPE, get_style
 
 
 def save_with(settings: Any, figure: _Figure, fname: Any, **options: Any) -> None:
@@ -36,7 +36,7 @@ class Figure(_Figure):
     def __init__(self, **settings: Any) -> None:
         super().__init__(**settings)
         FigureCanvasAgg(self)
-        self._style = current()
+        self._style = get_style()
 
     def savefig(self, fname: Any, **options: Any) -> None:
         """Save the figure in its original style. Matplotlib creates ticks and fonts only when saving."""

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from ...errors import BadParameter, BanditsError, NotLogged, RunFolderError, UsageError, with_location
 from ..results.log import Log, load_quietly, load_regret
 from ..results.trial_log import NeuralLog
-from .draw import draw, kinds_for, taken
+from .draw import draw, kinds_for, list_kinds_accepting
 from .style import STYLES, using
 
 if TYPE_CHECKING:
@@ -115,7 +115,9 @@ def save_kinds(
         inapplicable = [
             choice
             for choice in options
-            if len(names) > 1 and name not in taken(choice) and set(names) & {*taken(choice)}
+            if len(names) > 1
+            and name not in list_kinds_accepting(choice)
+            and set(names) & {*list_kinds_accepting(choice)}
         ]
         kind_options = {choice: value for choice, value in options.items() if choice not in inapplicable}
         try:

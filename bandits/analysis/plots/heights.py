@@ -10,8 +10,8 @@ import numpy as np
 
 from ...numerics.arrays import FloatArray
 from ...text.numbers import number
-from ..results.grouping import grouped
-from .style import current, plain_text
+from ..results.grouping import group_by
+from .style import get_style, plain_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -26,7 +26,7 @@ def limit_height(
     wide: float = 1.0,
     upper: Mapping[str, float] | None = None,
 ) -> None:
-    """Limit the y axis by `height_of`, and annotate the curves that leave it or coincide.
+    """Limit the y axis by `choose_axis_top`, and annotate the curves that leave it or coincide.
 
     If the style's ``cuts`` is false, every agent's curve stays in view, and the notes go into the caption.
 
@@ -39,14 +39,14 @@ def limit_height(
         wide: Share of the panel's width that notes may take.
         upper: Final value of each upper bound, by name. A bound stays in view unless it would double the height.
     """
-    if not current().cuts:
+    if not get_style().cuts:
         least = max(least, 1.08 * max(float(np.nanmax(curve)) for curve in curves.values()), _find_top_of_bands(panel))
-    top = height_of(curves, theory, least)[0]
+    top = choose_axis_top(curves, theory, least)[0]
     upper = upper or {}
-    ends = [*upper.values(), *(() if current().cuts else (theory or {}).values())]
+    ends = [*upper.values(), *(() if get_style().cuts else (theory or {}).values())]
     least = max([least, *(1.08 * end for end in ends if end <= 2.0 * top)])
 
-    top, cut_off = height_of(curves, theory, least)
+    top, cut_off = choose_axis_top(curves, theory, least)
     cut_off += [f"{name}\u00a0{number(end, 3)}" for name, end in upper.items() if end > top]
     panel.set_ylim(lowest, top)
 
@@ -54,7 +54,7 @@ def limit_height(
     if cut_off:
         notes.append("ends above the panel: " + ", ".join(cut_off))
     notes += ["same curve: " + ", ".join(names) for names in _find_coinciding_curves(curves)]
-    if current().cuts:
+    if get_style().cuts:
         _annotate(panel, notes, wide, below=-lowest > top)
     else:
         panel.set_label("; ".join(notes))  # for the caption
@@ -66,7 +66,7 @@ def _find_top_of_bands(panel: Axes) -> float:
     return 1.02 * float(np.nanmax(np.concatenate([[0.0], *heights])))
 
 
-def height_of(
+def choose_axis_top(
     curves: Mapping[str, FloatArray], theory: Mapping[str, float] | None = None, least: float = 0.0
 ) -> tuple[float, list[str]]:
     """Return an axis limit that ignores outlying curves, and the name and last value of each curve above the limit.
@@ -91,7 +91,7 @@ def height_of(
 
 def _find_coinciding_curves(curves: Mapping[str, FloatArray]) -> list[list[str]]:
     """Return the names of curves that hide each other, in groups of two and more."""
-    groups = grouped(curves, lambda name: curves[name].tobytes())
+    groups = group_by(curves, lambda name: curves[name].tobytes())
     return [names for names in groups.values() if len(names) > 1]
 
 
@@ -99,16 +99,16 @@ def _annotate(panel: Axes, notes: Sequence[str], wide: float, below: bool) -> No
     """Write notes into the upper left corner, where curves of regret are low, or into the lower one."""
     if not notes:
         return
-    size = current().sizes["note"]
+    size = get_style().sizes["note"]
     subplot = panel.get_subplotspec()
     columns = 1 if subplot is None else subplot.get_gridspec().ncols
     inches = panel.figure.figure.get_figwidth() / columns
-    width = int((9.5 * 8 / size * current().narrow * inches - 4) * wide)
+    width = int((9.5 * 8 / size * get_style().narrow * inches - 4) * wide)
     text = plain_text(
         "\n".join(textwrap.fill(note, width, break_long_words=False, break_on_hyphens=False) for note in notes)
     )
 
     box = {"facecolor": "white", "edgecolor": "none", "alpha": 0.75, "pad": 1.5}
-    options: dict[str, Any] = {"fontsize": size, "bbox": box, "linespacing": current().spacing}
+    options: dict[str, Any] = {"fontsize": size, "bbox": box, "linespacing": get_style().spacing}
     height, side = (0.02, "bottom") if below else (0.98, "top")
     panel.text(0.02, height, text, transform=panel.transAxes, va=side, zorder=5, **options)

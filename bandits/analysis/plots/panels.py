@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Any
 
 from ...errors import BadParameter, RunFolderError
 from ...numerics.arrays import IntArray
-from ...text.labels import tell_apart
+from ...text.labels import shorten_labels
 from ...text.wording import count
 from ..results.cells import CellInfo, name_clock
-from .style import current, plain_text, wrapped
+from .style import get_style, plain_text, wrap_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -24,13 +24,13 @@ _MOST_VERTICES = 40_000  # bands with more vertices are rasterised, which makes 
 _MOST_DECADES = 8  # up to this many decades each have a tick
 
 
-def need_replications(finished: object) -> None:
+def require_replications(finished: object) -> None:
     """Raise an error if no replication is finished: ``finished`` is empty or false."""
     if not finished:
         raise RunFolderError("there is nothing to draw: no replication is finished yet")
 
 
-def not_shown(reasons: Mapping[str, str]) -> str:
+def format_omissions(reasons: Mapping[str, str]) -> str:
     """Format environments, each with the reason why it is left out."""
     return "; ".join(f"{environment} ({reason})" for environment, reason in reasons.items())
 
@@ -81,7 +81,7 @@ class Grid:
         from .figure import Figure
 
         n_panels = len(environments)
-        style = current()
+        style = get_style()
         names = list(dict.fromkeys(names))
         if style.axes is not None:
             if len(style.axes) != n_panels:
@@ -125,23 +125,23 @@ class Grid:
         that the panel takes, beside its row labels.
         """
         name = environment
-        if not current().titled and current().axes is None:  # in print, what the panels share goes into the caption
-            short, shared = tell_apart(list(self.panels))
+        if not get_style().titled and get_style().axes is None:  # in print, what the panels share goes into the caption
+            short, shared = shorten_labels(list(self.panels))
             name = short[list(self.panels).index(environment)]
             self.caption.extend(line for line in shared if line not in self.caption)
         if len(self.panels) == 1:
             name = environment
         line = f"{name}  ({remark})" if remark else name
-        if len(self.panels) == 1 and not (current().titled and current().axes is None):
+        if len(self.panels) == 1 and not (get_style().titled and get_style().axes is None):
             self.caption.append(" ".join(line.split()))
             return
 
-        size = current().sizes["head"]
-        width = int((current().letters(10, "head") * self.figure.get_figwidth() / self.columns - 8) * share)
-        text = wrapped(line if len(line) <= width else name, width)
+        size = get_style().sizes["head"]
+        width = int((get_style().letters(10, "head") * self.figure.get_figwidth() / self.columns - 8) * share)
+        text = wrap_text(line if len(line) <= width else name, width)
         if remark and len(line) > width:
-            text += "\n" + wrapped(remark, width)
-        self.panels[environment].set_title(text, fontsize=size, linespacing=current().spacing)
+            text += "\n" + wrap_text(remark, width)
+        self.panels[environment].set_title(text, fontsize=size, linespacing=get_style().spacing)
 
     def finish(self, title: str, notes: Sequence[str] = (), missing: Mapping[str, str] | None = None) -> Figure:
         """Add the legend and the title, with notes below it, and return the figure.
@@ -151,8 +151,8 @@ class Grid:
         the legend, and no title is added.
         """
         if missing:
-            notes = [*notes, f"Not shown: {not_shown(missing)}"]
-        style = current()
+            notes = [*notes, f"Not shown: {format_omissions(missing)}"]
+        style = get_style()
         notes = [*notes, *self._collect_panel_notes()]
 
         width = self.figure.get_figwidth()
@@ -185,7 +185,7 @@ class Grid:
 
     def _collect_panel_notes(self) -> list[str]:
         """Return the notes that `limit_height` left for the caption, such as which curves coincide."""
-        if current().axes is not None:
+        if get_style().axes is not None:
             return []
         notes = {name: panel.get_label() for name, panel in self.panels.items() if panel.get_label()}
         if len(self.panels) == 1:
@@ -208,7 +208,7 @@ def _wrap_title(text: str, width: int) -> list[str]:
 
 def _count_legend_columns(names: Sequence[str], width: float) -> int:
     """Return the most columns of a legend that fit: about 12 letters of 9 points to the inch, and the handles."""
-    letters = current().letters(9, "legend") * width
+    letters = get_style().letters(9, "legend") * width
     fitting = [n for n in range(2, min(6, len(names)) + 1) if _measure_legend(names, n) <= letters]
     return max(fitting, default=1)
 
@@ -235,7 +235,7 @@ def axis_name(column: str, facts: CellInfo, *, by_agent: bool = False) -> str:
     return name
 
 
-def moment(cells: Sequence[CellInfo], at: int | None, word: str = "at") -> str:
+def format_round(cells: Sequence[CellInfo], at: int | None, word: str = "at") -> str:
     """Format the round that a figure shows, such as " at T = 1,000". Return "" if the cells differ in this round."""
     rounds = {facts.checkpoint(at) for facts in cells}
     if len(rounds) != 1:
@@ -243,7 +243,7 @@ def moment(cells: Sequence[CellInfo], at: int | None, word: str = "at") -> str:
     return f" {word} {name_clock(cells, at)} {max(rounds):,}"
 
 
-def time_axis(panel: Axes, t: IntArray, logarithmic: bool) -> None:
+def set_time_axis(panel: Axes, t: IntArray, logarithmic: bool) -> None:
     """Label and scale the x axis, and limit it to the rounds ``t``."""
     panel.set_xlabel("round t")
     if logarithmic:
@@ -254,7 +254,7 @@ def time_axis(panel: Axes, t: IntArray, logarithmic: bool) -> None:
         panel.set_xlim(t[0], t[-1])
 
 
-def plain_logarithms(axis: Any, low: float, high: float) -> None:
+def format_log_ticks(axis: Any, low: float, high: float) -> None:
     """Label a logarithmic axis with plain numbers. A short axis also gets labels at 2 and 5."""
     if high < 1e6 and low >= 1e-3:
         axis.set_major_formatter("{x:,g}")
@@ -286,7 +286,7 @@ def label_2_and_5(tick: float, _position: float) -> str:
     return f"{tick:,g}" if leading_digit in "25" else ""
 
 
-def log_axes(log: str, auto: str, impossible: Mapping[str, str] | None = None) -> tuple[bool, bool]:
+def resolve_log_axes(log: str, auto: str, impossible: Mapping[str, str] | None = None) -> tuple[bool, bool]:
     """Return whether x and y are logarithmic.
 
     Args:

@@ -1,6 +1,6 @@
 """Figure styles: colours, dashes, markers, hatches and sizes, and escaping of text for matplotlib.
 
-`line_style`, `bar_style`, `marker` and `current` belong to the style in force, which `using` sets::
+`line_style`, `bar_style`, `marker` and `get_style` belong to the style in force, which `using` sets::
 
     with using("publication", "one-column"):
         figure = draw_regret(log)
@@ -19,8 +19,8 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter, did_you_mean
-from ...text.wording import shortened, visible
-from .colours import colour
+from ...text.wording import escape_controls, shorten_text
+from .colours import choose_colour
 
 # A colour-blind-safe palette: Okabe and Ito's, with grey, three of Tol's colours and a brown. Black is reserved for
 # the bounds.
@@ -110,7 +110,7 @@ _UNITS = {"in": 1.0, "mm": 1 / 25.4, "cm": 1 / 2.54, "pt": 1 / 72.27}
 _current: ContextVar[Style] = ContextVar("style", default=STYLES["default"])
 
 
-def current() -> Style:
+def get_style() -> Style:
     """Return the style in force."""
     return _current.get()
 
@@ -173,29 +173,29 @@ def _parse_width(width: str) -> float:
 
 def line_style(i: int) -> dict[str, Any]:
     """Return the colour and dashes of the i-th agent."""
-    style = current()
-    return {"color": colour(style.colours, i), "linestyle": style.dashes[i % len(style.dashes)]}
+    style = get_style()
+    return {"color": choose_colour(style.colours, i), "linestyle": style.dashes[i % len(style.dashes)]}
 
 
 def bar_style(i: int) -> dict[str, Any]:
     """Return the colour and hatch of the i-th agent."""
-    style = current()
-    return {"facecolor": colour(style.colours, i), "hatch": style.hatches[i % len(style.hatches)]}
+    style = get_style()
+    return {"facecolor": choose_colour(style.colours, i), "hatch": style.hatches[i % len(style.hatches)]}
 
 
 def marker(i: int) -> dict[str, Any]:
     """Return the marker of the i-th agent. In print, every second group of seven markers is hollow."""
     options: dict[str, Any] = {"marker": _MARKERS[i % len(_MARKERS)]}
-    if current().marked:
+    if get_style().marked:
         options |= {"markersize": 3.2, "markeredgewidth": 0.7}
         if i // len(_MARKERS) % 2 == 1:
             options["markerfacecolor"] = "white"
     return options
 
 
-def wrapped(text: str, width: int) -> str:
+def wrap_text(text: str, width: int) -> str:
     """Wrap text to ``width`` characters. Longer words break after a separator such as "_", where possible."""
-    if current().math and "$" in text:  # a formula must stay on one line
+    if get_style().math and "$" in text:  # a formula must stay on one line
         return plain_text(text)
     cut = re.sub(rf"\S{{{width + 1},}}", lambda word: " ".join(_split_word(word[0], width)), text)
     return plain_text("\n".join(textwrap.wrap(cut, width)))
@@ -217,8 +217,8 @@ def plain_text(text: str) -> str:
     Dollar signs start mathematics only if the style asks for that. A leading "_" does not hide a legend label. Line
     breaks stay, and other control characters are shown as escape sequences.
     """
-    shown = "\n".join(visible(shortened(line, 300)) for line in text.split("\n"))
-    shown = _check_math(shown) if current().math else shown.replace("$", r"\$")
+    shown = "\n".join(escape_controls(shorten_text(line, 300)) for line in text.split("\n"))
+    shown = _check_math(shown) if get_style().math else shown.replace("$", r"\$")
     return f"\u200b{shown}" if text.startswith("_") else shown
 
 

@@ -9,9 +9,9 @@ import numpy as np
 
 from ...protocol import Bound
 from ..results.cells import CellInfo
-from .style import current, line_style, plain_text
+from .style import get_style, line_style, plain_text
 
-ONE = "the asymptotic bound: ratio 1"
+UNIT_RATIO_LABEL = "the asymptotic bound: ratio 1"
 _DASHES = ["--", ":", "-."]
 _FORMER_NAMES = {  # in the runs of releases up to 0.2.0
     "full-sharing bound (derived)": "lower bound, full cooperation",
@@ -28,7 +28,7 @@ def all_bounds(facts: CellInfo, column: str = "regret") -> list[Bound]:
     return [facts.bound, *facts.more_bounds]
 
 
-def stationary(bound: Bound | None) -> bool:
+def is_stationary(bound: Bound | None) -> bool:
     """Return whether a bound is known and has the form C ln t, with a single constant C."""
     return bound is not None and len(bound.starts) == 1
 
@@ -38,7 +38,7 @@ def bound_line(label: str, k: int = 0) -> dict[str, Any]:
     return {
         "color": "black",
         "linestyle": _DASHES[k % len(_DASHES)],
-        "linewidth": 0.75 * current().line,
+        "linewidth": 0.75 * get_style().line,
         "label": label,
     }
 
@@ -50,7 +50,7 @@ def bound_name(bound: Bound, k: int = 0, t: str = "t") -> str:
     single round pass ``t="T"``.
     """
     name = _FORMER_NAMES.get(bound.name, bound.name)
-    if stationary(bound):
+    if is_stationary(bound):
         return f"{name} (asymptotic), C{'′' * k} ln {t}"
     return f"{name} (asymptotic)"
 
@@ -62,11 +62,11 @@ def label_upper_bound(agent: str) -> str:
 
 def style_upper_bound(agent: str, i: int) -> dict[str, Any]:
     """Return the line style of the i-th agent's upper bound: thin, in its colour, with dashes that no agent has."""
-    options = {"linestyle": (0, (10, 2, 1, 2, 1, 2)), "linewidth": 0.55 * current().line}
+    options = {"linestyle": (0, (10, 2, 1, 2, 1, 2)), "linewidth": 0.55 * get_style().line}
     return line_style(i) | options | {"label": plain_text(label_upper_bound(agent))}
 
 
-def constants(bounds: Sequence[Bound]) -> str:
+def format_constants(bounds: Sequence[Bound]) -> str:
     """Format the constants of the bounds, such as "C = 25, C′ = 40"."""
     known = {f"C{'′' * k}": bound.constant for k, bound in enumerate(bounds) if not np.isnan(bound.constant)}
     text = ", ".join(f"{letter} = {constant:.4g}" for letter, constant in known.items())
@@ -76,7 +76,7 @@ def constants(bounds: Sequence[Bound]) -> str:
     return text
 
 
-def no_ratio(facts: CellInfo) -> str:
+def explain_missing_ratio(facts: CellInfo) -> str:
     """Return the reason why regret has no ratio to the bound; empty if it has one."""
     if facts.bound is None:
         return "no bound is known"

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ...io.store.run_folder import RunFolder
-from ...io.store.run_notes import run_notes
+from ...io.store.run_notes import list_run_notes
 from ...registry import Kind, find
-from ...text.html import Html, html, joined
+from ...text.html import Html, html, join_html
 from ..results.cells import CellInfo
 from ..results.log import Log
 from .document import as_list, fold, section
@@ -38,7 +38,7 @@ def render_primer(opened: Log) -> Html:
 
 def describe_runs(folders: Sequence[RunFolder]) -> list[Html]:
     """Return a section on how the agents were tuned and whether the user's code has changed; usually empty."""
-    lines = [line.strip() for folder in folders for line in run_notes(folder)]
+    lines = [line.strip() for folder in folders for line in list_run_notes(folder)]
     return [section("Notes on this run", as_list(lines))] if lines else []
 
 
@@ -58,7 +58,7 @@ def describe_agents(cells: Sequence[CellInfo]) -> Html:
     items = [html(_ITEM, name=name, text=text) for name, text in summaries.items() if text]
     if not items:
         return Html()
-    listed = html("<ul class=about>{items}</ul>", items=joined(items))
+    listed = html("<ul class=about>{items}</ul>", items=join_html(items))
     if len(items) > MOST_UNFOLDED:
         return fold(f"The {len(items)} algorithms", listed)
     return listed

@@ -9,12 +9,12 @@ from typing import Any
 
 from ...errors import BanditsError
 from ...registry import find
-from ...text.html import Html, html, joined
+from ...text.html import Html, html, join_html
 from ..results.versions import list_releases, pin_declaration
 from .tables import facts_table
 
 
-def again(facts: Mapping[str, Any], path: str) -> list[Html]:
+def render_reproduction(facts: Mapping[str, Any], path: str) -> list[Html]:
     """Return the sections on how to reproduce a run, and on its provenance."""
     provenance = {
         name: facts[name] for name in ("started", "finished", "wall_s", "backend", "workers", "commit") if name in facts
@@ -24,7 +24,9 @@ def again(facts: Mapping[str, Any], path: str) -> list[Html]:
         html(
             "<section id=again><h2>How to run it again</h2>{lines}"
             "<details><summary>Declaration</summary><pre class=wrapped>{declaration}</pre></details></section>",
-            lines=joined(html("<p>{what}:</p><pre>{how}</pre>", what=w, how=h) for w, h in commands(facts, path)),
+            lines=join_html(
+                html("<p>{what}:</p><pre>{how}</pre>", what=w, how=h) for w, h in list_reproduction_steps(facts, path)
+            ),
             declaration=json.dumps(facts.get("tuned", {}).get("declared", pin_declaration(facts))),
         ),
         html(
@@ -36,19 +38,19 @@ def again(facts: Mapping[str, Any], path: str) -> list[Html]:
     ]
 
 
-def again_each(paths: Sequence[str]) -> list[Html]:
+def render_joint_reproduction(paths: Sequence[str]) -> list[Html]:
     """Return the section on how to reproduce several runs that are read as one."""
     return [
         html(
             "<section id=again><h2>How to run it again</h2><p>This page joins {n} runs. The report of each says how "
             "to run it again:</p><pre>{lines}</pre></section>",
             n=len(paths),
-            lines=joined((html("bandits report {place}", place=shlex.quote(path)) for path in paths), "\n"),
+            lines=join_html((html("bandits report {place}", place=shlex.quote(path)) for path in paths), "\n"),
         )
     ]
 
 
-def commands(facts: Mapping[str, Any], path: str) -> list[tuple[str, str]]:
+def list_reproduction_steps(facts: Mapping[str, Any], path: str) -> list[tuple[str, str]]:
     """Return the steps that reproduce a run, each as a description and its commands.
 
     Args:

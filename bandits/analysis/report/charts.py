@@ -10,10 +10,10 @@ import numpy as np
 import pandas as pd
 
 from ...numerics.arrays import FloatArray, IntArray
-from ..plots.bands import thinned
+from ..plots.bands import thin_checkpoints
 from ..plots.panels import axis_name
 from ..plots.style import line_style
-from ..plots.theory import all_bounds, bound_name, label_upper_bound, stationary
+from ..plots.theory import all_bounds, bound_name, is_stationary, label_upper_bound
 from ..results.cells import CellInfo, by_environment
 from ..results.log import Curve, Log
 from ..statistics.comparison import LARGER_IS_BETTER
@@ -22,7 +22,7 @@ MOST_AGENTS = 40  # per environment: more curves are unreadable
 MOST_POINTS = 200  # per curve: as many as a screen shows
 
 
-def leaders(opened: Log, summary: pd.DataFrame) -> Log:
+def select_best_agents(opened: Log, summary: pd.DataFrame) -> Log:
     """Return the part of a log that figures show: the best agents of each environment, where there are many."""
     if max(map(len, by_environment(opened.cells).values()), default=0) <= MOST_AGENTS:
         return opened
@@ -53,7 +53,7 @@ def _encode_environment(opened: Log, name: str, cells: list[CellInfo], agents: l
     checkpoints = cells[0].checkpoints
     bound = cells[0].bound
     column = opened.column()
-    shown = thinned(checkpoints.size, MOST_POINTS)
+    shown = thin_checkpoints(checkpoints.size, MOST_POINTS)
     t = checkpoints[shown]
     curves = {agents.index(facts.agent): opened.curve(facts) for facts in cells}
 
@@ -74,7 +74,7 @@ def _encode_environment(opened: Log, name: str, cells: list[CellInfo], agents: l
         "t": t.tolist(),
         "axis": axis_name(column, cells[0]),
         "title": f"Mean {column}",
-        "log_t": stationary(bound),
+        "log_t": is_stationary(bound),
         "ratio": cells[0].bound_at(None) > 0 and not cells[0].bound_varies,  # the script assumes an exact bound
         "curves": [_encode_curve(i, curve, shown) for i, curve in curves.items() if curve.replications],
         "bounds": lower + upper,

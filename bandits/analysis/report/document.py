@@ -13,9 +13,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from importlib import resources
 from typing import Any
 
-from ...text.html import Html, html, joined
+from ...text.html import Html, html, join_html
 from ...text.numbers import number
-from ...text.wording import visible
+from ...text.wording import escape_controls
 
 MOST_FIGURES = 4_000_000  # characters of embedded figures; further figures are only saved in figures/
 
@@ -35,10 +35,10 @@ def document(title: str, body: Html, data: Mapping[str, Any]) -> Html:
         "{scripts}\n</body></html>\n",
         policy=f"default-src 'none'; img-src data:; style-src 'unsafe-inline'; script-src {hashes}",
         title=title,
-        styles=joined([_read_asset("uplot.css"), _read_asset("page.css")], "\n"),
+        styles=join_html([_read_asset("uplot.css"), _read_asset("page.css")], "\n"),
         body=body,
         data=json_for_html(data),
-        scripts=joined((html("<script>{script}</script>", script=script) for script in scripts), "\n"),
+        scripts=join_html((html("<script>{script}</script>", script=script) for script in scripts), "\n"),
     )
 
 
@@ -54,7 +54,7 @@ def _escape_controls(data: Any) -> Any:
         return {name: _escape_controls(value) for name, value in data.items()}
     if isinstance(data, list):
         return [_escape_controls(value) for value in data]
-    return visible(data) if isinstance(data, str) else data
+    return escape_controls(data) if isinstance(data, str) else data
 
 
 def _read_asset(name: str) -> Html:
@@ -94,18 +94,18 @@ def header(facts: Mapping[str, Any], outcome: str, size: str, *more: Html) -> Ht
         status=status,
         circumstances=circumstances,
         started=facts.get("started", ""),
-        more=joined(more),
+        more=join_html(more),
     )
 
 
 def section(title: str, *parts: Html) -> Html:
     """Render a section with a title."""
-    return html("<section><h2>{title}</h2>{parts}</section>", title=title, parts=joined(parts))
+    return html("<section><h2>{title}</h2>{parts}</section>", title=title, parts=join_html(parts))
 
 
 def fold(title: str, *parts: Html) -> Html:
     """Render a collapsed section, which opens when its title is clicked."""
-    return html("<details><summary>{title}</summary>{parts}</details>", title=title, parts=joined(parts))
+    return html("<details><summary>{title}</summary>{parts}</details>", title=title, parts=join_html(parts))
 
 
 def notes(lines: Iterable[str]) -> list[Html]:
@@ -120,10 +120,10 @@ def warnings(lines: Iterable[str]) -> list[Html]:
 
 def as_list(lines: Sequence[str]) -> Html:
     """Render lines as a bulleted list."""
-    return html("<ul>{lines}</ul>", lines=joined(html("<li>{line}</li>", line=line) for line in lines))
+    return html("<ul>{lines}</ul>", lines=join_html(html("<li>{line}</li>", line=line) for line in lines))
 
 
-def trouble(facts: Mapping[str, Any], damaged: Sequence[str]) -> list[Html]:
+def render_failures(facts: Mapping[str, Any], damaged: Sequence[str]) -> list[Html]:
     """Return the sections on failed cells and skipped files, which stand before any result."""
     failures = [f"{failure['label']}: {failure['cause']}" for failure in facts["failures"]]
     titled = {"Failures": failures, "Skipped, damaged": damaged}
@@ -134,7 +134,7 @@ def trouble(facts: Mapping[str, Any], damaged: Sequence[str]) -> list[Html]:
     ]
 
 
-def images(figures: Mapping[str, str], lacking: Sequence[str]) -> list[Html]:
+def render_figures(figures: Mapping[str, str], lacking: Sequence[str]) -> list[Html]:
     """Embed SVG figures as images, which isolates their scripts and styles, and add notes below."""
     parts = []
     lines = list(lacking)

@@ -9,22 +9,22 @@ import numpy as np
 import pandas as pd
 
 from ...errors import BadParameter, NotLogged
-from ...text.comparisons import sequential_note, who_won
-from ...text.html import Html, html, joined
+from ...text.comparisons import describe_winners, sequential_note
+from ...text.html import Html, html, join_html
 from ...text.numbers import number
 from ...text.wording import count
 from ..results.cells import by_environment, expand_instances, name_units
-from ..results.grouping import grouped
-from ..results.identification import answer_tables, answering
+from ..results.grouping import group_by
+from ..results.identification import answer_tables, select_best_arm_cells
 from ..results.log import Log
 from ..results.pairs import MANY_PAIRS
-from ..results.several_runs import facts_together
-from ..results.tables import environment_notes, too_good
+from ..results.several_runs import combine_run_metadata
+from ..results.tables import environment_notes, note_zero_regret
 from ..statistics.comparison import LARGER_IS_BETTER, Comparison
 from .about import describe_agents, describe_environment, describe_runs, render_primer
-from .again import again, again_each
+from .again import render_joint_reproduction, render_reproduction
 from .charts import MOST_AGENTS, chart_data
-from .document import as_list, document, header, images, notes, section, trouble
+from .document import as_list, document, header, notes, render_failures, render_figures, section
 from .tables import comparison_matrix, result_table, table
 
 EXPLAINED = (
@@ -53,25 +53,27 @@ def build_page(
     if len(runs) > 1:
         logged = expand_instances(opened.cells)
         finished = all(opened.curve(cell, "reward").replications == cell.replications for cell in logged)
-        facts = facts_together(runs, finished=finished)
+        facts = combine_run_metadata(runs, finished=finished)
 
     data = chart_data(drawn)
     summary = _extend_summary(opened, summary)
-    stopped = summary["cell"].isin([cell.cell for cell in answering(opened)])  # best-arm agents have their own table
+    stopped = summary["cell"].isin(
+        [cell.cell for cell in select_best_arm_cells(opened)]
+    )  # best-arm agents have their own table
     results = _render_best_arm_tables(opened) if stopped.any() else []
     results += _render_environments(opened, data, summary, stopped)
     remarks = [
         EXPLAINED.format(units=name_units(opened.cells)),
         *environment_notes(opened.cells),
-        *too_good(summary, opened.cells),
+        *note_zero_regret(summary, opened.cells),
     ]
     if drawn is not opened:
         remarks.append(f"Figures show the best {MOST_AGENTS} agents.")
 
-    figure_parts = images(figures, lacking)
+    figure_parts = render_figures(figures, lacking)
     body = [
         _render_header(opened, facts, [environment["name"] for environment in data["environments"]], summary[~stopped]),
-        *trouble(facts, opened.damaged),  # after the log was read: only then is it known what is damaged
+        *render_failures(facts, opened.damaged),  # after the log was read: only then is it known what is damaged
         *describe_runs(opened.folders),
         render_primer(opened),
         *results,
@@ -81,8 +83,8 @@ def build_page(
     ]
     if figure_parts:
         body.append(section("More figures", *figure_parts))
-    body += again(facts, paths[0]) if len(runs) == 1 else again_each(paths)
-    return document(facts["experiment"]["name"], joined(body, "\n"), data)
+    body += render_reproduction(facts, paths[0]) if len(runs) == 1 else render_joint_reproduction(paths)
+    return document(facts["experiment"]["name"], join_html(body, "\n"), data)
 
 
 def _render_header(
@@ -101,24 +103,26 @@ def _render_header(
     if any(cell.instances for cell in opened.cells):
         problems = f"{count(len(by_environment(logged)), 'instance')} averaged into {problems}"
 
-    links = joined(html('<a href="#environment-{k}">{name}</a>', k=k, name=name) for k, name in enumerate(environments))
+    links = join_html(
+        html('<a href="#environment-{k}">{name}</a>', k=k, name=name) for k, name in enumerate(environments)
+    )
     navigation = Html()
     if len(environments) > 1:
         navigation = html("<nav aria-label=environments>{links}</nav>", links=links)
     top = header(
         facts,
-        who_won(chances, opened.column()),
+        describe_winners(chances, opened.column()),
         f"{count(replications, 'replication')} of {count(horizon, 'round')}, "
         f"{count(len(opened.agent_labels), 'agent')}, {problems}",
         navigation,
         Html("<noscript><p class=warning>The curves need JavaScript; ‘bandits plot’ draws them, too.</p></noscript>"),
     )
-    return joined([top, Html("<div id=tools hidden role=toolbar aria-label='all curves'></div>")], "\n")
+    return join_html([top, Html("<div id=tools hidden role=toolbar aria-label='all curves'></div>")], "\n")
 
 
 def _render_skipped_pairs(facts: Mapping[str, Any]) -> list[Html]:
     """Return the section on pairs that cannot play, grouped by agent and reason."""
-    groups = grouped(facts["left_out"], lambda pair: (pair["agent"], pair["reason"]))
+    groups = group_by(facts["left_out"], lambda pair: (pair["agent"], pair["reason"]))
     lines = [
         f"{agent} on {', '.join(pair['environment'] for pair in pairs)}: {reason}"
         for (agent, reason), pairs in groups.items()
@@ -140,7 +144,7 @@ def _render_environments(
     opened: Log, data: Mapping[str, Any], summary: pd.DataFrame, stopped: pd.Series[bool]
 ) -> list[Html]:
     column = opened.column()
-    pairs = grouped(_compare_agents(opened), lambda pair: pair.environment)
+    pairs = group_by(_compare_agents(opened), lambda pair: pair.environment)
     cells = by_environment(opened.cells)
     parts = []
     for k, environment in enumerate(data["environments"]):

@@ -6,12 +6,12 @@ import shlex
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ...text.html import Html, html, joined
+from ...text.html import Html, html, join_html
 from ...text.numbers import number
 from ..results.trial_log import NeuralLog
-from ..results.trials.front import front_lines, front_note, front_table, scored_trials
-from ..results.trials.search import Ranked, ranking, ranking_table, selection_note, winner_lines
-from .document import fold, header, notes, section, trouble
+from ..results.trials.front import describe_front, front_note, front_table, score_trials
+from ..results.trials.search import Ranked, describe_winner, rank_trials, ranking_table, selection_note
+from .document import fold, header, notes, render_failures, section
 from .tables import facts_table, table
 
 TOP = 10  # trials in the table that is not folded
@@ -19,15 +19,18 @@ TOP = 10  # trials in the table that is not folded
 
 def render_search_result(opened: NeuralLog, facts: Mapping[str, Any], size: str, figures: Sequence[Html]) -> list[Html]:
     """Render the header, best trial, figures and ranking."""
-    trials = ranking(opened)
-    settings, value = winner_lines(opened, trials)
+    trials = rank_trials(opened)
+    settings, value = describe_winner(opened, trials)
     heads, rows = ranking_table(opened, trials)
     numbered = [(str(rank), row) for rank, row in enumerate(rows, 1)]
     tables = [table(["#", *heads], numbered[:TOP])]
     if len(rows) > TOP:
         tables.append(fold(f"The other {len(rows) - TOP:,}", table(["#", *heads], numbered[TOP:])))
 
-    parts = [header(facts, settings, size, html("<p>{value}</p>", value=value)), *trouble(facts, opened.damaged)]
+    parts = [
+        header(facts, settings, size, html("<p>{value}</p>", value=value)),
+        *render_failures(facts, opened.damaged),
+    ]
     if trials and trials[0].is_best:
         parts.append(_render_best_trial(opened, trials[0]))
     return [*parts, *figures, section("Ranking", *tables)]
@@ -35,9 +38,9 @@ def render_search_result(opened: NeuralLog, facts: Mapping[str, Any], size: str,
 
 def render_front_result(opened: NeuralLog, facts: Mapping[str, Any], size: str, figures: Sequence[Html]) -> list[Html]:
     """Render the header, figures and Pareto front of a multi-objective search. Other trials are collapsed."""
-    trials = scored_trials(opened)
+    trials = score_trials(opened)
     front = [trial for trial in trials if trial.front]
-    title, spent = front_lines(opened, trials)
+    title, spent = describe_front(opened, trials)
     heads, rows = front_table(opened, trials)
     numbered = [(first, remaining) for first, *remaining in rows]
 
@@ -50,7 +53,7 @@ def render_front_result(opened: NeuralLog, facts: Mapping[str, Any], size: str, 
     if others := numbered[len(front) :]:
         parts.append(fold(f"The other {len(others):,}", table(heads, others)))
 
-    top = [header(facts, title, size, html("<p>{spent}</p>", spent=spent)), *trouble(facts, opened.damaged)]
+    top = [header(facts, title, size, html("<p>{spent}</p>", spent=spent)), *render_failures(facts, opened.damaged)]
     return [*top, *figures, section("Pareto front", *parts)]
 
 
@@ -66,4 +69,4 @@ def _render_best_trial(opened: NeuralLog, best: Ranked) -> Html:
     ):
         lines.append(("other parameters", remaining))
     note = opened.search.get("note") or selection_note(best)
-    return section("Best trial", joined([facts_table(lines), *notes([note])]))
+    return section("Best trial", join_html([facts_table(lines), *notes([note])]))

@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from ...text.html import Html, html, joined
+from ...text.html import Html, html, join_html
 from ...text.numbers import interval, number, percent
 from ..results.tables import format_share_of_uniform, format_worst_learner
 from ..statistics.comparison import LARGER_IS_BETTER, Comparison, cost_sign
@@ -20,12 +20,12 @@ def table(heads: Iterable[str], rows: Iterable[tuple[str, Iterable[Any]]], kind:
     return html(
         "<div class=wide><table class='{kind}'><thead><tr>{heads}</tr></thead><tbody>{body}</tbody></table></div>",
         kind=kind,
-        heads=joined(html("<th scope=col>{head}</th>", head=head) for head in heads),
-        body=joined(
+        heads=join_html(html("<th scope=col>{head}</th>", head=head) for head in heads),
+        body=join_html(
             html(
                 "<tr><th scope=row>{name}</th>{cells}</tr>",
                 name=name,
-                cells=joined(html("<td>{cell}</td>", cell=cell) for cell in cells),
+                cells=join_html(html("<td>{cell}</td>", cell=cell) for cell in cells),
             )
             for name, cells in rows
         ),
@@ -98,10 +98,10 @@ def comparison_matrix(pairs: Sequence[Comparison], order: Sequence[str]) -> Html
         "<span class=open>(±)</span> not separated; pairs separated: {separated} of {all}, at alpha = "
         "{alpha} (t tests, Holm's correction over these pairs).</p>"
         "<details><summary>Comparisons in words ({all})</summary><ol class=lines>{lines}</ol></details></div>",
-        heads=joined(
+        heads=join_html(
             html('<th scope=col title="{agent}">{j}</th>', agent=agent, j=j) for j, agent in enumerate(order, 1)
         ),
-        body=joined(_render_matrix_rows(pairs, order)),
+        body=join_html(_render_matrix_rows(pairs, order)),
         what=pairs[0].column,
         better=better,
         worse=worse,
@@ -114,7 +114,7 @@ def comparison_matrix(pairs: Sequence[Comparison], order: Sequence[str]) -> Html
 
 
 def _render_sentences(pairs: Sequence[Comparison]) -> Html:
-    return joined(html("<li>{line}</li>", line=pair.line) for pair in pairs)
+    return join_html(html("<li>{line}</li>", line=pair.line) for pair in pairs)
 
 
 def _render_matrix_rows(pairs: Sequence[Comparison], order: Sequence[str]) -> Iterable[Html]:
@@ -129,7 +129,7 @@ def _render_matrix_rows(pairs: Sequence[Comparison], order: Sequence[str]) -> It
             )
 
     for i, agent in enumerate(order):
-        row = joined(cells.get((i, j), Html("<td class=self></td>")) for j in range(len(order)))
+        row = join_html(cells.get((i, j), Html("<td class=self></td>")) for j in range(len(order)))
         yield html("<tr><th scope=row>{n} {agent}</th>{row}</tr>", n=i + 1, agent=agent, row=row)
 
 
@@ -143,7 +143,7 @@ def _get_signs(pair: Comparison) -> tuple[str, str]:
 def facts_table(facts: Mapping[str, Any] | Iterable[tuple[str, Any]]) -> Html:
     """Render a table with one name and value in each row."""
     pairs = facts.items() if isinstance(facts, Mapping) else facts
-    rows = joined(html("<tr><th scope=row>{k}</th><td>{v}</td></tr>", k=k, v=v) for k, v in pairs)
+    rows = join_html(html("<tr><th scope=row>{k}</th><td>{v}</td></tr>", k=k, v=v) for k, v in pairs)
     return html("<div class=wide><table class=facts><tbody>{rows}</tbody></table></div>", rows=rows)
 
 

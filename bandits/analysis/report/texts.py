@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ...text.html import Html, html, joined
+from ...text.html import Html, html, join_html
 from ...text.numbers import count_text
 from ..results.trial_log import NeuralLog
-from ..results.trials.claims import by_task, representatives
+from ..results.trials.claims import choose_representatives, group_by_task
 
 Text = Sequence[tuple[str, float]]
 
@@ -16,25 +16,25 @@ MOST = 3  # texts of each method
 EXPLAINED = "Texts that each method wrote. Words on a strong ground came first, those on a pale one last:"
 
 
-def written_texts(opened: NeuralLog) -> list[Html]:
+def render_texts(opened: NeuralLog) -> list[Html]:
     """Render some texts of each method's best variant. Return no section if no trial saved a text."""
     parts = []
-    for variants in by_task(opened.variants()):
+    for variants in group_by_task(opened.variants()):
         written = [
-            html("<dt>{method}</dt><dd>{texts}</dd>", method=method, texts=joined(map(_render_text, texts)))
-            for method, variant in representatives(opened, variants).items()
+            html("<dt>{method}</dt><dd>{texts}</dd>", method=method, texts=join_html(map(_render_text, texts)))
+            for method, variant in choose_representatives(opened, variants).items()
             if (texts := _take_first_texts(opened.texts(variant.first)))
         ]
         if written:
             parts.append(
-                html("<h3>{task}</h3><dl class=texts>{written}</dl>", task=variants[0].task, written=joined(written))
+                html("<h3>{task}</h3><dl class=texts>{written}</dl>", task=variants[0].task, written=join_html(written))
             )
 
     if not parts:
         return []
-    legend = joined(html("<span class=w{shade}>{name}</span>", shade=i, name=i + 1) for i in range(SHADES))
+    legend = join_html(html("<span class=w{shade}>{name}</span>", shade=i, name=i + 1) for i in range(SHADES))
     explained = html("<p class=note>{line} <span class=legend>{legend}</span></p>", line=EXPLAINED, legend=legend)
-    return [html("<section><h2>Texts</h2>{explained}{parts}</section>", explained=explained, parts=joined(parts))]
+    return [html("<section><h2>Texts</h2>{explained}{parts}</section>", explained=explained, parts=join_html(parts))]
 
 
 def _take_first_texts(saved: Mapping[str, Mapping[int, Text]]) -> list[Text]:
@@ -54,4 +54,4 @@ def _render_text(text: Text) -> Html:
             shade = min(int(SHADES * (step - first) / (last - first)), SHADES - 1)
         span = "<span class=w{shade} title='{came}'>{word}</span>"
         words.append(html(span, shade=shade, came=count_text(step), word=word))
-    return html("<p>{words}</p>", words=joined(words))
+    return html("<p>{words}</p>", words=join_html(words))

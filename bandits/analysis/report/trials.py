@@ -7,20 +7,20 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ...errors import DamagedPart, NotLogged
-from ...text.html import Html, html, joined
+from ...text.html import Html, html, join_html
 from ...text.labels import add_prefix
-from ...text.numbers import CROSSED_NOTE, count_text, interval, interval_note, number, p_value, with_error
+from ...text.numbers import CROSSED_NOTE, count_text, format_with_interval, interval, interval_note, number, p_value
 from ...text.wording import count
 from ..results.trial_log import NeuralLog
-from ..results.trials.claims import Outcome, in_one_sentence, is_against_all, outcomes_of
-from ..results.trials.summaries import ranked
+from ..results.trials.claims import Outcome, evaluate_claim, is_against_all, summarise_outcomes
+from ..results.trials.summaries import rank_metrics
 from ..statistics.comparison import Comparison, Gain, gains_over, reference_of
 from .about import describe_runs
-from .again import again
-from .document import as_list, document, fold, header, images, notes, section, trouble
+from .again import render_reproduction
+from .document import as_list, document, fold, header, notes, render_failures, render_figures, section
 from .search import render_front_result, render_search_result
 from .tables import facts_table, table
-from .texts import written_texts
+from .texts import render_texts
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -86,16 +86,16 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, fi
         figures: SVG by kind of figure.
     """
     comparisons = _compare_variants(opened)
-    outcomes = outcomes_of(opened, comparisons)
+    outcomes = evaluate_claim(opened, comparisons)
     if opened.objectives:
         top = render_front_result(opened, facts, _describe_size(facts), _render_figure_kinds(figures, OPEN))
     elif opened.search:
         top = render_search_result(opened, facts, _describe_size(facts), _render_figure_kinds(figures, OPEN))
     else:
-        answer = f"{in_one_sentence(outcomes)}." if outcomes else NO_ANSWER
+        answer = f"{summarise_outcomes(outcomes)}." if outcomes else NO_ANSWER
         top = [
             header(facts, answer, _describe_size(facts)),
-            *trouble(facts, opened.damaged),
+            *render_failures(facts, opened.damaged),
             *describe_runs(opened.folders),
             _render_claim(facts["experiment"].get("claim"), outcomes),
             *_render_figure_kinds(figures, OPEN),
@@ -106,7 +106,7 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, fi
         title += " of the trials that were not stopped"
     body = [
         *top,
-        *written_texts(opened),
+        *render_texts(opened),
         section(
             title,
             *_render_metric_sections(opened, comparisons),
@@ -116,8 +116,8 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, fi
     ]
     if facts.get("notes"):
         body.append(section("Notes", as_list(facts["notes"])))
-    body += again(facts, path)
-    return document(facts["experiment"]["name"], joined(body, "\n"), {})
+    body += render_reproduction(facts, path)
+    return document(facts["experiment"]["name"], join_html(body, "\n"), {})
 
 
 def _render_claim(claim: str | None, outcomes: Sequence[Outcome]) -> Html:
@@ -130,7 +130,7 @@ def _render_claim(claim: str | None, outcomes: Sequence[Outcome]) -> Html:
     if len(outcomes) > 1:
         title = "Pair by pair" if is_against_all(outcomes) else "Task by task"
         parts.append(fold(title, as_list([add_prefix(outcome.task, outcome.line) for outcome in outcomes])))
-    return html("<section>{parts}</section>", parts=joined(parts))
+    return html("<section>{parts}</section>", parts=join_html(parts))
 
 
 def _render_figure_kinds(figures: Mapping[str, str], kinds: Sequence[str]) -> list[Html]:
@@ -138,7 +138,7 @@ def _render_figure_kinds(figures: Mapping[str, str], kinds: Sequence[str]) -> li
     parts = []
     for kind in kinds:
         if kind in figures:
-            drawn = joined(images({kind: figures[kind]}, [FIGURES[kind]]))
+            drawn = join_html(render_figures({kind: figures[kind]}, [FIGURES[kind]]))
             if kind not in OPEN:
                 drawn = fold(kind.replace("-", " ").capitalize(), drawn)
             parts.append(drawn)
@@ -157,7 +157,7 @@ def _render_metric_sections(opened: NeuralLog, comparisons: Sequence[Comparison]
     metrics = summary[~summary["count"].astype(bool)]
     folds = []
     constant_metrics = []  # metrics that are equal for all trials of a task
-    for metric in ranked(opened, opened.variants()):
+    for metric in rank_metrics(opened, opened.variants()):
         metric_rows = metrics[metrics["metric"] == metric]
         if len(metric_rows) > 1 and metric_rows.groupby("task")["mean"].nunique().max() <= 1:
             ends = metric_rows["mean"].min(), metric_rows["mean"].max()
@@ -220,7 +220,7 @@ def _render_metric_table(task: str, rows: pd.DataFrame, names: Mapping[str, str]
 def _format_gain(gain: Gain | None) -> list[str]:
     if gain is None:
         return ["reference", "", ""]
-    mean, low, high = with_error(gain.mean, gain.low, gain.high)
+    mean, low, high = format_with_interval(gain.mean, gain.low, gain.high)
     p = "-"
     if not math.isnan(gain.p):
         p = p_value(gain.p).removeprefix("p = ").removeprefix("p ")

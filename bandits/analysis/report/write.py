@@ -12,7 +12,7 @@ from ..plots.draw import SINGLE_INSTANCE_KINDS
 from ..results.cells import by_environment
 from ..results.log import Log, load
 from ..results.trial_log import NeuralLog
-from .charts import leaders
+from .charts import select_best_agents
 from .page import build_page
 from .trials import build_neural_page, neural_figures
 
@@ -32,10 +32,10 @@ def write_report(place: str | Path | Sequence[str | Path], *, skip_damaged: bool
         RunFolderError: There is no such run.
         StoreError: The run folder cannot be written to.
     """
-    return write_report_of(load(place, skip_damaged=skip_damaged), place)
+    return write_log_report(load(place, skip_damaged=skip_damaged), place)
 
 
-def write_report_of(opened: Log | NeuralLog, place: str | Path | Sequence[str | Path], *, over: str = "auto") -> str:
+def write_log_report(opened: Log | NeuralLog, place: str | Path | Sequence[str | Path], *, over: str = "auto") -> str:
     """Write the report of a log that was opened from ``place``, averaged as by `Log.over`: see `write_report`."""
     folder, *others = opened.folders
     if isinstance(opened, NeuralLog):
@@ -50,7 +50,7 @@ def write_report_of(opened: Log | NeuralLog, place: str | Path | Sequence[str | 
         _check_rounds(opened)
         opened = opened._view(over, None)
         summary = opened.summary(column=opened.column())
-        drawn = leaders(opened, summary)
+        drawn = select_best_agents(opened, summary)
         figures, omissions = _draw_static_figures(drawn)
         page = build_page(opened, summary, drawn, figures, omissions)
 

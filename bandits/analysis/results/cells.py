@@ -17,9 +17,9 @@ from ...errors import BadParameter, did_you_mean
 from ...protocol import Bound, IntArray
 from ...simulation.values import read_call
 from ...text.labels import read_label, split
-from ...text.wording import count, some
+from ...text.wording import count, join_first_names
 from ..statistics.comparison import LARGER_IS_BETTER, SMALLER_IS_BETTER, cost_sign
-from .grouping import grouped
+from .grouping import group_by
 from .trials.variants import READINGS
 
 __all__ = ["CellInfo", "Source", "by_environment", "choose", "contradictions", "read_facts", "seconds_each", "varied"]
@@ -282,7 +282,7 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
 
 def _show_versions(cells: list[CellInfo], kind: str) -> list[CellInfo]:
     """Add ``version`` to the parameters of each agent or environment that plays one setting in several versions."""
-    by_name = grouped(cells, lambda cell: cell.name_of(kind))
+    by_name = group_by(cells, lambda cell: cell.name_of(kind))
     compared = {name for name, group in by_name.items() if _compares_versions(group, kind)}
 
     def show(cell: CellInfo) -> CellInfo:
@@ -301,7 +301,7 @@ def _get_version(cell: CellInfo, kind: str) -> int | None:
 def _compares_versions(cells: Sequence[CellInfo], kind: str) -> bool:
     if len({_get_version(cell, kind) for cell in cells} - {None}) < 2:
         return False
-    settings = grouped(cells, lambda cell: json.dumps(cell.parameters_of(kind), sort_keys=True)).values()
+    settings = group_by(cells, lambda cell: json.dumps(cell.parameters_of(kind), sort_keys=True)).values()
     return any(len({_get_version(cell, kind) for cell in group}) > 1 for group in settings)
 
 
@@ -388,7 +388,7 @@ def choose(
 
 def by_environment(cells: Sequence[CellInfo]) -> dict[str, list[CellInfo]]:
     """Return the cells of each environment, in order."""
-    return grouped(cells, lambda facts: facts.environment)
+    return group_by(cells, lambda facts: facts.environment)
 
 
 def name_units(cells: Iterable[CellInfo], n: int | None = None) -> str:
@@ -406,7 +406,7 @@ def name_kind(cells: Iterable[CellInfo], kind: str) -> str:
 
 def name_quantities(cells: Iterable[CellInfo], column: str) -> str:
     """Name what some cells show, for a caption: "simple regret", or "loss and accuracy"."""
-    return some(list(dict.fromkeys(facts.name_quantity(column) for facts in cells)), "and")
+    return join_first_names(list(dict.fromkeys(facts.name_quantity(column) for facts in cells)), "and")
 
 
 def name_clock(cells: Iterable[CellInfo], at: int | None) -> str:

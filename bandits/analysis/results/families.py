@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from ...errors import BadParameter, did_you_mean
 from ...text.labels import as_call, format_values
 from .cells import CellInfo, name_kind, varied
-from .grouping import grouped
+from .grouping import group_by
 from .records import Records
 
 if TYPE_CHECKING:
@@ -162,14 +162,14 @@ def arrange_sweep(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], R
     return names, rows
 
 
-def shown_value(value: Any) -> str:
+def format_value(value: Any) -> str:
     """Format a parameter's value for a label."""
     return format_values([value])[0]
 
 
 def _merge_joint_sweeps(points: Sequence[Point]) -> list[Point]:
     """Put an agent whose parameters change with the environment's value, as in a joint sweep, on one curve."""
-    groups = grouped(points, lambda point: (point.panel, point.facts.agent_name))
+    groups = group_by(points, lambda point: (point.panel, point.facts.agent_name))
     curve_labels = {}
     for (panel, agent), members in groups.items():
         curves = [point.curve for point in members]
@@ -181,7 +181,7 @@ def _merge_joint_sweeps(points: Sequence[Point]) -> list[Point]:
 
 def _collect_family_values(points: Sequence[Point], kind: str) -> dict[str, set[str]]:
     """Return the distinct values of the parameter within each family, as JSON."""
-    groups = grouped((point for point in points if point.value is not None), lambda point: point.family(kind))
+    groups = group_by((point for point in points if point.value is not None), lambda point: point.family(kind))
     return {family: {json.dumps(point.value) for point in members} for family, members in groups.items()}
 
 
@@ -237,7 +237,7 @@ def _resolve_parameter(cells: Sequence[CellInfo], target: str) -> tuple[str, str
 def _build_points(cells: Sequence[CellInfo], kind: str, owner: str, parameter: str) -> list[Point]:
     """Assign each cell its panel, its curve and its value of the parameter."""
     labels: dict[str, str] = {}
-    for name, namesakes in grouped(cells, lambda facts: facts.name_of(kind)).items():
+    for name, namesakes in group_by(cells, lambda facts: facts.name_of(kind)).items():
         if owner in ("", name):
             labels |= _label_families(namesakes, kind, parameter)
 
@@ -273,7 +273,7 @@ def _label_families(namesakes: Sequence[CellInfo], kind: str, parameter: str) ->
             if name in settings[cell]:
                 differences[cell].append(f"{name}={text}")
 
-    members = grouped(namesakes, lambda facts: tuple(differences[facts.cell]))
+    members = group_by(namesakes, lambda facts: tuple(differences[facts.cell]))
     name = namesakes[0].name_of(kind)
     titles = {
         key: _find_shared_title([getattr(facts, kind) for facts in group], name) for key, group in members.items()

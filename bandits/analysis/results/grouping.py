@@ -9,7 +9,7 @@ Item = TypeVar("Item")
 Key = TypeVar("Key")
 
 
-def grouped(items: Iterable[Item], key: Callable[[Item], Key]) -> dict[Key, list[Item]]:
+def group_by(items: Iterable[Item], key: Callable[[Item], Key]) -> dict[Key, list[Item]]:
     """Group items by key, in order of first appearance. Unlike `itertools.groupby`, this needs no sorting."""
     groups: dict[Key, list[Item]] = {}
     for item in items:

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
 
-def answering(log: Records, cells: Sequence[CellInfo] | None = None) -> list[CellInfo]:
+def select_best_arm_cells(log: Records, cells: Sequence[CellInfo] | None = None) -> list[CellInfo]:
     """Return the cells whose agents recommend an arm, among the given cells or all."""
     if cells is None:
         cells = log.cells
@@ -46,7 +46,7 @@ def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.Data
 
     rows = []
     averaged = any(facts.instances for facts in log.cells)
-    for facts in answering(log):
+    for facts in select_best_arm_cells(log):
         t = facts.checkpoint(at)
         samples = log.margins(facts, "samples", t).estimate_mean(level)
         rows.append(

@@ -19,8 +19,8 @@ from ...errors import BadParameter, did_you_mean
 from ...protocol import Bound
 from ...text.labels import as_call, drop_settings
 from .cells import CellInfo, by_environment
-from .families import shown_value
-from .grouping import grouped
+from .families import format_value
+from .grouping import group_by
 
 Value = TypeVar("Value")
 
@@ -83,7 +83,7 @@ def _group_families(environments: Iterable[CellInfo], parameters: Collection[str
         others = {name: value for name, value in facts.settings_of("environment").items() if name not in parameters}
         return facts.environment_name, json.dumps(others, sort_keys=True)
 
-    return [family for family in grouped(environments, make_key).values() if len(family) > 1]
+    return [family for family in group_by(environments, make_key).values() if len(family) > 1]
 
 
 def _list_differing(environments: Sequence[CellInfo]) -> list[str]:
@@ -97,7 +97,7 @@ def _find_named_families(cells: Sequence[CellInfo], targets: Sequence[str]) -> l
     """Group environments into families over named parameters: ``draw``, ``environment.draw``, and so on."""
     if any(facts.instances for facts in cells):
         raise BadParameter("this log is averaged already: name all parameters at once, as in over('draw', 'density')")
-    kinds = grouped(_list_environments(cells), lambda facts: facts.environment_name)
+    kinds = group_by(_list_environments(cells), lambda facts: facts.environment_name)
     varying = list(dict.fromkeys(name for namesakes in kinds.values() for name in _list_differing(namesakes)))
     choices = f"Environments differ in: {', '.join(varying) or 'nothing'}."
     if not targets:
@@ -136,7 +136,7 @@ def _find_named_families(cells: Sequence[CellInfo], targets: Sequence[str]) -> l
 def _detect_families(cells: Sequence[CellInfo]) -> list[list[CellInfo]]:
     """Detect large families, whose instances differ in an index such as ``draw``, or else in lists of one shape."""
     families = []
-    for namesakes in grouped(_list_environments(cells), lambda facts: facts.environment_name).values():
+    for namesakes in group_by(_list_environments(cells), lambda facts: facts.environment_name).values():
         differing = _list_differing(namesakes)
         indices = [name for name in differing if _is_index(name, namesakes)]
         if indices:
@@ -199,7 +199,7 @@ def _label_families(families: Sequence[Sequence[CellInfo]], taken: Collection[st
             averaged_names = _list_differing(family)
             others = [other[0] for other in families if other[0].environment_name == first.environment_name]
             distinguishing = [name for name in _list_differing(others) if name not in averaged_names]
-            settings = [f"{name}={shown_value(first.settings_of('environment').get(name))}" for name in distinguishing]
+            settings = [f"{name}={format_value(first.settings_of('environment').get(name))}" for name in distinguishing]
             label = as_call(label.partition("(")[0].strip(), settings)
         if label in taken or label in distinct.values():
             label = f"{first.environment} and {len(family) - 1} more"
@@ -224,7 +224,7 @@ def _average_family(label: str, family: Sequence[Sequence[CellInfo]]) -> list[Ce
     firsts = [group[0] for group in family]
     differing = _list_differing(firsts)
     indices = [name for name in differing if _is_index(name, firsts)]
-    draws = grouped(
+    draws = group_by(
         family, lambda group: json.dumps([group[0].settings_of("environment").get(name) for name in indices])
     )
     if 1 < len(draws) < len(family):  # one draw under several settings is one instance, not several independent ones

@@ -30,9 +30,9 @@ import pyarrow.compute as pc
 
 from ...errors import BadParameter, BanditsError, NotLogged, RunFolderError, in_one_line
 from ...io.store.run_folder import warn_of_failures
-from ...io.store.run_notes import run_notes
+from ...io.store.run_notes import list_run_notes
 from ...io.store.run_view import RunView
-from ...text.html import html, joined
+from ...text.html import html, join_html
 from ...text.tables import TextTable
 from ...text.wording import count
 from . import families, identification, pairs, results_table, summaries
@@ -98,12 +98,12 @@ class Log(LogView):
                 figure: Any = self.plot()
                 picture = base64.b64encode(figure._repr_png_()).decode()
                 parts.append(html('<img alt="mean regret" src="data:image/png;base64,{picture}">', picture=picture))
-        return joined(parts, "\n")
+        return join_html(parts, "\n")
 
     def _head(self) -> list[str]:
         paths = ", ".join(folder.place for folder in self.folders) or "memory"
         failed = [f"  failed: {label}, {cause}" for label, cause in self.failures.values()]
-        notes = [line for folder in self.folders for line in run_notes(folder)]
+        notes = [line for folder in self.folders for line in list_run_notes(folder)]
         return [f"Log of {count(len(self.cells), 'cell')} in {paths}", *failed, *notes]
 
     def _glance(self) -> tuple[list[TextTable], list[str]]:

@@ -18,11 +18,11 @@ from ..statistics.comparison import Comparison, Sample, compare_samples, cost_si
 from ..statistics.crossed import Margins
 from ..statistics.intervals import cap_by_p_values, chance_of_least_mean, share_best
 from ..statistics.sequential import judge
-from ..statistics.significance import gaps, shared
+from ..statistics.significance import find_common_indices, gaps
 from .cells import CellInfo, by_environment, read_facts
-from .identification import answering
+from .identification import select_best_arm_cells
 from .records import REWARDS, Records
-from .summaries import SENT, frame, why_uncounted
+from .summaries import SENT, explain_uncounted_messages, frame
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -97,7 +97,7 @@ def comparisons(
         requirement = "two agents" if single_agent else "two agents with finished replications"
         if not all(log.logs(facts, column) for facts in log.cells):
             requirement = f"two agents whose logs have '{column}'"
-        elif not single_agent and answering(log):
+        elif not single_agent and select_best_arm_cells(log):
             requirement = "two agents that play to the end; compare those that stop with --column samples"
         if not (single_agent or finished):
             raise NotLogged(log.why_empty())
@@ -255,9 +255,11 @@ def _select_comparable(log: Records, cells: list[CellInfo], column: str) -> list
     share rewards outside the network, which need no messages.
     """
     if column in SENT:
-        comparable = [facts for facts in cells if why_uncounted(facts, log.values(facts, column)[1]) is None]
+        comparable = [
+            facts for facts in cells if explain_uncounted_messages(facts, log.values(facts, column)[1]) is None
+        ]
     elif column in ("regret", *REWARDS):
-        stops = {facts.cell for facts in answering(log, cells)}
+        stops = {facts.cell for facts in select_best_arm_cells(log, cells)}
         comparable = [facts for facts in cells if facts.cell not in stops]
     else:
         comparable = cells
@@ -282,8 +284,10 @@ def common_values(log: Records, cells: Sequence[CellInfo], column: str, t: int) 
         columns.append(read(facts, column, t))
     common = columns[0][0]
     for replications, _ in columns[1:]:
-        common = common[shared(common, replications)[0]]
-    return common, np.column_stack([values[shared(replications, common)[0]] for replications, values in columns])
+        common = common[find_common_indices(common, replications)[0]]
+    return common, np.column_stack(
+        [values[find_common_indices(replications, common)[0]] for replications, values in columns]
+    )
 
 
 def _find_common_round(cells: Sequence[CellInfo], at: int | None) -> int:

@@ -14,7 +14,7 @@ import pyarrow as pa
 
 from ...errors import DamagedPart, NotLogged, RunFolderError
 from ...io.store.outline import Outline
-from ...io.store.parts import LATER_COLUMNS, Part, flat
+from ...io.store.parts import LATER_COLUMNS, Part, flatten_column
 from ...io.store.run_folder import RunFolder
 from ...numerics.arrays import FloatArray, IntArray
 from ...simulation.instances import BOUND_COLUMN
@@ -228,7 +228,7 @@ class Reader:
         if (table := self._tables.get(facts.cell)) is not None:
             if missing := [name for name in columns or () if name not in table.column_names]:
                 raise NotLogged(f"the log has no column '{missing[0]}', it has {', '.join(table.column_names)}")
-            replications = np.unique(flat(table["replication"])).astype(np.int64)
+            replications = np.unique(flatten_column(table["replication"])).astype(np.int64)
             yield replications, table if columns is None else table.select(list(columns))
 
         for source in facts.sources:
@@ -279,7 +279,7 @@ class Reader:
 
         names = ["replication", "reward"]
         tables = [self._read(run, run.unopened_parts(cell)[0], names) for run in (first, folder)]
-        (a, x), (b, y) = ([flat(rows[name]) if rows else np.zeros(0) for name in names] for rows in tables)
+        (a, x), (b, y) = ([flatten_column(rows[name]) if rows else np.zeros(0) for name in names] for rows in tables)
         if not np.allclose(x[np.isin(a, b)], y[np.isin(b, a)]):
             raise RunFolderError(
                 f"{facts.agent} on {facts.environment} has different results in {first.place} and {folder.place} for "
@@ -314,7 +314,7 @@ def _reshape_by_learner(facts: CellInfo, table: pa.Table, replications: int) -> 
     rounds = facts.checkpoints.size
     if table.num_rows != replications * rounds * facts.learners:
         raise RunFolderError(f"cells.parquet and the log of {facts.agent} do not match: see 'bandits verify'")
-    values = flat(table.column(0))
+    values = flatten_column(table.column(0))
     width = []
     if pa.types.is_nested(table.column(0).type):
         width.append(values.size // table.num_rows)

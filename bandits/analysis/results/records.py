@@ -12,7 +12,7 @@ import numpy as np
 
 from ...errors import BadParameter, NotLogged, RunFolderError
 from ...io.store.outline import Outline, last_decades
-from ...io.store.run_folder import RunFolder, why_empty
+from ...io.store.run_folder import RunFolder, explain_empty_runs
 from ...numerics.arrays import FloatArray, IntArray
 from ...protocol import Bound
 from ...simulation.instances import BOUND_COLUMN
@@ -26,10 +26,10 @@ from ..statistics.intervals import (
     quantile_interval,
     quantiles,
 )
-from ..statistics.significance import shared
+from ..statistics.significance import find_common_indices
 from .cells import CellInfo, expand_instances
 from .derived import DERIVED, find_derivation
-from .grouping import grouped
+from .grouping import group_by
 from .one_log import pseudo_values
 from .reader import Reader
 
@@ -141,7 +141,7 @@ class Records:
 
     def by_metric(self) -> list[Records]:
         """Split the log into parts whose environments declare the same metric."""
-        groups = grouped(self.cells, lambda facts: facts.metric).values()
+        groups = group_by(self.cells, lambda facts: facts.metric).values()
         return [Records(cells, self._reader) for cells in groups] or [self]
 
     def logs(self, facts: CellInfo, column: str) -> bool:
@@ -225,7 +225,7 @@ class Records:
         """Return the `evidence`, optionally for some units only, with the noise that instances share."""
         numbers, values = self.evidence(facts, column, at)
         if units is not None:
-            chosen = shared(numbers, np.asarray(units))[0]
+            chosen = find_common_indices(numbers, np.asarray(units))[0]
             numbers, values = numbers[chosen], values[chosen]
 
         total = Margins(values[:0])
@@ -331,7 +331,7 @@ class Records:
     def own_constants(self, facts: CellInfo, numbers: IntArray) -> FloatArray:
         """Return the bound's constant for replications that drew their own instance, (R,); NaN if not logged."""
         logged, values = self.evidence(facts, BOUND_COLUMN, facts.horizon)  # in a run in progress, there may be more
-        in_numbers, in_logged = shared(numbers, logged)
+        in_numbers, in_logged = find_common_indices(numbers, logged)
         constants = np.full(numbers.size, np.nan)
         constants[in_numbers] = values[in_logged]
         return constants
@@ -405,7 +405,7 @@ class Records:
 
     def why_empty(self) -> str:
         """Return the reason why the log has no rows, in one line."""
-        return why_empty(self.folders)
+        return explain_empty_runs(self.folders)
 
 
 def with_mean_bounds(cells: Sequence[CellInfo], reader: Reader) -> list[CellInfo]:

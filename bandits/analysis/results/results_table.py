@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Any
 
 from ...errors import NotLogged
 from ...text import latex
-from ...text.html import html, joined
-from ...text.labels import round_labels, tell_apart
+from ...text.html import html, join_html
+from ...text.labels import round_labels, shorten_labels
 from ...text.markdown import markdown_table, markdown_text
 from ...text.tables import TextTable
 from .cells import CellInfo, by_environment, name_clock, name_kind, name_quantities, name_units
 from .families import Rows, arrange_sweep
-from .grouping import grouped
+from .grouping import group_by
 from .summaries import estimate_column
 from .tables import explain_missing_intervals
 from .views import LogView
@@ -94,7 +94,7 @@ class ResultsTable:
         head = [make_entry(self.kinds[1]), *map(make_entry, self._heads)]
         groups = [
             latex.Group(make_entry(title), [[make_entry(key[1]), *entries[key]] for key in keys])
-            for title, keys in grouped(entries, lambda key: key[0]).items()
+            for title, keys in group_by(entries, lambda key: key[0]).items()
         ]
 
         if not self._grouped and len(latex.choose_layout(head, groups).blocks) > 1:
@@ -113,11 +113,11 @@ class ResultsTable:
 
     def _repr_html_(self) -> str:
         head, body = self._as_text(lambda text: html("<b>{text}</b>", text=text), lambda text: text)
-        rows = [joined(html("<td>{cell}</td>", cell=cell) for cell in row) for row in body]
+        rows = [join_html(html("<td>{cell}</td>", cell=cell) for cell in row) for row in body]
         return html(
             "<table><thead><tr>{heads}</tr></thead><tbody>{rows}</tbody></table><p><small>{caption}</small></p>",
-            heads=joined(html("<th>{text}</th>", text=text) for text in head),
-            rows=joined(html("<tr>{cells}</tr>", cells=cells) for cells in rows),
+            heads=join_html(html("<th>{text}</th>", text=text) for text in head),
+            rows=join_html(html("<tr>{cells}</tr>", cells=cells) for cells in rows),
             caption=self.caption,
         )
 
@@ -263,7 +263,7 @@ def _describe_crossed_samples(cells: Sequence[CellInfo]) -> str:
 def _arrange_by_environment(cells: Sequence[CellInfo]) -> tuple[list[str], Rows, list[str]]:
     """Arrange cells with a column per environment. Return short headings, rows, and notes on shared parameters."""
     environments = list(by_environment(cells))
-    heads, shared = tell_apart(environments)
+    heads, shared = shorten_labels(environments)
     head_of = dict(zip(environments, heads, strict=True))
     rows: Rows = {}
     for facts in cells:
@@ -276,7 +276,7 @@ def _arrange_by_parameter(cells: Sequence[CellInfo], against: str) -> tuple[list
     values, rows = arrange_sweep(cells, against)
     groups = list(dict.fromkeys(group for group, _ in rows))
     shown = {facts.environment for row in rows.values() for facts in row.values()}
-    titles, lines = tell_apart(groups)
+    titles, lines = shorten_labels(groups)
     if len(groups) == 1:
         titles = [""]
         lines = [f"{name_kind(cells, 'environment').capitalize()}: {groups[0]}."]
@@ -292,7 +292,7 @@ def _find_best_cells(log: LogView, means: Mapping[str, float], column: str, at: 
     pairs = log._compare_with_best(at, column, alpha) if signs else []
     environments = by_environment(log.cells)
     best = set()
-    for environment, group in grouped(pairs, lambda pair: pair.environment).items():
+    for environment, group in group_by(pairs, lambda pair: pair.environment).items():
         compared = {agent for pair in group for agent in (pair.agent, pair.other)}
         cells = [f for f in environments[environment] if f.agent in compared and math.isfinite(means[f.cell])]
         if not cells or cells[0].cell not in signs:

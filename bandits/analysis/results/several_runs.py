@@ -17,9 +17,9 @@ from typing import Any
 import numpy as np
 
 from ...errors import RunFolderError
-from ...version import _first_with_its_numbers
+from ...version import _find_equivalent_release
 from .cells import CellInfo, Source
-from .grouping import grouped
+from .grouping import group_by
 from .versions import infer_versions
 
 
@@ -41,12 +41,12 @@ def as_one_run(cells: Iterable[CellInfo], runs: Mapping[str, Mapping[str, Any]] 
             return facts.cell
         return setups.get(facts.run, facts.run)
 
-    labelled = _label_environments(joined(infer_versions(list(cells), runs or {}), setup))
-    namesakes = grouped(labelled, lambda facts: (facts.environment, facts.agent))
+    labelled = _label_environments(join_cells(infer_versions(list(cells), runs or {}), setup))
+    namesakes = group_by(labelled, lambda facts: (facts.environment, facts.agent))
     return [_label_agent(facts, namesakes[facts.environment, facts.agent]) for facts in labelled]
 
 
-def joined(cells: Iterable[CellInfo], setup: Callable[[CellInfo], str] = lambda facts: "") -> list[CellInfo]:
+def join_cells(cells: Iterable[CellInfo], setup: Callable[[CellInfo], str] = lambda facts: "") -> list[CellInfo]:
     """Join the cells of several runs: drop repeats, and pool cells that differ only in their seed under the first key.
 
     Args:
@@ -61,7 +61,7 @@ def joined(cells: Iterable[CellInfo], setup: Callable[[CellInfo], str] = lambda 
         first = unique.setdefault(facts.cell, facts)
         _check_parents(first, facts)
         unique[facts.cell] = replace(first, replications=max(first.replications, facts.replications))
-    environments = grouped(unique.values(), lambda facts: facts.environment_identity).values()
+    environments = group_by(unique.values(), lambda facts: facts.environment_identity).values()
     pooled = {facts.cell: facts for group in environments for facts in _pool_seeds(group, setup)}
     return [pooled[key] for key in unique if key in pooled]
 
@@ -78,7 +78,7 @@ def _check_parents(first: CellInfo, second: CellInfo) -> None:
                 )
 
 
-def facts_together(runs: Sequence[Mapping[str, Any]], *, finished: bool) -> dict[str, Any]:
+def combine_run_metadata(runs: Sequence[Mapping[str, Any]], *, finished: bool) -> dict[str, Any]:
     """Combine the run.json of several runs: the entries of the first run, with the failures of all runs.
 
     Args:
@@ -100,9 +100,9 @@ def union(lists: Iterable[Sequence[Any]]) -> list[Any]:
     return list({repr(item): item for items in lists for item in items}.values())
 
 
-def release_of(run: Mapping[str, Any]) -> str | None:
+def find_equivalent_release(run: Mapping[str, Any]) -> str | None:
     """Return the earliest release that gives the same numbers as the release that began a run."""
-    return _first_with_its_numbers(run["versions"].get("bandits"))
+    return _find_equivalent_release(run["versions"].get("bandits"))
 
 
 def plugin_hashes(run: Mapping[str, Any]) -> set[str]:
@@ -114,7 +114,7 @@ def _make_setup_key(run: Mapping[str, Any]) -> str:
     """Return the settings outside cells.parquet that define a cell: options of the run, and the code that played."""
     experiment = run["experiment"]
     options = sorted(experiment.get("extras", ())), bool(experiment.get("shuffle_arms"))
-    return json.dumps([options, release_of(run), sorted(plugin_hashes(run))])
+    return json.dumps([options, find_equivalent_release(run), sorted(plugin_hashes(run))])
 
 
 def _pool_seeds(cells: Sequence[CellInfo], setup: Callable[[CellInfo], str]) -> list[CellInfo]:
@@ -128,12 +128,12 @@ def _pool_seeds(cells: Sequence[CellInfo], setup: Callable[[CellInfo], str]) -> 
         agent = facts.agent_name, json.dumps([facts.agent_parameters, facts.agent_versions], sort_keys=True)
         return agent, facts.checkpoints.tobytes(), facts.block, facts.streams, setup(facts)
 
-    groups = [{facts.seed: facts for facts in group} for group in grouped(cells, identity).values()]
+    groups = [{facts.seed: facts for facts in group} for group in group_by(cells, identity).values()]
     merged = any("+" in facts.seed for facts in cells)  # a merged cell may hold the seed of another run
     if merged or len(groups) == len(cells) or sum(map(len, groups)) < len(cells):
         return list(cells)
 
-    by_seed = grouped(sorted(cells, key=lambda facts: int(facts.seed)), lambda facts: facts.seed)
+    by_seed = group_by(sorted(cells, key=lambda facts: int(facts.seed)), lambda facts: facts.seed)
     sizes = [max(facts.replications for facts in group) for group in by_seed.values()]
     offsets = dict(zip(by_seed, accumulate(sizes, initial=0), strict=False))
     shared = next((seed for seed in by_seed if all(seed in group for group in groups)), "")
@@ -162,7 +162,7 @@ def _pool_cells(by_seed: Mapping[str, CellInfo], offsets: Mapping[str, int], sha
 
 def _label_environments(cells: Sequence[CellInfo]) -> list[CellInfo]:
     """Give equal environments the first run's label, and append the run's name where different ones share a label."""
-    firsts = {key: group[0] for key, group in grouped(cells, lambda facts: facts.environment_identity).items()}
+    firsts = {key: group[0] for key, group in group_by(cells, lambda facts: facts.environment_identity).items()}
     uses = Counter(facts.environment for facts in firsts.values())
     labels = {}
     for key, facts in firsts.items():

@@ -162,7 +162,7 @@ def estimate_column(
     values = log.values(facts, column, t)[1]
     if not (len(values) or log.logs(facts, column)):  # only other cells log the column
         values = np.full(len(log.values(facts, "reward", t)[0]), NAN)
-    elif column in SENT and why_uncounted(facts, values) is not None:
+    elif column in SENT and explain_uncounted_messages(facts, values) is not None:
         values = np.full_like(values, NAN)
     else:
         return values, log.margins(facts, column, t).estimate_mean(level, method)
@@ -336,7 +336,7 @@ def pareto(
     return frame(rows, ["cell", "environment", "agent", "t", "replications", *costs, "efficient"])
 
 
-def why_uncounted(facts: CellInfo, messages: FloatArray) -> str | None:
+def explain_uncounted_messages(facts: CellInfo, messages: FloatArray) -> str | None:
     """Return the reason why an agent's messages do not measure its sharing, for a label; None if they do.
 
     A run records whether its agents share data outside the network. For an older run, the registered agent is

@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 from ...errors import UnknownName
 from ...registry import lookup
-from ...text.html import Html, html, joined
+from ...text.html import Html, html, join_html
 from ...text.labels import add_prefix, round_labels
 from ...text.numbers import interval, number
 from ...text.tables import TextTable
 from ...text.wording import count
 from ..statistics.comparison import cost_sign
 from .cells import CellInfo, expand_instances, name_units
-from .grouping import grouped
-from .identification import answer_tables, answering, answers
+from .grouping import group_by
+from .identification import answer_tables, answers, select_best_arm_cells
 from .records import Records
 from .summaries import summary_rows
 
@@ -36,7 +36,7 @@ def tables_and_notes(log: Records, summary: Summary, column: str) -> tuple[list[
     """Return the tables of a summary, and their notes. Best-arm agents are listed by samples, not by regret."""
     stopped = set()
     if column == "regret":
-        stopped = {facts.cell for facts in answering(log)}
+        stopped = {facts.cell for facts in select_best_arm_cells(log)}
     rows = [row for row in _to_rows(summary) if row["cell"] not in stopped]
     best_arm = answer_tables(answers(log)) if stopped else []
     return [*best_arm, *summary_tables(rows, column)], summary_notes(rows, log.cells)
@@ -58,7 +58,7 @@ def leading_tables(log: Records, at: int | None = None, *, speed: bool = True) -
 
 def summary_tables(summary: Summary, column: str = "regret") -> list[TextTable]:
     """Format a summary as one table for each environment and round, with the best agent first."""
-    groups = grouped(_to_rows(summary), lambda row: (row["environment"], row["t"]))
+    groups = group_by(_to_rows(summary), lambda row: (row["environment"], row["t"]))
     return [_build_environment_table(rows, column) for rows in groups.values()]
 
 
@@ -135,7 +135,7 @@ def summary_notes(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
         line += " The bound is asymptotic: at finite T, regret can be lower."
         if any(facts.bound_varies for facts in cells):
             line += " Its mean can rest on a few instances with tiny gaps: the figure 'constant' shows each."
-    return [line, *environment_notes(cells), *too_good(summary, cells)]
+    return [line, *environment_notes(cells), *note_zero_regret(summary, cells)]
 
 
 def quantity_notes(log: Records) -> list[str]:
@@ -152,7 +152,7 @@ def environment_notes(cells: Sequence[CellInfo]) -> list[str]:
     """
     notes = {facts.environment: facts.note for facts in cells}
     lines = []
-    for note, environments in grouped(notes, notes.get).items():
+    for note, environments in group_by(notes, notes.get).items():
         if not note:
             continue
         owners = "" if len(environments) == len(notes) else ", ".join(environments)
@@ -170,7 +170,7 @@ def explain_missing_intervals(cells: Sequence[CellInfo]) -> list[str]:
     return []
 
 
-def too_good(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
+def note_zero_regret(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
     """Return a warning about agents, other than oracles, that had no regret although a suboptimal arm existed."""
     perfect = {row["cell"] for row in _to_rows(summary) if row.get("regret") == 0 and row["bound"] != 0}
     agents = dict.fromkeys(facts.agent for facts in cells if facts.cell in perfect and not _is_oracle(facts))
@@ -193,9 +193,9 @@ def as_html(table: TextTable) -> Html:
     return html(
         "<p><b>{title}</b></p><table><thead><tr>{heads}</tr></thead><tbody>{rows}</tbody></table>",
         title=table.title,
-        heads=joined(html("<th>{head}</th>", head=head) for head in table.columns),
-        rows=joined(
-            html("<tr>{cells}</tr>", cells=joined(html("<td>{cell}</td>", cell=cell) for cell in row))
+        heads=join_html(html("<th>{head}</th>", head=head) for head in table.columns),
+        rows=join_html(
+            html("<tr>{cells}</tr>", cells=join_html(html("<td>{cell}</td>", cell=cell) for cell in row))
             for row in table.rows
         ),
     )

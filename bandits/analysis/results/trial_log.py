@@ -23,15 +23,15 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...errors import BadParameter, NotLogged, did_you_mean
-from ...io.store.run_folder import RunFolder, why_empty
+from ...io.store.run_folder import RunFolder, explain_empty_runs
 from ...text.labels import round_labels
 from .cells import seconds_each
-from .grouping import grouped
+from .grouping import group_by
 from .results_table import ResultsTable, table
 from .trials import summaries as trial_summaries
 from .trials.metric_log import MetricLog, choose_metrics
 from .trials.records import TrialRecords
-from .trials.variants import LISTS, TrialFacts, inside, name_variants
+from .trials.variants import LISTS, TrialFacts, format_parameters, name_variants
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -58,17 +58,21 @@ class NeuralLog(TrialRecords):
         Titles are kept. The full labels are returned if there is only one trial, or if short labels would not be
         unique.
         """
-        named = grouped(self.trials, lambda facts: facts.trial_name)
+        named = group_by(self.trials, lambda facts: facts.trial_name)
         short = {}
         shared = []
         for name, namesakes in named.items():
             first = namesakes[0].parameters
             constant = {key for key in first if all(facts.parameters.get(key) == first[key] for facts in namesakes)}
-            if len(namesakes) > 1 and (common := inside({key: first[key] for key in first if key in constant})):
+            if len(namesakes) > 1 and (
+                common := format_parameters({key: first[key] for key in first if key in constant})
+            ):
                 shared.append(f"{name}: {common}")
 
             for facts in namesakes:
-                differing = inside({key: value for key, value in facts.parameters.items() if key not in constant})
+                differing = format_parameters(
+                    {key: value for key, value in facts.parameters.items() if key not in constant}
+                )
                 if not differing:
                     short_label = name
                 elif len(named) == 1:
@@ -215,7 +219,7 @@ class NeuralLog(TrialRecords):
 
     def why_empty(self) -> str:
         """Return one line that says why there are no results."""
-        return why_empty(self.folders)
+        return explain_empty_runs(self.folders)
 
     summary = trial_summaries.summary
     compare = trial_summaries.compare

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Self
 
 from ...errors import BadParameter, NotLogged
-from ...text.labels import names_in
+from ...text.labels import split_names
 from ..statistics.comparison import Comparison
 from .cells import CellInfo, choose, expand_instances
 from .instances import average_instances
@@ -56,7 +56,7 @@ class LogView(Records):
 
         Values in labels are rounded, unless they are to stay ``exact`` for other programs.
         """
-        parameters = names_in([over] if isinstance(over, str) else over)
+        parameters = split_names([over] if isinstance(over, str) else over)
 
         def relabel_and_select(log: Self) -> Self:
             log = log if exact else log._round_labels()

@@ -25,12 +25,12 @@ from .significance import (
     ROUNDING,
     TestResult,
     effect_size,
+    find_common_indices,
     gaps,
     independent_test,
     paired_p_values,
     paired_test,
     replications_needed,
-    shared,
 )
 
 __all__ = [
@@ -342,7 +342,7 @@ def _test_pair(a: Sample, b: Sample, level: float, sign: float) -> _Test:
     if crossed:
         result, pairs = _test_crossed_pair(a, b, level, sign)
     elif a.noise == b.noise:
-        in_a, in_b = shared(a.replications, b.replications)
+        in_a, in_b = find_common_indices(a.replications, b.replications)
         result = paired_test(sign * a.values[in_a], sign * b.values[in_b], level)
         if a.margins and b.margins and result.replications:
             common = tuple(a.replications[in_a].tolist())

@@ -31,6 +31,6 @@ def metric_goal(metric: str | None, larger: Container[str] = (), smaller: Contai
     return "max" if metric in larger else "min"
 
 
-def described_goals(goals: Mapping[str, Goal]) -> str:
+def describe_goals(goals: Mapping[str, Goal]) -> str:
     """Return metrics with their directions: ``accuracy (max), size (min)``."""
     return ", ".join(f"{metric} ({goal})" for metric, goal in goals.items())

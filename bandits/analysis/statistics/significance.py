@@ -45,7 +45,7 @@ def gaps(first: FloatArray, second: FloatArray) -> FloatArray:
     return gap
 
 
-def shared(first: IntArray, second: IntArray) -> tuple[IntArray | slice, IntArray | slice]:
+def find_common_indices(first: IntArray, second: IntArray) -> tuple[IntArray | slice, IntArray | slice]:
     """Return the indices of the common elements of two increasing arrays, in each of them."""
     if np.array_equal(first, second):  # the usual case, without sorting or copying
         return slice(None), slice(None)

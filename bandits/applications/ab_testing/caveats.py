@@ -8,7 +8,7 @@ import numpy as np
 
 from ..design.design import Design
 from ..design.estimates import Sample
-from ..design.totals import keys
+from ..design.totals import list_key_columns
 
 LEAST_VISITORS = 30  # that a variant needs before one visitor can count as an outlier
 REVERSAL_Z = 3.5  # standard errors by which the leader is behind in a segment
@@ -53,7 +53,7 @@ def _warn_of_reversal(design: Design) -> list[str]:
         return []
 
     leader = int(np.argmax([sign * group.mean for group in sample.groups]))
-    for name in keys(rows):
+    for name in list_key_columns(rows):
         segmented = replace(sample, stratum=rows.levels(name))
         variance = np.array([group.spread**2 for group in sample.groups])[:, None] / np.maximum(segmented.seen, 1e-9)
         z = sign * (segmented.means - segmented.means[leader]) / np.sqrt(variance + variance[leader] + 1e-300)

@@ -26,7 +26,7 @@ from ..design.design import find_design
 from ..design.estimates import Pair, compute_standard_error
 from ..design.questions import Reading
 from ..design.sources import read_results, stack_all_sheets
-from .outcomes import Outcomes, outcomes_of
+from .outcomes import Outcomes, summarise_outcomes
 from .verdict import Variant, Verdict
 from .z_test import check_alpha, sample_size_factor
 
@@ -84,10 +84,10 @@ def abtest(
     reading = Reading(columns or {}, goal, missing, cumulative)
     table = read_results(data, decimal, reading.columns.get("variant"))
     design = find_design(table, reading)
-    verdict = judge(outcomes_of(design), split=split, days=days, alpha=alpha)
+    verdict = judge(summarise_outcomes(design), split=split, days=days, alpha=alpha)
 
     for doubt in design.rows.doubts:
-        alternative = judge(outcomes_of(find_design(table, doubt.other)), alpha=alpha)
+        alternative = judge(summarise_outcomes(find_design(table, doubt.other)), alpha=alpha)
         if alternative.winner != verdict.winner:
             raise design.rows.ask_about_doubt(doubt, verdict.winner or "no variant", alternative.winner or "no variant")
     if table.remarks:
@@ -108,7 +108,7 @@ def abtest(
 def _ask_for_sheets(workbook: Table, reading: Reading, first_sheet: Verdict, alpha: float) -> None:
     """Refuse a workbook whose sheets together have another winner than the first alone."""
     try:
-        winner = judge(outcomes_of(find_design(workbook, reading)), alpha=alpha).winner
+        winner = judge(summarise_outcomes(find_design(workbook, reading)), alpha=alpha).winner
     except BadParameter:  # the sheets are not one test, and a remark names the sheets that were left out
         return
     if winner != first_sheet.winner:

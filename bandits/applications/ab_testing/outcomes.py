@@ -67,10 +67,10 @@ def read_outcomes(table: Table, columns: Mapping[str, str | None]) -> Outcomes:
     Raises:
         BadParameter: The table's design is missing or ambiguous.
     """
-    return outcomes_of(find_design(table, Reading(columns)))
+    return summarise_outcomes(find_design(table, Reading(columns)))
 
 
-def outcomes_of(design: Design) -> Outcomes:
+def summarise_outcomes(design: Design) -> Outcomes:
     """Add up the rows of each variant, and compare each pair."""
     rows, sample = design.rows, design.sample
     n_variants = len(sample.names)

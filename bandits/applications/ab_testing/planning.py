@@ -14,7 +14,7 @@ from .methods import compare_methods, days_needed
 from .traffic import Plan
 
 
-def forecast_of(plan: Plan, replications: int, seed: int) -> dict[str, Any]:
+def simulate_forecast(plan: Plan, replications: int, seed: int) -> dict[str, Any]:
     """Simulate every method under the plan and under the null hypothesis, for ``bandits abtest --json``."""
     null_plan = plan.without_difference()
     control_rate = plan.rates[0]

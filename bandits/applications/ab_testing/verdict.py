@@ -7,9 +7,9 @@ from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from ...analysis.statistics.groups import split_p
-from ...text.numbers import for_json, rounded_up
+from ...text.numbers import for_json, round_up
 from ...text.tables import Parts, TextTable
-from ...text.wording import MOST_NAMED, count, listed, some
+from ...text.wording import MOST_NAMED, count, join_first_names, join_names
 
 LEAST_P = 0.001  # below this p-value, there is a sample ratio mismatch
 MOST_TIMES = 20  # a test that needs over this many times its visitors so far is not worth continuing
@@ -224,7 +224,7 @@ def _get_gain_unit(verdict: Verdict) -> str:
 
 def _list_names(variants: list[Variant]) -> str:
     """List the variants' names for a sentence; a long list is cut short."""
-    return some([variant.name for variant in variants], "and", "others")
+    return join_first_names([variant.name for variant in variants], "and", "others")
 
 
 def _describe_means(verdict: Verdict, variants: list[Variant]) -> str:
@@ -262,7 +262,7 @@ def _advise_on_sample_size(verdict: Verdict, rival: Variant) -> list[str]:
     """Say how many more visitors and days the test needs for a power of 80 %."""
     if verdict.more_visitors is None:
         return []
-    visitors = f"{rounded_up(verdict.more_visitors):,} more visitors"
+    visitors = f"{round_up(verdict.more_visitors):,} more visitors"
     days = verdict.more_days
     if verdict.more_visitors > MOST_TIMES * sum(variant.visitors for variant in verdict.variants):
         return [
@@ -272,14 +272,14 @@ def _advise_on_sample_size(verdict: Verdict, rival: Variant) -> list[str]:
 
     time = f"{visitors} will show it (--days, the days so far, says how long that takes)"
     if days is not None:
-        time = f"{rounded_up(days):,} more days at this traffic will show it ({visitors})"
+        time = f"{round_up(days):,} more days at this traffic will show it ({visitors})"
     return [f"If {verdict.leader} is as far ahead as it looks, about {time}. Look again then, not every day."]
 
 
 def _describe_mismatch(verdict: Verdict) -> str:
     """Format the warning of a sample ratio mismatch."""
     visitors = verdict.assigned or [variant.visitors for variant in verdict.variants]
-    observed = listed(
+    observed = join_names(
         [f"{n:,} with {variant.name}" for n, variant in zip(visitors, verdict.variants, strict=True)], "and"
     )
     usual = [_round_to_usual_share(n / sum(visitors)) for n in visitors]

@@ -18,9 +18,9 @@ from ...numerics.streams import Streams
 from ...protocol import IntArray, Problem
 from ...simulation.specs import agent
 from ...text.tables import Parts, TextTable
-from ...text.wording import count, listed, shortened
+from ...text.wording import count, join_names, shorten_text
 from .guesses import Guesses, read_guesses
-from .patterns import groups_of, links_between, most_by_chance, typical
+from .patterns import find_typical_items, group_errors, link_neighbours, most_by_chance
 
 NEIGHBOURS = 10
 
@@ -83,7 +83,7 @@ class FailureResult:
         """The lines below the table: the rows to check next, and the note."""
         lines = []
         if self.next:
-            lines.append(f"Check next: rows {listed([str(row) for row in self.next], 'and')}.")
+            lines.append(f"Check next: rows {join_names([str(row) for row in self.next], 'and')}.")
         if self.note is not None:
             lines.append(self.note)
         return lines
@@ -98,8 +98,8 @@ class FailureResult:
             "errors": [f"{kind.errors:,}" for kind in kinds],
             "of checked\nanswers there": [f"{kind.checked:,}" for kind in kinds],
             "typical rows": [", ".join(map(str, kind.rows)) for kind in kinds],
-            "mostly": [shortened(kind.mistake or "", 60) for kind in kinds],
-            "such as": [shortened(kind.text or "", 60) for kind in kinds],
+            "mostly": [shorten_text(kind.mistake or "", 60) for kind in kinds],
+            "such as": [shorten_text(kind.text or "", 60) for kind in kinds],
         }
         table = TextTable.of("", {head: cells for head, cells in columns.items() if any(cells)}, right=(0, 1))
         return [self.title, table, *self.remarks]
@@ -173,10 +173,10 @@ def _find_patterns(guesses: Guesses, checked: IntArray) -> list[Kind]:
     if wrong.sum() < 2:
         return []
 
-    links = links_between(features, NEIGHBOURS)
+    links = link_neighbours(features, NEIGHBOURS)
     chance_size = most_by_chance(links, wrong)
     kinds = []
-    for group in groups_of(links, wrong):
+    for group in group_errors(links, wrong):
         if len(group) <= chance_size:
             break
 
@@ -184,7 +184,7 @@ def _find_patterns(guesses: Guesses, checked: IntArray) -> list[Kind]:
         mistake = None
         if guesses.mistakes:
             mistake = Counter(guesses.mistakes[k] for k in checked[group]).most_common(1)[0][0]
-        examples = checked[typical(features, group)]
+        examples = checked[find_typical_items(features, group)]
         kinds.append(
             Kind(
                 errors=len(group),

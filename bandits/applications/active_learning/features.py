@@ -7,10 +7,10 @@ from dataclasses import replace
 from typing import Any
 
 from ...io.tables.columns import is_lists, is_words
-from ...io.tables.identifiers import without_identifiers
+from ...io.tables.identifiers import drop_identifiers
 from ...io.tables.table import Table
 from ...protocol import FloatArray
-from ...text.wording import some
+from ...text.wording import join_first_names
 
 MOST_CATEGORIES = 20
 
@@ -34,12 +34,14 @@ def extract_features(
     words = text_columns(table, others if named is None else named)
     categorical = [name for name in words if categories and _holds_categories(table.column(name))]
     if named is None:
-        numeric, left_out = without_identifiers(table, [name for name in others if name not in words])
+        numeric, left_out = drop_identifiers(table, [name for name in others if name not in words])
         notes = [table.note, left_out]
         if words:
-            notes.append(f"Columns of words are left out of the features: {some(words, 'and')}.")
+            notes.append(f"Columns of words are left out of the features: {join_first_names(words, 'and')}.")
         if categorical:
-            notes.append(f"To use {some(categorical, 'or')} as categories, name all features with --features.")
+            notes.append(
+                f"To use {join_first_names(categorical, 'or')} as categories, name all features with --features."
+            )
         return table.features(numeric), " ".join(filter(None, notes)) or None
 
     indicators: dict[str, Any] = {}

@@ -17,7 +17,7 @@ from ...protocol import FloatArray, IntArray
 SHUFFLES = 200
 
 
-def links_between(features: FloatArray, neighbours: int) -> Any:
+def link_neighbours(features: FloatArray, neighbours: int) -> Any:
     """Build the mutual nearest-neighbour graph of the items, as a sparse adjacency matrix (K, K).
 
     Args:
@@ -33,11 +33,11 @@ def links_between(features: FloatArray, neighbours: int) -> Any:
     return one_way.minimum(one_way.T).tocsr()
 
 
-def groups_of(links: Any, wrong: BoolArray) -> list[IntArray]:
+def group_errors(links: Any, wrong: BoolArray) -> list[IntArray]:
     """Return the items of each group of errors, the largest group first.
 
     Args:
-        links: The graph of `links_between`.
+        links: The graph of `link_neighbours`.
         wrong: Mask of the errors, (K,).
     """
     from scipy.sparse.csgraph import connected_components
@@ -52,11 +52,11 @@ def groups_of(links: Any, wrong: BoolArray) -> list[IntArray]:
 def most_by_chance(links: Any, wrong: BoolArray) -> int:
     """Return the 95 % quantile of the largest group's size if errors lie at random (a permutation test)."""
     rng = np.random.default_rng(0)
-    sizes = [len(groups_of(links, rng.permutation(wrong))[0]) for _ in range(SHUFFLES)]
+    sizes = [len(group_errors(links, rng.permutation(wrong))[0]) for _ in range(SHUFFLES)]
     return int(np.quantile(sizes, 0.95, method="higher"))
 
 
-def typical(features: FloatArray, group: IntArray, most: int = 3) -> IntArray:
+def find_typical_items(features: FloatArray, group: IntArray, most: int = 3) -> IntArray:
     """Return the items of a group that are closest to its centroid."""
     points = features[group]
     squared_distance = ((points - points.mean(axis=0)) ** 2).sum(axis=1)

@@ -21,7 +21,7 @@ from ...numerics.streams import Streams
 from ...protocol import FloatArray
 from ...text.numbers import count_text
 from ...text.wording import count as counted
-from ...text.wording import listed
+from ...text.wording import join_names
 from .features import extract_features
 
 LABELS_PER_TERM = 1.5  # labels for each term of the polynomial
@@ -68,7 +68,7 @@ class Prediction:
         elif not self.next:
             lines.append(f"That is too few for {model}: choose a larger count.")
         if self.next:
-            lines.append(f"Measure next: rows {listed([str(row) for row in self.next], 'and')}.")
+            lines.append(f"Measure next: rows {join_names([str(row) for row in self.next], 'and')}.")
         if self.note is not None:
             lines.append(self.note)
         return lines

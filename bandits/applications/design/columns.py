@@ -7,11 +7,11 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from ...errors import BadParameter
-from ...io.tables.cells import numbers_in
+from ...io.tables.cells import parse_numbers
 from ...io.tables.columns import is_lists, is_number
 from ...io.tables.table import Table
 from . import names
-from .names import GOALS, USUAL, key_of, phrase, role_of
+from .names import GOALS, USUAL, guess_role, normalise_name, phrase
 from .questions import Reading
 
 OUTCOMES = ("conversions", "rate", "mean", "revenue")  # of several, the first is judged
@@ -74,8 +74,8 @@ def list_unused_columns(table: Table, columns: Mapping[str, str]) -> list[str]:
 
 
 def _index_by_key(columns: list[str]) -> dict[str, str]:
-    """Index columns by `key_of`. "orders" and "no_orders" share a key, and the name without a negation wins."""
-    return {key_of(name): name for name in sorted(columns, key=names.is_negated, reverse=True)}
+    """Index columns by `normalise_name`. "orders" and "no_orders" share a key, and the name without a negation wins."""
+    return {normalise_name(name): name for name in sorted(columns, key=names.is_negated, reverse=True)}
 
 
 def _holds_lists(column: Any) -> bool:
@@ -87,8 +87,8 @@ def variant_evidence(table: Table, name: str) -> int | None:
     column = table.frame[name]
     usual = USUAL["variant"].split()
     evidence = 0
-    if key_of(name) in usual:
-        rank = usual.index(key_of(name))
+    if normalise_name(name) in usual:
+        rank = usual.index(normalise_name(name))
         if rank < usual.index("group"):
             evidence = CERTAIN
         elif rank < usual.index("experience"):
@@ -104,7 +104,7 @@ def variant_evidence(table: Table, name: str) -> int | None:
     if is_number(column) or is_yes_no(column):
         is_code = len(labels) <= MOST_CODES and 2 * len(labels) <= len(column) and not names.is_outcome(name)
         return evidence if evidence or is_code else None
-    if not evidence and (names.is_outcome(name) or numbers_in(map(str, labels)) or holds_times(table, name)):
+    if not evidence and (names.is_outcome(name) or parse_numbers(map(str, labels)) or holds_times(table, name)):
         return None  # such as 1.250, which can mean two things
     if names.are_variants(labels):
         evidence += LIKELY
@@ -127,7 +127,7 @@ def _find_variant_column(table: Table, candidates: list[str], reading: Reading) 
         if len(flags) == 1 and not any(map(names.is_outcome, frame.columns)) and not _select_amounts(table, candidates):
             rivals.remove(flags[0])  # no other column can be the outcome
         has_control = any(names.CONTROL.search(phrase(label)) for label in frame[best].unique()[:MOST_VARIANTS])
-        if evidence[best] > LIKELY or (evidence[best] == LIKELY and (has_control or role_of(best) == "variant")):
+        if evidence[best] > LIKELY or (evidence[best] == LIKELY and (has_control or guess_role(best) == "variant")):
             rivals = [name for name in rivals if evidence[name] == evidence[best]]
         elif evidence[best] == POSSIBLE:  # "page" beside "device" is the variant; beside "new_button" it may not be
             rivals = [name for name in rivals if evidence[name] or name in flags]
@@ -168,7 +168,7 @@ def _find_outcome_column(table: Table, columns: Mapping[str, str], reading: Read
     flags = [name for name in unassigned if is_yes_no(frame[name]) and name not in goals]
     description = "is the metric of the test"
     # An income or a value may be a property of the visitor.
-    is_vague = per_visitor and key_of(columns.get("revenue", "")) in ("income", "value")
+    is_vague = per_visitor and normalise_name(columns.get("revenue", "")) in ("income", "value")
 
     if goals:
         is_count = per_visitor and not all(is_yes_no(frame[name]) for name in goals)
@@ -251,12 +251,12 @@ def _are_counts(table: Table, name: str) -> bool:
     column = table.frame[name]
     if is_number(column):
         return bool(column.dtype.kind != "b" and (column.min() > 0 or not is_yes_no(column)))
-    return any(numbers_in([str(cell)]) for cell in column.dropna().unique()[:100])
+    return any(parse_numbers([str(cell)]) for cell in column.dropna().unique()[:100])
 
 
 def _are_periods(table: Table, name: str) -> bool:
     """Whether a column holds points in time. A column "time" may instead hold durations."""
-    return key_of(name) != "time" or not is_number(table.frame[name]) or holds_times(table, name)
+    return normalise_name(name) != "time" or not is_number(table.frame[name]) or holds_times(table, name)
 
 
 def time_readings(table: Table, name: str) -> list[Any]:

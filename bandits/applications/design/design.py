@@ -9,14 +9,14 @@ import numpy as np
 
 from ...io.tables.table import Table
 from ...numerics.arrays import FloatArray
-from ...text.wording import listed
+from ...text.wording import join_names
 from . import names
 from .columns import find_columns, list_unused_columns
 from .estimates import Sample
-from .layouts import convert_contingency_table, melt_variants, upright
+from .layouts import convert_contingency_table, melt_variants, to_long_format
 from .measures import build_sample, find_goal, is_surely_a_gain, settle_missing
 from .questions import Goal, Reading
-from .rows import Rows, combine_levels, crossed, replace_frame
+from .rows import Rows, combine_levels, cross_tabulate, replace_frame
 from .strata import Period, find_period, find_strata, is_switchback
 from .totals import keep_variants, refuse_several_tests, remove_double_counting
 from .units import Unit, describe, find_unit, find_unit_of_totals, join_visits, row_as_unit, rows_are_drawn
@@ -69,7 +69,7 @@ class Design:
         ]
         parts.append(f"period '{self.period.column}'" if self.period else "no period")
         if self.strata:
-            parts.append(f"compared within {listed([repr(name) for name in self.strata], 'and')}")
+            parts.append(f"compared within {join_names([repr(name) for name in self.strata], 'and')}")
         return f"Design: {'; '.join(parts)}."
 
     def _describe_direction(self) -> str:
@@ -101,7 +101,7 @@ class Design:
 
         seen = self.sample.seen[:, self.sample.seen.any(axis=0)]
         by_day = self.period is not None and self.strata == (self.period.column,) and self.period.days is not None
-        columns = listed([repr(name) for name in self.strata], "and")
+        columns = join_names([repr(name) for name in self.strata], "and")
         part = "day" if by_day else f"entry of {columns}"
         if (seen > 0).sum(axis=0).max() < 2:
             return (
@@ -170,7 +170,7 @@ def _count_assigned_units(sample: Sample, unit: Unit | None) -> FloatArray:
     """Count the units of randomisation that each row stands for: a unit counts once in each of its variants."""
     if unit is None or not (unit.is_nested or (sample.size == 1).all()):
         return sample.size
-    return np.asarray(1 / crossed(unit.number, sample.variant)[sample.variant, unit.number])
+    return np.asarray(1 / cross_tabulate(unit.number, sample.variant)[sample.variant, unit.number])
 
 
 def _prepare_rows(table: Table, reading: Reading) -> Rows:
@@ -181,7 +181,7 @@ def _prepare_rows(table: Table, reading: Reading) -> Rows:
         table = melt_variants(table, variant.split("+"))
         named = named | {"variant": "variant", "revenue": "value"}
     elif "variant" not in named:
-        long_table = upright(table)
+        long_table = to_long_format(table)
         if long_table is not table and "value" in long_table.frame.columns:
             named = {"revenue": "value", "visitors": None} | named
         table = long_table

@@ -21,7 +21,7 @@ import numpy as np
 
 from ...analysis.statistics.groups import Group
 from ...numerics.arrays import FloatArray, IntArray
-from .rows import crossed
+from .rows import cross_tabulate
 
 Pair = tuple[Group, Group]
 
@@ -59,12 +59,12 @@ class Sample:
     @cached_property
     def seen(self) -> FloatArray:
         """Visitors of each variant in each stratum, (K, S)."""
-        return crossed(self.strata, self.variant, self.size)
+        return cross_tabulate(self.strata, self.variant, self.size)
 
     @cached_property
     def means(self) -> FloatArray:
         """Mean outcome of each variant in each stratum, (K, S); 0 where it has no visitors."""
-        return crossed(self.strata, self.variant, self.total) / np.maximum(self.seen, 1)
+        return cross_tabulate(self.strata, self.variant, self.total) / np.maximum(self.seen, 1)
 
     def scatter(self, mean: FloatArray) -> FloatArray:
         """Return each row's sum of squared deviations of the visitors' outcomes from ``mean`` (n,)."""
@@ -145,7 +145,9 @@ def _pool_variances(sample: Sample, both: list[int]) -> FloatArray:
     """Return the pooled variance of a visitor's outcome under two variants, for each stratum: (S,)."""
     n = np.maximum(sample.seen[both].sum(axis=0), 1)
     mean = (sample.seen * sample.means)[both].sum(axis=0) / n
-    return np.asarray(crossed(sample.strata, sample.variant, sample.scatter(mean[sample.strata]))[both].sum(axis=0) / n)
+    return np.asarray(
+        cross_tabulate(sample.strata, sample.variant, sample.scatter(mean[sample.strata]))[both].sum(axis=0) / n
+    )
 
 
 def _compare_clustered(
@@ -160,8 +162,10 @@ def _compare_clustered(
     stratum_effect /= np.maximum(sample.seen[both].sum(axis=0), 1)
 
     visitor_weight = weight[s] / np.maximum(sample.seen[k, s], 1)
-    residual = crossed(unit, k, visitor_weight * (sample.total - sample.size * (stratum_effect[s] + effect[k])))[both]
-    share = crossed(unit, k, visitor_weight * sample.size)[both]
+    residual = cross_tabulate(unit, k, visitor_weight * (sample.total - sample.size * (stratum_effect[s] + effect[k])))[
+        both
+    ]
+    share = cross_tabulate(unit, k, visitor_weight * sample.size)[both]
     if (share > 0).sum(axis=1).min() < 2:
         unknown = _build_pair(np.ones(2), mean, np.full(2, np.nan))
         return Comparison(unknown, unknown)
@@ -179,8 +183,8 @@ def _compare_clustered(
 
     paired = float(((residual[1] - residual[0]) ** 2 / (1 - share.mean(axis=0))).sum())
     test = _build_pair(np.full(2, n.min()), mean, np.array([paired, 0.0]))
-    if sample.within is None and crossed(unit, k, sample.size)[both].max() == 1:
-        test = _match_mcnemar(test, crossed(unit, k, sample.total)[both][:, (share > 0).all(axis=0)])
+    if sample.within is None and cross_tabulate(unit, k, sample.size)[both].max() == 1:
+        test = _match_mcnemar(test, cross_tabulate(unit, k, sample.total)[both][:, (share > 0).all(axis=0)])
     return Comparison(sides, test, _compute_dispersion(paired, independent.sum()))
 
 

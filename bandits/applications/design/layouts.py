@@ -16,14 +16,14 @@ from ...io.tables.columns import is_number
 from ...io.tables.table import Table
 from . import names
 from .columns import is_yes_no, variant_evidence
-from .names import phrase, role_of, words_of
+from .names import guess_role, phrase, split_name
 from .rows import replace_frame
 
 UNNAMED_OUTCOME = "outcome"  # has the role of conversions, but does not say that more is better
 MOST_NUMBERS = 100  # rows of a table whose first column names what is counted
 
 
-def upright(table: Table) -> Table:
+def to_long_format(table: Table) -> Table:
     """Turn a wide table, with columns for each variant, into a long one; any other table is returned as it is."""
     import pandas as pd
 
@@ -35,7 +35,7 @@ def upright(table: Table) -> Table:
     yes_and_no = (
         len(row_labels) == 2
         and names.find_positive_label(row_labels) is not None
-        and not any(map(role_of, frame.columns[1:]))
+        and not any(map(guess_role, frame.columns[1:]))
     )
     if len(frame) < MOST_NUMBERS and frame.shape[1] > 2 and (_has_visitors_and_outcome(row_labels) or yes_and_no):
         long_form = frame.iloc[:, 1:].T.set_axis(row_labels, axis=1).infer_objects()
@@ -56,7 +56,7 @@ def upright(table: Table) -> Table:
         return table
 
     keys = frame[
-        [name for name in table.others(*measure_columns) if role_of(name) == "date" or not is_number(frame[name])]
+        [name for name in table.others(*measure_columns) if guess_role(name) == "date" or not is_number(frame[name])]
     ]
     long_form = [keys.assign(variant=variant, **part) for variant, part in parts.items()]
     return _build_long_table(table, pd.concat(long_form, ignore_index=True))
@@ -83,7 +83,7 @@ def convert_contingency_table(table: Table) -> Table:
         return table
 
     frame = frame.drop(columns=counts).assign(visitors=frame[counts].sum(axis=1))
-    is_named = role_of(str(yes)) or names.is_outcome(str(yes))
+    is_named = guess_role(str(yes)) or names.is_outcome(str(yes))
     frame[yes if is_named else UNNAMED_OUTCOME] = table.frame[yes]
     return replace_frame(table, frame, f"took {' plus '.join(counts)} for visitors")
 
@@ -105,7 +105,7 @@ def _find_variant_columns(table: Table) -> list[str]:
         return numbers
 
     alike = len({(is_yes_no(frame[name]), frame[name].max() <= 1) for name in numbers}) == 1
-    has_role = any(role_of(name) or names.is_outcome(name) or variant_evidence(table, name) for name in numbers)
+    has_role = any(guess_role(name) or names.is_outcome(name) or variant_evidence(table, name) for name in numbers)
     return numbers if names.TEST_ITEM.search(phrase(first)) and alike and not has_role else []
 
 
@@ -116,16 +116,16 @@ def _build_long_table(table: Table, frame: Any, remark_suffix: str = "") -> Tabl
 
 def _has_visitors_and_outcome(columns: list[str]) -> bool:
     """Whether the column names include both a visitor count and an outcome."""
-    roles = {role_of(name) for name in columns}
+    roles = {guess_role(name) for name in columns}
     has_mean = any(names.MEAN.search(phrase(name)) for name in columns)
     return "visitors" in roles and (has_mean or bool(roles & {"conversions", "rate", "revenue"}))
 
 
 def _split_column_name(column: str) -> tuple[str, str] | None:
     """Split a name such as "visitors_a" or "B: orders" into the measure and the variant."""
-    words = words_of(column)
+    words = split_name(column)
     for cut in range(1, len(words)):
         for measure, variant in ((words[:cut], words[cut:]), (words[cut:], words[:cut])):
-            if role_of(" ".join(measure)) in ("visitors", "conversions", "rate", "revenue", "squares"):
+            if guess_role(" ".join(measure)) in ("visitors", "conversions", "rate", "revenue", "squares"):
                 return " ".join(measure), " ".join(variant)
     return None

@@ -15,7 +15,7 @@ from .estimates import Sample
 from .names import phrase
 from .questions import Doubt, Goal
 from .rows import Rows
-from .totals import keys
+from .totals import list_key_columns
 
 FEW_ROWS = 20
 MANY_SUCCESSES = 5  # in a row, on average
@@ -36,7 +36,7 @@ def find_goal(rows: Rows) -> Goal:
         ambiguity = f"cannot tell whether less or more of '{name}' is better"
         raise rows.question(ambiguity, replace(reading, goal="min"), replace(reading, goal="max"))
 
-    is_flag = not rows.are_totals and len(column) > FEW_ROWS and names.role_of(name) == "conversions"
+    is_flag = not rows.are_totals and len(column) > FEW_ROWS and names.guess_role(name) == "conversions"
     if is_flag and set(column.dropna().unique()) == {1, 2}:
         ambiguity = f"'{name}' holds only 1 and 2, which may be codes: less is better if 1 means yes"
         raise rows.question(ambiguity, replace(reading, goal="min"), replace(reading, goal="max"))
@@ -137,7 +137,11 @@ def _ask_if_frequencies(rows: Rows, variant: IntArray, values: FloatArray) -> No
     """Ask whether a column counts visitors, if each variant has just a row for yes and a row for no."""
     if "visitors" in rows.reading.columns or len(values) > FEW_ROWS**2 or not is_yes_no(rows.column(rows.outcome)):
         return
-    counts = [name for name in rows.others() if rows.table.frame[name].dtype.kind in "iu" and name not in keys(rows)]
+    counts = [
+        name
+        for name in rows.others()
+        if rows.table.frame[name].dtype.kind in "iu" and name not in list_key_columns(rows)
+    ]
     if counts and _are_frequencies(rows, variant, values):
         ambiguity = f"cannot tell whether each row is one visitor, or '{counts[-1]}' counts visitors"
         raise rows.question(
@@ -179,7 +183,7 @@ def _build_sample_from_totals(rows: Rows, labels: tuple[str, ...], variant: IntA
 
 def _are_frequencies(rows: Rows, variant: IntArray, yes: FloatArray) -> bool:
     """Whether each variant has, in each part of the test, one row for converted visitors and one for the rest."""
-    cell = np.unique(rows.levels(*keys(rows)) * (variant.max() + 1) + variant, return_inverse=True)[1]
+    cell = np.unique(rows.levels(*list_key_columns(rows)) * (variant.max() + 1) + variant, return_inverse=True)[1]
     n_yes_rows = np.bincount(cell, yes)
     n_no_rows = np.bincount(cell, 1 - yes)
     return bool(max(n_yes_rows.max(), n_no_rows.max()) == 1 and (n_yes_rows == n_no_rows).mean() > 0.5)

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterable
 
 from ...io.tables.layout import phrase as phrase
-from ...io.tables.layout import words_of as words_of
+from ...io.tables.layout import split_name as split_name
 
-# The names of each role, in order of preference, normalised by `key_of`.
+# The names of each role, in order of preference, normalised by `normalise_name`.
 USUAL = {
     "variant": "variant variation variantname variationname variantid variationid testgroup experimentgroup abgroup "
     "group groupname arm version bucket treatment treated condition experience cohort branch cell option design "
@@ -86,22 +86,22 @@ VARIANT = re.compile(r"(control|treatment|test|original|baseline|old|new|[a-z]?\
 PREFIX = re.compile(r"(variant|variation|version|group|page|ad|arm|option|design) ?(?=[a-z\d])")
 
 
-def key_of(name: str) -> str:
+def normalise_name(name: str) -> str:
     """Normalise a name by removing what differs between dashboards: case, spaces, and words such as "total"."""
     words = phrase(name).split()
     return "".join([word for word in words if word not in FILLERS] or words)
 
 
-def role_of(name: str) -> str | None:
+def guess_role(name: str) -> str | None:
     """Return the role that a column of this name usually has; None if the name is not a usual one."""
-    key = key_of(name)
+    key = normalise_name(name)
     roles = (role for role, names in (*USUAL.items(), ("conversions", GOALS)) if key in names.split())
     return next(roles, None)
 
 
 def is_gain(name: str) -> bool:
     """Whether a name denotes conversions or money."""
-    return role_of(name) in ("conversions", "rate", "revenue") or not GAINS.isdisjoint(phrase(name).split())
+    return guess_role(name) in ("conversions", "rate", "revenue") or not GAINS.isdisjoint(phrase(name).split())
 
 
 def has_direction(name: str) -> bool:
@@ -109,12 +109,12 @@ def has_direction(name: str) -> bool:
     if not names_a_gain(name) or is_negated(name):
         return False
     words = {word for word in phrase(name).split() if not word.isdecimal()}
-    return role_of(name) is not None or words <= GAINS | VAGUE | NEUTRAL
+    return guess_role(name) is not None or words <= GAINS | VAGUE | NEUTRAL
 
 
 def names_a_gain(name: str) -> bool:
     """Whether a name mentions conversions or money, and is more than a `VAGUE` word."""
-    return is_gain(name) and key_of(name) not in VAGUE
+    return is_gain(name) and normalise_name(name) not in VAGUE
 
 
 def is_negated(name: str) -> bool:

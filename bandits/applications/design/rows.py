@@ -154,7 +154,7 @@ def combine_levels(levels: list[IntArray]) -> IntArray | None:
     return codes
 
 
-def crossed(levels: IntArray, variant: IntArray, weights: FloatArray | None = None) -> FloatArray:
+def cross_tabulate(levels: IntArray, variant: IntArray, weights: FloatArray | None = None) -> FloatArray:
     """Count the rows, or sum their weights, for each variant and level: (K, L)."""
     n_variants = int(variant.max()) + 1
     n_levels = int(levels.max()) + 1

@@ -7,12 +7,12 @@ from pathlib import Path
 from typing import Any
 
 from ...errors import BadParameter
-from ...io.tables.files import content_of, read_table
+from ...io.tables.files import read_content, read_table
 from ...io.tables.first_line import find_doubtful_names, looks_like_prices
 from ...io.tables.frames import is_frame
 from ...io.tables.sheets import read_sheets
 from ...io.tables.table import Table
-from ...text.wording import some
+from ...text.wording import join_first_names
 from .columns import LIKELY, variant_evidence
 
 
@@ -36,15 +36,15 @@ def read_results(data: Any, decimal: str | None, variant: str | None) -> Table:
         if not data or not all(is_frame(part) or isinstance(part, str | Path) for part in data.values()):
             raise BadParameter("expected a file or a data frame for each variant; make a frame of a dict of columns")
         tables = {str(name): read_table(part, decimal=decimal) for name, part in data.items()}
-        return _stacked(tables, "file", some([table.name for table in tables.values()], "and"))
+        return _stack_tables(tables, "file", join_first_names([table.name for table in tables.values()], "and"))
 
     sheets = read_matching_sheets(data, decimal)
     if sheets and not _has_variants(next(iter(sheets.values())), variant):
-        return _stacked(sheets, "sheet", str(data))
+        return _stack_tables(sheets, "sheet", str(data))
 
     table = read_table(data, decimal=decimal)
     if variant is None and not table.named:
-        names = find_doubtful_names(content_of(str(data)))
+        names = find_doubtful_names(read_content(str(data)))
         if looks_like_prices(names):
             raise BadParameter(
                 f"the first line of {data} may name the variants or hold data: write names with a word, such as "
@@ -68,7 +68,7 @@ def stack_all_sheets(data: Any, decimal: str | None, variant: str | None) -> Tab
     sheets = read_matching_sheets(data, decimal)
     if not sheets or not _has_variants(next(iter(sheets.values())), variant):
         return None
-    return _stacked(sheets, "sheet", f"{data}, sheets {some([repr(name) for name in sheets], 'and')}")
+    return _stack_tables(sheets, "sheet", f"{data}, sheets {join_first_names([repr(name) for name in sheets], 'and')}")
 
 
 def _has_variants(table: Table, variant: str | None) -> bool:
@@ -79,7 +79,7 @@ def _has_variants(table: Table, variant: str | None) -> bool:
     return any((variant_evidence(table, name) or 0) >= LIKELY and frame[name].nunique() > 1 for name in frame.columns)
 
 
-def _stacked(tables: Mapping[str, Table], source: str, name: str) -> Table:
+def _stack_tables(tables: Mapping[str, Table], source: str, name: str) -> Table:
     """Concatenate tables. Unless a column holds the variants, each table's name becomes the variant of its rows."""
     import pandas as pd
 

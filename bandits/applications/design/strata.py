@@ -22,8 +22,8 @@ from . import names
 from .columns import MIN_AGREEMENT, MOST_CODES, holds_times, time_readings
 from .estimates import Sample, compare, compute_standard_error
 from .questions import Doubt
-from .rows import Rows, combine_levels, crossed
-from .totals import keys, named_strata
+from .rows import Rows, combine_levels, cross_tabulate
+from .totals import list_key_columns, named_strata
 from .units import BY_CHANCE, Unit
 
 MOST_DRIFT = 0.05  # of a variant's share of the visitors from stratum to stratum
@@ -105,7 +105,7 @@ def _factorise(column: Any, *, sort: bool) -> IntArray:
 
 def is_switchback(period: Period, sample: Sample) -> bool:
     """Whether the variants took turns, with one variant per period (a switchback test)."""
-    seen = crossed(period.number, sample.variant, sample.size)
+    seen = cross_tabulate(period.number, sample.variant, sample.size)
     turns = np.count_nonzero(np.diff(seen.argmax(axis=0))) + 1
     return bool((seen > 0).sum(axis=0).max() == 1 and turns >= 2 * len(seen))
 
@@ -129,7 +129,7 @@ def find_strata(
     if "stratum" in rows.reading.columns and strata.keys() - {period and period.column}:
         return strata
 
-    candidates = keys(rows) if rows.are_totals else rows.others()
+    candidates = list_key_columns(rows) if rows.are_totals else rows.others()
     if not rows.are_totals and "user" in rows.columns and _is_clock(rows.column("user")):
         candidates.append(rows.columns["user"])  # users may be numbered as they came
     if unit and unit.is_nested and unit_column and not rows.are_totals and _is_clock(rows.table.frame[unit_column]):
@@ -205,7 +205,7 @@ def _was_numbered_after_sorting(column: Any, entries: IntArray, variant: IntArra
     """Whether rows were numbered after they were sorted: variants then take turns far more rarely than by chance."""
     # The first row of each number, in ascending order.
     first = np.unique(column.to_numpy(dtype=float), return_index=True)[1]
-    seen = crossed(entries[first], variant[first])
+    seen = cross_tabulate(entries[first], variant[first])
     by_chance = (seen.sum(axis=0) - (seen**2).sum(axis=0) / seen.sum(axis=0)).sum()
     return bool(np.count_nonzero(np.diff(variant[first])) < by_chance / 2)
 
@@ -228,7 +228,7 @@ def _decides_outcome(sample: Sample, levels: IntArray) -> bool:
 
 def _tells_variant(sample: Sample, levels: IntArray) -> bool:
     """Whether a column describes the variants: it nearly determines them, or is binary and constant in one variant."""
-    seen = crossed(levels, sample.variant, sample.size)
+    seen = cross_tabulate(levels, sample.variant, sample.size)
     tells = seen.max(axis=0).sum() >= MIN_AGREEMENT * seen.sum() > seen.sum(axis=1).max()
     return bool(tells or (seen.shape == (2, 2) and (seen == 0).any() and (sample.size == 1).all()))
 
@@ -237,8 +237,8 @@ def _split_changes(sample: Sample, finer: IntArray, assigned: FloatArray) -> boo
     """Whether the split differs between the ``finer`` strata, both significantly and by enough to matter."""
     from scipy.special import chdtrc
 
-    seen = crossed(finer, sample.variant, assigned)
-    coarse = crossed(sample.strata, sample.variant, assigned)
+    seen = cross_tabulate(finer, sample.variant, assigned)
+    coarse = cross_tabulate(sample.strata, sample.variant, assigned)
     parent = np.zeros(seen.shape[1], dtype=np.int64)
     parent[finer] = sample.strata
     n = seen.sum(axis=0)

@@ -13,7 +13,7 @@ from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from . import names
 from .columns import holds_times, is_yes_no, time_readings
 from .names import phrase
-from .rows import Rows, crossed
+from .rows import Rows, cross_tabulate
 
 LEAST_PERIODS = 3  # in which totals must rise to look like running ones
 ROUND_NUMBER = 50  # visitors in multiples of this may be equal by plan
@@ -25,7 +25,7 @@ def refuse_several_tests(rows: Rows) -> None:
         column = rows.table.frame[name].dropna()
         if not names.SEVERAL_TESTS.fullmatch(phrase(name)) or name in named_strata(rows) or is_yes_no(column):
             continue
-        shared = (crossed(rows.levels(name), rows.levels(rows.columns["variant"])) > 0).sum(axis=0) > 1
+        shared = (cross_tabulate(rows.levels(name), rows.levels(rows.columns["variant"])) > 0).sum(axis=0) > 1
         if column.nunique() > 1 and shared.mean() >= 0.5 and rows.is_label(name):
             raise _several_tests_error(rows, name, f"has {column.nunique():,} different entries")
 
@@ -67,7 +67,7 @@ def keep_variants(rows: Rows) -> None:
             rows.keep(~total, "with totals of all variants")
 
 
-def keys(rows: Rows) -> list[str]:
+def list_key_columns(rows: Rows) -> list[str]:
     """List the columns that split a table of totals into parts, such as days: most of their values repeat."""
     labels = [name for name in rows.others() if not _is_count(rows, name)]
     return [name for name in labels if (np.bincount(rows.levels(name)) > 1).mean() >= 0.5]
@@ -85,7 +85,7 @@ def _is_count(rows: Rows, name: str) -> bool:
 def remove_double_counting(rows: Rows) -> None:
     """Remove double counting from a table of totals: duplicate rows, subtotals and running totals."""
     _drop_copies(rows)
-    for name in keys(rows):
+    for name in list_key_columns(rows):
         variant = rows.levels(rows.columns["variant"])
         total = _find_total_rows(rows, name, variant)
         if total is not None:
@@ -97,7 +97,7 @@ def remove_double_counting(rows: Rows) -> None:
                 rows.keep(total, f"that are parts of those where '{name}' is {label}")
             continue
 
-        seen = crossed(rows.levels(name), variant, rows.numbers("visitors"))
+        seen = cross_tabulate(rows.levels(name), variant, rows.numbers("visitors"))
         is_period = name == rows.columns.get("date") or holds_times(rows.table, name)
         is_planned = (seen % ROUND_NUMBER == 0).all() or np.ptp(seen) == 0 or is_period
         if not (is_planned or np.ptp(seen, axis=1).any() or name in named_strata(rows)):
@@ -111,7 +111,7 @@ def _drop_copies(rows: Rows) -> None:
     copies = rows.table.frame.duplicated([*rows.columns.values(), *rows.others()]).to_numpy()
     if not copies.any():
         return
-    parts = keys(rows)
+    parts = list_key_columns(rows)
     if not parts:
         return
 
@@ -132,7 +132,7 @@ def _find_total_rows(rows: Rows, name: str, within: IntArray) -> BoolArray | Non
     """Return a mask of the rows that total the other rows, judged by their label or their sums; None if none do."""
     levels = rows.levels(name)
     sums = np.concatenate(
-        [crossed(levels, within, rows.numbers(role, empty_is_0=True)) for role in _list_additive_roles(rows)]
+        [cross_tabulate(levels, within, rows.numbers(role, empty_is_0=True)) for role in _list_additive_roles(rows)]
     )
     labels = rows.table.frame[name].drop_duplicates().tolist()
     visitors = sums[: within.max() + 1].sum(axis=0)
@@ -164,7 +164,9 @@ def _take_differences(rows: Rows) -> None:
 
     roles = [*_list_additive_roles(rows), *({"squares"} & rows.columns.keys())]
     values = np.stack([rows.numbers(role, empty_is_0=True) for role in roles], axis=1)
-    series = rows.levels(rows.columns["variant"], *(name for name in keys(rows) if not _counts_time(rows, name)))
+    series = rows.levels(
+        rows.columns["variant"], *(name for name in list_key_columns(rows) if not _counts_time(rows, name))
+    )
     order = _order_by_time(rows, series, values[:, 0])
     same_series = series[order][1:] == series[order][:-1]
     steps = np.diff(values[order], axis=0)
@@ -217,7 +219,7 @@ def _order_by_time(rows: Rows, series: IntArray, visitors: FloatArray) -> IntArr
     if (steps <= 0).all() and steps.any():
         position = -position
     elif (steps < 0).any():
-        name = next((key for key in keys(rows) if _counts_time(rows, key)), None)
+        name = next((key for key in list_key_columns(rows) if _counts_time(rows, key)), None)
         if name:
             numbers = [tuple(map(int, re.findall(r"\d+", str(label)))) for label in rows.table.frame[name]]
             position = np.argsort(sorted(range(len(numbers)), key=numbers.__getitem__))

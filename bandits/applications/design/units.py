@@ -20,8 +20,8 @@ from .columns import holds_times, is_yes_no
 from .estimates import Sample, compare
 from .names import phrase
 from .questions import Doubt, Goal
-from .rows import Rows, crossed, replace_frame
-from .totals import keys
+from .rows import Rows, cross_tabulate, replace_frame
+from .totals import list_key_columns
 
 BY_CHANCE = 1e-3  # p-value below which a pattern is attributed to the design
 OVERDISPERSED = 0.1  # p-value below which rows vary more than their visitors explain
@@ -67,7 +67,7 @@ def join_visits(rows: Rows, goal: Goal) -> None:
     user = rows.columns["user"]
     outcome = rows.columns[rows.outcome]
     ids = _encode_ids(rows.column("user"))
-    saw = crossed(ids, replace(rows, notes=[]).variants()[1]) > 0
+    saw = cross_tabulate(ids, replace(rows, notes=[]).variants()[1]) > 0
     mixed = saw.sum(axis=0) > 1
     if mixed.all() and len(mixed) < LEAST_UNITS:
         raise BadParameter(
@@ -119,7 +119,7 @@ def find_unit(rows: Rows, sample: Sample, period: str | None) -> Unit | None:
     frame = rows.table.frame
     if "unit" in rows.columns:
         number = _encode_ids(rows.column("unit"))
-        counts = crossed(number, sample.variant)
+        counts = cross_tabulate(number, sample.variant)
         incomplete = _are_pairs(counts) and not counts.all()
         return Unit(rows.columns["unit"], number, bool((counts > 0).sum(axis=0).max() == 1), incomplete)
     if "unit" in named or ("user" in named and "user" not in rows.columns):
@@ -134,7 +134,7 @@ def find_unit(rows: Rows, sample: Sample, period: str | None) -> Unit | None:
 
         number = _encode_ids(frame[name])
         filled = frame[name].notna().to_numpy()
-        cells = crossed(number, sample.variant)
+        cells = cross_tabulate(number, sample.variant)
         counts = cells[:, : number[filled].max() + 1]  # empty cells are no evidence of a design
         if name != period and (rows.is_label(name) or counts.shape[1] > MOST_SEGMENTS) and _is_nested(counts):
             nested.append((counts.shape[1], Unit(name, number, is_nested=True)))
@@ -157,7 +157,7 @@ def _was_randomised(rows: Rows, sample: Sample, unit: Unit, n_units: int) -> boo
     name = str(unit.column)
     column = rows.table.frame[name]
     is_called_id = bool(names.IDENTIFIER.search(phrase(name)))
-    most_variants = (crossed(unit.number, sample.variant) > 0).sum(axis=0).max()
+    most_variants = (cross_tabulate(unit.number, sample.variant) > 0).sum(axis=0).max()
     quantifier = "each" if most_variants == 1 else "nearly every"
     ambiguity = f"{quantifier} entry of '{name}' has one variant, so these may be what was randomised"
     by_row = rows.reading.with_columns(unit="none")
@@ -177,7 +177,7 @@ def _was_randomised(rows: Rows, sample: Sample, unit: Unit, n_units: int) -> boo
 def _have_separate_ranges(column: Any, variant: IntArray) -> bool:
     """Whether the variants cover different ranges of a column, as with a measurement. Randomised ids interleave."""
     filled = column.notna().to_numpy()
-    usual = crossed(column[filled].factorize(sort=True)[0], variant[filled]).argmax(axis=0)
+    usual = cross_tabulate(column[filled].factorize(sort=True)[0], variant[filled]).argmax(axis=0)
     by_chance = len(usual) * (1 - ((np.bincount(usual) / len(usual)) ** 2).sum())
     return bool(np.count_nonzero(np.diff(usual)) < by_chance / 3)
 
@@ -233,7 +233,7 @@ def row_as_unit(rows: Rows, sample: Sample) -> Unit | None:
     """Treat each row of totals as a unit if no columns distinguish a variant's rows, which may then be users."""
     if "unit" in rows.reading.columns or np.bincount(sample.variant).min() < LEAST_ROWS:
         return None
-    counts = crossed(rows.levels(*keys(rows)), sample.variant)
+    counts = cross_tabulate(rows.levels(*list_key_columns(rows)), sample.variant)
     most = 2 if is_yes_no(rows.column(rows.outcome)) else 1  # a row for yes, and one for no
     if counts.max() > most or (counts > 0).sum(axis=0).mean() < 1.2:
         return Unit(None, np.arange(len(sample.size)), is_nested=True)
@@ -242,7 +242,7 @@ def row_as_unit(rows: Rows, sample: Sample) -> Unit | None:
 
 def rows_are_drawn(rows: Rows, sample: Sample) -> bool:
     """Whether rows of totals may have been randomised: not if each part has equally many rows of each variant."""
-    counts = crossed(rows.levels(*keys(rows)), sample.variant)
+    counts = cross_tabulate(rows.levels(*list_key_columns(rows)), sample.variant)
     return bool(counts.shape[1] == 1 or (np.ptp(counts, axis=0) == 0).mean() < 0.9)
 
 
@@ -257,7 +257,11 @@ def find_unit_of_totals(rows: Rows, sample: Sample, period: tuple[str, IntArray]
     candidates = [by_row] if by_row else []
     if period is not None and period[1].max() + 1 >= LEAST_UNITS:
         candidates.append(Unit(period[0], period[1], is_nested=False))
-    parts = [Unit(name, rows.levels(name), is_nested=False) for name in keys(rows) if not period or name != period[0]]
+    parts = [
+        Unit(name, rows.levels(name), is_nested=False)
+        for name in list_key_columns(rows)
+        if not period or name != period[0]
+    ]
     candidates += [part for part in parts if part.number.max() + 1 >= 2 * LEAST_UNITS]
     return next((unit for unit in candidates if _test_overdispersion(sample, unit.number) < OVERDISPERSED), None)
 

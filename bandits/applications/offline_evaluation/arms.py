@@ -14,10 +14,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from ...analysis.statistics.groups import Group, difference, interval
-from ...text.wording import listed, some
+from ...text.wording import join_first_names, join_names
 from ..ab_testing.verdict import p_text
 from ..ab_testing.z_test import sample_size_factor
-from .phrases import Unit, longer
+from .phrases import Unit, advise_on_log_size
 
 Row = Mapping[str, Any]
 
@@ -66,7 +66,7 @@ def compare_arms(about: Mapping[str, Any]) -> ArmComparison:
                 p = max(against_best)
         rows.append(
             {
-                "arm": called(arm["arm"], about["action"]),
+                "arm": format_arm_name(arm["arm"], about["action"]),
                 "visitors": arm["visitors"],
                 "per_1000": 1000 * group.mean,
                 "low": 1000 * low,
@@ -90,7 +90,9 @@ def compare_arms(about: Mapping[str, Any]) -> ArmComparison:
         words = _describe_tie(rows, worse, unit)
         if len(rows) == 2 and not is_adaptive(about):  # a bandit would not go on showing both
             error = math.hypot(*(group.spread / math.sqrt(group.n) for group in groups))
-            words += longer(sample_size_factor(groups[0].mean - groups[1].mean, error, (1 - LEVEL) / 2), rows[0]["arm"])
+            words += advise_on_log_size(
+                sample_size_factor(groups[0].mean - groups[1].mean, error, (1 - LEVEL) / 2), rows[0]["arm"]
+            )
     return ArmComparison(tuple(rows), decided, bool(worse), words, page)
 
 
@@ -99,7 +101,7 @@ def is_adaptive(about: Mapping[str, Any]) -> bool:
     return "compared_as" in about["by_arm"][0]
 
 
-def called(arm: str, column: str) -> str:
+def format_arm_name(arm: str, column: str) -> str:
     """Name an arm for people. A number gets the name of its column, "ad 3", or "arm 3" if that is a number, too."""
     if not arm.replace(".", "", 1).isdigit():
         return arm
@@ -130,8 +132,8 @@ def _describe_tie(rows: Sequence[Row], worse: Sequence[Row], unit: Unit) -> str:
         return f"All arms did equally well: {unit.text(best['per_1000'])} {unit.name}."
     if not worse:
         return f"The log does not show which arm is best for everybody. {lead}."
-    beaten = some([row["arm"] for row in worse], "and")
-    return f"{lead}. It is better than {beaten}. The log cannot tell whether it is better than {some(others, 'or')}."
+    beaten = join_first_names([row["arm"] for row in worse], "and")
+    return f"{lead}. It is better than {beaten}. The log cannot tell whether it is better than {join_first_names(others, 'or')}."
 
 
 def _build_slate_row(rows: Sequence[Row]) -> dict[str, Any]:
@@ -142,7 +144,7 @@ def _build_slate_row(rows: Sequence[Row]) -> dict[str, Any]:
     if min(row["low"] for row in rows) >= 0:
         low = max(low, 0.0)
     return {
-        "arm": listed([row["arm"] for row in rows], "and"),
+        "arm": join_names([row["arm"] for row in rows], "and"),
         "visitors": sum(row["visitors"] for row in rows),
         "per_1000": total,
         "low": low,
@@ -160,7 +162,7 @@ def _describe_best_slate(
         lead = f"{page['arm']} look best, with {together} together."
         words = f"The log does not show which {n} arms are best for everybody. {lead}"
         if worse:
-            words += f" Each is better than {some([row['arm'] for row in worse], 'and')}."
+            words += f" Each is better than {join_first_names([row['arm'] for row in worse], 'and')}."
         return words
     words = f"Show {page['arm']} to everybody: together {together} instead of {unit.text(logged_value)}."
     if others:

@@ -11,10 +11,10 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
-from ...io.tables.alignment import index_of
+from ...io.tables.alignment import get_index
 from ...io.tables.files import is_file, read_log_table
-from ...io.tables.frames import is_frame, pandas_frame
-from ...io.tables.logs import frame_of_feedback
+from ...io.tables.frames import convert_to_pandas, is_frame
+from ...io.tables.logs import tabulate_feedback
 from ...io.tables.sparse_files import has_events, read_events
 from ...io.tables.table import Table
 from ...numerics.arrays import FloatArray, IntArray
@@ -88,7 +88,7 @@ class FixedLog:
         return values if self.kept is None else values[self.kept]
 
 
-def declared(log: Any, options: Mapping[str, Any]) -> dict[str, Any]:
+def build_log_parameters(log: Any, options: Mapping[str, Any]) -> dict[str, Any]:
     """Return the parameters of `Logged` for a log in any form."""
     given = {name: value for name, value in options.items() if value is not None}
     if isinstance(log, Spec) and (log.kind, log.name) == ("environment", "logged"):
@@ -96,7 +96,7 @@ def declared(log: Any, options: Mapping[str, Any]) -> dict[str, Any]:
 
     if isinstance(log, Mapping):
         try:
-            log = frame_of_feedback(log)
+            log = tabulate_feedback(log)
         except ValueError as error:
             raise BadParameter(f"the log is a dictionary: {error}. Pass other columns as a data frame") from error
         if "position" in log.columns:
@@ -147,7 +147,7 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
 
     rows = table.frame[table.others(about["action"], about["reward"], about["propensity"])]
     names = _list_context_columns(rows)
-    frame = pandas_frame(data) if is_frame(data) else None
+    frame = convert_to_pandas(data) if is_frame(data) else None
     if frame is not None and len(frame) == len(rows):  # a rule may ask for the text "007"
         raw = frame[[name for name in frame.columns if str(name).strip() in rows.columns]]
     else:
@@ -158,7 +158,7 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
         contexts = events.rows
     is_shuffled = events is not None and events.is_shuffled
     return FixedLog(
-        about, feedback, rows, raw, contexts, numbered, table, index=index_of(data), is_shuffled=is_shuffled
+        about, feedback, rows, raw, contexts, numbered, table, index=get_index(data), is_shuffled=is_shuffled
     )
 
 
@@ -207,5 +207,5 @@ def _hide_cache_name(text: str, spec: Spec, parameters: Mapping[str, Any]) -> st
 
 
 def _list_context_columns(frame: Any) -> list[str]:
-    """Return the columns that `frame_of_feedback` makes of an array of contexts."""
+    """Return the columns that `tabulate_feedback` makes of an array of contexts."""
     return [name for name in frame.columns if re.fullmatch(r"context \d+", name)]

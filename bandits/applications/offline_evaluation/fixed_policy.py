@@ -11,13 +11,13 @@ from ...analysis.statistics.intervals import check_level
 from ...errors import BadParameter
 from ...io.tables.hashing import HASHING
 from ...simulation.specs import Spec
-from ...text.wording import some
+from ...text.wording import join_first_names
 from ..design.questions import Reading
 from ..serving.observed import check_whole
 from .estimators import estimate
-from .fixed_log import FixedLog, apply_design, declared, has_events_for, read_log
-from .policy_value import PolicyValue, doubts
-from .reward_model import cross_fitted
+from .fixed_log import FixedLog, apply_design, build_log_parameters, has_events_for, read_log
+from .policy_value import PolicyValue, list_caveats
+from .reward_model import cross_fit_rewards
 from .targets import Target, build_target
 
 
@@ -89,7 +89,7 @@ def evaluate_policy(
     check_whole("seed", seed, 0)
 
     options = {"action": action, "reward": reward, "propensity": propensity, "features": features, "decimal": decimal}
-    parameters = declared(log, options)
+    parameters = build_log_parameters(log, options)
     if absent is not None:
         parameters["changing_pool"] = True
     if contexts is None and has_events_for(policy, parameters["data"]):
@@ -118,7 +118,7 @@ def _evaluate_target(target: Target, log: FixedLog, model: Any, folds: int, leve
     unit = log.unit
     probabilities = log.select_kept(probabilities)
     if not probabilities[np.arange(len(action)), action].any():
-        chosen, shown = (some([*map(repr, arms)], "and") for arms in (target.arms, log.arms))
+        chosen, shown = (join_first_names([*map(repr, arms)], "and") for arms in (target.arms, log.arms))
         raise BadParameter(
             f"the policy chooses the logged arm in no row, so the log says nothing of it: its arms are {chosen}, and "
             f"the log's are {shown}. Use the log's names, or give them in the policy's order with arms=[...]"
@@ -126,16 +126,17 @@ def _evaluate_target(target: Target, log: FixedLog, model: Any, folds: int, leve
     if unit is not None and not unit.any():
         raise BadParameter("all rows belong to one unit, which gives no standard error: name another column")
 
-    predicted = cross_fitted(model, x, action, reward, unit, folds, seed)
+    predicted = cross_fit_rewards(model, x, action, reward, unit, folds, seed)
     estimates = estimate(probabilities, action, reward, propensity, predicted, unit, level)
 
     notes = []
     if log.design:
         notes = [f"{note[0].upper()}{note[1:]}." for note in log.design.rows.notes]
-    features_remark = f"Features of the reward model: {some(log.about['features'] or ['none'], 'and')}."
+    features_remark = f"Features of the reward model: {join_first_names(log.about['features'] or ['none'], 'and')}."
     remarks = tuple(
         filter(
-            None, [*doubts(estimates, log, never_shown), *target.remarks, log.about["note"], *notes, features_remark]
+            None,
+            [*list_caveats(estimates, log, never_shown), *target.remarks, log.about["note"], *notes, features_remark],
         )
     )
     return PolicyValue(**vars(estimates), reward=log.about["reward"], rows=len(reward), level=level, remarks=remarks)

@@ -22,7 +22,7 @@ from ..design.design import Design, build_design, build_labelled_rows
 from ..design.estimates import Sample, compare, compute_standard_error
 from ..design.measures import ask_if_totals, find_goal
 from ..design.questions import Reading
-from ..design.rows import crossed
+from ..design.rows import cross_tabulate
 from ..design.totals import refuse_several_tests
 
 ROLES = ("unit", "date", "stratum", "visitors")  # the others have their own options
@@ -107,7 +107,7 @@ def list_parameter_changes(design: Design, about: Mapping[str, Any]) -> dict[str
 
     if design.strata:
         arm = rows.levels(action)
-        counts = crossed(sample.strata, arm)
+        counts = cross_tabulate(sample.strata, arm)
         complete = counts.min(axis=0)[sample.strata] > 0
         if not complete.any():
             raise BadParameter(

@@ -36,7 +36,7 @@ class Unit:
         return count_text(per_1000 / 1000)
 
 
-def longer(factor: float, name: str) -> str:
+def advise_on_log_size(factor: float, name: str) -> str:
     """Say how much longer a log must be to confirm an estimated gain; nothing beyond `MOST_TIMES` its length."""
     if not 0 < factor <= MOST_TIMES:
         return ""

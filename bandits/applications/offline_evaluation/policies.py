@@ -15,9 +15,9 @@ from typing import Any
 from scipy.special import ndtri
 
 from ...analysis.results.log import Log
-from ...text.wording import listed
+from ...text.wording import join_names
 from ..ab_testing.z_test import sample_size_factor
-from .phrases import Unit, longer
+from .phrases import Unit, advise_on_log_size
 
 REPLAY, SIMULATOR = "replay", "simulator"  # titles of the environments
 
@@ -89,7 +89,7 @@ def conclusions(
         lines = [f"{name} would have done better than {against['policy']}: {figures}."]
     else:
         lines = [f"The log does not show that any of these policies would have done better than {against['policy']}."]
-        lines[0] += longer(sample_size_factor(gain, error, tail), name)
+        lines[0] += advise_on_log_size(sample_size_factor(gain, error, tail), name)
 
     worse = {pair["other"] for pair in pairs if pair["separated"] and pair["agent"] == name}
     if others:
@@ -98,9 +98,9 @@ def conclusions(
         sentences = []
         if beaten:
             subject = "It" if wins else name
-            sentences.append(f"{subject} is better than {listed(beaten, 'and')}.")
+            sentences.append(f"{subject} is better than {join_names(beaten, 'and')}.")
         if undecided:
-            sentences.append(f"The log cannot tell whether {name} is better than {listed(undecided, 'or')}.")
+            sentences.append(f"The log cannot tell whether {name} is better than {join_names(undecided, 'or')}.")
         lines.append(" ".join(sentences))
     return lines
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from ...text.numbers import percent
 from ...text.tables import TextTable
-from ...text.wording import some
+from ...text.wording import join_first_names
 from .arms import is_adaptive
 from .estimators import Estimate, Estimates
 from .fixed_log import FixedLog
@@ -80,7 +80,7 @@ class PolicyValue(Estimates):
         return "\n".join([conclusion, str(table), *self.remarks])
 
 
-def doubts(estimates: Estimates, log: FixedLog, never_shown: Sequence[Any]) -> Iterator[str]:
+def list_caveats(estimates: Estimates, log: FixedLog, never_shown: Sequence[Any]) -> Iterator[str]:
     """Yield a remark for each limit of the estimates, such as missing support or a small effective sample size."""
     weight = estimates.mean_weight
     dm = estimates.values["dm"]
@@ -88,7 +88,7 @@ def doubts(estimates: Estimates, log: FixedLog, never_shown: Sequence[Any]) -> I
     if estimates.unsupported:
         why = f"its weights have the mean {weight.value:.2f}, not 1"
         if never_shown:
-            why = f"it never shows {some([*map(repr, never_shown)], 'or')}"
+            why = f"it never shows {join_first_names([*map(repr, never_shown)], 'or')}"
         yield (
             f"The log has no support for {percent(estimates.unsupported)} of the policy's choices: {why}. The "
             "estimates miss their rewards, and the intervals allow for any."

@@ -10,7 +10,7 @@ from ...analysis.results.log import Log
 from ...text.tables import Parts, TextTable
 from ...text.wording import count
 from ..ab_testing.verdict import p_text
-from .arms import ArmComparison, called, is_adaptive
+from .arms import ArmComparison, format_arm_name, is_adaptive
 from .phrases import Unit
 from .policies import conclusions, doubts
 
@@ -90,7 +90,9 @@ class ClickResult:
         rule = self.log["rule"]
         if rule is None:
             return None
-        show = ", ".join(f"{called(arm, self.log['action'])} if it is {groups}" for arm, groups in rule["show"])
+        show = ", ".join(
+            f"{format_arm_name(arm, self.log['action'])} if it is {groups}" for arm, groups in rule["show"]
+        )
         gain = f"{self.unit.text(1000 * rule['mean'])} {self.unit.name}, {p_text(rule['p'])}"
         return f"It pays to look at {rule['feature']}: show {show}. That brings {gain}."
 

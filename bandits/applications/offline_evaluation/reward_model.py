@@ -19,7 +19,7 @@ from ...numerics.seeding import reproducibly, seeded_clone
 from .estimators import is_binary
 
 
-def cross_fitted(
+def cross_fit_rewards(
     model: Any, x: FloatArray, action: IntArray, reward: FloatArray, unit: IntArray | None, folds: int, seed: int
 ) -> FloatArray:
     """Predict every arm's reward in each row, (n, K), from the other folds; the rows of a unit share a fold.

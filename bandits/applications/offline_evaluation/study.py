@@ -10,7 +10,7 @@ from typing import Any, Literal
 from ...analysis.results.log import Log
 from ...errors import BadParameter
 from ...io.tables.files import is_file, read_log_table
-from ...io.tables.logs import frame_of_feedback
+from ...io.tables.logs import tabulate_feedback
 from ...io.tables.table import Table
 from ...numerics.streams import Streams
 from ...runs.in_process import play_here
@@ -152,7 +152,7 @@ class ClickStudy:
     ) -> None:
         parameters: dict[str, Any] = {name: column for name, column in columns.items() if column is not None}
         if isinstance(data, Mapping):
-            data = frame_of_feedback(data)
+            data = tabulate_feedback(data)
             if "position" in data.columns and not features:  # its propensities are those at a position
                 parameters.setdefault("position", "position")
         if isinstance(data, str) and data == "shop_like":

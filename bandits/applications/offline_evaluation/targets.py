@@ -9,15 +9,15 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
-from ...io.tables.alignment import aligned, index_of
-from ...io.tables.frames import is_frame, pandas_frame
+from ...io.tables.alignment import align_rows, get_index
+from ...io.tables.frames import convert_to_pandas, is_frame
 from ...io.tables.sparse_columns import SparseColumn
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.sparse_rows import SparseRows, is_scipy
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...simulation.specs import Spec
-from ...text.wording import count, one_line, shortened, some
-from ..serving.arms import absent_masks
+from ...text.wording import count, join_first_names, one_line, shorten_text
+from ..serving.arms import make_absent_masks
 from ..serving.names import ArmNames
 from ..serving.policy import Policy
 from .fixed_log import FixedLog
@@ -114,7 +114,7 @@ class _Row(dict[str, Any]):
     def __missing__(self, name: str) -> Any:
         if name in self._sparse:
             return self._sparse[name].cell(0.0)
-        known = some([*map(repr, self)], "and") if self else "nothing"
+        known = join_first_names([*map(repr, self)], "and") if self else "nothing"
         raise BadParameter(f"the rule reads {name!r}, but a row has only what was known before the choice: {known}")
 
 
@@ -138,7 +138,7 @@ def _convert_table(table: Any, log: FixedLog, arms: Sequence[Any] | None) -> Tar
         table = pd.DataFrame([[row.get(arm, 0.0) for arm in names] for row in rows], columns=pd.Index(names))
     by_name = is_frame(table) and hasattr(table, "columns")
     if by_name and not isinstance(table, pd.DataFrame):
-        table = pandas_frame(table)
+        table = convert_to_pandas(table)
     by_name = by_name and not isinstance(table.columns, pd.RangeIndex)
 
     try:
@@ -154,7 +154,7 @@ def _convert_table(table: Any, log: FixedLog, arms: Sequence[Any] | None) -> Tar
     except (TypeError, ValueError):
         raise BadParameter(
             "policy must be a Policy, a function of a row, or an arm or probabilities for each row, got "
-            + shortened(one_line(repr(table)))
+            + shorten_text(one_line(repr(table)))
         ) from None
 
     if array.ndim == 1:
@@ -166,10 +166,10 @@ def _convert_table(table: Any, log: FixedLog, arms: Sequence[Any] | None) -> Tar
 
 def _align_with_log(values: Any, log: FixedLog, name: str) -> tuple[Any, list[str]]:
     """Match a pandas Series or frame to the log's rows by index; a remark says so if that moves a row."""
-    if index_of(values) is None:
+    if get_index(values) is None:
         return values, []
     index = log.rows.index if log.index is None else log.index
-    matched = aligned(values, index, name, "the log")
+    matched = align_rows(values, index, name, "the log")
     if matched is values:
         return values, []
     return matched, [f"The rows of {name}= are matched to the log by index. To match by position, use .to_numpy()."]
@@ -212,7 +212,7 @@ def _query_policy(
     if absent is not None:
         absent, order_remarks = _align_with_log(absent, log, "absent")
         remarks += order_remarks
-        masks = absent_masks(ArmNames(names).convert_list(absent), n, problem.n_arms)
+        masks = make_absent_masks(ArmNames(names).convert_list(absent), n, problem.n_arms)
     if masks is not None:
         _check_shown_arms_were_there(masks, names, log)
 
@@ -300,9 +300,9 @@ def _resolve_arm_names(
     if 0 in numbers and {*numbers} <= {*range(n_arms)}:
         return range(n_arms)
 
-    named = f", {some([*map(repr, policy_names)], 'and')}," if policy_names else ""
+    named = f", {join_first_names([*map(repr, policy_names)], 'and')}," if policy_names else ""
     raise BadParameter(
-        f"cannot tell which of the policy's {n_arms} arms{named} are the log's {some([*map(repr, log.arms)], 'and')}: "
+        f"cannot tell which of the policy's {n_arms} arms{named} are the log's {join_first_names([*map(repr, log.arms)], 'and')}: "
         "name them in the policy's order, with arms=[...]"
     )
 

@@ -13,8 +13,8 @@ from ...errors import BadParameter, UnsupportedProblem
 from ...problem_features import Feature
 from ...protocol import Agent, BoolArray, FloatArray, IntArray, Problem
 from ...simulation.loop import MIN_LANES
-from .batches import each
-from .knowledge import is_array, is_plain, list_changes, put, take
+from .batches import convert_each
+from .knowledge import export_state, import_state, is_array, is_plain, list_changes
 from .ownership import Owner, Ownership
 
 # Features that need no entry for a new arm.
@@ -42,7 +42,7 @@ class Absence:
     def follow(self, agent: Agent) -> None:
         """Copy the agent's state to the twin, except boolean flags, which say whether arms can be absent."""
         if agent is not self.twin:
-            put({path: value for path, value in take(agent).items() if _is_state(value)}, self.twin)
+            import_state({path: value for path, value in export_state(agent).items() if _is_state(value)}, self.twin)
 
     def mark(self, absent: BoolArray) -> None:
         """Make the twin leave out the arms in the mask ``absent`` (K,)."""
@@ -95,7 +95,7 @@ def make_absent_mask(absent: Iterable[Any], n_arms: int) -> BoolArray | None:
     return mask if mask.any() else None
 
 
-def absent_masks(absent: Any, n: int, n_arms: int) -> BoolArray | None:
+def make_absent_masks(absent: Any, n: int, n_arms: int) -> BoolArray | None:
     """Convert the absent arms of n requests, one list for all or one for each, to (n, K); None if there are none."""
     if hasattr(absent, "to_numpy"):
         absent = absent.to_numpy()
@@ -112,7 +112,7 @@ def absent_masks(absent: Any, n: int, n_arms: int) -> BoolArray | None:
     if len(absent) != n:
         raise BadParameter(f"absent must have a list of arms for each of {n:,} requests, got {len(absent):,}")
     masks = np.zeros((n, n_arms), dtype=np.bool_)
-    for i, mask in enumerate(each("absent", partial(_make_request_mask, n_arms), absent)):
+    for i, mask in enumerate(convert_each("absent", partial(_make_request_mask, n_arms), absent)):
         if mask is not None:
             masks[i] = mask
     return masks if masks.any() else None
@@ -137,7 +137,7 @@ def _is_list(value: object) -> bool:
     return isinstance(value, Iterable) and not isinstance(value, str | Mapping) and getattr(value, "ndim", 1) > 0
 
 
-def with_more_arms(problem: Problem, n_arms: int) -> Problem:
+def add_arms(problem: Problem, n_arms: int) -> Problem:
     """Return the problem with more arms. The new arms get default names and the noise level of arm 0.
 
     Raises:
@@ -170,21 +170,21 @@ def transfer_state(agent: Agent, initial: Agent, new: Agent, *, grows: bool) -> 
         UnsupportedProblem: The new agent has no room for a part of the state.
     """
     ownership = Ownership(agent)
-    state = take(agent, public=True)
-    initial_state = take(initial, public=True)
+    state = export_state(agent, public=True)
+    initial_state = export_state(initial, public=True)
     learnt = {
         path: state[path] for path in list_changes(state, initial_state) if ownership.find_owner(path) is Owner.USER
     }
     public = {path: value for path, value in state.items() if "/_" not in f"/{path}"}
 
-    put(learnt | with_room(public | learnt, take(new), initial_state if grows else None), new)
-    if lost := sorted(learnt.keys() - take(new).keys()):
+    import_state(learnt | pad_state(public | learnt, export_state(new), initial_state if grows else None), new)
+    if lost := sorted(learnt.keys() - export_state(new).keys()):
         raise UnsupportedProblem(
             f"the agent's state {lost[0]!r:.60} cannot be moved to another problem: keep what it learns in arrays"
         )
 
 
-def with_room(
+def pad_state(
     knowledge: Mapping[str, Any], current: Mapping[str, Any], former: Mapping[str, Any] | None = None
 ) -> dict[str, NDArray[Any]]:
     """Pad an agent's arrays to the shapes of an agent with more arms, using the new agent's initial values.

@@ -13,11 +13,19 @@ from typing import Any, NamedTuple, TypeVar
 import numpy as np
 
 from ...errors import BadParameter
-from ...io.tables.alignment import aligned
+from ...io.tables.alignment import align_rows
 from ...numerics.sparse_rows import SparseRows
 from ...protocol import BoolArray, FloatArray, IntArray, Problem
 from .items import PairedContexts
-from .observed import arms_of, check_reward, check_whole, context_of, observed, repeated, spent
+from .observed import (
+    check_reward,
+    check_whole,
+    repeat_for_lanes,
+    validate_action,
+    validate_context,
+    validate_costs,
+    validate_observations,
+)
 from .rows import Rows
 
 Contexts = Any  # an array, a data frame, a list of rows, or the number of requests
@@ -47,7 +55,7 @@ class Requests:
         """Iterate over the contexts, each with the replication axis that the agent expects."""
         if self.contexts is None:
             return repeat(None, self.n)
-        return map(repeated, self.contexts)
+        return map(repeat_for_lanes, self.contexts)
 
     def get_absent(self, request: int) -> BoolArray | None:
         """Return the mask (K,) of a request's absent arms; None if no arm is absent."""
@@ -73,7 +81,7 @@ def make_requests(rows: Rows, problem: Problem, given: Contexts, expected: int |
             return Requests(int(given), rows.contexts([None] * given))
         if problem.context is not None and problem.context.features is None:
             raise BadParameter("the problem has contexts: pass one for each request, as an array or a data frame")
-        fixed = context_of(problem, None)
+        fixed = validate_context(problem, None)
         n = int(given)
         if fixed is None:
             return Requests(n, None)
@@ -103,10 +111,10 @@ def align_by_index(**arguments: Any) -> list[Any]:
     if len(indexed) < 2:  # so a service needs no pandas
         return list(arguments.values())
     index = arguments[indexed[0]].index
-    return [aligned(value, index, name, indexed[0]) for name, value in arguments.items()]
+    return [align_rows(value, index, name, indexed[0]) for name, value in arguments.items()]
 
 
-def each(name: str, convert: Callable[..., T], *columns: Sequence[Any]) -> list[T]:
+def convert_each(name: str, convert: Callable[..., T], *columns: Sequence[Any]) -> list[T]:
     """Convert the entries of an argument one by one. An error names the index of the invalid entry."""
     converted = []
     try:
@@ -131,17 +139,17 @@ def validate_logged_arms(problem: Problem, arms: Any) -> list[Any]:
     shown = _list_entries("arms", arms)
     if problem.n_places is None and {*map(type, shown)} == {int} and 0 <= min(shown) <= max(shown) < problem.n_arms:
         return shown
-    return each("arms", partial(arms_of, problem), shown)
+    return convert_each("arms", partial(validate_action, problem), shown)
 
 
-def outcomes_of(problem: Problem, arms: Sequence[Any], rewards: Any, observations: Any, costs: Any) -> Outcomes:
+def validate_outcomes(problem: Problem, arms: Sequence[Any], rewards: Any, observations: Any, costs: Any) -> Outcomes:
     """Validate the feedback of the rounds in which ``arms`` were played."""
     n = len(arms)
     if rewards is None and problem.n_places is None:
         raise BadParameter(f"rewards are required, one for each of {n:,} rounds")
     numbers = [0.0] * n if rewards is None else _list_entries("rewards", rewards, n)
     if not _are_rewards_in_range(problem, numbers):
-        each("rewards", partial(check_reward, problem), numbers)
+        convert_each("rewards", partial(check_reward, problem), numbers)
 
     def validate_entries(
         name: str, convert: Callable[..., FloatArray | None], given: Any, needed: bool
@@ -149,11 +157,13 @@ def outcomes_of(problem: Problem, arms: Sequence[Any], rewards: Any, observation
         entries = [None] * n if given is None else _list_entries(name, given, n)
         if given is None and not needed:
             return entries
-        return each(name, partial(convert, problem), arms, entries)
+        return convert_each(name, partial(convert, problem), arms, entries)
 
     has_observations = problem.n_places is not None or problem.has_side_observations
-    checked_observations = validate_entries("observations", observed, observations, has_observations)
-    return Outcomes(numbers, checked_observations, validate_entries("costs", spent, costs, problem.budgets is not None))
+    checked_observations = validate_entries("observations", validate_observations, observations, has_observations)
+    return Outcomes(
+        numbers, checked_observations, validate_entries("costs", validate_costs, costs, problem.budgets is not None)
+    )
 
 
 def _are_rewards_in_range(problem: Problem, rewards: list[Any]) -> bool:

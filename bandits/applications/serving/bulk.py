@@ -18,7 +18,7 @@ from ...protocol import Abilities, Agent, Problem
 from ...simulation.loop import MIN_LANES
 from ...simulation.specs import Spec
 from .chances import FIRST_UNUSED_REPLICATION
-from .knowledge import take
+from .knowledge import export_state
 
 
 class Bulk:
@@ -75,7 +75,7 @@ class Bulk:
     def learn(self, features: FloatArray, arms: IntArray, rewards: Any) -> None:
         """Learn from the features (n, d) of the played arms, and copy the first replication's state to the others."""
         self._agent.learn_all(np.ascontiguousarray(features), arms, np.array(rewards, dtype=np.float64))
-        for value in take(self._agent).values():
+        for value in export_state(self._agent).values():
             if isinstance(value, np.ndarray) and value.shape[-1:] == (MIN_LANES,):
                 for lane in range(1, MIN_LANES):
                     value[..., lane] = value[..., 0]

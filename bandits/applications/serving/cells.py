@@ -15,11 +15,11 @@ import numpy as np
 from ...errors import BadParameter
 from ...io.tables.cells import is_missing
 from ...io.tables.columns import SPACES
-from ...io.tables.encoders import PROBES, Encode, describe_truncation, load, same_encoder
+from ...io.tables.encoders import PROBES, Encode, describe_truncation, is_same_encoder, load
 from ...io.tables.hashing import Cell, hash_to_bucket
 from ...io.tables.label_sets import split_cell
 from ...io.tables.table import YES, as_text
-from ...io.tables.tokens import token_ids
+from ...io.tables.tokens import tokenise_texts
 from ...problem import Preparation, Source
 from ...protocol import FloatArray
 
@@ -134,7 +134,7 @@ class Cells:
         texts = _read_texts(name, cells)
         if self._encode is None:  # loaded lazily, because loading takes seconds
             encode = load(self._table.encoder)
-            if not same_encoder(self._table.probe, encode(PROBES)):
+            if not is_same_encoder(self._table.probe, encode(PROBES)):
                 raise BadParameter(
                     f"encoder '{self._table.encoder}' is not the one that the policy learnt with: its embeddings "
                     "differ. Pass that one, as in Policy.load(path, encoder=...), or train the policy again"
@@ -151,7 +151,7 @@ class Cells:
         encoder = str(self._table.encoder)
         if warning := describe_truncation(load(encoder), texts):
             warn(f"long {name}", warning)
-        return token_ids(encoder, texts)
+        return tokenise_texts(encoder, texts)
 
 
 def _list_labels(cell: object, separator: str) -> list[str]:

@@ -8,7 +8,7 @@ from ...numerics.arrays import FloatArray
 from ...numerics.philox import Key
 from ...numerics.streams import Streams
 from ...protocol import Abilities, Agent
-from ...simulation.state import is_deterministic, leaves
+from ...simulation.state import is_deterministic, walk_state
 from .arms import Absence
 from .batches import Requests
 
@@ -22,7 +22,7 @@ def compute_exact_probabilities(agent: Agent, drawn_from: str, t: int, context: 
     return np.asarray(weights / weights.sum())
 
 
-class Chances:
+class PropensityEstimator:
     """Action probabilities of an agent's first replication, exact or by Monte Carlo.
 
     Args:
@@ -34,7 +34,7 @@ class Chances:
         self._agent = agent
         self._streams = (streams.agent, streams.ties)
         self._name = Abilities.of(agent).drawn_from
-        self._keys = [leaf for leaf in leaves(agent) if isinstance(leaf.value, Key)]
+        self._keys = [leaf for leaf in walk_state(agent) if isinstance(leaf.value, Key)]
         self.exact = self._name is not None or is_deterministic(agent)
 
     def of(self, t: int, context: FloatArray | None, n_arms: int, draws: int, skipped: int = 0) -> FloatArray:

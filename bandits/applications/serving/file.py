@@ -30,7 +30,7 @@ _MIN_COMPRESSED_BYTES = 2**15  # smaller arrays are never compressed
 _METADATA, _CHECKSUM = "facts", "sha256"
 
 
-def write(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays) -> None:
+def write_policy_file(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays) -> None:
     """Write a policy file atomically, and remove temporary files that killed writers have left.
 
     Raises:
@@ -63,7 +63,7 @@ def _is_mostly_zeros(array: NDArray[Any]) -> bool:
     return array.nbytes >= _MIN_COMPRESSED_BYTES and 2 * int(np.count_nonzero(array)) <= array.size
 
 
-def read(path: str | os.PathLike[str]) -> tuple[dict[str, Any], dict[str, NDArray[Any]]]:
+def read_policy_file(path: str | os.PathLike[str]) -> tuple[dict[str, Any], dict[str, NDArray[Any]]]:
     """Return the metadata and the arrays of a file.
 
     Raises:

@@ -9,15 +9,15 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
-from ...io.tables.frames import is_frame, pandas_frame
+from ...io.tables.frames import convert_to_pandas, is_frame
 from ...io.tables.pairs import PairPreparation, add_item_names, make_empty_rows, make_pools
 from ...numerics.sparse_rows import MOST_FEATURES, Entries, SparseRows
 from ...problem import Preparation
 from ...protocol import Context, FloatArray, IntArray, Problem
 from .cells import normalise_cell
-from .observed import context_of, repeated
+from .observed import repeat_for_lanes, validate_context
 from .rows import Request, Rows
-from .sparse_requests import checked
+from .sparse_requests import validate_sparse_rows
 
 Prepared = FloatArray | SparseRows  # the features of some users or items
 
@@ -87,7 +87,7 @@ class ItemRows(Rows):
             return super().context(given)
 
         context = next(iter(paired))
-        return repeated(context) if self._sparse else context_of(self._problem, context)
+        return repeat_for_lanes(context) if self._sparse else validate_context(self._problem, context)
 
     def contexts(self, given: Any) -> Any:
         """Return the contexts of n requests: `PairedContexts` for users' rows, else as for any other problem."""
@@ -102,7 +102,9 @@ class ItemRows(Rows):
         if not given:
             return make_empty_rows(0)
         rows = [np.asarray(self.context(request))[:, 0] for request in given]
-        return checked(self._problem, SparseRows(np.cumsum([0, *map(len, rows)]), np.concatenate(rows), MOST_FEATURES))
+        return validate_sparse_rows(
+            self._problem, SparseRows(np.cumsum([0, *map(len, rows)]), np.concatenate(rows), MOST_FEATURES)
+        )
 
     def lists_own_arms(self, requests: Any) -> bool:
         """Return whether any request lists its own pool of items. An arm is then a position in that pool."""
@@ -123,7 +125,7 @@ class ItemRows(Rows):
 
     def _prepare_items(self, items: Any) -> Prepared:
         """Prepare the items of one request. Sparse agents take any items; dense agents take a row for each arm."""
-        rows = pandas_frame(items).to_dict("records") if is_frame(items) else [*map(_as_dict, items)]
+        rows = convert_to_pandas(items).to_dict("records") if is_frame(items) else [*map(_as_dict, items)]
         n_arms = self._problem.n_arms
         if not 0 < len(rows) <= n_arms or (not self._sparse and len(rows) < n_arms):
             raise BadParameter(

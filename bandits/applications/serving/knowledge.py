@@ -21,11 +21,11 @@ import numpy as np
 from ...numerics.streams import Stream, Streams
 from ...protocol import Agent
 from ...registry import lookup
-from ...simulation.classes import former_versions
+from ...simulation.classes import get_former_versions
 from ...simulation.library_values import is_table
 from ...simulation.releases import find_parent, find_version
 from ...simulation.specs import Spec
-from ...simulation.state import Leaf, leaves
+from ...simulation.state import Leaf, walk_state
 from .ownership import Owner, Ownership, join_path
 
 FORMER_NAMES: dict[str, str] = {}  # maps the new name of a renamed attribute to the old name
@@ -43,7 +43,7 @@ def read_agent_spec(metadata: Mapping[str, Any]) -> Spec:
     declared = {"defaults": FORMER_DEFAULTS.get(name), **metadata["agent"]}
     version = metadata.get("agent_version", FORMER_VERSIONS.get(name, 1))
     entry = lookup("agent", name)
-    if version in former_versions(entry.target):
+    if version in get_former_versions(entry.target):
         declared["version"] = version
 
     if inheritance := find_parent(entry):
@@ -53,7 +53,7 @@ def read_agent_spec(metadata: Mapping[str, Any]) -> Spec:
     return Spec.from_json("agent", declared)
 
 
-def take(agent: Agent, *, public: bool = False) -> dict[str, Any]:
+def export_state(agent: Agent, *, public: bool = False) -> dict[str, Any]:
     """Return an agent's state; with ``public``, only the parts that a policy saves. Arrays are not copied."""
     state = {path: leaf.value for path, leaf in _index_leaves(agent).items()}
     if not public:
@@ -62,7 +62,7 @@ def take(agent: Agent, *, public: bool = False) -> dict[str, Any]:
     return {path: value for path, value in state.items() if ownership.find_owner(path) is not Owner.SCRATCH}
 
 
-def renamed(saved: Mapping[str, Any], there: Iterable[str]) -> dict[str, Any]:
+def translate_paths(saved: Mapping[str, Any], there: Iterable[str]) -> dict[str, Any]:
     """Return the saved state under the current paths, translating the names of renamed attributes.
 
     Version 0.1.0 saved everything, and some names that are public today had an underscore.
@@ -73,10 +73,10 @@ def renamed(saved: Mapping[str, Any], there: Iterable[str]) -> dict[str, Any]:
     return {path: state[name] for path, old in former.items() for name in (old, path) if name in state}
 
 
-def put(known: Mapping[str, Any], agent: Agent) -> None:
+def import_state(known: Mapping[str, Any], agent: Agent) -> None:
     """Write a state into an agent, skipping the paths for which the agent has no place.
 
-    Paths are looked up among the paths that `take` finds. Names from a file are never followed with ``getattr``, which
+    Paths are looked up among the paths that `export_state` finds. Names from a file are never followed with ``getattr``, which
     could reach objects outside the agent.
     """
     by_path = _index_leaves(agent)
@@ -108,13 +108,13 @@ def put(known: Mapping[str, Any], agent: Agent) -> None:
                 setattr(leaf.holder, leaf.name, value)
 
 
-def wipe(agent: Agent, twin: Agent) -> None:
+def zero_uninitialised(agent: Agent, twin: Agent) -> None:
     """Zero the uninitialised memory in a new agent's arrays, so that no file gets its contents.
 
     Scratch arrays start uninitialised. Nothing else can differ between the agent and ``twin``, another new agent.
     """
-    twin_state = take(twin)
-    for path, value in take(agent).items():
+    twin_state = export_state(twin)
+    for path, value in export_state(agent).items():
         other = twin_state.get(path)
         if (
             isinstance(value, np.ndarray)
@@ -131,7 +131,7 @@ def list_changes(state: Mapping[str, Any], initial: Mapping[str, Any]) -> list[s
     return [path for path, value in state.items() if _can_copy(value) and not _are_identical(value, initial.get(path))]
 
 
-def difference(known: Mapping[str, Any], other: Mapping[str, Any]) -> str | None:
+def find_difference(known: Mapping[str, Any], other: Mapping[str, Any]) -> str | None:
     """Return the first path at which two states differ in any bit; None if the states are identical."""
     paths = (*known, *(other.keys() - known.keys()))
     return next((p for p in paths if p not in known or p not in other or not _are_identical(known[p], other[p])), None)
@@ -148,7 +148,7 @@ def is_plain(value: object) -> bool:
 
 
 def _index_leaves(agent: Agent) -> dict[str, Leaf]:
-    without_streams = (leaf for leaf in leaves(agent) if not isinstance(leaf.value, Stream | Streams))
+    without_streams = (leaf for leaf in walk_state(agent) if not isinstance(leaf.value, Stream | Streams))
     return {join_path(leaf.path): leaf for leaf in without_streams}
 
 

@@ -9,17 +9,17 @@ import numpy as np
 
 from ...protocol import Agent
 from ...simulation.later_state import LaterArray
-from ...simulation.state import Leaf, leaves
-from .knowledge import difference, is_array, is_plain, put, renamed, take
+from ...simulation.state import Leaf, walk_state
+from .knowledge import export_state, find_difference, import_state, is_array, is_plain, translate_paths
 from .ownership import Owner, Ownership, join_path
 
 
 def migrate_state(saved: Mapping[str, Any], agent: Agent) -> dict[str, Any]:
     """Return the state from a file with the paths and types of a new agent, and without the package's scratch."""
-    current = take(agent)
+    current = export_state(agent)
     ownership = Ownership(agent)
     package_paths = [path for path in current if ownership.find_owner(path) is Owner.PACKAGE]
-    state = renamed(_convert_hash_table(saved), package_paths)
+    state = translate_paths(_convert_hash_table(saved), package_paths)
 
     for path, value in saved.items():
         owner = ownership.find_owner(path)
@@ -30,22 +30,22 @@ def migrate_state(saved: Mapping[str, Any], agent: Agent) -> dict[str, Any]:
 
 def restore_state(state: Mapping[str, Any], agent: Agent) -> str | None:
     """Put a migrated state into a new agent. Return the first path that is missing or does not fit, or None."""
-    put(state, agent)
+    import_state(state, agent)
 
     ownership = Ownership(agent)
-    optional_paths = {join_path(leaf.path) for leaf in leaves(agent) if _was_not_always_saved(leaf)}
+    optional_paths = {join_path(leaf.path) for leaf in walk_state(agent) if _was_not_always_saved(leaf)}
     expected = {
         path: value
-        for path, value in take(agent).items()
+        for path, value in export_state(agent).items()
         if path in state or (path not in optional_paths and _is_required(value, ownership.find_owner(path)))
     }
-    return difference(state, expected)
+    return find_difference(state, expected)
 
 
 def lacks_noise_estimate(state: Mapping[str, Any], agent: Agent) -> bool:
     """Return whether the agent learns the noise level, and the state is from version 0.1.0, which did not."""
     ownership = Ownership(agent)
-    missing = take(agent).keys() - state.keys()
+    missing = export_state(agent).keys() - state.keys()
     return any("noise/" in path and ownership.find_owner(path) is Owner.PACKAGE for path in missing)
 
 

@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
-from ...text.wording import some
+from ...text.wording import join_first_names
 
 _MIN_ARMS_TO_WARN = 20  # with fewer logged arms, all numbers may match names by chance
 
@@ -59,7 +59,9 @@ class ArmNames:
         if name in self._shared:
             raise BadParameter(f"several arms are called {name!r:.80}: pass the number of one")
         if name not in self._numbers:
-            raise BadParameter(f"no arm is called {name!r:.80}: use {some([*map(repr, self._numbers)], 'or')}")
+            raise BadParameter(
+                f"no arm is called {name!r:.80}: use {join_first_names([*map(repr, self._numbers)], 'or')}"
+            )
         return self._numbers[name]
 
     def warn_of_ids(self, arms: Any) -> None:

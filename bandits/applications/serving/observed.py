@@ -44,7 +44,7 @@ def _convert_to_floats(values: Any, expected: str) -> FloatArray:
         raise BadParameter(f"{expected}, got {values!r:.80}") from None
 
 
-def context_of(problem: Problem, context: ArrayLike | None) -> FloatArray | None:
+def validate_context(problem: Problem, context: ArrayLike | None) -> FloatArray | None:
     """Validate a context of shape (d, K) or (d,), and add the replication axis.
 
     A problem with fixed features supplies these if ``context`` is None. A problem without contexts gives None.
@@ -73,15 +73,15 @@ def context_of(problem: Problem, context: ArrayLike | None) -> FloatArray | None
         raise BadParameter(
             f"context holds NaN or a number beyond {LARGEST_FEATURE:g}: remove that feature, or scale it"
         )
-    return repeated(features)
+    return repeat_for_lanes(features)
 
 
-def repeated(values: ArrayLike) -> NDArray[Any]:
+def repeat_for_lanes(values: ArrayLike) -> NDArray[Any]:
     """Repeat values along a new last axis of replications: an agent plays at least two replications."""
     return np.repeat(np.asarray(values)[..., None], MIN_LANES, axis=-1)
 
 
-def arms_of(problem: Problem, arm: Any) -> int | tuple[int, ...]:
+def validate_action(problem: Problem, arm: Any) -> int | tuple[int, ...]:
     """Validate an arm or a slate that a service has shown, and return it as an int or a tuple."""
     if problem.n_places is None:
         if arm not in range(problem.n_arms):
@@ -100,7 +100,7 @@ def arms_of(problem: Problem, arm: Any) -> int | tuple[int, ...]:
     return tuple(map(int, slate))
 
 
-def observed(problem: Problem, arm: Any, observations: ArrayLike | None) -> FloatArray | None:
+def validate_observations(problem: Problem, arm: Any, observations: ArrayLike | None) -> FloatArray | None:
     """Validate the observations of a round, and convert them for the agent.
 
     Args:
@@ -147,7 +147,7 @@ def observed(problem: Problem, arm: Any, observations: ArrayLike | None) -> Floa
     return np.where(seen, values, 0.0)
 
 
-def spent(problem: Problem, arm: Any, costs: ArrayLike | None) -> FloatArray | None:
+def validate_costs(problem: Problem, arm: Any, costs: ArrayLike | None) -> FloatArray | None:
     """Validate and return the costs of a round, (D,); None without budgets. A skipped round costs nothing."""
     if problem.budgets is None:
         if costs is not None:
@@ -166,7 +166,7 @@ def spent(problem: Problem, arm: Any, costs: ArrayLike | None) -> FloatArray | N
     return paid
 
 
-def budgets_of(budgets: ArrayLike) -> FloatArray:
+def validate_budgets(budgets: ArrayLike) -> FloatArray:
     """Validate budgets, and return them as a new array (D,)."""
     expected = "budgets must be a list of numbers of at least 1 (the most that a round can spend), such as [250]"
     units = _convert_to_floats(budgets, expected)

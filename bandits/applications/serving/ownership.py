@@ -15,7 +15,7 @@ from ...io.plugins.sources import is_installed
 from ...numerics.global_generators import GlobalGenerators
 from ...protocol import Agent
 from ...simulation.later_state import LaterArray
-from ...simulation.state import Leaf, leaves
+from ...simulation.state import Leaf, walk_state
 from ...simulation.used_names import is_package_code, list_functions, list_names
 
 
@@ -41,7 +41,7 @@ class Ownership:
     def __init__(self, agent: Agent) -> None:
         self._holders: dict[str, Sequence[object]] = {"": (agent,)}
         self._leaves: dict[str, Leaf] = {}
-        for leaf in leaves(agent):
+        for leaf in walk_state(agent):
             self._leaves[join_path(leaf.path)] = leaf
             for depth in range(1, len(leaf.path)):
                 self._holders[join_path(leaf.path[:depth])] = leaf.holders[: depth + 1]

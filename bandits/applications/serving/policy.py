@@ -31,24 +31,31 @@ from ...simulation.loop import MIN_LANES
 from ...simulation.pairing import match_contexts
 from ...simulation.specs import Spec, as_spec
 from ...version import __version__
-from .arms import absent_masks, is_per_request, make_absent_mask, transfer_state, with_more_arms
+from .arms import add_arms, is_per_request, make_absent_mask, make_absent_masks, transfer_state
 from .batches import (
     Choices,
     Contexts,
     Requests,
     align_by_index,
     make_requests,
-    outcomes_of,
     validate_logged_arms,
+    validate_outcomes,
     validate_rounds,
 )
-from .chances import Chances
-from .file import read, write
+from .chances import PropensityEstimator
+from .file import read_policy_file, write_policy_file
 from .knowledge import is_array, is_plain, read_agent_spec
 from .migration import lacks_noise_estimate, migrate_state, restore_state
 from .names import IN_POOL, ArmNames
-from .observed import arms_of, budgets_of, check_reward, check_whole, observed, spent
-from .problem import check, described, of_known_noise, problem_of
+from .observed import (
+    check_reward,
+    check_whole,
+    validate_action,
+    validate_budgets,
+    validate_costs,
+    validate_observations,
+)
+from .problem import assume_known_noise, check_servable, deserialise_problem, serialise_problem
 from .rows import Request, has_table_for, replace_encoder
 from .served import ServedAgent
 from .sparse_requests import check_pools, read_logged_events
@@ -126,7 +133,7 @@ class Policy(ServedAgent):
             stated: Problem = world.problem.replace(absent=None)  # each request says which arms are absent
         else:
             stated = problem
-        check(agent, stated)
+        check_servable(agent, stated)
         super().__init__(agent, stated, horizon, int(seed), int(most_waiting))
 
     def act(self, context: Request = None, *, arm: Any = None, absent: Iterable[int | str] = ()) -> Choice:
@@ -147,7 +154,7 @@ class Policy(ServedAgent):
         names = self._get_names([context])
         if arm is not None:
             self._check_learns_from_others(f"arm={arm}")
-            arm = arms_of(self.problem, names.to_numbers(arm))
+            arm = validate_action(self.problem, names.to_numbers(arm))
 
         features = self._rows.context(context)
         mask = make_absent_mask(names.convert_list(absent), self.problem.n_arms)
@@ -174,7 +181,9 @@ class Policy(ServedAgent):
         """
         arm = self._get_pending_arm(t)
         check_reward(self.problem, reward)
-        self._learn(t, reward, observed(self.problem, arm, observations), spent(self.problem, arm, costs))
+        self._learn(
+            t, reward, validate_observations(self.problem, arm, observations), validate_costs(self.problem, arm, costs)
+        )
 
     def act_many(self, contexts: Contexts, *, absent: Iterable[Any] = ()) -> Choices:
         """Choose an arm for each of n requests: the same arms as n calls of `act`, with a draw for each request.
@@ -216,7 +225,7 @@ class Policy(ServedAgent):
             contexts, absent = align_by_index(contexts=contexts, absent=absent)
         requests = make_requests(self._rows, self.problem, contexts)
         absent = self._get_names(contexts).convert_list(absent)
-        return dataclasses.replace(requests, absent=absent_masks(absent, len(requests), self.problem.n_arms))
+        return dataclasses.replace(requests, absent=make_absent_masks(absent, len(requests), self.problem.n_arms))
 
     def update_many(
         self, t: ArrayLike, rewards: ArrayLike | None = None, observations: Any = None, costs: Any = None
@@ -229,7 +238,7 @@ class Policy(ServedAgent):
         t, rewards, observations, costs = align_by_index(t=t, rewards=rewards, observations=observations, costs=costs)
         rounds = validate_rounds(t)
         arms = self._get_pending_arms(rounds)
-        self._learn_many(rounds, arms, outcomes_of(self.problem, arms, rewards, observations, costs))
+        self._learn_many(rounds, arms, validate_outcomes(self.problem, arms, rewards, observations, costs))
 
     def learn(
         self,
@@ -262,7 +271,7 @@ class Policy(ServedAgent):
         if contexts is None:
             contexts = len(shown)
         requests = make_requests(self._rows, self.problem, contexts, len(shown))
-        self._learn_logged(requests, shown, outcomes_of(self.problem, shown, rewards, observations, costs))
+        self._learn_logged(requests, shown, validate_outcomes(self.problem, shown, rewards, observations, costs))
 
     def learn_log(self, path: str | os.PathLike[str]) -> None:
         """Warm start a policy with sparse contexts from a log of Vowpal Wabbit, in text or dsjson, as `learn` does.
@@ -280,7 +289,7 @@ class Policy(ServedAgent):
                 cannot be extended to new arms.
             UnsupportedProblem: The agent's state cannot be extended.
         """
-        problem = with_more_arms(self.problem, n_arms)
+        problem = add_arms(self.problem, n_arms)
         if any(notes for _, notes in self._waiting.values()):
             raise BadParameter(
                 f"cannot add arms while {len(self._waiting)} rounds wait for their reward: call update for them first"
@@ -295,7 +304,7 @@ class Policy(ServedAgent):
             horizon: How many rounds you expect from now on.
         """
         check_whole("horizon", horizon, 1)
-        new_budgets = budgets_of(budget)
+        new_budgets = validate_budgets(budget)
         budgets = self.problem.budgets
         n = 0 if budgets is None else len(budgets)
         if self.left is None or budgets is None or len(new_budgets) != n:
@@ -379,7 +388,7 @@ class Policy(ServedAgent):
     @property
     def exact(self) -> bool:
         """Whether `probabilities` are exact: the agent computes them to draw an arm, or it draws no random numbers."""
-        return Chances(self._agent, Streams(self.seed, MIN_LANES)).exact
+        return PropensityEstimator(self._agent, Streams(self.seed, MIN_LANES)).exact
 
     def probabilities(
         self, context: Request = None, *, absent: Iterable[int | str] = (), draws: int = 1000
@@ -441,13 +450,13 @@ class Policy(ServedAgent):
             "streams": STREAM_VERSION,
             "agent": self.spec.as_json(),
             "agent_version": self.spec.entries[0].version,
-            "problem": described(self.problem),
+            "problem": serialise_problem(self.problem),
             "options": {"horizon": self.horizon, "seed": self.seed, "most_waiting": self.most_waiting},
             "rounds": [self.t, self._learnt, self._reminded],
             "left": None if self.left is None else self.left.tolist(),
             "values": {name: value for name, value in state.items() if is_plain(value)},
         }
-        write(path, metadata, arrays)
+        write_policy_file(path, metadata, arrays)
 
     @classmethod
     def load(cls, path: str | os.PathLike[str], *, encoder: Any = None) -> Policy:
@@ -462,15 +471,15 @@ class Policy(ServedAgent):
             PolicyFileError: The file cannot be read, is damaged, or was saved by a version that is too different.
             UnknownName: The saved agent is not registered; load its plug-in first.
         """
-        metadata, arrays = read(path)
+        metadata, arrays = read_policy_file(path)
         error_prefix = (
             f"{path} was saved by bandits {metadata['version']}: load it with that version. In {__version__}, "
         )
         problem_data = metadata["problem"]
         if encoder is not None:  # before the agent is built, which may load the encoder
-            problem_data = described(replace_encoder(problem_of(problem_data), encoder))
+            problem_data = serialise_problem(replace_encoder(deserialise_problem(problem_data), encoder))
         try:
-            policy = cls(read_agent_spec(metadata), problem_of(problem_data), **metadata["options"])
+            policy = cls(read_agent_spec(metadata), deserialise_problem(problem_data), **metadata["options"])
         except (TypeError, BadParameter) as error:
             raise PolicyFileError(error_prefix + in_one_line(error)) from error
 
@@ -478,7 +487,7 @@ class Policy(ServedAgent):
         state |= metadata["values"]
         state = migrate_state(state, policy._agent)
         if lacks_noise_estimate(state, policy._agent):
-            policy = cls(policy.spec, of_known_noise(policy.problem), **metadata["options"])
+            policy = cls(policy.spec, assume_known_noise(policy.problem), **metadata["options"])
         mismatch = restore_state(state, policy._agent)
         if metadata["streams"] != STREAM_VERSION:
             raise PolicyFileError(f"{error_prefix}the random streams are different")

@@ -11,11 +11,11 @@ import numpy as np
 from ...errors import BadParameter, UnsupportedProblem
 from ...feedback_graph import FeedbackGraph
 from ...numerics.sparse_rows import MOST_FEATURES
-from ...problem import lists_of
+from ...problem import pad_slates
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...protocol import Context, Problem
 from ...registry import lookup
-from ...simulation.specs import Spec, plain
+from ...simulation.specs import Spec, to_plain_data
 from .preparations import describe_preparation, fits_context, restore_preparation
 
 _SERVED = (
@@ -39,14 +39,14 @@ _DTYPES = {"FloatArray": np.float64, "IntArray": np.int64}  # by the annotation 
 _MOST_ARMS_AS_MATRIX = 256  # a larger feedback graph is saved as a list of edges
 
 
-def described(problem: Problem) -> dict[str, Any]:
+def serialise_problem(problem: Problem) -> dict[str, Any]:
     """Convert a problem to plain data, with the features of one replication."""
     data: dict[str, Any] = {}
     graph = problem.feedback_graph if problem.n_arms > _MOST_ARMS_AS_MATRIX else None
     if graph is not None:
-        data["edges"] = plain({"played": graph.played, "seen": graph.seen, "sd": graph.sd})
+        data["edges"] = to_plain_data({"played": graph.played, "seen": graph.seen, "sd": graph.sd})
         problem = problem.replace(observation_sd=None)
-    data |= {name: plain(getattr(problem, name)) for name in _FIELDS}
+    data |= {name: to_plain_data(getattr(problem, name)) for name in _FIELDS}
 
     if problem.context is None:
         return data
@@ -62,16 +62,16 @@ def described(problem: Problem) -> dict[str, Any]:
         table = problem.preparation()
         if fits_context(table, problem.context):
             data["preparation"] = describe_preparation(table)
-    return data | {"context": plain(context)}
+    return data | {"context": to_plain_data(context)}
 
 
-def problem_of(facts: Mapping[str, Any]) -> Problem:
-    """Rebuild a problem from the plain data of `described`."""
+def deserialise_problem(facts: Mapping[str, Any]) -> Problem:
+    """Rebuild a problem from the plain data of `serialise_problem`."""
     fields = {name: _restore_field(name, value) for name, value in facts.items() if name != "context"}
     if "edges" in fields:
         fields["observation_sd"] = FeedbackGraph.of_edges(fields["n_arms"], **fields.pop("edges"))
     if fields.get("lists") is not None:
-        fields["lists"] = lists_of(fields["lists"], fields["n_arms"], fields["n_places"])
+        fields["lists"] = pad_slates(fields["lists"], fields["n_arms"], fields["n_places"])
 
     context = facts.get("context")
     if context is not None:
@@ -90,7 +90,7 @@ def _restore_field(name: str, value: Any) -> Any:
     return tuple(value) if dtype is None else np.array(value, dtype=dtype)
 
 
-def check(agent: Spec, problem: Problem) -> None:
+def check_servable(agent: Spec, problem: Problem) -> None:
     """Check that the problem is valid, and that a policy can serve the agent on this problem."""
     if not isinstance(problem, Problem):
         raise BadParameter(f"the problem must be a Problem or declared with environment(...), got {problem!r}")
@@ -132,7 +132,7 @@ def check(agent: Spec, problem: Problem) -> None:
 
     if problem.lists is not None:
         try:
-            longest = lists_of(problem.lists, n).shape[1]
+            longest = pad_slates(problem.lists, n).shape[1]
         except ValueError as error:
             raise BadParameter(str(error)) from None
         if slate_size is None or longest > slate_size:
@@ -151,7 +151,7 @@ def check(agent: Spec, problem: Problem) -> None:
         raise BadParameter(f"reward_range must be (lowest, highest), got {low:g} to {high:g}")
 
 
-def of_known_noise(problem: Problem) -> Problem:
+def assume_known_noise(problem: Problem) -> Problem:
     """Return the problem with the noise level that version 0.1.0 assumed: half the width of the reward range."""
     low, high = problem.reward_range or (0.0, 1.0)
     return problem.replace(noise_sd=np.full(problem.n_arms, 0.5 * (high - low)))

@@ -13,16 +13,16 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ...errors import BadParameter
-from ...io.tables.encoders import name_of
-from ...io.tables.frames import is_frame, pandas_frame
+from ...io.tables.encoders import name_encoder
+from ...io.tables.frames import convert_to_pandas, is_frame
 from ...io.tables.hashing import hash_table_rows
 from ...numerics.sparse_rows import ENTRY, Entries, SparseRows, is_scipy
 from ...problem import Preparation
 from ...protocol import FloatArray, Problem
 from .cells import Cells
-from .observed import context_of, repeated
-from .scales import standardised
-from .sparse_requests import checked, convert_sparse_requests
+from .observed import repeat_for_lanes, validate_context
+from .scales import standardise_features
+from .sparse_requests import convert_sparse_requests, validate_sparse_rows
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -49,27 +49,27 @@ class Rows:
         self.needs_context = True  # False if the policy keeps all features itself
 
     def context(self, given: Request) -> FloatArray | None:
-        """Convert the context of one request for the agent: see `context_of`."""
+        """Convert the context of one request for the agent: see `validate_context`."""
         table = self._table
         if self._sparse:
-            return repeated(self._convert_sparse_request(given))
+            return repeat_for_lanes(self._convert_sparse_request(given))
         if is_scipy(given):
-            return repeated(self.contexts(_reshape_row(given))[0])
+            return repeat_for_lanes(self.contexts(_reshape_row(given))[0])
         if table is None:
             if isinstance(given, Mapping) and self._problem.context is not None:
                 raise BadParameter(
                     "context is a row with names, but the policy has no table to prepare it by: pass an array, or "
                     "declare the policy with the environment of the table, or with Context(sparse=True)"
                 )
-            return context_of(self._problem, given)
+            return validate_context(self._problem, given)
 
         if (row := self._as_row(table, given)) is not None:
             assert self._cells is not None  # there is a table
             values = self._cells.values({name: (row[name],) for name in self._columns}, self.warn)
-            return context_of(self._problem, standardised(table, values[0]))
+            return validate_context(self._problem, standardise_features(table, values[0]))
 
         try:
-            context = context_of(self._problem, given)
+            context = validate_context(self._problem, given)
         except BadParameter as error:
             raise BadParameter(f"{error}. {self._format_advice()}") from None
         if context is not None and "scale" not in self._warned:
@@ -105,7 +105,7 @@ class Rows:
 
         columns = self._split_matrix(given)
         if columns is None and is_frame(given):
-            columns = self._as_columns(pandas_frame(given))
+            columns = self._as_columns(convert_to_pandas(given))
         elif columns is None and isinstance(given, list | tuple):
             columns = self._as_columns([dict(row.items()) if hasattr(row, "iloc") else row for row in given])
         if columns is None:
@@ -113,9 +113,9 @@ class Rows:
                 f"the policy hashes the rows of a table, and takes no prepared ones. {self._format_advice()}"
             )
 
-        numbers = standardised(table, self._cells.values(columns, self.warn))
+        numbers = standardise_features(table, self._cells.values(columns, self.warn))
         words = {name: self._cells.read_words(name, columns[name]) for name in table.hashed}
-        return checked(self._problem, hash_table_rows(numbers, words, table.hashed))
+        return validate_sparse_rows(self._problem, hash_table_rows(numbers, words, table.hashed))
 
     def _split_matrix(self, given: Any) -> Mapping[str, Any] | None:
         """Split a matrix into raw columns if the policy's table came from a matrix (columns x0, x1, ...); else None."""
@@ -144,7 +144,7 @@ class Rows:
         if is_scipy(given):
             given = self._as_dense(given)
         if is_frame(given):
-            given = pandas_frame(given)
+            given = convert_to_pandas(given)
         elif isinstance(given, str | Mapping) or not isinstance(given, Collection) or getattr(given, "ndim", 1) == 0:
             raise BadParameter(f"contexts must be a data frame, a list of rows or an array, got {given!r:.80}")
         shape = (declared.n_features, self._problem.n_arms) if declared.per_arm else (declared.n_features,)
@@ -154,8 +154,8 @@ class Rows:
         if self._table and self._cells:
             columns = self._as_columns(given)
             if columns is not None:
-                features = standardised(self._table, self._cells.values(columns, self.warn))
-                context_of(self._problem, features[_find_most_extreme(features)])  # raises if any row is invalid
+                features = standardise_features(self._table, self._cells.values(columns, self.warn))
+                validate_context(self._problem, features[_find_most_extreme(features)])  # raises if any row is invalid
                 return features
 
         rows = given.to_numpy() if is_frame(given) else given
@@ -238,7 +238,7 @@ class Rows:
     def _as_array(self, given: Any) -> FloatArray | None:
         """Return the input as a context (d,); None if the input is invalid."""
         with suppress(BadParameter):
-            if (context := context_of(self._problem, given)) is not None:
+            if (context := validate_context(self._problem, given)) is not None:
                 return context[:, 0]
         return None
 
@@ -274,7 +274,7 @@ def replace_encoder(problem: Problem, encoder: Any) -> Problem:
     """Return the problem of a saved policy with another text encoder: a name, a folder or a function."""
     if problem.preparation is None or (table := problem.preparation()).encoder is None:
         raise BadParameter(f"the policy embeds no text: leave out encoder={encoder!r:.80}")
-    return problem.replace(preparation=dataclasses.replace(table, encoder=name_of(encoder)))
+    return problem.replace(preparation=dataclasses.replace(table, encoder=name_encoder(encoder)))
 
 
 def _reshape_row(row: Any) -> Any:

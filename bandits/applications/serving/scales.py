@@ -8,14 +8,14 @@ from functools import partial
 import numpy as np
 
 from ...errors import BadParameter
-from ...io.tables.encoders import same_encoder
+from ...io.tables.encoders import is_same_encoder
 from ...numerics.sparse_rows import Entries, SparseRows
 from ...problem import INDICATORS, Preparation, Source
 from ...protocol import FloatArray, Problem
 from .cells import Warn
 
 
-def standardised(table: Preparation, values: FloatArray) -> FloatArray:
+def standardise_features(table: Preparation, values: FloatArray) -> FloatArray:
     """Standardise the features of one row (n,) or several rows (rows, n), and append the intercept, if any."""
     context = np.ones((*values.shape[:-1], len(table.sources) + table.intercept))
     np.divide(values - table.mean, table.sd, out=context[..., : len(table.sources)])
@@ -30,7 +30,7 @@ def make_rescaler(
         return np.asarray
 
     other_table = other.preparation()
-    if policy_table.encoder and other_table.encoder and not same_encoder(policy_table.probe, other_table.probe):
+    if policy_table.encoder and other_table.encoder and not is_same_encoder(policy_table.probe, other_table.probe):
         raise BadParameter(f"{label} has another encoder than the policy: declare it with '{policy_table.encoder}'")
     if policy_table.hashed != other_table.hashed:
         warn(f"hashed {label}", f"{label} hashes other columns than the policy's table, or in another way")
@@ -71,7 +71,7 @@ def make_rescaler(
 
     def rescale(x: FloatArray) -> FloatArray:
         raw = np.append(x[: len(positions)] * other_table.sd + other_table.mean, 0.0)
-        return standardised(
+        return standardise_features(
             policy_table, np.where(raw[missing_indicators] > 0.5, fills, raw[other_positions] + constant_values)
         )
 

@@ -22,19 +22,19 @@ from ...protocol import Abilities, Feedback, Problem
 from ...registry import lookup
 from ...simulation.delays.round_state import RoundState
 from ...simulation.loop import MIN_LANES
-from ...simulation.pairing import build_for, problem_for
+from ...simulation.pairing import build_adapted_agent, make_agent_problem
 from ...simulation.specs import Spec
 from ...simulation.validation import RoundValidator
 from ...simulation.wrappers.slate import SlateAgent
 from .arms import Absence
-from .batches import Outcomes, Requests, each
+from .batches import Outcomes, Requests, convert_each
 from .bulk import Bulk, select_played_features
-from .chances import Chances, compute_exact_probabilities
+from .chances import PropensityEstimator, compute_exact_probabilities
 from .items import PairedContexts, make_converter
-from .knowledge import difference, put, take, wipe
+from .knowledge import export_state, find_difference, import_state, zero_uninitialised
 from .names import ArmNames
-from .observed import budgets_of, repeated
-from .problem import described, problem_of
+from .observed import repeat_for_lanes, validate_budgets
+from .problem import deserialise_problem, serialise_problem
 from .sparse_requests import check_pools, select_arm_entries
 
 Waiting = tuple[Any, Sequence[NDArray[Any]]]  # a pending round: the arm, and the arrays saved by `RoundState`
@@ -51,12 +51,12 @@ class ServedAgent:
         self.most_waiting = most_waiting
         self.t = 0
         self._learnt = 0
-        self.left: FloatArray | None = None if problem.budgets is None else budgets_of(problem.budgets)
+        self.left: FloatArray | None = None if problem.budgets is None else validate_budgets(problem.budgets)
         self._start(problem)
 
     def _start(self, problem: Problem) -> None:
         """Set up an untrained agent for the problem."""
-        self.problem = problem_of(described(problem))
+        self.problem = deserialise_problem(serialise_problem(problem))
         self._rows = make_converter(self.problem)
         self._names = ArmNames(self.problem.arm_names)
         self._absence: Absence | None = None
@@ -66,7 +66,7 @@ class ServedAgent:
         # The state of some agents is too large to copy for a request. Query such agents in place, without a copy.
         self._in_place = self._reads_sparse or (entry.built_in and getattr(entry.target, "asked_in_place", False))
         self._agent: Any = self._get_absence_helper().twin if self._in_place else self._new_agent()
-        wipe(self._agent, self._new_agent())
+        zero_uninitialised(self._agent, self._new_agent())
 
         self._validator = RoundValidator(self.problem, MIN_LANES)
         self._round_state = RoundState(self._agent, self.problem)
@@ -94,7 +94,7 @@ class ServedAgent:
         if {*map(type, rounds)} == {int}:
             with suppress(KeyError):
                 return [self._waiting[t][0] for t in rounds]
-        return each("t", self._get_pending_arm, rounds)
+        return convert_each("t", self._get_pending_arm, rounds)
 
     def _choose(self, context: FloatArray | None, arm: Any = None, absent: BoolArray | None = None) -> Any:
         """Play the next round with ``arm``, or with the agent's choice if ``arm`` is None. Return the played arm."""
@@ -113,11 +113,11 @@ class ServedAgent:
             arm = chosen
         arm = tuple(arm) if isinstance(arm, list) else arm
 
-        notes = [np.array(note[..., 0]) for note in self._round_state.notes(context, repeated(arm))]
+        notes = [np.array(note[..., 0]) for note in self._round_state.notes(context, repeat_for_lanes(arm))]
         if self._reads_sparse and self._round_state.played_arm_only and isinstance(arm, int):
             notes = [select_arm_entries(note, arm) if note.dtype == ENTRY else note for note in notes]
         if supports(self._agent, SupportsPendingPlays):
-            self._agent.played(t, repeated(arm))
+            self._agent.played(t, repeat_for_lanes(arm))
 
         self.t = t
         self._reminded = False
@@ -153,17 +153,17 @@ class ServedAgent:
         # The number is never below that of the latest request, because agents that forget count rounds.
         self._learnt = max(self._learnt + 1, self.t)
         if t != self.t or self._reminded:
-            self._round_state.remind(self._learnt, [repeated(note) for note in notes])
+            self._round_state.remind(self._learnt, [repeat_for_lanes(note) for note in notes])
             self._reminded = True
 
         if self.left is not None and costs is not None:
             self.left -= costs
-        lane_observations = None if observations is None else repeated(observations)
-        lane_costs = None if costs is None else repeated(costs)
+        lane_observations = None if observations is None else repeat_for_lanes(observations)
+        lane_costs = None if costs is None else repeat_for_lanes(costs)
         feedback = Feedback(
             np.full(MIN_LANES, float(reward)), np.full(MIN_LANES, math.nan), lane_observations, lane_costs
         )
-        self._agent.update(self._learnt, repeated(arm), feedback)
+        self._agent.update(self._learnt, repeat_for_lanes(arm), feedback)
 
     def _choose_many(self, requests: Requests) -> IntArray:
         """Play a round for each request; return the arms."""
@@ -228,7 +228,7 @@ class ServedAgent:
             return self._compute_probabilities_in_place(t, requests)
 
         streams = self._make_streams()
-        if Chances(self._agent, streams).exact:
+        if PropensityEstimator(self._agent, streams).exact:
             draws = 1
         contexts = requests.contexts
         if self._bulk is not None and isinstance(contexts, np.ndarray) and self._bulk.can_choose(len(requests) * draws):
@@ -240,7 +240,7 @@ class ServedAgent:
             absence = Absence(self.problem, partial(self._new_agent, streams=streams))
             absence.follow(agent_copy)
             agent_copy = absence.twin
-        return Chances(agent_copy, streams).of_each(t, requests, self.problem.n_arms, draws, absence)
+        return PropensityEstimator(agent_copy, streams).of_each(t, requests, self.problem.n_arms, draws, absence)
 
     def _compute_probabilities_in_place(self, t: int, requests: Requests) -> FloatArray:
         """Return the probabilities (n, K) from which the agent itself draws."""
@@ -280,10 +280,10 @@ class ServedAgent:
         Raises:
             PolicyFileError: The agent keeps something that is neither an array nor a number.
         """
-        state = take(self._agent, public=True)
+        state = export_state(self._agent, public=True)
         new = self._new_agent(streams=streams)
-        put(state, new)
-        if (path := difference(state, take(new, public=True))) is not None:
+        import_state(state, new)
+        if (path := find_difference(state, export_state(new, public=True))) is not None:
             reason = _explain_unsaved(path, state.get(path))
             raise PolicyFileError(f"agent {self.spec.label} cannot be saved or copied: {reason}")
         return state, new
@@ -297,7 +297,7 @@ class ServedAgent:
         streams = streams or self._make_streams()
 
         def build(horizon: int | None) -> Any:
-            return build_for(self.spec, problem_for(self.spec, problem, horizon), streams)
+            return build_adapted_agent(self.spec, make_agent_problem(self.spec, problem, horizon), streams)
 
         if not self.spec.built_in:
             return build(self.horizon)

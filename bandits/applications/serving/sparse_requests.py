@@ -8,12 +8,12 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
-from ...io.tables.frames import is_frame, pandas_frame
+from ...io.tables.frames import convert_to_pandas, is_frame
 from ...io.tables.named_features import NamedFeatures, RowBuilder, name_dict_features, parse_wabbit_request
 from ...io.tables.sparse_files import read_events
 from ...numerics.sparse_rows import ENTRY, SHARED, Entries, SparseRows, is_scipy
 from ...protocol import BoolArray, Context, FloatArray, Problem
-from ...text.wording import one_line, some
+from ...text.wording import join_first_names, one_line
 from .observed import LARGEST_FEATURE
 
 
@@ -22,7 +22,7 @@ def convert_sparse_requests(problem: Problem, requests: Any) -> SparseRows:
     declared = problem.context
     assert declared is not None  # the problem has sparse contexts
     if is_frame(requests):
-        requests = pandas_frame(requests).to_dict("records")
+        requests = convert_to_pandas(requests).to_dict("records")
     if isinstance(requests, SparseRows):
         rows = requests
     elif not declared.per_arm and _is_matrix(requests):
@@ -38,10 +38,10 @@ def convert_sparse_requests(problem: Problem, requests: Any) -> SparseRows:
 
     if rows.n_features != declared.n_features:
         raise BadParameter(f"contexts must have {declared.n_features:,} features, got {rows.n_features:,}")
-    return checked(problem, rows)
+    return validate_sparse_rows(problem, rows)
 
 
-def checked(problem: Problem, rows: SparseRows) -> SparseRows:
+def validate_sparse_rows(problem: Problem, rows: SparseRows) -> SparseRows:
     """Return the rows, after checking that values are finite and not too large, and that pools fit the problem."""
     if not (np.abs(rows.entries["value"]) <= LARGEST_FEATURE).all():
         raise BadParameter(
@@ -83,13 +83,13 @@ def read_logged_events(problem: Problem, path: str) -> tuple[SparseRows, list[in
     if (events := read_events(path)) is None:
         raise BadParameter(f"{path} is no log of Vowpal Wabbit: pass the columns of a table to learn")
 
-    rows = checked(problem, events.rows)
+    rows = validate_sparse_rows(problem, events.rows)
     shown = events.table.frame["action"].tolist()
     if not problem.context.per_arm:
         names = problem.arm_names or tuple(str(k + 1) for k in range(problem.n_arms))
         if unknown := {*map(str, shown)} - {*names}:
             raise BadParameter(
-                f"{path} shows action {min(unknown)}, but the policy has {some(names, 'and')}: declare the log's "
+                f"{path} shows action {min(unknown)}, but the policy has {join_first_names(names, 'and')}: declare the log's "
                 "actions as arm_names"
             )
         shown = [names.index(str(action)) for action in shown]

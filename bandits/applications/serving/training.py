@@ -18,7 +18,7 @@ from ...protocol import BoolArray, Environment, FloatArray, IntArray, Problem, T
 from ...simulation.observation_checks import guard_step
 from ...simulation.specs import Spec
 from .cells import Warn
-from .observed import repeated
+from .observed import repeat_for_lanes
 from .scales import make_rescaler
 
 LAST_WITH_WHOLE_CELLS = "0.5.0"  # the last release in which "a|b" was one category, and a user's id a quantity
@@ -71,7 +71,7 @@ class Training:
             if arm not in self._own_arm and self._unlisted_reward is not None:
                 return self._unlisted_reward, None, None
             arm = self._own_arm[arm]
-        feedback = self._step(t, repeated(arm))
+        feedback = self._step(t, repeat_for_lanes(arm))
         shown, costs = (None if values is None else values[:, 0] for values in (feedback.observations, feedback.costs))
         return feedback.reward[0], shown, costs
 

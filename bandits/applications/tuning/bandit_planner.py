@@ -15,7 +15,7 @@ from ...registry import lookup
 from ...simulation.specs import Spec
 from ..serving.policy import Policy
 from .loop import DEFAULT_FAILURE_COST, WorstCost
-from .ranges import Ranges, iterate_grid, list_real_intervals, size_of
+from .ranges import Ranges, count_settings, iterate_grid, list_real_intervals
 
 NOISE = 0.5  # standard deviation of a bandit's rewards: the largest in [0, 1], which agents' defaults expect
 
@@ -50,7 +50,7 @@ class BanditPlanner:
                 f"{spec.label} chooses among finitely many settings, but {continuous[0]} is an interval of real "
                 "numbers: list its values, or use tpe"
             )
-        n = int(size_of(ranges))
+        n = int(count_settings(ranges))
         if tries < 2 * n:
             raise BadParameter(
                 f"a budget of {tries:,} is too small: {spec.label} needs two tries for each of {n:,} settings. Raise "

@@ -19,7 +19,7 @@ from ...errors import BadParameter, in_one_line
 from ...io.plugins.files import Plugin, load_plugin, plugins
 from ...io.store.run_folder import SCHEMA
 from ...scheduler.backends import run_tasks
-from ...scheduler.gpus import slots_of, visible_gpus
+from ...scheduler.gpus import list_gpu_slots, visible_gpus
 from ...scheduler.jobs import Estimate, Job, Output, Replayed
 from ...scheduler.settings import Settings
 from ...scheduler.task_queue import TASK_SECONDS, TaskQueue
@@ -158,7 +158,7 @@ class _TryJob(Job):
 def _find_gpu_share(settings: Settings) -> float:
     """Return the GPUs that a try gets."""
     share = settings.gpus_per_job or 0.0
-    if not share or settings.ray_address is not None or slots_of(share):
+    if not share or settings.ray_address is not None or list_gpu_slots(share):
         return share
     if n := len(visible_gpus()):
         raise BadParameter(f"a try needs {share:g} GPUs, but this machine has {n}: give --gpus-per-job {n}")

@@ -12,8 +12,8 @@ from threading import Event
 from typing import Any
 
 from ...errors import BadParameter, did_you_mean
-from .output import value_in
-from .process import run_program, words_of
+from .output import read_value
+from .process import run_program, split_command
 
 PLACEHOLDER = re.compile(r"\{(\w+)\}")
 
@@ -60,7 +60,7 @@ class Command:
     def words(self, **settings: Any) -> list[str]:
         """Return the program and its arguments, with these settings filled in. Other placeholders stay as they are."""
         try:
-            words = words_of(self.text)
+            words = split_command(self.text)
         except ValueError as error:
             raise BadParameter(f"cannot split the command {self.text!r} into words: {str(error).lower()}") from None
         return [PLACEHOLDER.sub(lambda match: str(settings.get(match[1], match[0])), word) for word in words]
@@ -77,7 +77,7 @@ class Command:
 
     def _read(self, printed: str, metric: str | None) -> float:
         """Read a metric, which must keep the unit of its first value."""
-        value, unit = value_in(printed, metric)
+        value, unit = read_value(printed, metric)
         if error := compare_unit(self.units, metric or "", value, unit):
             raise RuntimeError(error)
         return value
@@ -85,8 +85,8 @@ class Command:
     def value_in(self, printed: str) -> float | dict[str, float]:
         """Read the value from the command's output. Raise `RuntimeError` if the value is missing or ambiguous."""
         if isinstance(self.metric, list):
-            return {name: value_in(printed, name)[0] for name in self.metric}
-        return value_in(printed, self.metric)[0]
+            return {name: read_value(printed, name)[0] for name in self.metric}
+        return read_value(printed, self.metric)[0]
 
 
 def compare_unit(units: dict[str, str], metric: str, value: float, unit: str) -> str:

@@ -21,13 +21,13 @@ from typing import Any, NamedTuple
 import pyarrow as pa
 
 from ...errors import RunFolderError
-from ...io.store.parts import encode, facts_of, identity, part_name
+from ...io.store.parts import encode, identify_part, part_name, read_table_metadata
 from ...io.store.run_folder import SCHEMA, RunFolder
 from ...neural import NOISE_VERSION
 from ...neural.trials.cell_table import describe
-from ...runs.provenance import describe_start, versions
+from ...runs.provenance import describe_start, read_versions
 from ...scheduler.run_jobs import total_timing
-from ...simulation.specs import key_of
+from ...simulation.specs import compute_key
 from ...text.csv_cells import csv_cell
 from .calls import Outcome
 from .former_folder import read_former_declaration, read_former_tries
@@ -69,7 +69,7 @@ class SearchFolder:
         self._facts = self._folder.facts() if self._folder.is_run() else {}
         self._former = None if self._facts else read_former_declaration(out)
         stored = self._facts or self._former
-        self.begun_with: Mapping[str, str] = stored.get("versions", {}) if stored else versions()
+        self.begun_with: Mapping[str, str] = stored.get("versions", {}) if stored else read_versions()
         self._tries: dict[tuple[str, int], tuple[Slot, Outcome]] = {}  # by cell and replication
         self._texts: dict[int, list[str]] = {}  # by try number; empty with items, whose order depends on the budget
         self._counts = Counter[str]()  # number of slots of each cell
@@ -133,7 +133,9 @@ class SearchFolder:
             return outcome
 
         changed_versions = [
-            f"{name} {version}" for name, version in self.begun_with.items() if versions().get(name, version) != version
+            f"{name} {version}"
+            for name, version in self.begun_with.items()
+            if read_versions().get(name, version) != version
         ]
         remedy = (
             f"It began with {', '.join(changed_versions)}: install that, or choose" if changed_versions else "Choose"
@@ -201,7 +203,7 @@ class SearchFolder:
                 warnings.warn(f"{part.path} {why}: set aside as {self._folder.set_aside(part)}", stacklevel=2)
             for part in self._folder.unopened_parts(cell):
                 rows = self._folder.read_part(part)
-                metadata = facts_of(rows)
+                metadata = read_table_metadata(rows)
                 slot = Slot(metadata["number"], metadata["settings"], cell, part.first)
                 self._tries[cell, part.first] = slot, Outcome(rows["value"].to_pylist(), **metadata["outcome"])
 
@@ -216,7 +218,7 @@ class SearchFolder:
     def _make_key(self, texts: Sequence[str]) -> str:
         experiment = self._facts["experiment"]
         settings = dict(zip(self._names, texts, strict=False))
-        return key_of({"objective": experiment["objective"], "settings": settings, "seed": experiment["seed"]})
+        return compute_key({"objective": experiment["objective"], "settings": settings, "seed": experiment["seed"]})
 
     def _write_part(self, slot: Slot, outcome: Outcome) -> None:
         """Write a log row for each metric of a try; none if it has failed."""
@@ -224,7 +226,7 @@ class SearchFolder:
         values = zip(self._goals, outcome_fields.pop("values"), strict=False)
         rows = [{"replication": slot.replication, "step": 1, "metric": name, "value": value} for name, value in values]
         metadata = {"number": slot.number, "settings": slot.texts, "outcome": outcome_fields}
-        data = encode(pa.Table.from_pylist(rows, SCHEMA), metadata | identity(slot.cell, slot.replication, 1))
+        data = encode(pa.Table.from_pylist(rows, SCHEMA), metadata | identify_part(slot.cell, slot.replication, 1))
         self._folder.write_part(slot.cell, slot.replication, 1, data)
         self._tries[slot.cell, slot.replication] = slot, outcome
 

@@ -20,14 +20,14 @@ from ...numerics.streams import Streams
 from ...protocol import Feedback, Problem
 from ...registry import lookup
 from ...simulation.specs import Spec
-from .ranges import Ranges, iterate_grid, key_of, list_real_intervals, size_of
-from .result import SearchResult, Try, summarised
-from .runner_up import runner_up
+from .ranges import Ranges, count_settings, iterate_grid, list_real_intervals, make_settings_key
+from .result import SearchResult, Try, summarise_tries
+from .runner_up import compare_with_runner_up
 
 ITEM = "item"  # the objective's argument; in the settings of a try, the position of its item
 
 
-def listed(items: Any) -> list[Any]:
+def list_items(items: Any) -> list[Any]:
     """Return the items as a list. A data frame gives one dict per row."""
     if hasattr(items, "iterrows"):
         items = items.to_dict("records")
@@ -48,7 +48,7 @@ def read_item_lines(file: str) -> list[str]:
         raise BadParameter(f"cannot read items from {file}: {why}. Give a text file with one item a line") from None
 
 
-def described(items: Sequence[Any]) -> str:
+def describe_items(items: Sequence[Any]) -> str:
     """Return the number of items and a hash, by which a folder recognises them in another process."""
     text = json.dumps(items, default=_make_serialisable, skipkeys=True)
     return f"{len(items)} items, hash {hashlib.sha256(text.encode()).hexdigest()[:12]}"
@@ -94,11 +94,11 @@ class ItemPlanner:
                 f"a search on items needs finitely many settings, but {real[0]} is an interval of real numbers: list "
                 "its values"
             )
-        n = int(size_of(ranges))
+        n = int(count_settings(ranges))
         if tries < n:
             raise BadParameter(f"a budget of {tries:,} is too small for {n:,} settings: give at least one try for each")
 
-        distinct = {key_of(ranges, settings): settings for settings in iterate_grid(ranges, n)}
+        distinct = {make_settings_key(ranges, settings): settings for settings in iterate_grid(ranges, n)}
         self._arms = list(distinct.values())
         if len(self._arms) < 2:
             raise BadParameter(f"there is only one setting to choose from, {self._arms[0]}: list different values")
@@ -159,12 +159,13 @@ class ItemPlanner:
             replace(attempt, settings=self._arms[arm]) for attempt, arm in zip(tries, self._played, strict=True)
         ]
         means = {
-            key_of(self._ranges, summary.settings): summary for summary in summarised(without_items, self._ranges, 1.0)
+            make_settings_key(self._ranges, summary.settings): summary
+            for summary in summarise_tries(without_items, self._ranges, 1.0)
         }
         by_arm = {
             arm: means[key]
             for arm, settings in enumerate(self._arms)
-            if (key := key_of(self._ranges, settings)) in means
+            if (key := make_settings_key(self._ranges, settings)) in means
         }
 
         winner = self._agent.answer()[0]
@@ -175,7 +176,7 @@ class ItemPlanner:
         second = None
         if len(arms) > 1:
             leads = [behind - ahead for ahead, behind in zip(costs[arms[0]], costs[arms[1]], strict=False)]
-            second = runner_up(ranking[1].settings, np.array(leads), len(self._arms))
+            second = compare_with_runner_up(ranking[1].settings, np.array(leads), len(self._arms))
 
         best = next(iter(ranking), None)
         exhausted = min(self._pulls) == len(self._order)

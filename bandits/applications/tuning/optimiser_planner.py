@@ -16,12 +16,12 @@ from ...errors import BadParameter
 from ...interfaces import supports
 from ...numerics.streams import Streams
 from ...protocol import Abilities, Feedback, FloatArray, Problem
-from ...runs.provenance import versions
+from ...runs.provenance import read_versions
 from ...simulation.specs import Spec
 from ...version import RELEASES
 from .loop import Costs, WorstCost
 from .objectives import is_finite, make_single_objective_error
-from .ranges import Range, Ranges, decode_point, iterate_grid, key_of, size_of
+from .ranges import Range, Ranges, count_settings, decode_point, iterate_grid, make_settings_key
 
 PATIENCE = 20  # proposals in a row that bring nothing new, after which an optimiser starts anew
 DRAWS = 100  # random draws in search of untried settings, before the grid is enumerated
@@ -49,7 +49,7 @@ class SupportsRanges(Protocol):
 
 @dataclass(frozen=True)
 class Proposal:
-    """Settings, their `key_of`, and the function that gives their cost to the optimiser that proposed them."""
+    """Settings, their `make_settings_key`, and the function that gives their cost to the optimiser that proposed them."""
 
     settings: dict[str, Any]
     key: Hashable
@@ -118,7 +118,7 @@ class OptimiserPlanner:
     @property
     def exhausted(self) -> bool:
         """Whether nothing is left to evaluate."""
-        return not self._noisy and len(self._costs) >= size_of(self._ranges)
+        return not self._noisy and len(self._costs) >= count_settings(self._ranges)
 
     def ask(self) -> list[dict[str, Any]]:
         """Return the settings of the next batch."""
@@ -215,14 +215,14 @@ class OptimiserPlanner:
         point = self._agent.point.copy()
         settings = decode_point(self._ranges, point[:, 0])
         return Proposal(
-            settings, key_of(self._ranges, settings), partial(_update_optimiser, self._agent, self._t, point)
+            settings, make_settings_key(self._ranges, settings), partial(_update_optimiser, self._agent, self._t, point)
         )
 
     def _find_untried(self) -> Proposal | None:
         points = (self._streams.reward.uniforms(t + 1, len(self._ranges))[:, 0] for t in range(DRAWS))
         drawn = (decode_point(self._ranges, point) for point in points)
         for settings in chain(drawn, iterate_grid(self._ranges, len(self._costs) + 1)):
-            key = key_of(self._ranges, settings)
+            key = make_settings_key(self._ranges, settings)
             if key not in self._costs:
                 return Proposal(settings, key, learn=lambda cost: None)  # not the agent's own proposal
         return None
@@ -247,6 +247,6 @@ def _restore_original_defaults(spec: Spec, begun_with: Mapping[str, str]) -> Spe
     Up to 0.3.0, ``tpe`` took the defaults of the installed Optuna, and Optuna 4's defaults differ from today's.
     """
     took_defaults = spec.name == "tpe" and begun_with.get("bandits", "0.2.0") in ("0.2.0", "0.3.0")
-    if took_defaults and begun_with.get("optuna", versions().get("optuna", "")).startswith("4."):
+    if took_defaults and begun_with.get("optuna", read_versions().get("optuna", "")).startswith("4."):
         return spec.with_parameters(multivariate=False, constant_liar=False)
     return spec

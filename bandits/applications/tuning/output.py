@@ -15,7 +15,7 @@ _NO_GRADIENT = re.compile(r"grad_norm\W+(?:nan|inf)")
 _COLOURS = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 
 
-def value_in(printed: str, metric: str | None) -> tuple[float, str]:
+def read_value(printed: str, metric: str | None) -> tuple[float, str]:
     """Return the last value of a metric, and the unit. Without a metric, read the last number of the last line.
 
     Raises:
@@ -42,7 +42,7 @@ def _read_last_number(line: str) -> tuple[float, str]:
     column = digits.rpartition(",")[2]
     if "." in column and not _THOUSANDS.fullmatch(digits):
         digits = column
-    return _read(digits, unit)
+    return _parse_number(digits, unit)
 
 
 def _read_named_number(text: str, metric: str) -> tuple[float, str]:
@@ -67,7 +67,7 @@ def _read_named_number(text: str, metric: str) -> tuple[float, str]:
 
     if last["other"]:
         raise RuntimeError(f"the last value of '{metric}' is no number: {last['other']!r:.40}")
-    value, unit = _read(re.sub(r"/\d+$", "", last["digits"]), last["unit"] or "")  # 93/100 counts as 93
+    value, unit = _parse_number(re.sub(r"/\d+$", "", last["digits"]), last["unit"] or "")  # 93/100 counts as 93
     if value == 0 and _NO_GRADIENT.search(text[line_start:].partition("\n")[0]):  # a Trainer leaves NaN out of its loss
         raise RuntimeError(f"training has diverged: '{metric}' is 0, but grad_norm is not finite")
     return value, unit
@@ -80,7 +80,7 @@ def _find_full_name(match: re.Match[str], metric: str) -> str:
     return (match["path"] or word_before) + metric
 
 
-def _read(digits: str, unit: str) -> tuple[float, str]:
+def _parse_number(digits: str, unit: str) -> tuple[float, str]:
     plain = digits.replace(",", "") if _THOUSANDS.fullmatch(digits) else digits
     if not re.fullmatch(_NUMBER, plain) or re.search(r"\d", unit):
         raise RuntimeError(f"cannot read '{digits}{unit}' as one number: print it in the form 1234.5")

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, NoReturn
 
 import numpy as np
 
-from ...analysis.results.grouping import grouped
-from ...analysis.statistics.direction import Goal, described_goals
+from ...analysis.results.grouping import group_by
+from ...analysis.statistics.direction import Goal, describe_goals
 from ...analysis.statistics.intervals import mean_interval
 from ...errors import UsageError
 from ...text.wording import count
 from .objectives import Goals, convert_to_costs, find_front_indices, is_finite
-from .ranges import Ranges, key_of
+from .ranges import Ranges, make_settings_key
 from .result import Evaluation
 
 if TYPE_CHECKING:
@@ -59,7 +59,7 @@ class ParetoResult:
             return f"All {len(self.tries)} tries failed: {self.tries[-1].outcome}"
 
         summary = (
-            f"Pareto front of {described_goals(self.goal)}: {count(len(self.front), 'setting')}, after "
+            f"Pareto front of {describe_goals(self.goal)}: {count(len(self.front), 'setting')}, after "
             f"{len(self.tries)} tries."
         )
         if self.exhausted:
@@ -118,7 +118,7 @@ def find_pareto_front(tries: Sequence[Evaluation], ranges: Ranges, goals: Goals)
         for column in zip(*(convert_to_costs(entry.values.values(), goals) for entry in all_successes), strict=True)
     ]
 
-    by_setting = grouped(tries, lambda attempt: key_of(ranges, attempt.settings))
+    by_setting = group_by(tries, lambda attempt: make_settings_key(ranges, attempt.settings))
     means = []
     costs = []
     for group in by_setting.values():

@@ -25,7 +25,7 @@ kill -KILL -$0
 _WATCH = "(while kill -0 $0; do sleep 0.5; done; kill -KILL -$0) &"  # ends a process group once its leader is gone
 
 
-def words_of(command: str) -> list[str]:
+def split_command(command: str) -> list[str]:
     """Split a command as a POSIX shell does; on Windows, a backslash is part of a path and escapes nothing.
 
     Raises:

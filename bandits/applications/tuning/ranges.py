@@ -88,7 +88,7 @@ class Range:
 Ranges = Mapping[str, Range]
 
 
-def ranges_of(settings: Mapping[str, Any]) -> dict[str, Range]:
+def parse_ranges(settings: Mapping[str, Any]) -> dict[str, Range]:
     """Parse a space such as ``{"lr": (1e-4, 0.1), "rank": (1, 64, "log"), "optimiser": ["adam", "sgd"]}``.
 
     Raises:
@@ -107,7 +107,7 @@ def restore_former_scales(ranges: Ranges) -> dict[str, Range]:
     return {**ranges, **{name: replace(ranges[name], scale="linear") for name in narrow}}
 
 
-def size_of(ranges: Ranges) -> float:
+def count_settings(ranges: Ranges) -> float:
     """Return the number of different settings; infinite with an interval of real numbers."""
     return math.prod(float(values.size) for values in ranges.values())
 
@@ -128,7 +128,7 @@ def iterate_grid(ranges: Ranges, limit: int) -> Iterator[dict[str, Any]]:
     return (dict(zip(ranges, row, strict=True)) for row in islice(rows, limit))
 
 
-def key_of(ranges: Ranges, settings: Mapping[str, Any]) -> Hashable:
+def make_settings_key(ranges: Ranges, settings: Mapping[str, Any]) -> Hashable:
     """Return a key for settings. Values of a list count by identity: they need be neither hashable nor comparable."""
     return tuple(id(value) if ranges[name].values else value for name, value in settings.items())
 
@@ -147,7 +147,7 @@ def _parse_range(name: str, values: Any) -> Range:
     if isinstance(values, tuple) and len(values) == 2 and all(map(_is_number, values)) and values[0] < values[1]:
         return Range(float(values[0]), float(values[1]), whole=all(isinstance(end, Integral) for end in values))
     raise BadParameter(
-        f"{name} must be an interval such as 0.0001..0.1, or a list such as [2,4,8], got {_shown(values)}"
+        f"{name} must be an interval such as 0.0001..0.1, or a list such as [2,4,8], got {_format_range(values)}"
     )
 
 
@@ -155,5 +155,5 @@ def _is_number(value: Any) -> bool:
     return isinstance(value, Real) and not isinstance(value, bool) and math.isfinite(value)
 
 
-def _shown(values: Any) -> str:
+def _format_range(values: Any) -> str:
     return "..".join(map(str, values)) if isinstance(values, Sequence) and not isinstance(values, str) else str(values)

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import numpy as np
 
 
-def ranked(costs: Sequence[Sequence[float]]) -> list[int]:
+def rank_settings(costs: Sequence[Sequence[float]]) -> list[int]:
     """Return the indices of the settings that have a finite cost, the best first.
 
     A mean of n tries is shrunk towards that of all settings (empirical Bayes): it keeps the share b / (b + w / n) of

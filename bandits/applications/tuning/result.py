@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from scipy.special import ndtr, stdtrit
 
-from .ranges import Ranges, key_of
-from .ranking import ranked
+from .ranges import Ranges, make_settings_key
+from .ranking import rank_settings
 from .runner_up import RunnerUp
 
 if TYPE_CHECKING:
@@ -136,7 +136,7 @@ class SearchResult:
         elif (n := len(self.ranking or self.tries)) > 1:
             summary += (
                 f" If values have an error, such as that of a small test set, the best of {n} equal "
-                f"settings looks {luck(n):.1f} standard errors too good: measure it once on held-out data."
+                f"settings looks {compute_selection_bias(n):.1f} standard errors too good: measure it once on held-out data."
             )
         return summary
 
@@ -158,20 +158,20 @@ class SearchResult:
         return "\n".join([*lines, "Selection makes the winner's mean optimistic: measure it on other items."])
 
 
-def luck(n: int) -> float:
+def compute_selection_bias(n: int) -> float:
     """Return by how many standard errors the best of n equal configurations looks too good, on average."""
     from scipy.integrate import quad
 
     return float(quad(lambda x: x * n * math.exp(-x * x / 2) / math.sqrt(2 * math.pi) * ndtr(x) ** (n - 1), -9, 9)[0])
 
 
-def summarised(tries: Sequence[Try], ranges: Ranges, sign: float) -> list[Try]:
+def summarise_tries(tries: Sequence[Try], ranges: Ranges, sign: float) -> list[Try]:
     """Return one `Try` per setting, with the mean of the finite values, the best first. Omit settings without any."""
     by_key: dict[Hashable, list[Try]] = {}
     for attempt in tries:
-        by_key.setdefault(key_of(ranges, attempt.settings), []).append(attempt)
+        by_key.setdefault(make_settings_key(ranges, attempt.settings), []).append(attempt)
     groups = list(by_key.values())
-    order = ranked([[sign * attempt.value for attempt in group] for group in groups])
+    order = rank_settings([[sign * attempt.value for attempt in group] for group in groups])
     finite = [[attempt for attempt in groups[i] if math.isfinite(attempt.value)] for i in order]
     return [
         Try(

@@ -52,7 +52,7 @@ class RunnerUp:
         )
 
 
-def runner_up(settings: dict[str, Any], leads: FloatArray, n_settings: int) -> RunnerUp:
+def compare_with_runner_up(settings: dict[str, Any], leads: FloatArray, n_settings: int) -> RunnerUp:
     """Compare the winner with the runner-up, given the winner's lead on each item, of shape (n,).
 
     The t interval gets two more items, with the largest difference in either direction. Without them it is too narrow

@@ -18,11 +18,11 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Literal, overload
 
-from ...analysis.statistics.direction import Goal, described_goals, metric_goal
+from ...analysis.statistics.direction import Goal, describe_goals, metric_goal
 from ...errors import BadParameter
 from ...registry import lookup
-from ...runs.provenance import versions
-from ...scheduler.processes import stop_workers_here
+from ...runs.provenance import read_versions
+from ...scheduler.processes import exit_if_worker_importing
 from ...scheduler.settings import Settings
 from ...simulation.specs import Spec, agent
 from .bandit_planner import BanditPlanner
@@ -31,21 +31,21 @@ from .command import Command
 from .evaluator import Evaluator
 from .folder import COLUMNS, VALUE, SearchFolder
 from .former_folder import is_of_first_format, warn_of_former_edits
-from .items import ITEM, ItemPlanner, described, listed
+from .items import ITEM, ItemPlanner, describe_items, list_items
 from .loop import ask_and_tell, get_cost_sign, unpack_single_costs
 from .mentions import Mentions
 from .objectives import Goals, check_goals, make_single_objective_error
 from .optimiser_planner import OptimiserPlanner, began_before_0_6
 from .pareto_result import ParetoResult, find_pareto_front
 from .process import join_command
-from .ranges import Ranges, ranges_of, restore_former_scales
-from .result import Evaluation, SearchResult, Try, summarised
+from .ranges import Ranges, parse_ranges, restore_former_scales
+from .result import Evaluation, SearchResult, Try, summarise_tries
 
 MAX_INITIAL_FAILURES = 5  # tries that may all fail before the search gives up
-WIDTH = 0.3  # as a fraction of each range, for optimisers without a default
+INITIAL_STEP_WIDTH = 0.3  # as a fraction of each range, for optimisers without a default
 
 
-def goal_of(metric: str | None) -> Literal["min", "max"]:
+def infer_goal(metric: str | None) -> Literal["min", "max"]:
     """Return whether a well-known metric is minimised or maximised."""
     if (goal := metric_goal(metric)) is None:
         raise BadParameter("cannot tell whether to minimise or maximise: add --goal min or --goal max")
@@ -153,16 +153,16 @@ def search(
     goals = {VALUE: goal} if goal in ("min", "max") else check_goals(goal)
     _check_names(settings, goals, has_items=items is not None)
     spec = _resolve_agent(by or ("tpe" if items is None else "correlated_halving"))
-    ranges = ranges_of(settings)
+    ranges = parse_ranges(settings)
     seeded = "seed" not in settings and _takes_argument(function, "seed")
     if execution is not None:
-        stop_workers_here()
+        exit_if_worker_importing()
 
     objective = _describe_objective(function)
     is_named = isinstance(objective.get("metric"), str) and len(goals) == 1
     logged_goals = {objective["metric"]: goals[VALUE]} if is_named else goals
     folder = None if out is None else SearchFolder(out, list(ranges), logged_goals)
-    begun_with = folder.begun_with if folder else versions()
+    begun_with = folder.begun_with if folder else read_versions()
     if began_before_0_6(begun_with):
         ranges = restore_former_scales(ranges)
 
@@ -170,7 +170,7 @@ def search(
     declared = {"settings": columns, "by": spec.label, "goal": goal, "seed": seed, **objective}
     if len(goals) > 1:
         _check_multi_objective(spec, has_items=items is not None)
-        declared["goal"] = described_goals(goals)  # as text, to keep the order of the columns
+        declared["goal"] = describe_goals(goals)  # as text, to keep the order of the columns
     test_set = []
     patience = MAX_INITIAL_FAILURES
 
@@ -200,7 +200,7 @@ def search(
     if not test_set:
         declared["at_once"] = at_once
     elif out is not None:
-        columns[ITEM] = described(test_set)
+        columns[ITEM] = describe_items(test_set)
 
     def callback(number: int, attempt: Evaluation) -> None:
         tell(number, attempt if len(goals) > 1 else attempt.as_try())
@@ -260,7 +260,7 @@ def _find_winner(evaluator: Evaluator, ranges: Ranges, repeats: int, *, exhauste
     """Rank the settings that were tried, and evaluate the first with new seeds."""
     goal = evaluator.goals[VALUE]
     tries = [attempt.as_try() for attempt in evaluator.tries]
-    ranking = summarised(tries, ranges, get_cost_sign(goal))
+    ranking = summarise_tries(tries, ranges, get_cost_sign(goal))
     best = ranking[0] if ranking else None
 
     again = []
@@ -315,7 +315,7 @@ def _widen_first_steps(spec: Spec, ranges: Ranges) -> Spec:
     """Widen a local optimiser's first steps if a range is discrete: small steps would not leave the first value."""
     is_discrete = any(values.size < math.inf for values in ranges.values())
     if is_discrete and spec.built_in and spec.takes("width"):
-        return spec.with_parameters(width=spec.parameters.get("width", WIDTH))
+        return spec.with_parameters(width=spec.parameters.get("width", INITIAL_STEP_WIDTH))
     return spec
 
 
@@ -324,7 +324,7 @@ def _make_test_set(items: Iterable[Any], function: Callable[..., float]) -> list
         raise BadParameter(
             "items are given, but the objective takes none: add the argument item, or {item} to a command"
         )
-    return listed(items)
+    return list_items(items)
 
 
 def _takes_argument(function: Callable[..., float], name: str, *, by_keywords: bool = False) -> bool:

@@ -13,17 +13,17 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ...errors import NotLogged, RunFolderError, did_you_mean
-from ...io.store.parts import facts_of
+from ...io.store.parts import read_table_metadata
 from ...io.store.run_folder import RunFolder
 from ...neural.experiment import NeuralExperiment
 from ...neural.trials.cell_table import describe
 from ...neural.trials.cells import TrainingCell, TrialCell
-from ...runs.continuity import check_sample
+from ...runs.continuity import check_search_resumable
 from ...runs.declarations import reopen
 from ...runs.run import create, note_resumed
 from ...scheduler.progress import Progress
 from ...scheduler.settings import Settings
-from ...simulation.specs import alike
+from ...simulation.specs import are_equal_declarations
 from .objectives import Goals, convert_to_costs, find_front_indices
 
 _OPTIONS = {
@@ -116,7 +116,7 @@ class SearchRecord:
 
         self.tuned: dict[str, Any] = self.facts.get("tuned", {}) if self.facts else dict(asked)
         for name, option in _OPTIONS.items():
-            if not alike(self.tuned.get(name), asked.get(name)):
+            if not are_equal_declarations(self.tuned.get(name), asked.get(name)):
                 what = f"a search with another {option}" if "space" in self.tuned else "another run"
                 raise RunFolderError(f"{out} holds {what}: choose another --out")
         self._is_over = self.facts.get("status") == "complete" and budget == self.tuned["budget"]
@@ -159,7 +159,7 @@ class SearchRecord:
 
             if is_resuming:
                 jobs = [] if self._is_over else self.experiment.jobs(self._choose_sample(), settings, None)
-                check_sample(self.folder, self.facts, jobs, settings, self._progress)
+                check_search_resumable(self.folder, self.facts, jobs, settings, self._progress)
             if is_resuming and not self._is_over:
                 note_resumed(self.facts)
             yield
@@ -250,5 +250,5 @@ class SearchRecord:
         curves: dict[int, dict[int, float]] = {}
         for row in rows.to_pylist():
             curves.setdefault(row["replication"], {})[row["step"]] = row["value"]
-        until = facts_of(table).get("stopped")
+        until = read_table_metadata(table).get("stopped")
         return _Curve(list(curves.values()), until is not None, until and until["step"])

@@ -16,7 +16,7 @@ from ...neural.experiment import NeuralExperiment
 from ...neural.trials.early_stopping import Until
 from ...neural.trials.job import TrialJob
 from ...registry import lookup
-from ...runs.provenance import versions
+from ...runs.provenance import read_versions
 from ...runs.run import Run, follow
 from ...scheduler.jobs import Job
 from ...scheduler.progress import Progress, SilentProgress
@@ -80,7 +80,7 @@ def search_trials(
     if settings.backend == "auto" and settings.ray_address is None and settings.worker_count > 1:
         settings = replace(settings, backend="pool")  # the work is not known in advance
 
-    begun_with = record.facts.get("versions") or versions()
+    begun_with = record.facts.get("versions") or read_versions()
     trials = TrialSpace(experiment, space, sampler, n_trials, width, progress.say, len(goals), begun_with)
     trials.exists(0)  # the run is declared with its first trial
     first = experiment.replace(trials=[trials.candidates[0].cell.trial], against=(), about=())

@@ -9,12 +9,12 @@ from typing import Any
 from ...errors import BadParameter, UsageError
 from ...neural.experiment import NeuralExperiment
 from ...neural.trials.cells import TrainingCell, TrialCell
-from ...simulation.specs import Spec, written
-from ...simulation.sweeps import rows_of, versions
+from ...simulation.specs import Spec, to_json_data
+from ...simulation.sweeps import expand_spec, parse_sweep
 from ...text.wording import one_line
 from .loop import FAILED, Costs
 from .optimiser_planner import OptimiserPlanner, Proposal, began_before_0_6
-from .ranges import Range, ranges_of, restore_former_scales
+from .ranges import Range, parse_ranges, restore_former_scales
 
 MAX_FAILED_PROPOSALS = 200  # settings in a row that give no new trial, after which a space counts as exhausted
 _TRIAL = "trial"  # the choice among an experiment's trials; the name of any other range has a dot
@@ -24,7 +24,7 @@ def encode_space(space: Mapping[str, Any]) -> dict[str, Any]:
     """Convert a search space to plain data. Intervals become dicts, to differ from lists."""
     intervals = {name: values for name, values in space.items() if isinstance(values, tuple)}
     ends = {name: dict(zip(("low", "high", "scale"), values, strict=False)) for name, values in intervals.items()}
-    return dict(written({**space, **ends}))
+    return dict(to_json_data({**space, **ends}))
 
 
 def decode_space(space: Mapping[str, Any]) -> dict[str, Any]:
@@ -103,7 +103,7 @@ class TrialSpace:
 
     def _make_range(self, target: str, values: Any) -> Range:
         """Return a range of the parameter's type. For example, ``0..1`` is real if the parameter is a float."""
-        parsed = ranges_of({target: values})[target]
+        parsed = parse_ranges({target: values})[target]
         for value in parsed.values or (parsed.low, parsed.high):
             specs = self._experiment.sweep(target, [int(value) if parsed.whole else value]).trials
             given = [spec.parameters.get(target.partition(".")[2]) for spec in specs]
@@ -148,7 +148,7 @@ class TrialSpace:
         values = dict(proposal.settings)
         spec = values.pop(_TRIAL, self._experiment.trials[0])
         for target, value in values.items():
-            (spec,) = versions(spec, rows_of(target, [value]))
+            (spec,) = expand_spec(spec, parse_sweep(target, [value]))
 
         try:
             cells = self._experiment.replace(trials=[spec]).plan()[0]

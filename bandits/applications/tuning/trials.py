@@ -20,13 +20,13 @@ from ...analysis.statistics.direction import Goal, metric_goal
 from ...errors import BadParameter, NotLogged, RunFolderError, did_you_mean
 from ...io.store.run_folder import RunFolder
 from ...neural.experiment import NeuralExperiment
-from ...neural.trials.cells import TrialCell, properties_of
-from ...runs.continuity import check_sample
+from ...neural.trials.cells import TrialCell, read_trial_properties
+from ...runs.continuity import check_search_resumable
 from ...runs.run import Run, extend, resume, start
 from ...scheduler.progress import Progress, SilentProgress
 from ...scheduler.settings import Settings
 from ...scheduler.worker import IdleWorkers
-from ...simulation.specs import Spec, agent, alike, written
+from ...simulation.specs import Spec, agent, are_equal_declarations, to_json_data
 from .loop import ask_and_tell, get_cost_sign
 from .objectives import Goals, check_goals, make_single_objective_error
 from .replication_planner import Replication, ReplicationPlanner
@@ -235,7 +235,7 @@ def _start_or_resume(experiment: NeuralExperiment, out: str | Path | None, *run_
             raise
         # The number of replications depends on the budget, so the comparison ignores it.
         common_size = {"replications": max(experiment.replications, stored["replications"])}
-        if not alike(written(experiment.as_json()) | common_size, stored | common_size):
+        if not are_equal_declarations(to_json_data(experiment.as_json()) | common_size, stored | common_size):
             raise
     return resume(out, *run_arguments, **common_size)
 
@@ -248,9 +248,11 @@ def _check_code(
     metadata = folder.facts()
     stored = metadata.get("tuned", {})
     if stored:
-        is_over = alike(stored, {**search, "best": stored.get("best")})
+        is_over = are_equal_declarations(stored, {**search, "best": stored.get("best")})
         logged = [] if is_over else [cell for cell in experiment.cells() if folder.parts(cell.key)]
-        check_sample(folder, metadata, experiment.jobs(cover_categories(logged), settings, None), settings, progress)
+        check_search_resumable(
+            folder, metadata, experiment.jobs(cover_categories(logged), settings, None), settings, progress
+        )
 
 
 def _record_search(path: str, search: Mapping[str, Any]) -> None:
@@ -277,7 +279,7 @@ def _resolve_goals(metric: str | Sequence[str] | Goals, trials: Sequence[Spec]) 
         raise BadParameter(f"the metrics of a search must be one or more different names, got {names}")
     given = check_goals(metric) if isinstance(metric, Mapping) else {}
 
-    properties = [properties_of(trial) for trial in trials]
+    properties = [read_trial_properties(trial) for trial in trials]
     larger = {name for declared in properties for name in declared["larger_is_better"]}
     smaller = {name for declared in properties for name in declared["smaller_is_better"]}
 

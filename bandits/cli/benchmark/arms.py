@@ -9,7 +9,7 @@ import numpy as np
 
 from ...simulation.specs import agent, environment
 from ...text.tables import print_table
-from .rounds import median_nanoseconds, one_batch
+from .rounds import measure_median_nanoseconds, prepare_batch
 
 _DEFAULT_AGENTS = ("ucb1", "kl_ucb", "bayes_ucb", "thompson_beta", "imed", "moss")
 _ARMS = (250, 1000, 4000)
@@ -39,7 +39,7 @@ def measure_arms(only: Sequence[str] = (), *, arms: Sequence[int] = _ARMS, repea
 
 def _measure_microseconds(name: str, n_arms: int, repeats: int) -> float:
     arms = environment("bernoulli", means=np.linspace(0.01, 0.2, n_arms).tolist())
-    (nanoseconds,) = median_nanoseconds([one_batch(arms, agent(name), _BATCH, 2 * n_arms + 200)], repeats)
+    (nanoseconds,) = measure_median_nanoseconds([prepare_batch(arms, agent(name), _BATCH, 2 * n_arms + 200)], repeats)
     return round(nanoseconds / 1000, 3)
 
 

@@ -11,7 +11,7 @@ from ...simulation.cell import Cell
 from ...simulation.loop import play
 from ...simulation.specs import Spec, agent, environment
 from ...text.tables import print_table
-from .rounds import median_nanoseconds, one_batch
+from .rounds import measure_median_nanoseconds, prepare_batch
 
 _DEFAULT_AGENTS = ("information_index",)
 _ARMS = (5000, 50_000)
@@ -40,7 +40,9 @@ def measure_graphs(
     for name in only or _DEFAULT_AGENTS:
         for n_arms in arms:
             graph = environment("gaussian_side_observations", graph="barabasi_albert", n_arms=n_arms, sigma=0.5)
-            (nanoseconds,) = median_nanoseconds([one_batch(graph, agent(name), replications, horizon)], repeats)
+            (nanoseconds,) = measure_median_nanoseconds(
+                [prepare_batch(graph, agent(name), replications, horizon)], repeats
+            )
             extra_bytes = _measure_memory(graph, agent(name), 2 * replications) - _measure_memory(
                 graph, agent(name), replications
             )

@@ -19,7 +19,7 @@ import numpy as np
 import pyarrow as pa
 
 from ...errors import UsageError, in_one_line
-from ...neural.devices import device_for, need_torch
+from ...neural.devices import choose_device, need_torch
 from ...neural.experiment import trial
 from ...neural.trials.cells import TrialCell
 from ...neural.trials.job import TrialJob
@@ -53,7 +53,7 @@ def measure_neural(*, device: str = "auto", replications: int | None = None, rep
         UsageError: Torch is not installed, or there is no GPU and "cuda" is asked for.
     """
     need_torch("bandits bench --neural")
-    kind = device_for(Settings(device=device), 1.0)  # type: ignore[arg-type]  # Settings checks the value
+    kind = choose_device(Settings(device=device), 1.0)  # type: ignore[arg-type]  # Settings checks the value
     if device == "cuda" and kind == "cpu":
         raise UsageError("no GPU is visible: --device cpu measures the CPU")
 
@@ -119,10 +119,12 @@ def _measure_gpu_utilisation(work: Callable[[], Any]) -> tuple[float | None, str
         return None, f"GPU use was not measured, because nvidia-ml-py is not installed: {remedy}"
     except Exception as error:  # the driver's library has errors of its own
         return None, f"GPU use was not measured: {in_one_line(error, 120)}"
-    return busy_share(work, lambda: torch.cuda.utilization() / 100, _BUSY_S), ""
+    return sample_utilisation(work, lambda: torch.cuda.utilization() / 100, _BUSY_S), ""
 
 
-def busy_share(work: Callable[[], Any], read: Callable[[], float], seconds: float, every: float = 0.05) -> float:
+def sample_utilisation(
+    work: Callable[[], Any], read: Callable[[], float], seconds: float, every: float = 0.05
+) -> float:
     """Return the mean of ``read()``, sampled while the work is repeated for some seconds.
 
     The first half of the samples is dropped, because the driver's reports lag behind.

@@ -65,19 +65,19 @@ def _measure_workload(workload: Workload, replications: int, horizon: int, repea
         replications, horizon = map(min, (replications, horizon), workload.at_most)
 
     works = {
-        "ns_per_run_step": one_batch(workload.environment, workload.agent, replications, horizon),
+        "ns_per_run_step": prepare_batch(workload.environment, workload.agent, replications, horizon),
     }
     if workload.with_blas is not None:
         works["floor_ns"] = partial(_run_on_one_thread, workload.with_blas, horizon), horizon
         workload.with_blas(1)  # imports SciPy
     else:
         works["floor_ns"] = _prepare_floor(workload, replications * n_learners)
-        works["ns_of_few"] = one_batch(workload.environment, workload.agent, _SMALL_BATCH, horizon)
+        works["ns_of_few"] = prepare_batch(workload.environment, workload.agent, _SMALL_BATCH, horizon)
     if workload.with_many_arms is not None:
         tenth = max(2, replications // 10)
-        works["ns_of_many_arms"] = one_batch(workload.with_many_arms, workload.agent, tenth, horizon)
+        works["ns_of_many_arms"] = prepare_batch(workload.with_many_arms, workload.agent, tenth, horizon)
 
-    ns = dict(zip(works, median_nanoseconds([*works.values()], repeats), strict=True))
+    ns = dict(zip(works, measure_median_nanoseconds([*works.values()], repeats), strict=True))
     return {
         "workload": workload.name,
         "what": workload.what,
@@ -91,7 +91,7 @@ def _measure_workload(workload: Workload, replications: int, horizon: int, repea
     }
 
 
-def one_batch(environment: Spec, agent: Spec, size: int, horizon: int) -> Work:
+def prepare_batch(environment: Spec, agent: Spec, size: int, horizon: int) -> Work:
     """Compile the play of one batch, and return it as `Work`. With several learners, every learner's step counts."""
     experiment = Experiment(
         name="bench", environments=[environment], agents=[agent], horizon=horizon, replications=size
@@ -102,7 +102,7 @@ def one_batch(environment: Spec, agent: Spec, size: int, horizon: int) -> Work:
     return partial(job.run, 0, size), size * horizon * environment.parameters.get("n_learners", 1)
 
 
-def median_nanoseconds(works: Sequence[Work], repeats: int) -> list[float]:
+def measure_median_nanoseconds(works: Sequence[Work], repeats: int) -> list[float]:
     """Return each function's median CPU time per run-step. The functions alternate, so that load affects all alike."""
     timings: list[list[float]] = [[] for _ in works]
     for _ in range(repeats):

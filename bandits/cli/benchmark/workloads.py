@@ -54,7 +54,7 @@ def _compute_noise(i: int, j: int) -> float:
     return math.exp(0.25 * statistics.NormalDist().inv_cdf((37 * (10 * i + j) % 100 + 0.5) / 100))
 
 
-def _side_observations(percent: int) -> Spec:
+def _make_side_observations(percent: int) -> Spec:
     """Return an instance of ten arms, each of which observes itself and this percentage of the others."""
     sigma = [
         [_compute_noise(i, j) if i == j or (53 * (10 * i + j) + 7) % 100 < percent else math.inf for j in range(10)]
@@ -63,7 +63,7 @@ def _side_observations(percent: int) -> Spec:
     return environment("gaussian_side_observations", means=_space_evenly(0.0, 0.9), sigma=sigma)
 
 
-def many_features(name: str, what: str, agent_name: str, d: int = 384) -> Workload:
+def make_high_dimensional_workload(name: str, what: str, agent_name: str, d: int = 384) -> Workload:
     """Return the workload of a linear agent on ten arms, for one period between factorisations, with a NumPy floor."""
     disjoint = agent_name == "linucb_disjoint"
     linear_environment = environment("linear", n_arms=10, n_features=d, shared=disjoint)
@@ -82,7 +82,7 @@ _GAUSSIAN = _make_few_and_many_arms(
 _BERNOULLI = _make_few_and_many_arms(lambda n: environment("bernoulli", means=_space_evenly(0.1, 0.6, n)))
 _LINEAR = _make_few_and_many_arms(lambda n: environment("linear", n_arms=n, n_features=10))
 _POPULATION = _make_few_and_many_arms(lambda n: environment("collaborative", n_learners=24, n_bandits=4, n_arms=n), 40)
-_SPARSE = _side_observations(30)  # so that the LP has something to solve
+_SPARSE = _make_side_observations(30)  # so that the LP has something to solve
 _LARGE = environment(
     "gaussian_side_observations", means=_space_evenly(0, 0.9, 200), graph="random", density=0.3, sigma=[0.5, 2]
 )
@@ -91,7 +91,9 @@ WORKLOADS = (
     Workload("W1", "Gaussian UCB1, K = 10", agent("ucb1"), *_GAUSSIAN, normals=1),
     Workload("W2", "Bernoulli Thompson (Beta), K = 10", agent("thompson_beta"), *_BERNOULLI, normals=20, uniforms=21),
     Workload("W2b", "Gaussian Thompson, K = 10", agent("thompson_gaussian"), *_GAUSSIAN, normals=11),
-    Workload("W3", "Pooled UCB, all K = 10 arms observed", agent("pooled_ucb"), _side_observations(100), normals=10),
+    Workload(
+        "W3", "Pooled UCB, all K = 10 arms observed", agent("pooled_ucb"), _make_side_observations(100), normals=10
+    ),
     Workload("W4", "LP tracking, always solving, K = 10", agent("lp_tracking", always_solve=True), _SPARSE, normals=10),
     Workload("W4b", "LP tracking as in the package, K = 10", agent("lp_tracking"), _SPARSE, normals=10),
     Workload("W4c", "LP tracking, K = 200, dense graph", agent("lp_tracking"), _LARGE, normals=200, at_most=(8, 1000)),
@@ -100,8 +102,8 @@ WORKLOADS = (
     Workload("W6", "LinUCB, K = 10, 10 fresh features each", agent("linucb"), *_LINEAR, normals=101),
     Workload("W7", "Bernoulli KL-UCB, K = 10", agent("kl_ucb"), *_BERNOULLI, uniforms=1),
     Workload("W7b", "Bernoulli Bayes-UCB, K = 10", agent("bayes_ucb"), *_BERNOULLI, uniforms=1),
-    many_features("W8", "LinUCB", "linucb"),
-    many_features("W8b", "Disjoint LinUCB", "linucb_disjoint"),
-    many_features("W8c", "Linear Thompson", "lin_ts"),
+    make_high_dimensional_workload("W8", "LinUCB", "linucb"),
+    make_high_dimensional_workload("W8b", "Disjoint LinUCB", "linucb_disjoint"),
+    make_high_dimensional_workload("W8c", "Linear Thompson", "lin_ts"),
     Workload("numpy", "Gaussian UCB1 in plain NumPy, K = 10", agent("ucb1_numpy"), *_GAUSSIAN, normals=1),
 )

@@ -8,9 +8,9 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ..tables.cells import numbers_in, value_of
+from ..tables.cells import convert_to_float, parse_numbers
 from ..tables.matrices import Cells, Line, is_word
-from .graph import Graph, Nodes, are_whole, from_labelled_edges, numbered, to_label, to_weight
+from .graph import Graph, Nodes, are_whole, from_labelled_edges, make_number_labels, to_label, to_weight
 
 Edge = tuple[str, str, float]
 
@@ -87,7 +87,7 @@ def read_konect(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
     counts = table.comments[1].lstrip("%").split() if len(table.comments) > 1 else []
     if len(counts) == 3 and are_whole(counts):
         nodes.check_size(int(counts[1]))
-        labels = numbered(int(counts[1]), first=1)
+        labels = make_number_labels(int(counts[1]), first=1)
         if set(graph.labels) <= set(labels):
             return replace(graph.on_nodes(labels), lists_nodes=True)
     return graph
@@ -150,9 +150,9 @@ def _parse_weight_cell(cell: Any) -> float:
     if isinstance(cell, Mapping):  # the attributes of an edge of networkx
         return to_weight(cell.get("weight", 1.0))
     if isinstance(cell, str) and "," in cell:  # a decimal comma
-        number = (numbers_in([cell]) or {}).get(cell)
+        number = (parse_numbers([cell]) or {}).get(cell)
         if number is not None and not number.unclear:
-            return value_of(number, ".")
+            return convert_to_float(number, ".")
     if isinstance(cell, str) and cell.strip().lower() in ("true", "false"):
         return float(cell.strip().lower() == "true")
     return to_weight(cell)
@@ -201,7 +201,7 @@ def parse_size_row(table: Cells, nodes: Nodes) -> tuple[str, ...] | None:
     if last > n or (first and "0" in ends):
         return None
     nodes.check_size(n)
-    return numbered(n, first)
+    return make_number_labels(n, first)
 
 
 def _are_counts(labels: Collection[str]) -> bool:

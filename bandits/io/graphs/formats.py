@@ -10,9 +10,9 @@ from typing import Any
 
 import numpy as np
 
-from ..tables.text_encodings import in_utf8
+from ..tables.text_encodings import recode_to_utf8
 from .archives import check_edges
-from .graph import Graph, Nodes, from_labelled_edges, numbered, to_label, to_weight
+from .graph import Graph, Nodes, from_labelled_edges, make_number_labels, to_label, to_weight
 from .matrix_market import BANNER, parse_matrix_market
 
 _HEAD_BYTES = 1 << 14  # bytes that show the format
@@ -50,9 +50,9 @@ def parse_graph(content: bytes, nodes: Nodes) -> Graph | None:
     if re.search(r"<(graphml|gexf)\b", start):
         return _parse_xml(content, nodes, is_gexf="<gexf" in start)
     if _GML.search(start):
-        return _parse_gml(in_utf8(content)[0].decode(), nodes)
+        return _parse_gml(recode_to_utf8(content)[0].decode(), nodes)
     if _PAJEK.search(start):
-        return _parse_pajek(in_utf8(content)[0].decode(), nodes)
+        return _parse_pajek(recode_to_utf8(content)[0].decode(), nodes)
     for mark, advice in _UNSUPPORTED_FORMATS.items():
         if re.match(mark, start):
             raise ValueError(f"it is {advice}")
@@ -133,7 +133,7 @@ def _parse_pajek_labels(lines: Sequence[str], n: int) -> dict[str, str]:
     """Map each vertex number to its label, or to the number itself unless all vertices have distinct labels."""
     import networkx as nx
 
-    numbers = numbered(n, first=1)
+    numbers = make_number_labels(n, first=1)
     labelled = [line for line in lines if len(line.split()) > 1]
     graph = nx.parse_pajek([f"*vertices {len(labelled)}", *labelled])
     labels = {number: to_label(label) for label, number in graph.nodes(data="id")}

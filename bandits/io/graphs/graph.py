@@ -74,7 +74,7 @@ class Graph:
     @property
     def labels(self) -> tuple[str, ...]:
         """The names of the nodes, or else their numbers as texts."""
-        return self.names or numbered(self.n)
+        return self.names or make_number_labels(self.n)
 
     def edges(self) -> list[tuple[int, int, float]]:
         """Return source, target and weight of each edge."""
@@ -88,7 +88,7 @@ class Graph:
         """Return the graph renumbered in the order of ``labels``, which must include all of the graph's labels."""
         position = {label: k for k, label in enumerate(labels)}
         new_index = np.array([position[label] for label in self.labels], dtype=np.int64)
-        return replace(self, n=len(labels), ends=new_index[self.ends], names=names_of(labels))
+        return replace(self, n=len(labels), ends=new_index[self.ends], names=to_names(labels))
 
 
 def from_labelled_edges(
@@ -115,10 +115,10 @@ def from_labelled_edges(
     position = {label: k for k, label in enumerate(labels)}
     numbers = np.array([position[label] for label in ends], dtype=np.int64).reshape(-1, 2)
     weights = np.array([edge[2] for edge in edges], dtype=np.float64)
-    return Graph(len(labels), numbers, weights, directed, form, names_of(labels), lists_nodes=listed is not None)
+    return Graph(len(labels), numbers, weights, directed, form, to_names(labels), lists_nodes=listed is not None)
 
 
-def of_matrix(matrix: Any, nodes: Nodes, labels: Sequence[str] | None = None) -> Graph:
+def from_matrix(matrix: Any, nodes: Nodes, labels: Sequence[str] | None = None) -> Graph:
     """Read a dense or sparse adjacency matrix, in which 0 is no edge. It is directed unless it is symmetric."""
     from scipy import sparse
 
@@ -132,7 +132,7 @@ def of_matrix(matrix: Any, nodes: Nodes, labels: Sequence[str] | None = None) ->
     directed = bool((rows != rows.T).nnz)
     entries = rows.tocoo() if directed else sparse.triu(rows, format="coo")
     ends = np.column_stack([entries.row, entries.col]).astype(np.int64)
-    return Graph(matrix.shape[0], ends, entries.data, directed, "matrix", names_of(labels or ()))
+    return Graph(matrix.shape[0], ends, entries.data, directed, "matrix", to_names(labels or ()))
 
 
 def to_label(node: Any) -> str:
@@ -163,14 +163,14 @@ def sort_labels(labels: Iterable[str]) -> tuple[str, ...]:
     return tuple(sorted(given, key=int)) if are_whole(given) else given
 
 
-def numbered(n: int, first: int = 0) -> tuple[str, ...]:
+def make_number_labels(n: int, first: int = 0) -> tuple[str, ...]:
     """Return the labels of n nodes that are numbered from ``first``."""
     return tuple(map(str, range(first, first + n)))
 
 
-def names_of(labels: Sequence[str]) -> tuple[str, ...] | None:
+def to_names(labels: Sequence[str]) -> tuple[str, ...] | None:
     """Return the labels as names, or None if they only count from 0."""
-    return None if tuple(labels) == numbered(len(labels)) else tuple(labels)
+    return None if tuple(labels) == make_number_labels(len(labels)) else tuple(labels)
 
 
 def describe(links: BoolArray) -> str:

@@ -11,7 +11,7 @@ import numpy as np
 
 from ...numerics.arrays import FloatArray, IntArray
 from .archives import check_edges
-from .graph import Graph, Nodes, are_whole, numbered, of_matrix
+from .graph import Graph, Nodes, are_whole, from_matrix, make_number_labels
 
 BANNER = re.compile(rb"\s*%+ ?MatrixMarket", re.IGNORECASE)  # some collections write a single %
 
@@ -49,7 +49,7 @@ def parse_matrix_market(content: bytes, nodes: Nodes) -> Graph:
     matrix = sparse.coo_array((weights, (rows, columns)), shape=(n_nodes, n_nodes))
     if sign := _SIGN_OF_MIRROR[symmetry]:
         matrix = matrix + sign * (sparse.tril(matrix, -1) + sparse.triu(matrix, 1)).T
-    return of_matrix(matrix, nodes, numbered(n_nodes, first=1))
+    return from_matrix(matrix, nodes, make_number_labels(n_nodes, first=1))
 
 
 def _parse_banner(banner: str) -> tuple[str, str, str]:

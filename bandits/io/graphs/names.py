@@ -7,10 +7,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from .graph import Graph, Nodes, are_whole, names_of, numbered, sort_labels, to_label
+from .graph import Graph, Nodes, are_whole, make_number_labels, sort_labels, to_label, to_names
 
 
-def given_names(names: Any, nodes: Nodes) -> tuple[str, ...] | None:
+def check_node_names(names: Any, nodes: Nodes) -> tuple[str, ...] | None:
     """Check the parameter that names the nodes in their order, and return it as texts."""
     if names is None:
         return None
@@ -23,19 +23,19 @@ def given_names(names: Any, nodes: Nodes) -> tuple[str, ...] | None:
     return labels
 
 
-def by_name(values: Any, parameter: str) -> dict[str, Any] | None:
+def index_by_label(values: Any, parameter: str) -> dict[str, Any] | None:
     """Return a dict or a pandas Series by the labels of nodes; None for values that go by position."""
     if isinstance(values, Mapping):
         return dict(zip(_to_distinct_labels(values, parameter), values.values(), strict=True))
     if not hasattr(values, "iloc") or values.ndim != 1 or not values.index.is_unique:
         return None
     labels = _to_distinct_labels(values.index, parameter)
-    return dict(zip(labels, values.tolist(), strict=True)) if names_of(labels) else None
+    return dict(zip(labels, values.tolist(), strict=True)) if to_names(labels) else None
 
 
 def keys_as_names(values: Mapping[str, Any]) -> tuple[str, ...] | None:
     """Return the keys as names for unnamed nodes; None if the keys are just the numbers from 0."""
-    return tuple(values) if names_of(sort_labels(values)) else None
+    return tuple(values) if to_names(sort_labels(values)) else None
 
 
 def values_in_order(values: Mapping[str, Any], labels: Sequence[str], parameter: str) -> list[Any]:
@@ -44,7 +44,7 @@ def values_in_order(values: Mapping[str, Any], labels: Sequence[str], parameter:
     return [values[label] for label in labels]
 
 
-def matched(graph: Graph, nodes: Nodes, names: Sequence[str] | None, parameter: str, values: Any) -> Graph:
+def match_nodes(graph: Graph, nodes: Nodes, names: Sequence[str] | None, parameter: str, values: Any) -> Graph:
     """Return the graph on the nodes that the other parameters ask for.
 
     Args:
@@ -60,7 +60,7 @@ def matched(graph: Graph, nodes: Nodes, names: Sequence[str] | None, parameter: 
     if names is not None:
         return _apply_names(graph, names, f"{nodes.word}_names")
 
-    keyed = by_name(values, parameter)
+    keyed = index_by_label(values, parameter)
     if keyed is not None:
         keys = tuple(keyed)
         if set(graph.labels) <= set(keys) or (isinstance(values, Mapping) and are_whole(keys)):
@@ -82,7 +82,7 @@ def matched(graph: Graph, nodes: Nodes, names: Sequence[str] | None, parameter: 
 
 def _apply_names(graph: Graph, names: Sequence[str], parameter: str) -> Graph:
     """Order the nodes by these names, or give the names to nodes that are only numbered from 0."""
-    positions = numbered(len(names))
+    positions = make_number_labels(len(names))
     if not set(graph.labels) <= set(names) and set(graph.labels) <= set(positions):
         if graph.lists_nodes and graph.n != len(names):
             raise ValueError(f"{parameter} has {len(names)} entries, expected {graph.n}: one for each node")
@@ -99,8 +99,8 @@ def _add_isolated_nodes(graph: Graph, nodes: Nodes) -> Graph:
         return graph
     labels = set(graph.labels)
     for first in (0, 1):
-        if labels <= set(numbered(nodes.n, first)):
-            return graph.on_nodes(numbered(nodes.n, first))
+        if labels <= set(make_number_labels(nodes.n, first)):
+            return graph.on_nodes(make_number_labels(nodes.n, first))
 
     one_too_far = graph.labels[0] == "0" and graph.labels[-1] == str(nodes.n)
     if graph.n == nodes.n and not one_too_far:  # identifiers, in increasing order

@@ -15,11 +15,11 @@ import numpy as np
 
 from ...errors import in_one_line
 from ..tables.files import is_file
-from ..tables.matrices import Cells, cells_of, is_text, is_word, square_matrix
+from ..tables.matrices import Cells, extract_cells, is_text, is_word, make_square_matrix
 from .archives import check_edges, read_graph_bytes
 from .edge_lists import find_end_columns, is_konect, parse_size_row, read_edge_table, read_konect
 from .formats import from_networkx, is_graph_object, parse_graph
-from .graph import Graph, Nodes, TooManyNodes, of_matrix, to_label
+from .graph import Graph, Nodes, TooManyNodes, from_matrix, to_label
 from .table_files import has_named_ends, parse_table, split_off_header
 
 Rows = Sequence[Sequence[float | None]]
@@ -67,12 +67,12 @@ def load(source: Any, nodes: Nodes) -> Graph | Cells:
     if is_graph_object(source):
         return from_networkx(source, nodes)
     if hasattr(source, "tocsr"):
-        return of_matrix(source, nodes)
+        return from_matrix(source, nodes)
     if not isinstance(source, str | os.PathLike):
         shape = getattr(source, "shape", ())
         if shape and shape[1:] == shape[:1]:
             nodes.check_size(shape[0])
-        return cells_of(source, nodes.graph)
+        return extract_cells(source, nodes.graph)
 
     path = os.fspath(source)
     try:
@@ -126,15 +126,15 @@ def _convert_table(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
     if is_edge_list(table, nodes) or (not weighted and _has_further_columns(table)):
         return read_edge_table(table, nodes, weighted=weighted)
 
-    matrix = square_matrix(table)
+    matrix = make_square_matrix(table)
     rows = matrix.rows
     is_square = bool(rows) and all(len(row) == len(rows) for row in rows)
     may_be_edges = all(len(row) in (2, 3) and all(map(_is_node, row[:2])) for row in rows)
     if is_square and (table.labels_nodes or not may_be_edges or _is_matrix(rows, nodes)):
-        return of_matrix(np.array([[entry or 0.0 for entry in row] for row in rows]), nodes, matrix.header)
+        return from_matrix(np.array([[entry or 0.0 for entry in row] for row in rows]), nodes, matrix.header)
     if not may_be_edges:
         raise ValueError(
-            f"{nodes.graph} has {len(rows)} rows such as {_shown(rows[0])}, expected a square adjacency matrix, a row "
+            f"{nodes.graph} has {len(rows)} rows such as {_format_row(rows[0])}, expected a square adjacency matrix, a row "
             "[i, j] or [i, j, weight] for each edge, or columns named source and target"
         )
     return read_edge_table(table, nodes, weighted=weighted)
@@ -176,7 +176,7 @@ def _is_matrix(rows: Rows, nodes: Nodes) -> bool:
         return False
 
     raise ValueError(
-        f"{nodes.graph} = [{', '.join(map(_shown, rows))}] may be an adjacency matrix or a list of edges. Pass a "
+        f"{nodes.graph} = [{', '.join(map(_format_row, rows))}] may be an adjacency matrix or a list of edges. Pass a "
         "networkx graph, or a table with the columns source and target."
     )
 
@@ -191,7 +191,7 @@ def _is_node(entry: float | None) -> bool:
     return entry is not None and float(entry).is_integer()
 
 
-def _shown(row: Sequence[float | None]) -> str:
+def _format_row(row: Sequence[float | None]) -> str:
     entries = ["null" if entry is None else f"{entry:g}" for entry in row[:6]]
     if len(row) > 6:
         entries.append("...")

@@ -6,8 +6,8 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from ..tables.matrices import Cells, Line, file_cells, is_text, is_word, with_labels
-from ..tables.text_encodings import in_utf8
+from ..tables.matrices import Cells, Line, is_text, is_word, read_file_cells, split_labels_off
+from ..tables.text_encodings import recode_to_utf8
 from .archives import check_edges
 from .edge_lists import find_end_columns, is_konect, parse_networkx_lines
 from .graph import Nodes, to_label
@@ -23,10 +23,10 @@ _TITLE_ROWS = 10  # that may stand above a header
 def parse_table(content: bytes, path: str) -> Cells:
     """Parse an unpacked file into rows and comments."""
     if not is_text(content):
-        return file_cells(content, path)
+        return read_file_cells(content, path)
 
     check_edges(content.count(b"\n"))
-    content = in_utf8(content)[0]
+    content = recode_to_utf8(content)[0]
     comment = _COMMENT_AMONG_HASHTAGS if _HASHTAG.search(content) else _COMMENT
     comments = [line.decode().strip() for line in comment.findall(content)]
     content = comment.sub(b"", content)  # empty lines stay, so that messages have the right row numbers
@@ -38,7 +38,7 @@ def parse_table(content: bytes, path: str) -> Cells:
         return Cells(path, lines, in_file=True, comments=comments)
     if _NUMBERS_AND_BLANKS.fullmatch(content) and re.search(rb"\d +\d|\d \r?\n", content):  # spaces, and maybe tabs
         content = content.replace(b"\t", b" ")
-    return file_cells(content, path, skip_comments=False)._replace(comments=comments)
+    return read_file_cells(content, path, skip_comments=False)._replace(comments=comments)
 
 
 def split_off_header(table: Cells, nodes: Nodes) -> Cells:
@@ -55,7 +55,7 @@ def split_off_header(table: Cells, nodes: Nodes) -> Cells:
         if find_end_columns(row) is not None:
             return table._replace(lines=filled[k + 1 :], header=[to_label(cell) for cell in row])
     if not has_named_ends(filled[1:] or filled):
-        return with_labels(table, nodes.n)
+        return split_labels_off(table, nodes.n)
 
     (_, top), *below = filled
     header = [to_label(cell) for cell in top]

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 
 from ..tables.matrices import read_cells, read_matrix
-from ..tables.number_files import number_in
-from .graph import names_of, to_label
+from ..tables.number_files import parse_cell
+from .graph import to_label, to_names
 
 
 def read_values(file: str | os.PathLike[str], parameter: str) -> list[float] | dict[str, float]:
@@ -17,7 +17,7 @@ def read_values(file: str | os.PathLike[str], parameter: str) -> list[float] | d
     """
     table = read_cells(file, parameter)
     rows = [row for _, row in table.lines]
-    if table.row_labels is not None and names_of(table.row_labels) and all(len(row) == 1 for row in rows):
+    if table.row_labels is not None and to_names(table.row_labels) and all(len(row) == 1 for row in rows):
         rows = [[label, *row] for label, row in zip(table.row_labels, rows, strict=True)]
     if len(rows) == 1 or all(len(row) == 1 for row in rows):
         values = [value for row in read_matrix(file, parameter).rows for value in row]
@@ -32,7 +32,7 @@ def read_values(file: str | os.PathLike[str], parameter: str) -> list[float] | d
         if len(row) != 2:
             raise ValueError(f"{file}: row {r} has {len(row)} cells, expected a node and its entry of {parameter}")
         node = to_label(row[0])
-        value = number_in(row[1], f"{file}: row {r}", "a row has a node and its number")
+        value = parse_cell(row[1], f"{file}: row {r}", "a row has a node and its number")
         if value is None or node in by_node:
             raise ValueError(f"{file}: row {r} is empty or repeats '{node}', expected one number for each node")
         by_node[node] = value

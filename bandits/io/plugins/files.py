@@ -25,7 +25,7 @@ from types import ModuleType
 
 from ...errors import PluginError, in_one_line
 from ...registry import PLUGIN_MODULE
-from .sources import Source, local_sources
+from .sources import Source, read_local_sources
 
 _log = logging.getLogger(__name__)
 
@@ -84,7 +84,7 @@ def load_plugin(plugin: Plugin | str | Path) -> ModuleType:
         False
     """
     if not isinstance(plugin, Plugin):
-        plugin = _read(Path(plugin))
+        plugin = _read_plugin(Path(plugin))
     name = plugin.module
     if name in sys.modules and _plugins.get(plugin.path) == plugin:
         return sys.modules[name]
@@ -118,12 +118,12 @@ def plugins() -> tuple[Plugin, ...]:
     return tuple(_plugins.values())
 
 
-def _read(path: Path) -> Plugin:
+def _read_plugin(path: Path) -> Plugin:
     file = path.resolve()
     _add_to_path(file.parent)  # a plug-in may import the files that lie beside it
     importlib.invalidate_caches()  # some files may be new
     try:
-        return Plugin(local_sources(file))
+        return Plugin(read_local_sources(file))
     except OSError as error:
         raise PluginError(f"cannot read the plug-in {path}: {error.strerror or error}") from error
 

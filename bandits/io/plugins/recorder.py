@@ -29,7 +29,7 @@ from ..store.cache import cache_folder
 from .files import plugins
 from .fingerprint import Fingerprint, fingerprint
 from .inputs import Input, hash_value, read_stamp, read_state
-from .sources import is_installed, loaded_modules
+from .sources import is_installed, read_loaded_modules
 
 _EVENTS = frozenset({"open", "exec", "os.listdir", "os.scandir", "os.mkdir", "os.rename", "sqlite3.connect"})
 _WRITING = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
@@ -106,7 +106,7 @@ class Recorder:
                 if of_all_code or is_opaque or _EVERYONE in owners or owners & code.names:
                     inputs.add(Input(kind, name, state))
             if is_opaque:
-                inputs |= {Input("file", module.path, hash_value(module.sha256)) for module in loaded_modules()}
+                inputs |= {Input("file", module.path, hash_value(module.sha256)) for module in read_loaded_modules()}
 
             changed = {path for path, stamp in list(self._mentioned.items()) if read_stamp(path) != stamp}
             self._outputs |= changed - self._opened

@@ -98,7 +98,7 @@ def hash_file(file: os.DirEntry[str] | Path) -> str:
     return sha256
 
 
-def local_sources(file: Path) -> tuple[Source, ...]:
+def read_local_sources(file: Path) -> tuple[Source, ...]:
     """Read a file and every local module that it imports, at any depth. A package is read in full.
 
     Imports are resolved as Python would resolve them, so the folder of the file must be on its path.
@@ -111,7 +111,7 @@ def local_sources(file: Path) -> tuple[Source, ...]:
 
 
 def read_module_sources(module: str) -> tuple[Source, ...]:
-    """Return `local_sources` of a module by its name, without importing it; none if it is installed, or not found."""
+    """Return `read_local_sources` of a module by its name, without importing it; none if it is installed, or not found."""
     package = module.partition(".")[0]
     if package in sys.stdlib_module_names or package == "bandits":
         return ()
@@ -142,7 +142,7 @@ def _parse_imports(text: bytes) -> set[str]:
     return {name.partition(".")[0] for name in names} - sys.stdlib_module_names - {"bandits"}
 
 
-def loaded_modules() -> tuple[Source, ...]:
+def read_loaded_modules() -> tuple[Source, ...]:
     """Return the local modules that this process has imported."""
     sources = []
     for name, module in sorted(sys.modules.items()):

@@ -23,7 +23,7 @@ from .files import load_plugin, plugins
 _KEY_BYTES = 32
 
 
-def load_plugins_of(facts: Mapping[str, Any], run_path: str) -> list[str]:
+def load_recorded_plugins(facts: Mapping[str, Any], run_path: str) -> list[str]:
     """Load the plug-ins that a run was last played with, if this user has run them before or has named them now.
 
     A plug-in that was named now stands in for a recorded plug-in with the same file name or content.
@@ -73,7 +73,7 @@ def _iter_changed_files(hashes: Mapping[str, str]) -> Iterator[str]:
             yield Path(path).name
 
 
-def signature(path: str) -> str | None:
+def sign_plugin(path: str) -> str | None:
     """Return the signature of a plug-in that runs here; None where no key can be kept."""
     try:
         message = f"{Path(path).stat().st_uid} {path}".encode(errors="surrogateescape")
@@ -84,7 +84,7 @@ def signature(path: str) -> str | None:
 
 def _is_signed(path: str, recorded: object) -> bool:
     """Return whether a recorded signature is this user's, for this file."""
-    expected = signature(path)
+    expected = sign_plugin(path)
     return expected is not None and hmac.compare_digest(expected.encode(), str(recorded).encode())
 
 

@@ -15,10 +15,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ...errors import PluginError, UnknownName, in_one_line
-from ...registry import PLUGIN_MODULE, Entry, Kind, offer, registered
+from ...registry import PLUGIN_MODULE, Entry, Kind, list_loaded_entries, register_lazily
 from .callables import Reference, pack_declared_code, receive_code
 from .files import Plugin, load_plugin, make_importable, plugins
-from .sources import Source, is_installed, loaded_modules
+from .sources import Source, is_installed, read_loaded_modules
 
 _log = logging.getLogger(__name__)
 
@@ -113,10 +113,10 @@ class UserCode:
         make_importable(self.modules)
         receive_code(self.callables)
         # A pool's worker runs the script that defines these entries, too.
-        known = {(entry.kind, entry.name) for entry in registered() if not entry.built_in}
+        known = {(entry.kind, entry.name) for entry in list_loaded_entries() if not entry.built_in}
         for definition in self.definitions:
             if definition.data or (definition.kind, definition.name) not in known:
-                offer(definition.kind, definition.name, definition.make)
+                register_lazily(definition.kind, definition.name, definition.make)
         _loaded = self
 
 
@@ -126,9 +126,9 @@ _loaded = NOTHING
 
 def user_code() -> UserCode:
     """Collect the plug-ins and definitions of this process, for its workers."""
-    defined = tuple(_packed(entry) for entry in definitions())
+    defined = tuple(_pack_entry(entry) for entry in definitions())
     callables = pack_declared_code()
-    modules = loaded_modules() if defined or callables else ()
+    modules = read_loaded_modules() if defined or callables else ()
     optional = frozenset(plugin.path for plugin in plugins() if not _registers_players(plugin))
     return UserCode(plugins(), defined, modules, str(Path.cwd()), optional, callables)
 
@@ -136,7 +136,7 @@ def user_code() -> UserCode:
 def _registers_players(plugin: Plugin) -> bool:
     """Return whether a plug-in, or a local module that it imports, has registered anything but experiments."""
     modules = {plugin.module, *(source.module for source in plugin.sources)}
-    return any(entry.kind != "experiment" and entry.origin in modules for entry in registered())
+    return any(entry.kind != "experiment" and entry.origin in modules for entry in list_loaded_entries())
 
 
 def definitions() -> list[Entry]:
@@ -144,7 +144,7 @@ def definitions() -> list[Entry]:
     imported = {source.module for plugin in plugins() for source in plugin.sources}
     return [
         entry
-        for entry in registered()
+        for entry in list_loaded_entries()
         if entry.kind != "experiment"
         and not entry.origin.startswith(("bandits.", PLUGIN_MODULE))
         and entry.origin not in imported
@@ -152,7 +152,7 @@ def definitions() -> list[Entry]:
     ]
 
 
-def _packed(entry: Entry) -> Definition:
+def _pack_entry(entry: Entry) -> Definition:
     import cloudpickle
 
     try:

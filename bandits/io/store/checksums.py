@@ -23,7 +23,7 @@ def with_checksum(facts: Mapping[str, Any]) -> dict[str, Any]:
     return bare | {"crc32": crc32(json.dumps(bare).encode())}
 
 
-def verified(facts: Mapping[str, Any]) -> dict[str, Any]:
+def verify_checksum(facts: Mapping[str, Any]) -> dict[str, Any]:
     """Verify the checksum of metadata, if there is one, and return the other entries.
 
     Raises:
@@ -34,7 +34,7 @@ def verified(facts: Mapping[str, Any]) -> dict[str, Any]:
     return {name: value for name, value in facts.items() if name != "crc32"}
 
 
-def in_one_piece(values: pa.Array | pa.ChunkedArray) -> pa.Array:
+def as_single_array(values: pa.Array | pa.ChunkedArray) -> pa.Array:
     """Return a column as one array. Unlike `combine_chunks`, this does not copy a single chunk."""
     if not isinstance(values, pa.ChunkedArray):
         return values
@@ -52,7 +52,7 @@ def as_numpy(values: pa.Array) -> Any:
 
 def column_crc32(values: pa.Array | pa.ChunkedArray, start: int = 0) -> int:
     """Return the checksum of a column of numbers, texts, bytes or lists. The checksum covers the NumPy dtype."""
-    values = in_one_piece(values)
+    values = as_single_array(values)
     if values.null_count:
         start = crc32(as_numpy(values.is_null()), start)
         values = values.drop_null()

@@ -146,7 +146,7 @@ class Folder:
         try:
             file = self.path.joinpath(".lock").open("a")  # "w" changes the file, which may be locked
         except OSError as error:
-            raise RunFolderError(f"cannot write to {self.place}: {reason(error)}") from error
+            raise RunFolderError(f"cannot write to {self.place}: {describe_os_error(error)}") from error
         with file:
             has_lock = True
             try:
@@ -187,7 +187,7 @@ class Folder:
     def _unwritten(self, name: str, error: OSError) -> StoreError:
         if self.is_local and not self.path.is_dir():
             return StoreError(f"{self.place} was removed during the run: start the run again")
-        return StoreError(f"cannot write {self._join_location(name)}: {reason(error)}")
+        return StoreError(f"cannot write {self._join_location(name)}: {describe_os_error(error)}")
 
     def _join_location(self, name: str) -> str:
         return f"{self.place}/{name}" if name else self.place
@@ -216,7 +216,7 @@ class Folder:
         return bool(self._fs.get_file_info(self._path(name)).type == fs.FileType.File)
 
 
-def reason(error: BaseException) -> str:
+def describe_os_error(error: BaseException) -> str:
     """Return the operating system's message for an error, without its numbers and paths."""
     number = getattr(error, "errno", None)
     return os.strerror(number) if number else str(error).split("\n")[0]
@@ -234,11 +234,11 @@ def _resolve_location(location: str) -> tuple[Any, str]:
             import fsspec
         except ImportError:
             raise RunFolderError(
-                f"cannot open {location}: {reason(error)}. Other kinds of URI need 'pip install fsspec'."
+                f"cannot open {location}: {describe_os_error(error)}. Other kinds of URI need 'pip install fsspec'."
             ) from error
         try:
             inner, root = fsspec.core.url_to_fs(location)
         except (ValueError, ImportError, OSError) as cause:
-            raise RunFolderError(f"cannot open {location}: {reason(cause)}") from cause
+            raise RunFolderError(f"cannot open {location}: {describe_os_error(cause)}") from cause
         filesystem = fs.PyFileSystem(fs.FSSpecHandler(inner))
     return filesystem, str(root).rstrip("/")

@@ -26,7 +26,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from .checksums import as_numpy, column_crc32, in_one_piece, verified, with_checksum
+from .checksums import as_numpy, as_single_array, column_crc32, verify_checksum, with_checksum
 from .outline import Outline
 
 UNREADABLE = (OSError, pa.ArrowException, ValueError, KeyError, TypeError)  # what reading a damaged file may raise
@@ -49,7 +49,7 @@ _NAME = re.compile(r"replications-(\d+)-(\d+)\.parquet")
 class Part:
     """Finished replications ``first .. last`` of a cell, and the log file that holds them.
 
-    The file may hold replications before ``first`` that another part has, too: see `without_overlaps`.
+    The file may hold replications before ``first`` that another part has, too: see `trim_overlaps`.
     """
 
     first: int
@@ -90,7 +90,7 @@ def part_name(folder: str, cell: str, first: int, count: int) -> str:
     return f"{folder}/cell={cell}/replications-{first:06d}-{first + count - 1:06d}.parquet"
 
 
-def without_overlaps(parts: Iterable[Part]) -> list[Part]:
+def trim_overlaps(parts: Iterable[Part]) -> list[Part]:
     """Sort the parts of a cell, and trim from each part the replications that an earlier part holds.
 
     Parts overlap only if two processes wrote to one run without a lock. A replication is a function
@@ -123,7 +123,7 @@ def missing_ranges(replications: int, parts: Sequence[Part], first: int = 0) -> 
     return [(first, count) for first, count in missing if count > 0]
 
 
-def identity(cell: str, first: int, count: int) -> dict[str, Any]:
+def identify_part(cell: str, first: int, count: int) -> dict[str, Any]:
     """Return the metadata by which a part, or its tensors, names its cell and replications."""
     return {"cell": cell, "replications": [first, first + count - 1]}
 
@@ -133,7 +133,7 @@ def encode(table: pa.Table, facts: Mapping[str, Any] | None = None) -> bytes:
 
     Args:
         table: The rows.
-        facts: Metadata to store with the rows, for `facts_of`. For a part, include the result of `identity`.
+        facts: Metadata to store with the rows, for `read_table_metadata`. For a part, include the result of `identify_part`.
     """
     checksums = {name: column_crc32(table[name]) for name in table.column_names}
     table = table.replace_schema_metadata(
@@ -160,14 +160,14 @@ def _embed_outline(data: bytes, table: pa.Table, facts: Mapping[str, Any]) -> by
     if table.num_rows < _OUTLINED_FROM or "cell" not in facts or "learner" in names or not {name, "t"} <= set(names):
         return data
 
-    t = flat(table["t"])
+    t = flatten_column(table["t"])
     t = t[: t.argmax() + 1]  # the checkpoints of the first replication
     replications, rest = divmod(table.num_rows, t.size)
     first, last = facts["replications"]
     if rest or replications != last - first + 1 or 8 * (replications + 2 * t.size) > table.num_rows:
         return data  # rows are blocks of replications, or the outline would hardly be smaller than the column
 
-    outline = Outline.of(t, flat(table[name]).reshape(-1, t.size))
+    outline = Outline.of(t, flatten_column(table[name]).reshape(-1, t.size))
     encoded_outline = encode(
         pa.table({name: column(np.concatenate([outline.mean, outline.squares, outline.last]))}), facts
     )
@@ -177,7 +177,7 @@ def _embed_outline(data: bytes, table: pa.Table, facts: Mapping[str, Any]) -> by
     )
 
 
-def stored_outline(source: pa.NativeFile, part: Part, name: str) -> Outline | None:
+def read_outline(source: pa.NativeFile, part: Part, name: str) -> Outline | None:
     """Return the outline of a column, if the file of a part has one.
 
     Args:
@@ -197,7 +197,7 @@ def stored_outline(source: pa.NativeFile, part: Part, name: str) -> Outline | No
     rows = Rows(pa.BufferReader(source.read_at(size, footer - 8 - size)), part, checksummed=True)
     if rows.names != [name]:
         return None
-    numbers = flat(rows.read()[name])
+    numbers = flatten_column(rows.read()[name])
     return Outline(numbers[-part.count :], *np.split(numbers[: -part.count], 2))
 
 
@@ -207,9 +207,9 @@ def _find_footer(source: pa.NativeFile) -> int:
     return end - int.from_bytes(source.read_at(4, end), "little")
 
 
-def facts_of(table: pa.Table) -> dict[str, Any]:
+def read_table_metadata(table: pa.Table) -> dict[str, Any]:
     """Return the metadata that `encode` kept beside the rows; empty if there is none."""
-    return _facts(table.schema.metadata)
+    return _decode_metadata(table.schema.metadata)
 
 
 class Rows:
@@ -236,7 +236,7 @@ class Rows:
         self._file = pq.ParquetFile(source, page_checksum_verification=True)
         self.schema: pa.Schema = self._file.schema_arrow
         self.names: list[str] = self.schema.names
-        self.facts = facts = _facts(self._file.metadata.metadata)
+        self.facts = facts = _decode_metadata(self._file.metadata.metadata)
         self._checksums: dict[str, int] | None = facts.get("columns")
         self.checksummed = self._checksums is not None
 
@@ -277,12 +277,12 @@ class Rows:
         return {int(replications.min()), int(replications.max())}
 
 
-def _facts(metadata: Mapping[bytes, bytes] | None) -> dict[str, Any]:
+def _decode_metadata(metadata: Mapping[bytes, bytes] | None) -> dict[str, Any]:
     text = (metadata or {}).get(_FACTS_KEY)
-    return {} if text is None else verified(dict(json.loads(text)))
+    return {} if text is None else verify_checksum(dict(json.loads(text)))
 
 
-def flat(column: pa.ChunkedArray) -> Any:
+def flatten_column(column: pa.ChunkedArray) -> Any:
     """Return a column as a flat NumPy array. Lists are flattened, including the fixed-size lists of version 0.1.0."""
-    values = in_one_piece(column)
+    values = as_single_array(column)
     return as_numpy(values.flatten() if pa.types.is_nested(values.type) else values)

@@ -39,9 +39,9 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ...errors import DamagedPart, FailureWarning, NotLogged, RunFolderError, StoreError
-from .folders import Folder, FolderInUse, reason
+from .folders import Folder, FolderInUse, describe_os_error
 from .outline import Outline
-from .parts import UNREADABLE, Part, Rows, encode, part_name, stored_outline, without_overlaps
+from .parts import UNREADABLE, Part, Rows, encode, part_name, read_outline, trim_overlaps
 from .run_json import as_run_json, read_run_json
 
 SCHEMA = pa.schema(  # of the log of a neural run
@@ -97,7 +97,9 @@ class RunFolder(Folder):
         try:
             return next(folder for folder in map(cls, _generate_run_paths(name)) if folder.make())
         except OSError as error:
-            raise RunFolderError(f"cannot write to results: {reason(error)}. Name a folder with --out.") from error
+            raise RunFolderError(
+                f"cannot write to results: {describe_os_error(error)}. Name a folder with --out."
+            ) from error
 
     def not_empty(self) -> RunFolderError:
         """Return the error for a new run in this folder, which holds something else."""
@@ -118,7 +120,9 @@ class RunFolder(Folder):
         try:
             return self._holds_no_run()
         except OSError as error:
-            raise RunFolderError(f"cannot write to {self.place}: {reason(error)}. Choose another --out.") from error
+            raise RunFolderError(
+                f"cannot write to {self.place}: {describe_os_error(error)}. Choose another --out."
+            ) from error
 
     def below(self, name: str) -> RunFolder:
         """Return a run folder that is nested in this folder."""
@@ -161,7 +165,9 @@ class RunFolder(Folder):
         except FolderInUse:
             return False
         except (OSError, StoreError) as error:
-            raise RunFolderError(f"cannot write to {self.place}: {reason(error)}. Choose another --out.") from error
+            raise RunFolderError(
+                f"cannot write to {self.place}: {describe_os_error(error)}. Choose another --out."
+            ) from error
         return True
 
     def _holds_no_run(self) -> bool:
@@ -231,7 +237,7 @@ class RunFolder(Folder):
             cells = self._read_table("cells.parquet")
         except UNREADABLE as error:
             raise RunFolderError(
-                f"cannot read {self.place}/cells.parquet ({reason(error)}): 'bandits resume {self.place}' writes it "
+                f"cannot read {self.place}/cells.parquet ({describe_os_error(error)}): 'bandits resume {self.place}' writes it "
                 "again"
             ) from error
 
@@ -272,18 +278,18 @@ class RunFolder(Folder):
         try:
             return self._read_table(name, part) if self._has(name) else None
         except UNREADABLE as error:
-            raise DamagedPart(self.place, name, reason(error)) from error
+            raise DamagedPart(self.place, name, describe_os_error(error)) from error
 
     def parts(self, cell: str) -> list[Part]:
         """Return the finished parts of a cell, in order of replications.
 
         A file that is not what its name says does not count.
         """
-        return without_overlaps(part for part in self.listed(cell) if self._can_open(part))
+        return trim_overlaps(part for part in self.listed(cell) if self._can_open(part))
 
     def unopened_parts(self, cell: str) -> list[Part]:
         """Return the parts of a cell without opening their files. `read_part` detects any damage."""
-        return without_overlaps(self.listed(cell))
+        return trim_overlaps(self.listed(cell))
 
     def listed(self, cell: str) -> list[Part]:
         """List a cell's parts by file name, in order of replications, including damaged and overlapping parts."""
@@ -306,7 +312,7 @@ class RunFolder(Folder):
             except DamagedPart as error:
                 damaged.append((part, f"is damaged ({error.reason})"))
 
-        needed = without_overlaps(intact)
+        needed = trim_overlaps(intact)
         return damaged + [(part, "overlaps another") for part in intact if part not in needed]
 
     def set_aside(self, part: Part) -> str:
@@ -380,7 +386,7 @@ class RunFolder(Folder):
                     return table
                 return table.filter(pc.greater_equal(rows.read(["replication"])["replication"], part.first))
         except UNREADABLE as error:
-            raise DamagedPart(self.place, part.path, reason(error)) from error
+            raise DamagedPart(self.place, part.path, describe_os_error(error)) from error
 
     def schema(self, part: Part) -> pa.Schema | None:
         """Return the columns of a part, from its footer alone; None if it is damaged, which `read_part` reports."""
@@ -402,7 +408,7 @@ class RunFolder(Folder):
         if part.first > part.file_first:
             return None
         with suppress(*UNREADABLE), self._fs.open_input_file(self._path(part.path)) as source:
-            return stored_outline(source, part, column)
+            return read_outline(source, part, column)
         return None
 
     def _read_table(self, name: str, part: Part | None = None) -> pa.Table:
@@ -458,7 +464,7 @@ def warn_of_failures(folders: Sequence[RunFolder], stacklevel: int) -> None:
         warnings.warn(message, FailureWarning, stacklevel + 1)
 
 
-def why_empty(folders: Sequence[RunFolder]) -> str:
+def explain_empty_runs(folders: Sequence[RunFolder]) -> str:
     """Return one line that explains why these runs have no results."""
     paths = ", ".join(folder.place for folder in folders) or "the log"
     failures = [failure for folder in folders for failure in folder.facts()["failures"]]

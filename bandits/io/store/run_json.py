@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any
 
 from ...errors import RunFolderError
-from .checksums import verified, with_checksum
-from .folders import Folder, reason
+from .checksums import verify_checksum, with_checksum
+from .folders import Folder, describe_os_error
 
 SCHEMA_VERSION = 1
 
@@ -38,7 +38,7 @@ def read_run_json(folder: Folder) -> tuple[bytes, dict[str, Any]]:
     except (FileNotFoundError, NotADirectoryError) as error:
         raise RunFolderError(f"{folder.place} is not a run folder: {_explain_missing_run(folder.place)}") from error
     except (OSError, ValueError, RecursionError) as error:
-        raise RunFolderError(f"cannot read {folder.place}/run.json: {reason(error)}") from error
+        raise RunFolderError(f"cannot read {folder.place}/run.json: {describe_os_error(error)}") from error
 
     if not _is_complete(facts):
         raise RunFolderError(f"{folder.place}/run.json was not written by bandits, or was edited: entries are missing")
@@ -49,7 +49,7 @@ def read_run_json(folder: Folder) -> tuple[bytes, dict[str, Any]]:
         )
 
     try:
-        return data, verified(facts)
+        return data, verify_checksum(facts)
     except ValueError as error:
         raise RunFolderError(
             f"{folder.place}/run.json is damaged, or was edited: restore it, or remove its entry crc32 to have it "

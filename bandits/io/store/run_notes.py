@@ -15,11 +15,11 @@ from typing import Any
 
 from ...errors import RunFolderError
 from ...text.labels import round_labels
-from ...text.wording import count, listed, some
+from ...text.wording import count, join_first_names, join_names
 from .run_folder import TUNING, RunFolder
 
 
-def run_notes(folder: RunFolder) -> list[str]:
+def list_run_notes(folder: RunFolder) -> list[str]:
     """Return the lines that a reader of the run's numbers must see; as a rule none."""
     facts = folder.facts()
     if facts.get("role") == "replaced":
@@ -49,7 +49,7 @@ def _describe_tuning(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
             continue
         line = f"  {choice['chosen']}: best of {choice['settings']} settings"
         if choice["at_edge"]:
-            line += f"; {listed(choice['at_edge'], 'and')} at the edge of the sweep"
+            line += f"; {join_names(choice['at_edge'], 'and')} at the edge of the sweep"
         lines.append(line)
 
     reused = _list_tables(facts["experiment"]["environments"])
@@ -90,7 +90,7 @@ def _describe_changed_files(folder: RunFolder, facts: Mapping[str, Any]) -> list
     hashes = {source["sha256"] for source in changed}
     files = list(dict.fromkeys(Path(source["path"]).name for source in changed))
     names = list(dict.fromkeys(code["name"] for code in facts.get("user_code", ()) if hashes & set(code["sources"])))
-    since = f"the numbers of {some(names, 'and')} were made" if names else "the run began"
+    since = f"the numbers of {join_first_names(names, 'and')} were made" if names else "the run began"
 
     remedy = "to see the effect, start a new run"
     if facts.get("role") == "tuning":
@@ -98,7 +98,7 @@ def _describe_changed_files(folder: RunFolder, facts: Mapping[str, Any]) -> list
     elif can_be_updated(facts):
         remedy = f"to update them, run the study again with --out {shlex.quote(folder.place)}"
     verb = "has" if len(files) == 1 else "have"
-    return [f"{some(files, 'and')} {verb} changed since {since}. These are the earlier results: {remedy}."]
+    return [f"{join_first_names(files, 'and')} {verb} changed since {since}. These are the earlier results: {remedy}."]
 
 
 def can_be_updated(facts: Mapping[str, Any]) -> bool:

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
 
-def index_of(data: object) -> pd.Index | None:
+def get_index(data: object) -> pd.Index | None:
     """Return the index of a pandas Series or data frame, and None for anything else."""
     import pandas as pd
 
@@ -31,7 +31,7 @@ def is_reordering(index: pd.Index, other: pd.Index) -> bool:
     return bool(index.is_unique and other.is_unique and index.isin(other).all())
 
 
-def aligned(values: Any, index: pd.Index, name: str, table: str) -> Any:
+def align_rows(values: Any, index: pd.Index, name: str, table: str) -> Any:
     """Put the rows of a Series or data frame into the order of a table's index.
 
     Args:
@@ -45,7 +45,7 @@ def aligned(values: Any, index: pd.Index, name: str, table: str) -> Any:
         BadParameter: Both indexes have labels, and a row of the table has no entry, or several. Or one index is the
             default and the other a reordering, which is ambiguous: the default may date from before or after a shuffle.
     """
-    labels = index_of(values)
+    labels = get_index(values)
     if labels is None or labels.equals(index) or not labels.isin(index).any():
         return values
     if is_default_index(labels) or is_default_index(index):

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 
 from .cells import DECIMAL, quote_cell
-from .layout import unique
+from .layout import make_names_unique
 from .size import check_size
 from .sparse_columns import SparseColumn
 from .table import YES, Schema
@@ -124,7 +124,7 @@ def read_arff(content: bytes, *, former: bool = False) -> tuple[pd.DataFrame, di
 def _parse_attributes(header: str) -> list[Attribute]:
     declared = [(_unquote(name).strip(), _strip_comment(kind)) for name, kind in ATTRIBUTE.findall(header)]
     attributes = []
-    for name, (_, kind) in zip(unique([name for name, _ in declared]), declared, strict=True):
+    for name, (_, kind) in zip(make_names_unique([name for name, _ in declared]), declared, strict=True):
         if kind.lower().startswith("relational"):
             raise ValueError("it is an ARFF file with a relational attribute: flatten it to one row for each example")
         categories = []

@@ -11,7 +11,7 @@ import unicodedata
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from ...text.wording import visible
+from ...text.wording import escape_controls
 
 # Spellings of a missing number. In a text column they are ordinary words: an arm may be called None.
 MISSING = {
@@ -62,11 +62,11 @@ def is_missing(cell: object) -> bool:
 
 def quote_cell(cell: object) -> str:
     """Quote a cell or a line of a file for a message, and truncate long text."""
-    text = visible(str(cell)[: LONGEST_SHOWN + 1])
+    text = escape_controls(str(cell)[: LONGEST_SHOWN + 1])
     return f"'{text}'" if len(text) <= LONGEST_SHOWN else f"'{text[:LONGEST_SHOWN]}...'"
 
 
-def numbers_in(cells: Iterable[str]) -> dict[str, Number] | None:
+def parse_numbers(cells: Iterable[str]) -> dict[str, Number] | None:
     """Parse the cells that are not missing, and return a dict from each cell to its number.
 
     Return None if any cell is not a number, or if the numbers differ in unit, currency or decimal mark.
@@ -89,7 +89,7 @@ def numbers_in(cells: Iterable[str]) -> dict[str, Number] | None:
     return numbers
 
 
-def value_of(number: Number, decimal: str) -> float:
+def convert_to_float(number: Number, decimal: str) -> float:
     """Convert a parsed number to a float. ``decimal`` is the decimal mark to assume for an ambiguous cell."""
     mark = number.decimal or decimal
     digits = "".join(letter for letter in number.digits if letter == mark or letter.isdecimal()).replace(",", ".")

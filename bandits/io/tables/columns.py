@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from .cells import FACTORS, Number, is_missing, numbers_in, quote_cell, value_of
+from .cells import FACTORS, Number, convert_to_float, is_missing, parse_numbers, quote_cell
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -25,7 +25,7 @@ KINDS = (r"[^.,]*", UNCLEAR % ",", UNCLEAR % r"\.", ".*,.*", ".*")
 class _NumericTexts:
     """A numeric column in which some cells are stored as text.
 
-    `numbers_in` reads cell by cell, which is too slow for a long column. So pandas converts the plain cells at once.
+    `parse_numbers` reads cell by cell, which is too slow for a long column. So pandas converts the plain cells at once.
 
     Attributes:
         codes: For each row, the index into ``cells``; -1 for a missing value.
@@ -62,7 +62,7 @@ class _NumericTexts:
         for k in np.flatnonzero(~self.plain):
             cell = self.cells.iloc[k]
             if not is_missing(cell):
-                values[k] = value_of(self.read[cell], decimal) if isinstance(cell, str) else cell
+                values[k] = convert_to_float(self.read[cell], decimal) if isinstance(cell, str) else cell
 
         column = values[self.codes]
         whole = not any(number.decimal or number.exponent or number.unit == "%" for number in self.read.values())
@@ -71,7 +71,7 @@ class _NumericTexts:
         return column
 
 
-def cleaned(
+def clean_columns(
     frame: pd.DataFrame, decimal: str | None, separator: str, *, typed: bool = False
 ) -> tuple[pd.DataFrame, dict[str, Any], list[str]]:
     """Convert to numbers each text column whose cells are all numbers.
@@ -91,7 +91,7 @@ def cleaned(
     remarks: list[str] = []
     numeric: dict[str, _NumericTexts] = {}
     for name in [name for name in frame.columns if is_words(frame[name])]:
-        frame[name], numbers, similar = _read(frame[name])
+        frame[name], numbers, similar = _parse_column(frame[name])
         if numbers is not None and not (typed and numbers.plain.all() and all(map(str.isdecimal, numbers.read))):
             numeric[name] = numbers
         elif similar is not None:
@@ -111,10 +111,10 @@ def cleaned(
             continue
 
         if unclear and decimal is None and (numbers.mark is None or separator == numbers.mark):
-            remarks.append(f"read {unclear} as {value_of(numbers.read[unclear], mark):g}")
+            remarks.append(f"read {unclear} as {convert_to_float(numbers.read[unclear], mark):g}")
         scaled = next((cell for cell, number in numbers.read.items() if number.unit.lower() in {"%", *FACTORS}), None)
         if scaled is not None:
-            remarks.append(f"read {scaled} as {value_of(numbers.read[scaled], mark):g}")
+            remarks.append(f"read {scaled} as {convert_to_float(numbers.read[scaled], mark):g}")
 
         if any(not cell[-1:].isdecimal() for cell in numbers.read):
             written[name] = frame[name]
@@ -140,7 +140,7 @@ def is_words(column: pd.Series) -> bool:
     return pd.api.types.infer_dtype(column, skipna=True) in ("string", "mixed", "mixed-integer")
 
 
-def _read(column: pd.Series) -> tuple[pd.Series, _NumericTexts | None, tuple[str, str] | None]:
+def _parse_column(column: pd.Series) -> tuple[pd.Series, _NumericTexts | None, tuple[str, str] | None]:
     """Strip the texts of a column, and try to parse them as numbers.
 
     Returns:
@@ -169,7 +169,7 @@ def _read(column: pd.Series) -> tuple[pd.Series, _NumericTexts | None, tuple[str
             column = pd.Series(words.reindex([*range(len(words)), -1]).to_numpy()[codes], column.index, column.dtype)
 
     non_texts = [word for word in words[~is_text] if not is_missing(word)]
-    parsed = numbers_in([*words[is_text & ~plain], *_pick_examples(words[plain].astype(str))])
+    parsed = parse_numbers([*words[is_text & ~plain], *_pick_examples(words[plain].astype(str))])
     if parsed is None or not (parsed or non_texts) or any(not isinstance(cell, int | float) for cell in non_texts):
         if len(words) > MOST_CHOICES:
             return column, None, None
@@ -210,7 +210,7 @@ def _guess_decimal_mark(separator: str, numbers: _NumericTexts) -> str | None:
     return "."
 
 
-def with_plain_types(frame: pd.DataFrame) -> pd.DataFrame:
+def convert_to_plain_types(frame: pd.DataFrame) -> pd.DataFrame:
     """Convert categories, Arrow's and nullable types, decimals, dates and bytes to the types that NumPy has."""
     import pandas as pd
 

@@ -1,6 +1,6 @@
 """Text encoders: a sentence-transformers model or a function turns texts into embeddings.
 
-An encoder is identified by a name: a model on the Hugging Face hub, a folder, or the name that `name_of` gives to a
+An encoder is identified by a name: a model on the Hugging Face hub, a folder, or the name that `name_encoder` gives to a
 function. A name is never imported, and no code of a model's folder is run.
 
 In single precision, the last bits of an embedding depend on the processor and on the other texts of its batch. So a
@@ -24,7 +24,7 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from ...errors import BadParameter, in_one_line
-from ...text.installing import import_of_extra
+from ...text.installing import import_optional
 from ..model_loading import weights_only
 from .hashing import HASHING, hash_texts
 
@@ -45,7 +45,7 @@ _NO_HUB_KERNELS = {"attn_implementation": None, "use_kernels": False, "kernel_co
 _functions: dict[str, Encode] = {}
 
 
-def name_of(encoder: Any, mark: str | None = None) -> str:
+def name_encoder(encoder: Any, mark: str | None = None) -> str:
     """Return an encoder's name, and register a function under that name in this process.
 
     ``mark`` distinguishes functions with the same ``__name__``.
@@ -72,7 +72,7 @@ def load(encoder: Any) -> Encode:
         raise BadParameter(
             f"the encoder is the {name}, which files do not keep: pass it again, as in Policy.load(path, encoder=...)"
         )
-    return _functions.get(name) or _load_model(name, files_of(name))
+    return _functions.get(name) or _load_model(name, fingerprint_files(name))
 
 
 def load_sentence_transformer(name: str) -> Any:
@@ -81,13 +81,13 @@ def load_sentence_transformer(name: str) -> Any:
     return encode.model if isinstance(encode, _Model) else None
 
 
-def same_encoder(probe: ArrayLike, other: ArrayLike) -> bool:
+def is_same_encoder(probe: ArrayLike, other: ArrayLike) -> bool:
     """Return whether two embeddings of the `PROBES` agree, within what rounding in single precision explains."""
     a, b = np.ravel(probe), np.ravel(other)
     return a.shape == b.shape and bool(np.linalg.norm(a - b) <= 1e-3 * np.linalg.norm(a))
 
 
-def files_of(name: str) -> str | None:
+def fingerprint_files(name: str) -> str | None:
     """Return a fingerprint of a model's local files, without torch or the network; None if a file is missing."""
     if name.startswith(_FUNCTION):
         return None
@@ -132,8 +132,8 @@ def _load_model(name: str, files: str | None) -> Encode:
     if files is None and (folder.is_absolute() or name.startswith(".")):
         raise BadParameter(f"encoder '{name}' is no folder: give that of a sentence-transformers model, or its name")
 
-    library = import_of_extra("sentence_transformers", "text")
-    logging = import_of_extra("transformers", "text").logging
+    library = import_optional("sentence_transformers", "text")
+    logging = import_optional("transformers", "text").logging
     source = str(folder) if folder.is_dir() else name
     build = partial(
         library.SentenceTransformer, source, device="cpu", trust_remote_code=False, model_kwargs=dict(_NO_HUB_KERNELS)

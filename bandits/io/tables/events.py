@@ -137,7 +137,7 @@ def tabulate_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> E
     if sparse:
         remarks.append(f"left out {count(len(sparse), 'rare feature')}, unless named")
 
-    kept = thinned(pdrop, frame["action"], remarks)
+    kept = thin_events(pdrop, frame["action"], remarks)
     if not kept.all():
         frame = frame[kept].reset_index(drop=True)
         renumbered = kept.cumsum() - 1
@@ -153,7 +153,7 @@ def convert_to_rewards(outcomes: pd.Series, costs: bool, remarks: list[str]) -> 
     return 0.0 - outcomes if costs else outcomes
 
 
-def thinned(pdrop: Any, action: pd.Series, remarks: list[str]) -> Any:
+def thin_events(pdrop: Any, action: pd.Series, remarks: list[str]) -> Any:
     """Return a mask that subsamples the events as if all had been dropped with the largest ``pdrop``.
 
     An event stands for 1 / (1 - pdrop) events. Repeating it so often would claim data that the log does not have. This

@@ -17,12 +17,12 @@ import numpy as np
 
 from ...errors import BadParameter, in_one_line
 from ..store.driver_files import read_on_driver
-from .columns import cleaned, is_number, is_words, with_plain_types
+from .columns import clean_columns, convert_to_plain_types, is_number, is_words
 from .first_line import names_first_line
-from .formats import Raw, raw_table, unpacked
-from .frames import digest_of, is_frame, keep, pandas_frame, path_in_cache
+from .formats import RawTable, decompress, read_raw_table
+from .frames import cache_frame, compute_digest, convert_to_pandas, get_cache_path, is_frame
 from .labels import recover_labels
-from .layout import find_data_rows, numbers_rows, select_rows, unique
+from .layout import find_data_rows, is_row_counter, make_names_unique, select_rows
 from .revisions import MULTI_HOT, REVISED, compute_revised_digest, is_former
 from .size import check_size, describe_memory_error
 from .table import Table, as_text
@@ -44,14 +44,14 @@ def resolve_data_path(parameters: Mapping[str, Any], built_in: Collection[str]) 
     return dict(parameters)
 
 
-def with_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
+def add_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Add the digest of the file ``data`` to an environment's parameters. Serves as the class's ``resolve``.
 
     A data frame is written to the cache, and replaced by the name of the cached file.
     """
     data = parameters.get("data")
     if is_frame(data):
-        name, digest = keep(data)
+        name, digest = cache_frame(data)
         return {**parameters, "data": name, "digest": digest}
 
     if "data" not in parameters:
@@ -67,20 +67,20 @@ def choose_digest(data: object, given: Iterable[object]) -> str | None:
     """Return the file's digest for the reading that has the columns named in ``given``; None for a data frame."""
     if is_frame(data):
         return None
-    content = content_of(str(data))
-    return digest_of(content) if names_first_line(content, given) else compute_revised_digest(content)
+    content = read_content(str(data))
+    return compute_digest(content) if names_first_line(content, given) else compute_revised_digest(content)
 
 
 @read_on_driver
-def content_of(path: str) -> bytes:
+def read_content(path: str) -> bytes:
     """Read a file, or a cached data frame of this name. On a cluster, the driver's file is read.
 
     Raises:
         BadParameter: The file cannot be read.
     """
     file = Path(path).expanduser()
-    if path_in_cache(path).is_file() and not file.exists():
-        file = path_in_cache(path)
+    if get_cache_path(path).is_file() and not file.exists():
+        file = get_cache_path(path)
 
     try:
         check_size(file.stat().st_size)
@@ -94,7 +94,7 @@ def content_of(path: str) -> bytes:
 
 
 @contextmanager
-def reading(path: str) -> Iterator[None]:
+def report_read_errors(path: str) -> Iterator[None]:
     """Turn whatever a parser raises into one line that names the file."""
     try:
         yield
@@ -109,7 +109,7 @@ def read_table(data: Any, digest: str | None = None, decimal: str | None = None)
 
     Args:
         data: A frame of pandas, polars or Arrow, or the path of a file.
-        digest: The hash that the file's content must have, as `with_digest` fills it in.
+        digest: The hash that the file's content must have, as `add_digest` fills it in.
         decimal: The decimal mark, where a number such as 1,250 does not show it.
 
     Raises:
@@ -131,9 +131,9 @@ def read_sparse_table(data: Any, digest: str | None = None, decimal: str | None 
     if decimal not in (None, ",", "."):
         raise BadParameter(f"decimal must be ',' or '.', got {decimal!r}")
     if is_frame(data):
-        table = clean_table("the table", Raw(pandas_frame(data)), decimal)
+        table = clean_table("the table", RawTable(convert_to_pandas(data)), decimal)
     else:
-        table = _read(str(data), digest, decimal)
+        table = _read_file(str(data), digest, decimal)
     if not len(table):
         raise BadParameter(f"{table.name} has no rows below its header")
     return table
@@ -141,10 +141,10 @@ def read_sparse_table(data: Any, digest: str | None = None, decimal: str | None 
 
 def read_checked_content(path: str, digest: str | None) -> bytes:
     """Read a file, and refuse it if it is empty or has another digest."""
-    content = content_of(path)
-    if digest is not None and digest_of(content) != digest.removesuffix(MULTI_HOT).removesuffix(REVISED):
+    content = read_content(path)
+    if digest is not None and compute_digest(content) != digest.removesuffix(MULTI_HOT).removesuffix(REVISED):
         raise BadParameter(
-            f"{path} has changed: its digest is {digest_of(content)}, expected {digest}; restore the file, or declare "
+            f"{path} has changed: its digest is {compute_digest(content)}, expected {digest}; restore the file, or declare "
             "the environment again"
         )
     if not content[:1000].strip() and not content.strip():
@@ -152,27 +152,27 @@ def read_checked_content(path: str, digest: str | None) -> bytes:
     return content
 
 
-def _read(path: str, digest: str | None, decimal: str | None) -> Table:
+def _read_file(path: str, digest: str | None, decimal: str | None) -> Table:
     content = read_checked_content(path, digest)
-    with reading(path):
-        return clean_table(path, raw_table(unpacked(content), decimal, former=is_former(digest)), decimal)
+    with report_read_errors(path):
+        return clean_table(path, read_raw_table(decompress(content), decimal, former=is_former(digest)), decimal)
 
 
-def clean_table(name: str, raw: Raw, decimal: str | None) -> Table:
+def clean_table(name: str, raw: RawTable, decimal: str | None) -> Table:
     """Clean a raw table: name the columns, drop the footer and empty columns, and parse numbers."""
     frame, head = raw.frame, raw.head
     names = [str(column).strip() for column in frame.columns] if head is None else head.names
-    columns = unique([*names, *[""] * (frame.shape[1] - len(names))])
+    columns = make_names_unique([*names, *[""] * (frame.shape[1] - len(names))])
     rows, footer_remarks = find_data_rows(frame)
     if raw.sparse:  # a row that looks empty may have values in the sparse columns
         rows, footer_remarks = np.ones(len(frame), dtype=np.bool_), []
     frame = select_rows(frame.set_axis(columns, axis=1), rows)
 
     empty = frame.columns[frame.isna().all() & (len(frame) > 0)].tolist()
-    if names[:1] == [""] and numbers_rows(frame.iloc[:, 0]):
+    if names[:1] == [""] and is_row_counter(frame.iloc[:, 0]):
         empty.append(frame.columns[0])
-    unparsed = with_plain_types(frame.drop(columns=empty))
-    frame, written, assumptions = cleaned(unparsed.copy(deep=False), decimal, raw.separator, typed=head is None)
+    unparsed = convert_to_plain_types(frame.drop(columns=empty))
+    frame, written, assumptions = clean_columns(unparsed.copy(deep=False), decimal, raw.separator, typed=head is None)
 
     labels: dict[str, Callable[[], Any]] = {}
     for c, column in enumerate(columns):
@@ -202,7 +202,7 @@ def clean_table(name: str, raw: Raw, decimal: str | None) -> Table:
 
 
 def _read_labels(name: str, numbers: pd.Series, texts: Callable[[], Any], rows: Any) -> pd.Series:
-    with reading(name):
+    with report_read_errors(name):
         return recover_labels(numbers, texts()[rows])
 
 

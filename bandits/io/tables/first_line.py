@@ -8,17 +8,17 @@ from __future__ import annotations
 from collections.abc import Iterable
 from contextlib import suppress
 
-from .formats import read_headers, unpacked
-from .text_encodings import in_utf8
+from .formats import decompress, read_headers
+from .text_encodings import recode_to_utf8
 from .workbooks import is_workbook
 
 
 def find_doubtful_names(content: bytes) -> list[str]:
     """Return the cells of an ambiguous first line; an empty list for any other file."""
     with suppress(Exception):  # a file that cannot be read is reported when it is played
-        content = unpacked(content)
+        content = decompress(content)
         if not is_workbook(content):
-            content = in_utf8(content)[0]
+            content = recode_to_utf8(content)[0]
         names = read_headers(content, former=True)[0]
         if names != read_headers(content, former=False)[0] and all(map(str.isdecimal, names)):
             return names

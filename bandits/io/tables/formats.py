@@ -18,16 +18,16 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 
 from .arff import is_arff, read_arff
-from .frames import pandas_frame
+from .frames import convert_to_pandas
 from .json_files import read_json_table
-from .layout import Head, head_of, is_empty
+from .layout import Head, find_header, is_empty
 from .libsvm import LABEL, is_libsvm, read_dense_libsvm
-from .logs import is_arrays, is_log, read_feedback_arrays, tabulate_log
+from .logs import is_log, is_npz, read_feedback_arrays, tabulate_log
 from .size import check_size
 from .sparse_columns import SparseColumn
 from .table import Schema
-from .text import detect_layout, parse_text, rows_of_text
-from .text_encodings import in_utf8
+from .text import detect_layout, parse_text, read_text_rows
+from .text_encodings import recode_to_utf8
 from .workbooks import ZIP, Sheet, is_workbook, read_workbook
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ MARKUP = re.compile(rb"\s*<(!|\?xml|(html|head|body|meta|table|div|style)\b[^>]*
 JSON = re.compile(rb'\s*(\{\s*["}]|\[\s*([\[{]|\]\s*$)|\[[^\]]*\]\s*$)')  # but not a first column [id]
 
 
-class Raw(NamedTuple):
+class RawTable(NamedTuple):
     """A table as parsed from a file, before cleaning."""
 
     frame: Any
@@ -55,7 +55,7 @@ class Raw(NamedTuple):
     sparse: Mapping[str, SparseColumn] = MappingProxyType({})  # columns beside the frame
 
 
-def unpacked(content: bytes) -> bytes:
+def decompress(content: bytes) -> bytes:
     """Decompress a file; any other file is returned as it is.
 
     Raises:
@@ -71,7 +71,7 @@ def unpacked(content: bytes) -> bytes:
                     check_size(len(decompressed))
             return bytes(decompressed)
 
-    if content.startswith(ZIP) and not is_arrays(content):
+    if content.startswith(ZIP) and not is_npz(content):
         archive = zipfile.ZipFile(io.BytesIO(content))
         names = [name for name in archive.namelist() if not name.endswith("/") and "__MACOSX" not in name]
         if not SPREADSHEET & set(names):
@@ -82,42 +82,42 @@ def unpacked(content: bytes) -> bytes:
     return content
 
 
-def raw_table(content: bytes, decimal: str | None, *, former: bool = False) -> Raw:
+def read_raw_table(content: bytes, decimal: str | None, *, former: bool = False) -> RawTable:
     """Parse a decompressed file; ``former`` is explained in `revisions`."""
-    if is_arrays(content):
+    if is_npz(content):
         archive = zipfile.ZipFile(io.BytesIO(content))
         if len(archive.namelist()) != 1:
-            return Raw(read_feedback_arrays(content))
+            return RawTable(read_feedback_arrays(content))
         check_size(archive.infolist()[0].file_size)
         return _read_npy(archive.read(archive.namelist()[0]))
     if content.startswith(NPY):
         return _read_npy(content)
     if (frame := _read_columnar(content)) is not None:
-        return Raw(pandas_frame(frame))
+        return RawTable(convert_to_pandas(frame))
     if is_workbook(content):
         return _read_first_sheet(content, former)
 
-    content, encoding = in_utf8(content)
+    content, encoding = recode_to_utf8(content)
     remarks = []
     if encoding is not None:
         remarks.append(f"read its letters as {encoding}")
 
     if is_arff(content):
         frame, sparse, schema = read_arff(content, former=former)
-        return Raw(frame, remarks=remarks, schema=schema, sparse=sparse)
+        return RawTable(frame, remarks=remarks, schema=schema, sparse=sparse)
     if is_libsvm(content):
-        return Raw(read_dense_libsvm(content), schema=Schema(label=LABEL, omits_zeros=True))
+        return RawTable(read_dense_libsvm(content), schema=Schema(label=LABEL, omits_zeros=True))
     if (log := tabulate_log(content, former=former)) is not None:
         schema = Schema(columns=log.columns, numbered=not former, omits_zeros=True)
-        return Raw(log.frame, remarks=[*remarks, *log.remarks], schema=schema, sparse=log.sparse)
+        return RawTable(log.frame, remarks=[*remarks, *log.remarks], schema=schema, sparse=log.sparse)
     if MARKUP.match(content):
         raise ValueError("it is a web page: open it in a spreadsheet, and save it as a workbook or CSV")
     if JSON.match(content):
         frame, left_out = read_json_table(content)
-        return Raw(frame, remarks=[*remarks, *left_out])
+        return RawTable(frame, remarks=[*remarks, *left_out])
 
     frame, head, separator, texts = parse_text(content, decimal, former=former)
-    return Raw(frame, head, separator, remarks, texts)
+    return RawTable(frame, head, separator, remarks, texts)
 
 
 def read_headers(content: bytes, *, former: bool) -> list[list[str]]:
@@ -131,16 +131,16 @@ def read_headers(content: bytes, *, former: bool) -> list[list[str]]:
     return [detect_layout(content, former=former).head.names]
 
 
-def rows_in(content: bytes) -> list[tuple[int, list[Any]]]:
+def read_raw_rows(content: bytes) -> list[tuple[int, list[Any]]]:
     """Return the row number and the cells of each row that is not blank.
 
-    Unlike `raw_table` it looks for no names, titles or totals: in a matrix, every row is data.
+    Unlike `read_raw_table` it looks for no names, titles or totals: in a matrix, every row is data.
     """
-    content = unpacked(content)
+    content = decompress(content)
     if is_workbook(content):
         frame = next((sheet.cells for sheet in read_workbook(content)[0].values() if len(sheet.cells)), None)
     elif (frame := _read_columnar(content)) is None:
-        return rows_of_text(in_utf8(content)[0])
+        return read_text_rows(recode_to_utf8(content)[0])
     if frame is None:
         return []
 
@@ -148,7 +148,7 @@ def rows_in(content: bytes) -> list[tuple[int, list[Any]]]:
     return [(r, row) for r, row in enumerate(rows, start=1) if row]
 
 
-def _read_npy(content: bytes) -> Raw:
+def _read_npy(content: bytes) -> RawTable:
     """Read a file of ``numpy.save``: a matrix, whose columns are called 1, 2, 3, or records with named fields."""
     import pandas as pd
 
@@ -157,11 +157,11 @@ def _read_npy(content: bytes) -> Raw:
     except ValueError as error:
         raise ValueError("it is an .npy file that is cut short or holds objects: save an array of numbers") from error
     if array.dtype.names and array.ndim == 1:
-        return Raw(pd.DataFrame(array))
+        return RawTable(pd.DataFrame(array))
     if array.ndim != 2:
         raise ValueError(f"it holds an array of shape {array.shape}, expected rows and columns: save a matrix")
     names = [str(c + 1) for c in range(array.shape[1])]
-    return Raw(pd.DataFrame(array), Head(names, first=0, named=False))
+    return RawTable(pd.DataFrame(array), Head(names, first=0, named=False))
 
 
 def _read_columnar(content: bytes) -> pd.DataFrame | None:
@@ -179,13 +179,13 @@ def _read_columnar(content: bytes) -> pd.DataFrame | None:
     return pd.read_parquet(pa.BufferReader(content))  # Arrow's own file, as in `RunFolder.cells`
 
 
-def find_sheet_tables(sheets: Mapping[str, Sheet], *, former: bool = False) -> dict[str, Raw]:
+def find_sheet_tables(sheets: Mapping[str, Sheet], *, former: bool = False) -> dict[str, RawTable]:
     """Return the table of each sheet that has a table. A single column of text counts as notes."""
     tables = {}
     for name, (cells, percent) in sheets.items():
         filled = [not all(map(is_empty, cells[c])) for c in cells.columns]
         cells = cells.loc[:, filled].dropna(how="all")
-        head = head_of(cells.iloc[:100].to_numpy(dtype=object).tolist(), former=former)
+        head = find_header(cells.iloc[:100].to_numpy(dtype=object).tolist(), former=former)
         if head is None:
             continue
 
@@ -193,14 +193,14 @@ def find_sheet_tables(sheets: Mapping[str, Sheet], *, former: bool = False) -> d
         if len(head.names) == 1 and all(isinstance(cell, str) for cell in frame[0].dropna()):
             continue
         if percent is not None:
-            tables[name] = Raw(frame, head, percent=percent[frame.index][:, filled])
+            tables[name] = RawTable(frame, head, percent=percent[frame.index][:, filled])
         else:
             doubt = "is read as stored: if its cells are formatted as percentages, save the workbook as xlsx"
-            tables[name] = Raw(frame, head, remarks=[f"column '{c}' {doubt}" for c in head.names if "%" in c])
+            tables[name] = RawTable(frame, head, remarks=[f"column '{c}' {doubt}" for c in head.names if "%" in c])
     return tables
 
 
-def _read_first_sheet(content: bytes, former: bool) -> Raw:
+def _read_first_sheet(content: bytes, former: bool) -> RawTable:
     """Read the first visible sheet with a table, preferably of several columns. A remark names the other sheets."""
     sheets, hidden = read_workbook(content)
     tables = find_sheet_tables(sheets, former=former)

@@ -20,7 +20,7 @@ def is_frame(data: object) -> bool:
     return hasattr(data, "__arrow_c_stream__")
 
 
-def pandas_frame(data: Any) -> pd.DataFrame:
+def convert_to_pandas(data: Any) -> pd.DataFrame:
     """Convert a data frame to pandas. A named index becomes a column, and any other index is dropped."""
     import pandas as pd
     import pyarrow as pa
@@ -36,7 +36,7 @@ def _as_arrow(data: Any) -> bytes:
     import pandas as pd
     import pyarrow as pa
 
-    frame = pandas_frame(data)
+    frame = convert_to_pandas(data)
     frame = frame.set_axis(map(str, frame.columns), axis=1)
     for name in frame.columns[frame.dtypes == "object"]:
         mixed = pd.api.types.infer_dtype(frame[name]).startswith("mixed")  # as after reading a spreadsheet
@@ -56,22 +56,22 @@ def _is_vector(cell: object) -> bool:
     return isinstance(cell, list | tuple | np.ndarray) and all(isinstance(entry, Real) for entry in cell)
 
 
-def digest_of(content: bytes) -> str:
+def compute_digest(content: bytes) -> str:
     """Return the hash of a file's content, as 16 hexadecimal digits."""
     return hashlib.sha256(content).hexdigest()[:16]
 
 
-def keep(data: Any) -> tuple[str, str]:
+def cache_frame(data: Any) -> tuple[str, str]:
     """Write a data frame to the cache. Return the name of the cached file, and the digest of its content."""
     content = _as_arrow(data)
-    digest = digest_of(content)
-    path = path_in_cache(f"frame-{digest}.arrow")
+    digest = compute_digest(content)
+    path = get_cache_path(f"frame-{digest}.arrow")
     if not path.is_file():
         path.parent.mkdir(parents=True, exist_ok=True)
         write_whole(path, content)
     return path.name, digest
 
 
-def path_in_cache(name: str) -> Path:
+def get_cache_path(name: str) -> Path:
     """Return the path of a cached table."""
     return cache_folder() / "tables" / name

@@ -14,9 +14,9 @@ import numpy as np
 
 from ...errors import BadParameter
 from ...numerics.arrays import FloatArray
-from ...text.wording import some
+from ...text.wording import join_first_names
 from .columns import is_lists, is_words
-from .layout import numbers_rows, phrase
+from .layout import is_row_counter, phrase
 from .table import Table
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ ROW_NUMBER_NAME = re.compile(r"row ?(?:names?|number|num|no|nr|index)|index|idx|
 NO_NAME = re.compile(r"|1|no|nr")  # such as "#", R's "...1", or the first column of a file without a header
 
 
-def without_identifiers(
+def drop_identifiers(
     table: Table, names: Sequence[str], keep: Collection[str] = (), *, words: bool = False
 ) -> tuple[list[str], str | None]:
     """Choose the default features of a table.
@@ -114,7 +114,7 @@ def is_identifier(table: Table, name: str) -> bool:
         return bool(column.nunique() > max(len(column) / 2, 2))  # some customers come twice
     if ROW_NUMBER_NAME.fullmatch(words):
         return bool(column.is_unique)
-    return bool(NO_NAME.fullmatch(words)) and _is_first(table, name) and numbers_rows(column)
+    return bool(NO_NAME.fullmatch(words)) and _is_first(table, name) and is_row_counter(column)
 
 
 def is_key(table: Table, name: str) -> bool:
@@ -159,4 +159,4 @@ def _is_first(table: Table, name: str) -> bool:
 
 
 def _quote_names(names: Sequence[str]) -> str:
-    return some([repr(name) for name in names], "and")
+    return join_first_names([repr(name) for name in names], "and")

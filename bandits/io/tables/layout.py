@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ...text.wording import count, shortened, some
-from .cells import is_missing, numbers_in, quote_cell, value_of
+from ...text.wording import count, join_first_names, shorten_text
+from .cells import convert_to_float, is_missing, parse_numbers, quote_cell
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -53,7 +53,7 @@ def is_empty(cell: object) -> bool:
     return cell is None or bool(cell != cell)
 
 
-def head_of(rows: Sequence[Row], *, former: bool = False) -> Head | None:
+def find_header(rows: Sequence[Row], *, former: bool = False) -> Head | None:
     """Find the names of the columns in the first rows of a file; None if there is no row.
 
     ``former`` is explained in `revisions`.
@@ -83,20 +83,20 @@ def head_of(rows: Sequence[Row], *, former: bool = False) -> Head | None:
     if numbers:
         is_data = not former and _are_like_rows(numbers, below)
         role = "data, not as names" if is_data else "the names of the columns"
-        remarks.append(f"read the first line, {_shown(rows[top])}, as {role}")
+        remarks.append(f"read the first line, {_format_row(rows[top])}, as {role}")
     if is_data:
         return Head([str(c + 1) for c in range(width)], top, False, tuple(remarks))
 
     first = top + 1
     if len(below) > 1 and (_are_units(below[0], below[1:]) or all(map(is_missing, below[0]))):
-        remarks.append(f"left out the line of units, {_shown(below[0])}")
+        remarks.append(f"left out the line of units, {_format_row(below[0])}")
         first = filled[above + 1] + 1
     names = ["" if is_empty(cell) else " ".join(str(cell).split()) for cell in rows[top]]
     names[0] = names[0].removeprefix("# ")  # NumPy writes the header as a comment
     return Head(names, first, remarks=tuple(remarks))
 
 
-def unique(names: Sequence[str]) -> list[str]:
+def make_names_unique(names: Sequence[str]) -> list[str]:
     """Return a distinct name for every column, as pandas does: a, a.1, Unnamed: 2."""
     taken: dict[str, None] = {}
     repeats = Counter[str]()
@@ -110,17 +110,17 @@ def unique(names: Sequence[str]) -> list[str]:
     return list(taken)
 
 
-def words_of(name: str) -> list[str]:
+def split_name(name: str) -> list[str]:
     """Split a name such as userId, User_ID or "user id" into its words."""
     return re.findall(r"[^\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name))
 
 
 def phrase(name: object) -> str:
     """Return the words of a name in lower case, with spaces between them."""
-    return " ".join(words_of(str(name))).casefold()
+    return " ".join(split_name(str(name))).casefold()
 
 
-def without_foot(frame: pd.DataFrame) -> tuple[pd.DataFrame, list[str]]:
+def drop_footer(frame: pd.DataFrame) -> tuple[pd.DataFrame, list[str]]:
     """Drop empty rows, and the totals and notes below the data. Return the frame, and remarks on the footer."""
     rows, remarks = find_data_rows(frame)
     return select_rows(frame, rows), remarks
@@ -138,7 +138,7 @@ def find_data_rows(frame: pd.DataFrame) -> tuple[Any, list[str]]:
             is_note = len(cells) == 1 and filled.any().sum() > 2
             if not is_note and first.strip(" :").casefold() not in TOTALS:
                 break
-            remarks.append(f"left out the line '{shortened(first, 60)}'")
+            remarks.append(f"left out the line '{shorten_text(first, 60)}'")
         rows[r] = False
     return rows, remarks[::-1]
 
@@ -155,7 +155,7 @@ def select_rows(frame: pd.DataFrame, rows: Any) -> pd.DataFrame:
     return frame
 
 
-def numbers_rows(column: pd.Series) -> bool:
+def is_row_counter(column: pd.Series) -> bool:
     """Return whether a column counts the rows from 0 or 1, as pandas and R write it."""
     if column.dtype.kind not in "iu" or not len(column):
         return False
@@ -187,7 +187,7 @@ def _find_numeric_columns(rows: Sequence[Row]) -> list[int]:
 
 
 def _is_number(cell: object) -> bool:
-    return not isinstance(cell, str) or numbers_in([cell]) is not None
+    return not isinstance(cell, str) or parse_numbers([cell]) is not None
 
 
 def _is_data(row: Row, below: Sequence[Row]) -> bool:
@@ -239,8 +239,8 @@ def _are_like_rows(numbers: Sequence[int], below: Sequence[Row]) -> bool:
 
 def _fits_column(number: int, cells: Sequence[Any]) -> bool:
     """Return whether a column has whole numbers, and ``number`` is within one range width of the column's range."""
-    read = numbers_in(map(str, cells)) or {}
-    values = [value_of(parsed, ".") for parsed in read.values()]
+    read = parse_numbers(map(str, cells)) or {}
+    values = [convert_to_float(parsed, ".") for parsed in read.values()]
     if not any(value.is_integer() for value in values):
         return False
     width = max(max(values) - min(values), 1)
@@ -259,6 +259,6 @@ def _is_in_brackets(cell: object) -> bool:
     return isinstance(cell, str) and cell.strip()[:1] in "([" and cell.strip()[-1:] in ")]"
 
 
-def _shown(row: Row) -> str:
+def _format_row(row: Row) -> str:
     cells = [quote_cell(cell) for cell in row if not is_empty(cell)]
-    return " ".join(cells) if len(cells) <= 10 else some(cells, "and")
+    return " ".join(cells) if len(cells) <= 10 else join_first_names(cells, "and")

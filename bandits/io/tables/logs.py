@@ -37,14 +37,14 @@ YAHOO = re.compile(r"\d++ \S++ [01] \|user ")
 SAMPLE = 1 << 16
 
 
-def is_arrays(content: bytes) -> bool:
+def is_npz(content: bytes) -> bool:
     """Return whether a file is what ``numpy.savez`` writes."""
     return content.startswith(b"PK\x03\x04") and b".npy" in content[30:200]  # in the name of the first file
 
 
-def frame_of_log(content: bytes) -> tuple[pd.DataFrame, list[str]] | None:
+def read_dense_log(content: bytes) -> tuple[pd.DataFrame, list[str]] | None:
     """Read another program's log as a dense table with remarks; None for any other file."""
-    if is_arrays(content):
+    if is_npz(content):
         return read_feedback_arrays(content), []
     if (log := tabulate_log(content)) is None:
         return None
@@ -106,10 +106,10 @@ def read_feedback_arrays(content: bytes) -> pd.DataFrame:
         for name in archive.files:
             with suppress(ValueError):
                 arrays[name] = archive[name]
-    return frame_of_feedback(arrays)
+    return tabulate_feedback(arrays)
 
 
-def frame_of_feedback(feedback: Mapping[str, Any]) -> pd.DataFrame:
+def tabulate_feedback(feedback: Mapping[str, Any]) -> pd.DataFrame:
     """Return a table from what ``obp`` calls ``bandit_feedback``.
 
     Raises:

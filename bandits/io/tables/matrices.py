@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 
 from ...errors import in_one_line
-from .cells import numbers_in
-from .files import content_of
-from .formats import _read_columnar, rows_in, unpacked
-from .frames import is_frame, pandas_frame
-from .number_files import ENDINGS, number_in
+from .cells import parse_numbers
+from .files import read_content
+from .formats import _read_columnar, decompress, read_raw_rows
+from .frames import convert_to_pandas, is_frame
+from .number_files import ENDINGS, parse_cell
 from .workbooks import is_workbook
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ class Cells(NamedTuple):
         lines: The rows.
         row_labels: The index, or None.
         header: The column labels, or None.
-        in_file: Whether the source is text or a spreadsheet, whose labels are in ``lines`` until `with_labels` runs.
+        in_file: Whether the source is text or a spreadsheet, whose labels are in ``lines`` until `split_labels_off` runs.
         named_axes: Whether the row axis and the column axis have names, as from ``pandas.crosstab``.
         comments: The comment lines of the file.
     """
@@ -89,7 +89,7 @@ class Cells(NamedTuple):
         return bool(shared) or not self.is_square
 
 
-def names_file(value: object) -> bool:
+def is_matrix_file(value: object) -> bool:
     """Return whether a value is a path, or a string with the suffix of a numeric file."""
     return isinstance(value, os.PathLike) or (isinstance(value, str) and value.lower().endswith((*ENDINGS, ".npy")))
 
@@ -111,20 +111,20 @@ def read_matrix(source: Any, name: str, size: int | None = None) -> Matrix:
 def read_cells(source: Any, name: str, size: int | None = None) -> Cells:
     """Read the cells and labels of a table; the arguments are those of `read_matrix`."""
     if not isinstance(source, str | os.PathLike):
-        return cells_of(source, name)
+        return extract_cells(source, name)
     file = os.fspath(source)
-    content = content_of(file)
+    content = read_content(file)
     try:
-        table = file_cells(unpacked(content), file)
+        table = read_file_cells(decompress(content), file)
     except Exception as error:
         raise ValueError(f"cannot read {file}: {in_one_line(error)}") from error
-    return with_labels(table, size) if table.in_file else table
+    return split_labels_off(table, size) if table.in_file else table
 
 
-def cells_of(source: Any, name: str) -> Cells:
+def extract_cells(source: Any, name: str) -> Cells:
     """Return the cells of a data frame, an array or lists."""
     if is_frame(source):
-        frame = source if hasattr(source, "iloc") else pandas_frame(source)
+        frame = source if hasattr(source, "iloc") else convert_to_pandas(source)
         if frame.ndim == 2:
             return _extract_frame_cells(frame, name)
     if hasattr(source, "toarray"):
@@ -140,19 +140,19 @@ def is_text(content: bytes) -> bool:
     return not content.startswith((_NUMPY, b"PAR1", b"ARROW1", b"FEA1")) and not is_workbook(content)
 
 
-def file_cells(content: bytes, file: str, *, skip_comments: bool = True) -> Cells:
+def read_file_cells(content: bytes, file: str, *, skip_comments: bool = True) -> Cells:
     """Return the cells of an unpacked file, by default without the rows that begin with #."""
     if content.startswith(_NUMPY):
-        return cells_of(np.load(io.BytesIO(content), allow_pickle=False), file)
+        return extract_cells(np.load(io.BytesIO(content), allow_pickle=False), file)
     if (frame := _read_columnar(content)) is not None:
-        return cells_of(frame, file)
-    lines = rows_in(content)
+        return extract_cells(frame, file)
+    lines = read_raw_rows(content)
     if skip_comments:
         lines = [(r, row) for r, row in lines if not str(row[0]).startswith("#")]
     return Cells(file, lines, in_file=True)
 
 
-def with_labels(table: Cells, size: int | None) -> Cells:
+def split_labels_off(table: Cells, size: int | None) -> Cells:
     """Separate the index and the header, if present, from the rows of a file with about ``size`` columns."""
     lines = _drop_margins(table.lines, size)
     if not lines:
@@ -189,7 +189,7 @@ def with_labels(table: Cells, size: int | None) -> Cells:
     return table
 
 
-def square_matrix(table: Cells) -> Matrix:
+def make_square_matrix(table: Cells) -> Matrix:
     """Return the numbers of a table whose rows and columns are nodes. A crosstab is padded to all nodes."""
     if not table.is_crosstab:
         return _align_matrix(table)
@@ -207,7 +207,7 @@ def is_word(label: str) -> bool:
     try:
         float(label)
     except ValueError:
-        return label.lower() not in ("", "true", "false") and not numbers_in([label])
+        return label.lower() not in ("", "true", "false") and not parse_numbers([label])
     return False
 
 
@@ -293,4 +293,4 @@ def _parse_entry(cell: Any, name: str, row: int, column: int) -> float | None:
         cell = cell.get("weight", 1.0)
     if isinstance(cell, str) and cell.strip().lower() in ("true", "false"):
         return float(cell.strip().lower() == "true")
-    return number_in(cell, f"{name}: row {row}, column {column}", "only a whole first row or column can be labels")
+    return parse_cell(cell, f"{name}: row {row}, column {column}", "only a whole first row or column can be labels")

@@ -6,9 +6,9 @@ import os
 from typing import Any
 
 from ...errors import in_one_line
-from .cells import numbers_in, quote_cell, value_of
-from .files import content_of
-from .formats import rows_in
+from .cells import convert_to_float, parse_numbers, quote_cell
+from .files import read_content
+from .formats import read_raw_rows
 
 # The command line tells a file name from a list of numbers by these suffixes.
 ENDINGS = (".csv", ".tsv", ".txt", ".xlsx", ".xls", ".ods", ".parquet", ".feather", ".arrow", ".gz", ".zip")
@@ -23,19 +23,21 @@ def read_numbers(file: str | os.PathLike[str]) -> list[list[float | None]]:
     Raises:
         ValueError: The file cannot be read, holds no cells, or a cell is not a number.
     """
-    content = content_of(os.fspath(file))
+    content = read_content(os.fspath(file))
     try:
-        rows = rows_in(content)
+        rows = read_raw_rows(content)
     except Exception as error:
         raise ValueError(f"cannot read {file}: {in_one_line(error)}") from error
     if not rows:
         raise ValueError(f"{file} holds no numbers")
 
     rule = "a file holds numbers alone, with ',' or ';' between them and without a header"
-    return [[number_in(cell, f"{file}: row {r}, column {c}", rule) for c, cell in enumerate(row, 1)] for r, row in rows]
+    return [
+        [parse_cell(cell, f"{file}: row {r}, column {c}", rule) for c, cell in enumerate(row, 1)] for r, row in rows
+    ]
 
 
-def number_in(cell: Any, where: str, rule: str) -> float | None:
+def parse_cell(cell: Any, where: str, rule: str) -> float | None:
     """Return the number in a cell, None if it is empty. An error begins with ``where``, and ends with the ``rule``."""
     cell = cell.strip() if isinstance(cell, str) else cell
     if cell is None or cell == "":
@@ -44,14 +46,14 @@ def number_in(cell: Any, where: str, rule: str) -> float | None:
     try:
         return float(cell)
     except (TypeError, ValueError, OverflowError):
-        numbers = numbers_in([cell]) if isinstance(cell, str) else None
+        numbers = parse_numbers([cell]) if isinstance(cell, str) else None
     if not numbers:
         raise ValueError(f"{where}: {quote_cell(cell)} is not a number; {rule}")
 
     number = numbers[cell]
     if number.unclear:
         raise ValueError(
-            f"{where}: {cell!r} may be {value_of(number, ','):g} or {value_of(number, '.'):g}. Write it without a "
+            f"{where}: {cell!r} may be {convert_to_float(number, ','):g} or {convert_to_float(number, '.'):g}. Write it without a "
             "thousands separator, or add a decimal digit"
         )
-    return value_of(number, ".")
+    return convert_to_float(number, ".")

@@ -20,10 +20,10 @@ from __future__ import annotations
 import re
 
 from .arff import is_arff, read_arff
-from .formats import read_headers, unpacked
-from .frames import digest_of
+from .formats import decompress, read_headers
+from .frames import compute_digest
 from .logs import is_log
-from .text_encodings import in_utf8
+from .text_encodings import recode_to_utf8
 from .wabbit_labels import is_labelled
 from .workbooks import is_workbook
 
@@ -38,10 +38,10 @@ _IN_WABBIT = re.compile(rf"{_LONG_NUMBER}|[ \t]:|[^\S \t\r\n]")
 def compute_revised_digest(content: bytes) -> str:
     """Return the digest with which a file is declared today."""
     try:
-        is_revised = _may_be_revised(unpacked(content))
+        is_revised = _may_be_revised(decompress(content))
     except Exception:  # an unreadable file is reported later, when the environment is built
         is_revised = True
-    return digest_of(content) + REVISED * is_revised
+    return compute_digest(content) + REVISED * is_revised
 
 
 def is_former(digest: str | None) -> bool:
@@ -53,7 +53,7 @@ def _may_be_revised(content: bytes) -> bool:
     if not is_workbook(content):
         if content.startswith((b"PAR1", b"ARROW1", b"FEA1", b"PK", b"\x93")) and b"\0" in content[:1000]:
             return False  # binary formats name their columns
-        content = in_utf8(content)[0]
+        content = recode_to_utf8(content)[0]
         if is_arff(content):
             if _IN_ARFF.search(content):
                 return True

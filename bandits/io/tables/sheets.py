@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from .files import clean_table, content_of, reading
-from .formats import find_sheet_tables, unpacked
+from .files import clean_table, read_content, report_read_errors
+from .formats import decompress, find_sheet_tables
 from .frames import is_frame
-from .logs import is_arrays
+from .logs import is_npz
 from .table import Table
 from .workbooks import is_workbook, read_workbook
 
@@ -20,10 +20,10 @@ def read_sheets(path: Any, decimal: str | None = None) -> dict[str, Table]:
     """
     if is_frame(path):
         return {}
-    content = content_of(str(path))
-    with reading(str(path)):
-        content = unpacked(content)
-        if not is_workbook(content) or is_arrays(content):
+    content = read_content(str(path))
+    with report_read_errors(str(path)):
+        content = decompress(content)
+        if not is_workbook(content) or is_npz(content):
             return {}
         sheets = find_sheet_tables(read_workbook(content)[0])
         tables = {name: clean_table(f"{path}, sheet '{name}'", raw, decimal) for name, raw in sheets.items()}

@@ -14,10 +14,10 @@ from ...numerics.sparse_rows import SHARED, SparseRows
 from ...numerics.streams import Streams
 from ...text.wording import count
 from ..store.cache import write_whole
-from .events import Arm, Event, convert_to_rewards, thinned
-from .files import clean_table, read_checked_content, reading
-from .formats import Raw, unpacked
-from .frames import digest_of, path_in_cache
+from .events import Arm, Event, convert_to_rewards, thin_events
+from .files import clean_table, read_checked_content, report_read_errors
+from .formats import RawTable, decompress
+from .frames import compute_digest, get_cache_path
 from .libsvm import LABEL, is_libsvm, read_libsvm
 from .logs import is_log, open_events
 from .named_features import RowBuilder, name_pool_features, name_wabbit_features
@@ -56,8 +56,8 @@ def cache_sparse_rows(rows: SparseRows, labels: Any) -> tuple[str, str]:
     for part in (rows.starts, rows.entries, np.int64(rows.n_features), plain_labels):
         np.save(file, part, allow_pickle=False)
 
-    digest = digest_of(file.getvalue())
-    path = path_in_cache(f"frame-{digest}.sparse")
+    digest = compute_digest(file.getvalue())
+    path = get_cache_path(f"frame-{digest}.sparse")
     if not path.is_file():
         path.parent.mkdir(parents=True, exist_ok=True)
         write_whole(path, file.getvalue())
@@ -71,8 +71,8 @@ def read_labelled(path: str, digest: str | None, label: str | None) -> SparseFil
     and is not "label".
     """
     content = read_checked_content(path, digest)
-    with reading(path):
-        content = unpacked(content).removeprefix(codecs.BOM_UTF8)
+    with report_read_errors(path):
+        content = decompress(content).removeprefix(codecs.BOM_UTF8)
         if content.startswith(_CACHE_SIGNATURE):
             file = io.BytesIO(content[len(_CACHE_SIGNATURE) :])
             starts, entries, n_features, labels = (np.load(file, allow_pickle=False) for _ in range(4))
@@ -95,14 +95,14 @@ def _make_label_table(path: str, labels: Any, *, numbered: bool = False) -> Tabl
     schema = Schema(label=LABEL, numbered=numbered)
     if len(frame) and isinstance(labels[0], list | dict):
         return Table(path, frame, schema=schema)
-    return clean_table(path, Raw(frame, schema=schema), None)
+    return clean_table(path, RawTable(frame, schema=schema), None)
 
 
 def has_events(path: str) -> bool:
     """Return whether `read_events` can read a file."""
     content = read_checked_content(path, None)
-    with reading(path):
-        return is_log(unpacked(content))
+    with report_read_errors(path):
+        return is_log(decompress(content))
 
 
 def read_events(path: str, digest: str | None = None) -> SparseFile | None:
@@ -113,9 +113,9 @@ def read_events(path: str, digest: str | None = None) -> SparseFile | None:
     import pandas as pd
 
     content = read_checked_content(path, digest)
-    with reading(path):
+    with report_read_errors(path):
         former = is_former(digest)
-        if (log := open_events(unpacked(content), former=former)) is None:
+        if (log := open_events(decompress(content), former=former)) is None:
             return None
         read, costs = log
 
@@ -132,7 +132,7 @@ def read_events(path: str, digest: str | None = None) -> SparseFile | None:
         frame = pd.DataFrame(outcomes, columns=["action", "reward", "propensity", "pdrop"])
         remarks = [f"left out {count(times, 'event')} {why}" for why, times in skipped.items()]
         frame["reward"] = convert_to_rewards(frame["reward"], costs, remarks)
-        kept = thinned(frame.pop("pdrop").to_numpy(), frame["action"], remarks)
+        kept = thin_events(frame.pop("pdrop").to_numpy(), frame["action"], remarks)
         frame = frame[kept].reset_index(drop=True)
         rows = builder.rows()[kept]
 
@@ -140,7 +140,7 @@ def read_events(path: str, digest: str | None = None) -> SparseFile | None:
         if is_shuffled:
             rows, frame["action"] = _rotate_pools(rows)
             remarks.append("every event lists the arm that was shown first, so pools are rotated at random")
-        table = clean_table(path, Raw(frame, remarks=remarks, schema=Schema(numbered=not former)), None)
+        table = clean_table(path, RawTable(frame, remarks=remarks, schema=Schema(numbered=not former)), None)
         return SparseFile(table, rows, is_shuffled=is_shuffled)
 
 

@@ -13,11 +13,11 @@ import numpy as np
 
 from ...errors import BadParameter
 from ...protocol import FloatArray, IntArray
-from .cells import is_missing, numbers_in, quote_cell
-from .columns import MOST_CHOICES, cleaned, is_lists, is_words
+from .cells import is_missing, parse_numbers, quote_cell
+from .columns import MOST_CHOICES, clean_columns, is_lists, is_words
 from .size import check_size
 from .sparse_columns import SparseColumn
-from .times import time_readings, times_in
+from .times import list_time_readings, parse_times
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -198,7 +198,7 @@ class Table:
             unclear = _find_ambiguous_cell(column) if whole else None
             if unclear:  # in a count, the mark is a thousands separator
                 decimal = "." if "," in unclear else ","
-            column = cleaned(column.to_frame("x"), decimal, "")[0]["x"]
+            column = clean_columns(column.to_frame("x"), decimal, "")[0]["x"]
         if is_words(column):
             words = column.dropna().astype(str).str.lower()
             if not words.isin(YES).all():
@@ -249,19 +249,19 @@ class Table:
             raise BadParameter(
                 f"{self.name} has no column of numbers to use as features: add one, such as an embedding"
             )
-        return standardised(np.concatenate([self.vectors(name) for name in names], axis=1), self.name)
+        return standardise_columns(np.concatenate([self.vectors(name) for name in names], axis=1), self.name)
 
     def times(self, name: str) -> Any:
         """Return a column as pandas times; None if the column holds no times."""
         try:
-            return times_in(self.column(name))
+            return parse_times(self.column(name))
         except ValueError as error:
             raise BadParameter(f"{self.name}: {error}") from error
 
     def time_readings(self, name: str, *, dated: bool = False) -> list[pd.Series]:
         """Return every reading of a column as `times`. 5/1/2026 has two, which group the rows into the same days."""
         try:
-            return time_readings(self.column(name), dated=dated)
+            return list_time_readings(self.column(name), dated=dated)
         except ValueError as error:
             raise BadParameter(f"{self.name}: {error}") from error
 
@@ -296,7 +296,7 @@ class Table:
         return values, np.array([number[value] for value in distinct.tolist()], dtype=np.int64)[codes]
 
 
-def standardised(features: FloatArray, name: str) -> FloatArray:
+def standardise_columns(features: FloatArray, name: str) -> FloatArray:
     """Scale the varying columns to mean 0 and standard deviation 1. Exact sums give the same bits on any machine.
 
     Raises:
@@ -333,7 +333,7 @@ def match_key(name: object) -> str:
 
 def _find_ambiguous_cell(column: pd.Series) -> str | None:
     """Find an ambiguous cell such as 1,250 in a column of numbers."""
-    numbers = numbers_in(cell for cell in column.unique() if isinstance(cell, str))
+    numbers = parse_numbers(cell for cell in column.unique() if isinstance(cell, str))
     return next((cell for cell, number in (numbers or {}).items() if number.unclear), None)
 
 
@@ -347,7 +347,7 @@ def _explain_non_numeric(column: pd.Series, what: str) -> str:
         )
 
     cells = [cell for cell in column.unique() if not is_missing(cell)]
-    words = [cell for cell in cells if isinstance(cell, str) and numbers_in([cell]) is None]
+    words = [cell for cell in cells if isinstance(cell, str) and parse_numbers([cell]) is None]
     if not words:
         return "has decimal points and decimal commas, or several units: write all its numbers in one way"
     if 0 < len(words) < len(cells) / 2:

@@ -10,7 +10,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from .layout import MORE_CELLS, Head, head_of
+from .layout import MORE_CELLS, Head, find_header
 from .size import check_size
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ OPEN_QUOTE = "a quotation mark opens a cell, and none closes it: remove it, or w
 NO_DECIMAL = "\x02"  # as the decimal mark it tells pandas to leave 1.250 as it is
 
 
-def frame_of_text(content: bytes, decimal: str | None) -> tuple[pd.DataFrame, Head, str]:
+def read_text_table(content: bytes, decimal: str | None) -> tuple[pd.DataFrame, Head, str]:
     """Read a table in UTF-8. Return a frame with numbered columns, the header, and the separator."""
     return parse_text(content, decimal)[:3]
 
@@ -81,7 +81,7 @@ def detect_layout(content: bytes, *, former: bool = False) -> Layout:
         if unquoted != content:
             return detect_layout(unquoted, former=former)
 
-    head = head_of(rows, former=former)
+    head = find_header(rows, former=former)
     if head is None:
         raise ValueError("it is empty")
     return Layout(content, lines, rows, ends, head, separator, quote)
@@ -160,7 +160,7 @@ def _read_csv(content: bytes, begin: int, separator: str, quote: str, width: int
     )
 
 
-def rows_of_text(content: bytes) -> list[tuple[int, list[str]]]:
+def read_text_rows(content: bytes) -> list[tuple[int, list[str]]]:
     """Return the line number and the cells of each line that is not blank."""
     lines = list(io.StringIO(content.decode(), newline=""))
     rows, ends = _split_rows(lines, _detect_separator(lines[:MOST_ROWS], '"'), '"')

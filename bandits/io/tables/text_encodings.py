@@ -15,7 +15,7 @@ NON_ASCII_LINE = re.compile(rb"(?<![^\r\n])[^\r\n\x80-\xff]*+[\x80-\xff][^\r\n]*
 WORD = re.compile(r"\w*[^\x00-\x7f]\w*")
 
 
-def in_utf8(content: bytes) -> tuple[bytes, str | None]:
+def recode_to_utf8(content: bytes) -> tuple[bytes, str | None]:
     """Recode a text to UTF-8 without a byte order mark; also return its encoding, if that was a guess.
 
     Raises:

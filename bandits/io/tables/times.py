@@ -44,20 +44,20 @@ class UnreadableTimes(ValueError):
         return f"column {quote_cell(self.column)} holds {self.reason}"
 
 
-def times_in(column: pd.Series) -> Any:
+def parse_times(column: pd.Series) -> Any:
     """Parse a column as local times; None if the column holds no times.
 
     Raises:
         UnreadableTimes: The order of day and month is ambiguous, or a cell among dates is not a date.
     """
-    readings = time_readings(column)
+    readings = list_time_readings(column)
     if len(readings) > 1:
         cell = column[readings[0].notna() & (readings[0] != readings[1])].iloc[0]
         raise UnreadableTimes(column.name, f"{cell}: is the day first, or the month?")
     return readings[0] if readings else None
 
 
-def time_readings(column: pd.Series, *, dated: bool = False) -> list[pd.Series]:
+def list_time_readings(column: pd.Series, *, dated: bool = False) -> list[pd.Series]:
     """Return every reading of a column as times, shortest time span first; empty if the column holds no times.
 
     ``dated`` says that the column holds times whatever its name, for example because the user said so.
@@ -125,7 +125,7 @@ def _normalise_name(name: object) -> str:
     return " ".join(re.findall(r"[^\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])|\(.*", " ", str(name)))).lower()
 
 
-def clock(times: pd.Series) -> dict[str, list[FloatArray]]:
+def make_cyclic_features(times: pd.Series) -> dict[str, list[FloatArray]]:
     """Return cyclic features of times: a sine and a cosine for each of hour, weekday and month that varies.
 
     The two features are a position on a circle, so that midnight is near to both 11 pm and 1 am.

@@ -16,7 +16,7 @@ MOST_TOKENS = 512  # every context has room for the longest text, and some model
 _BATCH_SIZE = 1024  # texts for the tokeniser
 
 
-def transformer_encoder(name: str) -> Any:
+def load_transformer_encoder(name: str) -> Any:
     """Return the sentence-transformers model of this name, which must begin with a transformer. Do not change it.
 
     Raises:
@@ -34,9 +34,9 @@ def transformer_encoder(name: str) -> Any:
     return model
 
 
-def token_ids(name: str, texts: Sequence[str]) -> FloatArray:
+def tokenise_texts(name: str, texts: Sequence[str]) -> FloatArray:
     """Return the token ids (n, L) of n texts, each followed by `PADDING`. L depends on the encoder alone."""
-    model = transformer_encoder(name)
+    model = load_transformer_encoder(name)
     length = min(model.max_seq_length or MOST_TOKENS, MOST_TOKENS)
     prompt = model.prompts.get(model.default_prompt_name)
 

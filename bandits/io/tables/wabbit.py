@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from itertools import count, groupby
 from typing import Any
 
-from ...text.wording import shortened
+from ...text.wording import shorten_text
 from .cells import DECIMAL, LONGEST_SHOWN, quote_cell
 from .events import Arm, Event, Feature
 from .labels import SPELT_BY_NUMBER
@@ -197,7 +197,7 @@ def read_dsjson(lines: Sequence[str]) -> Iterator[Event | str]:
             elif isinstance(error, KeyError):
                 why = f"{error} is missing"
             else:
-                why = shortened(str(error), LONGEST_SHOWN)
+                why = shorten_text(str(error), LONGEST_SHOWN)
             raise ValueError(f"line {number} is no event in dsjson ({why}): correct it, or remove it") from error
 
 

@@ -90,7 +90,7 @@ def _find_xlsx_percentages(archive: zipfile.ZipFile) -> Cells:
 
     paths = {link.get("Id"): link.get("Target", "") for link in links}
     for sheet in book.iterfind("{*}sheets/{*}sheet"):
-        path = paths[_attribute(sheet, "id")]
+        path = paths[_get_attribute(sheet, "id")]
         path = path[1:] if path.startswith("/") else f"xl/{path}"
         r = 0
         for row in _iterate_elements(archive, path, "row"):
@@ -107,12 +107,12 @@ def _find_ods_percentages(archive: zipfile.ZipFile) -> Cells:
     for table in _iterate_elements(archive, "content.xml", "table"):
         rows = slice(0, 0)
         for row in table.iterfind(".//{*}table-row"):
-            rows = slice(rows.stop, rows.stop + int(_attribute(row, "number-rows-repeated") or 1))
+            rows = slice(rows.stop, rows.stop + int(_get_attribute(row, "number-rows-repeated") or 1))
             columns = slice(0, 0)
             for cell in row:
-                columns = slice(columns.stop, columns.stop + int(_attribute(cell, "number-columns-repeated") or 1))
-                if _attribute(cell, "value-type") == "percentage":
-                    yield _attribute(table, "name"), rows, columns
+                columns = slice(columns.stop, columns.stop + int(_get_attribute(cell, "number-columns-repeated") or 1))
+                if _get_attribute(cell, "value-type") == "percentage":
+                    yield _get_attribute(table, "name"), rows, columns
 
 
 def _iterate_elements(archive: zipfile.ZipFile, path: str, tag: str) -> Iterator[ElementTree.Element]:
@@ -124,6 +124,6 @@ def _iterate_elements(archive: zipfile.ZipFile, path: str, tag: str) -> Iterator
                 element.clear()
 
 
-def _attribute(element: ElementTree.Element, name: str) -> str:
+def _get_attribute(element: ElementTree.Element, name: str) -> str:
     """Return an attribute in any namespace; empty if there is none."""
     return next((value for key, value in element.items() if key.endswith("}" + name)), "")

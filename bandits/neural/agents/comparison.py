@@ -10,7 +10,7 @@ import torch
 from torch import Tensor, nn
 
 from ...errors import in_one_line
-from ..randomness import randomness_kept, states
+from ..randomness import get_generator_states, randomness_kept
 
 # Relative errors that count as rounding. Products of matrices add in another order when they are batched, which can
 # flip a ReLU, and TF32 keeps three digits. An optimiser does the same operations on each number in both cases.
@@ -58,10 +58,10 @@ def compare_networks(
     attributes = _describe_attributes(modules)
     buffers = [dict(module.named_buffers()) for module in modules]
     with randomness_kept(device), warnings.catch_warnings(action="ignore"):  # the real call gives the warnings
-        generators, text = states(device)
+        generators, text = get_generator_states(device)
         try:
             expected = plain()
-            generators_after, text_after = states(device)
+            generators_after, text_after = get_generator_states(device)
             if text != text_after or not all(map(torch.equal, generators, generators_after)):
                 return "its network draws random numbers"
             if attributes != _describe_attributes(modules):

@@ -16,15 +16,15 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from ... import checks
 from ...errors import PlayError
-from ...io.store.parts import facts_of
+from ...io.store.parts import read_table_metadata
 from ...scheduler.calls import collected_warnings
 from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
 from ...scheduler.jobs import Estimate, Output, Replayed
 from ...simulation.job import Progress, SimulationJob
 from ...simulation.loop import MIN_LANES
-from ..devices import computing, describe, deterministic, device_for, torch_device
+from ..devices import choose_device, computing, describe, deterministic, torch_device
 from .independence import check_independence
-from .placement import Placement, placed
+from .placement import Placement, use_placement
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -49,7 +49,7 @@ def torch_job(cell: Cell, settings: Settings, gpus: float, at_once: int) -> Torc
     """
     checks.at_least(f"gpus of {cell.agent.name}", gpus, 0)
     checks.count(f"at_once of {cell.agent.name}", at_once, 1)
-    device = device_for(settings, gpus)
+    device = choose_device(settings, gpus)
     if device == "cpu":
         return TorchJob(cell, at_once)
     return TorchJob(cell, at_once, device=device, gpus=settings.gpus_per_job or gpus, kernels=settings.kernels)
@@ -136,7 +136,7 @@ class TorchJob(SimulationJob):
         No tolerance would help on another device: regret depends on the arms alone, and once one arm differs, the two
         trajectories diverge.
         """
-        metadata = facts_of(logged)
+        metadata = read_table_metadata(logged)
         recorded = tuple((first, size) for first, size in metadata["batches"])
         end = next(first + size for first, size in recorded if first <= replication < first + size)
         job = replace(self, recorded=recorded, kernels=Kernels.from_facts(metadata))
@@ -190,7 +190,7 @@ class TorchJob(SimulationJob):
         device = torch_device(self.device)
         play: Callable[[], dict[str, Any]] = partial(super()._play, first, size, *arguments, **options)
         try:
-            with computing(device, self.gpus, self.kernels), placed(Placement(self.device, self.gpus)):
+            with computing(device, self.gpus, self.kernels), use_placement(Placement(self.device, self.gpus)):
                 return deterministic(device, play, self.cell.agent.name, self.kernels)
         except (PlayError, torch.OutOfMemoryError) as error:
             if not isinstance(error.__cause__ or error, torch.OutOfMemoryError):

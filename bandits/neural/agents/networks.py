@@ -24,12 +24,12 @@ from torch.utils._pytree import tree_leaves, tree_map, tree_map_only
 from ...errors import BadParameter, PlayError, in_one_line
 from ..noise import Noise
 from ..randomness import randomness_kept, seed_everything
-from ..training.networks import Holder, Networks, with_tensors
+from ..training.networks import Holder, Networks, copy_with_tensors
 from .attributes import AgentAttributes
 from .comparison import Result, compare_networks, inspect_module
 from .loop import Loop
 from .shared import isolate_builds
-from .state import State, StateBuffer, as_tensor, like
+from .state import State, StateBuffer, as_tensor, convert_like
 
 Seeds = Callable[[], Sequence[int]]
 
@@ -351,7 +351,7 @@ class AgentNetworks(Networks):
         def copy_tensor(name: str, tensor: Tensor) -> Tensor:
             return (stacks[name][self.index(b, m)] if name in stacks else tensor).detach().clone()
 
-        return with_tensors(self.modules[b][m], copy_tensor, self._shared)
+        return copy_with_tensors(self.modules[b][m], copy_tensor, self._shared)
 
     def state(self) -> State:
         """Return the stacked ``state_dict`` of the networks, without the shared part."""
@@ -386,7 +386,7 @@ class AgentNetworks(Networks):
             for m, module in enumerate(members):
                 for path, part, name in _list_attributes(module):
                     if path in state.later:
-                        setattr(part, name, like(getattr(part, name), state.later[path][self.index(b, m)]))
+                        setattr(part, name, convert_like(getattr(part, name), state.later[path][self.index(b, m)]))
 
 
 def has_lazy_layers(module: nn.Module) -> bool:

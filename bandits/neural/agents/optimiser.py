@@ -23,7 +23,7 @@ from ..randomness import randomness_kept, seed_everything
 from .comparison import compare_optimisers, has_hooks, list_settings
 from .kept_optimiser import Hyperparameters, gather_attributes, restore_attributes
 from .networks import AgentNetworks
-from .state import State, StateBuffer, as_tensor, like
+from .state import State, StateBuffer, as_tensor, convert_like
 
 MakeOptimiser = Callable[[list[Any]], torch.optim.Optimizer]
 MakeScheduler = Callable[[torch.optim.Optimizer], LRScheduler | None]
@@ -340,7 +340,9 @@ class Optimiser:
             for name in self._layout.entries[i]:
                 values[name] = gathered[f"{i}.{name}"][() if name in self._layout.counters else index]
             if any(value.any() for value in values.values()):  # else torch creates it in the first step
-                entries.update({name: like(self._layout.entries[i][name], value) for name, value in values.items()})
+                entries.update(
+                    {name: convert_like(self._layout.entries[i][name], value) for name, value in values.items()}
+                )
 
 
 def _find_layout(optimiser: torch.optim.Optimizer, weights: Sequence[Tensor], stacks: Sequence[int]) -> _Layout:

@@ -25,7 +25,7 @@ def current_placement() -> Placement:
 
 
 @contextmanager
-def placed(placement: Placement) -> Iterator[None]:
+def use_placement(placement: Placement) -> Iterator[None]:
     """Give this placement to the agents that are constructed inside."""
     token = _current.set(placement)
     try:

@@ -79,7 +79,7 @@ def are_equal(a: Tensor, b: Tensor) -> bool:
     return torch.equal(a, b) or bool(((a == b) | (a.isnan() & b.isnan())).all())
 
 
-def like(example: Tensor | float, value: Tensor) -> Any:
+def convert_like(example: Tensor | float, value: Tensor) -> Any:
     """Undo `as_tensor`: return a copy of the value, as a Python number if the example is a number."""
     return value.clone() if isinstance(example, Tensor) else value.item()
 

@@ -180,10 +180,10 @@ class TorchAgent:
     @property
     def batch(self) -> Batch:
         """The replications as a trial sees them, for frozen models: `Batch.model` and `Batch.pretrained`."""
-        from ..trials.model_cache import models_on
+        from ..trials.model_cache import get_model_cache
 
         replications = self._streams.replications.tolist()
-        return Batch(self._streams.seed, replications, self.device, models_on(self.device, self._share))
+        return Batch(self._streams.seed, replications, self.device, get_model_cache(self.device, self._share))
 
     def tensor(self, array: np.ndarray[Any, Any]) -> Tensor:
         """Copy an array of the engine to the device, with its axes reversed; float64 becomes float32."""

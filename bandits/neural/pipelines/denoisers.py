@@ -16,7 +16,7 @@ import torch
 from torch import Tensor
 
 from .flux import Flux
-from .folder import INDEX, locate, settings_of
+from .folder import INDEX, locate, read_settings
 from .pixels import PixelDiffusion
 from .schedule import Schedule, scaled_linear
 from .stable_cascade import StableCascade
@@ -119,7 +119,7 @@ class FlowDenoiser(FlowEps):
 
 def adapter_for(folder: Path) -> Any:
     """Return the adapter class for the pipeline in a folder."""
-    return _BY_CLASS.get(settings_of(folder / INDEX).get("_class_name", ""), StableDiffusion)
+    return _BY_CLASS.get(read_settings(folder / INDEX).get("_class_name", ""), StableDiffusion)
 
 
 def load(model: str | Path, family: str = "denoiser", **options: Any) -> Any:

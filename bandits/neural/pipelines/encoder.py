@@ -31,7 +31,7 @@ class Encoder:
     digest: str
 
 
-def digest_of(folder: Path) -> str:
+def hash_model_files(folder: Path) -> str:
     """Hash the files of a transformer and its tokenizer, without loading the model.
 
     Raises:
@@ -56,4 +56,4 @@ def load(model: str | Path, *, device: torch.device | str = "cpu", dtype: torch.
     with loading(f"the model at '{model}'"):
         network = from_transformers("AutoModel", folder, dtype=dtype)
         tokenizer = from_transformers("AutoTokenizer", folder)
-    return Encoder(network.to(device).eval().requires_grad_(False), tokenizer, digest_of(folder))
+    return Encoder(network.to(device).eval().requires_grad_(False), tokenizer, hash_model_files(folder))

@@ -13,7 +13,7 @@ from torch.nn import functional
 from ..devices import number_type
 from ..errors import AdapterError
 from .adapter import Adapter
-from .folder import Pipeline, check_parts, digest_of, open_pipeline, settings_of
+from .folder import Pipeline, check_parts, hash_pipeline_files, open_pipeline, read_settings
 
 PARTS = ("transformer", "vae", "scheduler", "text_encoder", "text_encoder_2", "tokenizer", "tokenizer_2")
 MAX_TOKENS = 512  # tokens of a prompt, as in diffusers
@@ -43,7 +43,7 @@ class Flux(Adapter):
     def look_at(cls, folder: Path) -> Pipeline:
         """Check that transformer and VAE fit each other."""
         check_parts(folder, PARTS)
-        vae, transformer = (settings_of(folder / part / "config.json") for part in ("vae", "transformer"))
+        vae, transformer = (read_settings(folder / part / "config.json") for part in ("vae", "transformer"))
         if transformer["in_channels"] != 4 * vae["latent_channels"]:
             raise AdapterError(
                 f"the pipeline at '{folder}' has a transformer that takes {transformer['in_channels']} channels, and "
@@ -52,7 +52,7 @@ class Flux(Adapter):
             )
 
         reduction = 2 ** (len(vae["block_out_channels"]) - 1)
-        return Pipeline(digest_of(folder, PARTS), "flux", side=SIDE * reduction, reduction=2 * reduction)
+        return Pipeline(hash_pipeline_files(folder, PARTS), "flux", side=SIDE * reduction, reduction=2 * reduction)
 
     @classmethod
     def open(cls, folder: Path, dtype: torch.dtype) -> tuple[Any, str]:

@@ -90,7 +90,7 @@ def find(model: str | Path, index: str = INDEX) -> Path | None:
 
 def check_parts(folder: Path, parts: Sequence[str]) -> None:
     """Check that a pipeline's folder has all ``parts`` with their weights, and needs no custom code."""
-    index = settings_of(folder / INDEX)
+    index = read_settings(folder / INDEX)
     for part, class_path in index.items():
         if isinstance(class_path, list) and (
             part == "_class_name"
@@ -113,10 +113,10 @@ def check_parts(folder: Path, parts: Sequence[str]) -> None:
 def _has_custom_code(folder: Path, class_path: Sequence[Any]) -> bool:
     """Return whether a part has custom code, for which transformers would ask the user's permission."""
     automatic = class_path[0] == "transformers" and str(class_path[-1]).startswith("Auto")
-    return automatic and any("auto_map" in settings_of(file) for file in folder.glob("*config.json"))
+    return automatic and any("auto_map" in read_settings(file) for file in folder.glob("*config.json"))
 
 
-def home_of(folder: Path, part: str) -> Path:
+def locate_part(folder: Path, part: str) -> Path:
     """Return a part's subfolder, or else the pipeline's folder, where old pixel pipelines keep their parts."""
     return folder / part if (folder / part).is_dir() else folder
 
@@ -131,7 +131,7 @@ def _list_part_files(folder: Path, part: str) -> list[Path]:
     return sorted(path for pattern in patterns.get(part, ()) for path in folder.glob(pattern))
 
 
-def settings_of(file: Path) -> dict[str, Any]:
+def read_settings(file: Path) -> dict[str, Any]:
     """Read a settings file of a pipeline.
 
     Raises:
@@ -172,7 +172,9 @@ def open_pipeline(kind: str, folder: Path, **options: Any) -> Any:
         import diffusers
 
         load = getattr(diffusers, kind).from_pretrained
-        return load(str(folder), local_files_only=True, trust_remote_code=False, variant=variant_in(folder), **options)
+        return load(
+            str(folder), local_files_only=True, trust_remote_code=False, variant=detect_variant(folder), **options
+        )
 
 
 @contextmanager
@@ -185,7 +187,7 @@ def loading(what: str) -> Iterator[None]:
             raise AdapterError(f"{what} cannot be loaded: {in_one_line(error, 300)}") from error
 
 
-def variant_in(folder: Path, part: str = "*") -> str | None:
+def detect_variant(folder: Path, part: str = "*") -> str | None:
     """Return "fp16" or "bf16" if some part has only half-precision weights, as in many downloads; else None."""
     parts: dict[Path, list[str]] = {}
     for path in folder.glob(f"{part}/*.safetensors"):
@@ -197,7 +199,7 @@ def variant_in(folder: Path, part: str = "*") -> str | None:
     return None
 
 
-def digest_of(folder: Path, parts: Sequence[str]) -> str:
+def hash_pipeline_files(folder: Path, parts: Sequence[str]) -> str:
     """Hash a pipeline's files, whatever their location. Weights are hashed as stored, because loading is costly.
 
     Raises:
@@ -218,7 +220,7 @@ def digest_of(folder: Path, parts: Sequence[str]) -> str:
     return digest.hexdigest()[:16]
 
 
-def expect(model: str, digest: str, expected: str) -> None:
+def check_digest(model: str, digest: str, expected: str) -> None:
     """Check that a model has the expected digest. An empty ``expected`` accepts any digest."""
     if expected and digest != expected:
         raise WeightsNotFound(

@@ -11,9 +11,9 @@ from torch import Tensor
 from ..devices import number_type
 from ..errors import AdapterError
 from .adapter import Adapter
-from .folder import INDEX, Pipeline, check_parts, digest_of, home_of, open_pipeline, settings_of
+from .folder import INDEX, Pipeline, check_parts, hash_pipeline_files, locate_part, open_pipeline, read_settings
 from .schedule import noise_of
-from .stable_diffusion import read_scheduler, scheduler_in
+from .stable_diffusion import load_scheduler, read_scheduler
 
 PARTS = ("unet", "scheduler")
 
@@ -31,7 +31,7 @@ class PixelDiffusion(Adapter):
     def look_at(cls, folder: Path) -> Pipeline:
         """Check that the network takes nothing but images."""
         check_parts(folder, PARTS)
-        unet = settings_of(home_of(folder, "unet") / "config.json")
+        unet = read_settings(locate_part(folder, "unet") / "config.json")
         channels, side = unet["in_channels"], unet["sample_size"]
         if channels not in (1, 3) or unet.get("num_class_embeds") or not isinstance(side, int):
             raise AdapterError(
@@ -39,15 +39,17 @@ class PixelDiffusion(Adapter):
                 "images with 1 or 3 channels"
             )
 
-        schedule = read_scheduler(scheduler_in(folder))[0]
+        schedule = read_scheduler(load_scheduler(folder))[0]
         reduction = 2 ** (len(unet["block_out_channels"]) - 1)
-        return Pipeline(digest_of(folder, PARTS), "pixels", side=side, reduction=reduction, indices=len(schedule))
+        return Pipeline(
+            hash_pipeline_files(folder, PARTS), "pixels", side=side, reduction=reduction, indices=len(schedule)
+        )
 
     @classmethod
     def open(cls, folder: Path, dtype: torch.dtype) -> tuple[Any, str]:
         """Load the diffusers pipeline, and return it with its digest."""
         digest = cls.look_at(folder).digest
-        return open_pipeline(settings_of(folder / INDEX)["_class_name"], folder, dtype=dtype), digest
+        return open_pipeline(read_settings(folder / INDEX)["_class_name"], folder, dtype=dtype), digest
 
     @property
     def image_shape(self) -> tuple[int, int, int]:

@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ...registry import entries, lookup
-from ..devices import device_for, need_packages
+from ..devices import choose_device, need_packages
 from ..errors import AdapterError
-from .folder import Pipeline, expect, find, locate, settings_of
+from .folder import Pipeline, check_digest, find, locate, read_settings
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -56,7 +56,7 @@ def examine(model: str, weights: str = "", families: Sequence[str] = tuple(FAMIL
     folder = pipeline_folder or locate(model, encoder.INDEX)
     needed = " or ".join(f"a {FAMILIES[family]}" for family in families)
     if not pipeline_folder:
-        part = settings_of(folder / encoder.INDEX).get("_class_name")  # only diffusers writes this key
+        part = read_settings(folder / encoder.INDEX).get("_class_name")  # only diffusers writes this key
         if part:
             raise AdapterError(
                 f"'{model}' holds a lone {part}, one part of a pipeline, and this experiment needs {needed}"
@@ -68,17 +68,17 @@ def examine(model: str, weights: str = "", families: Sequence[str] = tuple(FAMIL
         if pipeline_folder:
             _examined[file_stats] = _inspect_pipeline(folder)
         else:
-            _examined[file_stats] = Pipeline(encoder.digest_of(folder), "encoder")
+            _examined[file_stats] = Pipeline(encoder.hash_model_files(folder), "encoder")
 
     pipeline = _examined[file_stats]
     if pipeline.family not in families:
-        hint = instead(model, pipeline.family)
+        hint = suggest_experiments(model, pipeline.family)
         raise AdapterError(f"'{model}' holds a {FAMILIES[pipeline.family]}, and this experiment needs {needed}{hint}")
-    expect(model, pipeline.digest, weights)
+    check_digest(model, pipeline.digest, weights)
     return pipeline
 
 
-def instead(model: str, family: str) -> str:
+def suggest_experiments(model: str, family: str) -> str:
     """Return a hint for an error message that names the experiments which accept this family; empty if none does."""
     attribute = "on_pixels" if family == "pixels" else "pretrained"
     names = []
@@ -109,11 +109,11 @@ def location_of(model: str) -> str:
     return str(folder.resolve()) if folder.is_dir() else model
 
 
-def remark(trials: Sequence[Spec], settings: Settings) -> str | None:
+def describe_cpu_slowness(trials: Sequence[Spec], settings: Settings) -> str | None:
     """Return a warning if the trials would process large images on the CPU, else None."""
     used = [spec.parameters for spec in trials if {"model", "size"} <= set(spec.parameters)]
     side = max((examine(values["model"]).side_of(values["size"]) for values in used), default=0)
-    if side < LARGE or device_for(settings, 1.0) != "cpu":
+    if side < LARGE or choose_device(settings, 1.0) != "cpu":
         return None
     return (
         f"images of {side} pixels on the CPU: a real pipeline takes long for every step; --set '*.size={side // 2}', "

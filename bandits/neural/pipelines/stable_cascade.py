@@ -27,7 +27,7 @@ from torch.nn import functional
 from ..devices import number_type
 from ..errors import AdapterError
 from .adapter import freeze
-from .folder import Pipeline, check_parts, digest_of, loading, locate, open_pipeline, variant_in
+from .folder import Pipeline, check_parts, detect_variant, hash_pipeline_files, loading, locate, open_pipeline
 from .schedule import Schedule
 from .style_networks import load_csd, load_previewer
 
@@ -75,7 +75,7 @@ def _load_decoder(prior: Any, folder: Path, dtype: torch.dtype) -> Any:
 
         options = {"local_files_only": True, "torch_dtype": dtype}
         networks = {
-            part: kind.from_pretrained(str(folder), subfolder=part, variant=variant_in(folder, part), **options)
+            part: kind.from_pretrained(str(folder), subfolder=part, variant=detect_variant(folder, part), **options)
             for part, kind in {"decoder": diffusers.StableCascadeUNet, "vqgan": PaellaVQModel}.items()
         }
         shared = {"tokenizer": prior.tokenizer, "text_encoder": prior.text_encoder}
@@ -132,7 +132,7 @@ class StableCascade:
                     f"--include {DECODER_PARTS[-1]} --local-dir {folder}"
                 )
         return Pipeline(
-            digest_of(folder, (*PARTS, *DECODER_PARTS, CSD)), "stable_cascade", side=SIDE, reduction=REDUCTION
+            hash_pipeline_files(folder, (*PARTS, *DECODER_PARTS, CSD)), "stable_cascade", side=SIDE, reduction=REDUCTION
         )
 
     @classmethod

@@ -13,9 +13,9 @@ from torch import Tensor
 
 from ..devices import number_type
 from ..errors import AdapterError, ScheduleError
-from ..training.model_files import digest_of
+from ..training.model_files import hash_weights
 from .adapter import Adapter
-from .folder import INDEX, Pipeline, check_parts, home_of, open_pipeline, quiet, settings_of
+from .folder import INDEX, Pipeline, check_parts, locate_part, open_pipeline, quiet, read_settings
 from .schedule import PREDICTIONS, Schedule, noise_of
 
 PARTS = ("unet", "vae", "scheduler", "text_encoder", "tokenizer")
@@ -118,15 +118,15 @@ class StableDiffusion(Adapter):
         return z
 
 
-def scheduler_in(folder: Path) -> Any:
+def load_scheduler(folder: Path) -> Any:
     """Load only the scheduler of a pipeline."""
     import diffusers
 
-    kind = settings_of(folder / INDEX)["scheduler"][1]
+    kind = read_settings(folder / INDEX)["scheduler"][1]
     cls = getattr(diffusers, str(kind), None)
     if not isinstance(cls, type) or not issubclass(cls, diffusers.SchedulerMixin):  # a pipeline would load any part
         raise AdapterError(f"the pipeline at '{folder}' has a scheduler {kind} that diffusers does not know")
-    return getattr(diffusers, str(kind)).from_pretrained(home_of(folder, "scheduler"))
+    return getattr(diffusers, str(kind)).from_pretrained(locate_part(folder, "scheduler"))
 
 
 def read_scheduler(scheduler: Any) -> tuple[Schedule, int | None, str]:
@@ -178,9 +178,9 @@ def _hash_pipeline(folder: Path, pipeline: Any) -> str:
     """Hash a pipeline's weights, settings and tokenisation, independently of location and file format."""
     content: list[Any] = []
     for name in CONFIGS:
-        settings = settings_of(folder / name)
+        settings = read_settings(folder / name)
         content.append({key: v for key, v in settings.items() if key[:1] != "_" and key not in UNHASHED_KEYS})
-    content += [digest_of(network) for network in (pipeline.unet, pipeline.vae, pipeline.text_encoder)]
+    content += [hash_weights(network) for network in (pipeline.unet, pipeline.vae, pipeline.text_encoder)]
     truncation = {"truncation": True, "max_length": pipeline.tokenizer.model_max_length}
     content.append(pipeline.tokenizer("a photograph of 2 cats, blurred!", **truncation)["input_ids"])
     return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()[:16]

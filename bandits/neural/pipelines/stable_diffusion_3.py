@@ -12,7 +12,7 @@ from ..devices import number_type
 from ..errors import AdapterError
 from .adapter import Adapter
 from .flux import time_shift
-from .folder import Pipeline, check_parts, digest_of, open_pipeline, settings_of
+from .folder import Pipeline, check_parts, hash_pipeline_files, open_pipeline, read_settings
 from .stable_diffusion_xl import Words
 
 PARTS = ("transformer", "vae", "scheduler", "text_encoder", "text_encoder_2", "tokenizer", "tokenizer_2")
@@ -28,7 +28,7 @@ class StableDiffusion3(Adapter):
     def look_at(cls, folder: Path) -> Pipeline:
         """Check that transformer and VAE fit each other."""
         check_parts(folder, PARTS)
-        vae, transformer = (settings_of(folder / part / "config.json") for part in ("vae", "transformer"))
+        vae, transformer = (read_settings(folder / part / "config.json") for part in ("vae", "transformer"))
         if transformer["in_channels"] != vae["latent_channels"] or transformer["patch_size"] != 2:
             raise AdapterError(
                 f"the pipeline at '{folder}' has a transformer for {transformer['in_channels']} channels in patches "
@@ -39,7 +39,7 @@ class StableDiffusion3(Adapter):
         reduction = 2 ** (len(vae["block_out_channels"]) - 1)
         max_side = transformer["pos_embed_max_size"] * 2 * reduction
         side = transformer["sample_size"] * reduction
-        digest = digest_of(folder, (*PARTS, *THIRD_ENCODER_PARTS))
+        digest = hash_pipeline_files(folder, (*PARTS, *THIRD_ENCODER_PARTS))
         return Pipeline(digest, "stable_diffusion_3", side=side, reduction=2 * reduction, most=max_side)
 
     @classmethod

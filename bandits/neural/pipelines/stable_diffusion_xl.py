@@ -10,8 +10,8 @@ from torch import Tensor
 
 from ..devices import number_type
 from ..errors import AdapterError
-from .folder import Pipeline, check_parts, digest_of, open_pipeline, settings_of
-from .stable_diffusion import StableDiffusion, read_scheduler, scheduler_in
+from .folder import Pipeline, check_parts, hash_pipeline_files, open_pipeline, read_settings
+from .stable_diffusion import StableDiffusion, load_scheduler, read_scheduler
 
 PARTS = ("unet", "vae", "scheduler", "text_encoder", "text_encoder_2", "tokenizer", "tokenizer_2")
 SIZES = 6  # entries of the size conditioning: original size, crop position and target size
@@ -36,7 +36,7 @@ class StableDiffusionXL(StableDiffusion):
     def look_at(cls, folder: Path) -> Pipeline:
         """Check that the folder holds a standard text-to-image pipeline, and return its metadata."""
         check_parts(folder, PARTS)
-        unet, vae, second = (settings_of(folder / part / "config.json") for part in ("unet", "vae", "text_encoder_2"))
+        unet, vae, second = (read_settings(folder / part / "config.json") for part in ("unet", "vae", "text_encoder_2"))
         added = SIZES * (unet.get("addition_time_embed_dim") or 0) + second["projection_dim"]
         if unet["in_channels"] != vae["latent_channels"] or unet.get("projection_class_embeddings_input_dim") != added:
             raise AdapterError(
@@ -48,10 +48,10 @@ class StableDiffusionXL(StableDiffusion):
                 f"the pipeline at '{folder}' scales its latents or its guidance in a way that is not supported"
             )
 
-        indices = len(read_scheduler(scheduler_in(folder))[0])
+        indices = len(read_scheduler(load_scheduler(folder))[0])
         reduction = 2 ** (len(vae["block_out_channels"]) - 1)
         side = unet["sample_size"] * reduction
-        digest = digest_of(folder, PARTS)
+        digest = hash_pipeline_files(folder, PARTS)
         return Pipeline(digest, "stable_diffusion_xl", side=side, reduction=reduction, indices=indices)
 
     @classmethod

@@ -76,13 +76,13 @@ def load_csd(file: Path, config: Any) -> Any:
     try:
         weights = torch.load(file, map_location="cpu", weights_only=True)["model_state_dict"]
         network = transformers.CLIPVisionModelWithProjection(config)
-        network.load_state_dict(renamed(weights))
+        network.load_state_dict(rename_weights(weights))
     except Exception as error:  # the libraries raise many different errors for a wrong file
         raise AdapterError(f"{file} is not a checkpoint of CSD: {in_one_line(error, 150)}") from error
     return network
 
 
-def renamed(weights: Mapping[str, Tensor]) -> dict[str, Tensor]:
+def rename_weights(weights: Mapping[str, Tensor]) -> dict[str, Tensor]:
     """Rename the weights of CSD to the names that the library transformers uses."""
     translated = {}
     for name, value in weights.items():

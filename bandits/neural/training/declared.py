@@ -35,7 +35,7 @@ class Declared:
     needs: Callable[[Mapping[str, Any]], Sequence[tuple[str, Mapping[str, Any]]]] = lambda settings: ()
 
 
-def changed(recipe: str, changes: Mapping[str, Any]) -> dict[str, Any]:
+def resolve_settings(recipe: str, changes: Mapping[str, Any]) -> dict[str, Any]:
     """Return the settings of a registered recipe, with these changes.
 
     Raises:

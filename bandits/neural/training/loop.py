@@ -20,7 +20,7 @@ import torch
 from torch import Tensor, nn
 
 from ..errors import NumericalError
-from ..randomness import put_back, states
+from ..randomness import get_generator_states, restore_generators
 from .model_files import read_tensors, write_tensors
 from .recipe import Data, Draws, Recipe, parts
 
@@ -132,7 +132,7 @@ def _save(
     for i, state in optimizer.state_dict()["state"].items():
         tensors |= {f"adam.{i}.{name}": torch.as_tensor(value) for name, value in state.items()}
 
-    generators, other_generators = states(losses.device)
+    generators, other_generators = get_generator_states(losses.device)
     tensors |= {f"generator.{i}": state for i, state in enumerate(generators)}
     metadata = {"step": str(step), "curve": json.dumps(curve), "other_generators": other_generators}
     write_tensors(path, tensors | {"losses": losses}, metadata)
@@ -154,6 +154,6 @@ def _restore(
     optimizer.load_state_dict({"state": state, "param_groups": optimizer.state_dict()["param_groups"]})
 
     generators = [tensors[f"generator.{i}"] for i in range(sum(name.startswith("generator.") for name in tensors))]
-    put_back(generators, metadata.get("other_generators"))
+    restore_generators(generators, metadata.get("other_generators"))
     curve = [(int(step), float(loss)) for step, loss in json.loads(metadata["curve"])]
     return int(metadata["step"]), curve, tensors["losses"]

@@ -37,10 +37,10 @@ def read_tensors(path: Path) -> tuple[dict[str, Tensor], dict[str, str]]:
         with safe_open(path, framework="pt") as file:
             return {name: file.get_tensor(name) for name in file.keys()}, dict(file.metadata() or {})  # noqa: SIM118 - a safetensors file has keys() and cannot be iterated
     except (OSError, SafetensorError) as error:
-        raise damaged(path, in_one_line(error)) from error
+        raise make_damaged_file_error(path, in_one_line(error)) from error
 
 
-def read_facts(path: Path) -> dict[str, Any]:
+def read_metadata(path: Path) -> dict[str, Any]:
     """Read the metadata of a model.
 
     Raises:
@@ -50,10 +50,10 @@ def read_facts(path: Path) -> dict[str, Any]:
         facts: dict[str, Any] = json.loads(path.read_text(encoding="utf-8"))
         return facts
     except (OSError, ValueError) as error:
-        raise damaged(path, in_one_line(error)) from error
+        raise make_damaged_file_error(path, in_one_line(error)) from error
 
 
-def digest_of(model: nn.Module) -> str:
+def hash_weights(model: nn.Module) -> str:
     """Return a hash of a model's weights."""
     digest = hashlib.sha256()
     for name, tensor in sorted(model.state_dict().items()):
@@ -61,13 +61,13 @@ def digest_of(model: nn.Module) -> str:
     return digest.hexdigest()[:16]
 
 
-def damaged(path: Path, why: str) -> WeightsNotFound:
+def make_damaged_file_error(path: Path, why: str) -> WeightsNotFound:
     """Return the error for a file that cannot be used."""
     return WeightsNotFound(f"cannot use {path} ({why}): remove it, and it will be rebuilt")
 
 
 @contextmanager
-def locked(path: Path) -> Iterator[None]:
+def hold_lock(path: Path) -> Iterator[None]:
     """Hold a model's lock file during training, so that a second process waits."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)

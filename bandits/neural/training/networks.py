@@ -74,7 +74,7 @@ class Networks:
         self._device = noise.device
         self._members = members
         self._shared = [] if shared is None else [*shared.parameters(), *shared.buffers()]
-        self._skeleton = with_tensors(modules[0], lambda _, tensor: tensor.to("meta"), self._shared)
+        self._skeleton = copy_with_tensors(modules[0], lambda _, tensor: tensor.to("meta"), self._shared)
         self._holder = Holder(self._skeleton)
         self.weights = self._stacked([dict(module.named_parameters()) for module in modules])
         self.buffers = self._stacked([dict(module.named_buffers()) for module in modules])
@@ -221,7 +221,7 @@ class Networks:
     def __getitem__(self, index: int | tuple[int, int]) -> nn.Module:
         """Return a copy of one network as an ordinary module. Index an ensemble as ``nets[b, member]``."""
         tensors = self.tensors()
-        return with_tensors(self._skeleton, lambda name, _: tensors[name][index].detach().clone(), self._shared)
+        return copy_with_tensors(self._skeleton, lambda name, _: tensors[name][index].detach().clone(), self._shared)
 
 
 class Holder(nn.Module):
@@ -236,7 +236,7 @@ class Holder(nn.Module):
         return function(self.module, *inputs)
 
 
-def with_tensors(module: nn.Module, replace: Callable[[str, Tensor], Tensor], kept: Sequence[Tensor]) -> nn.Module:
+def copy_with_tensors(module: nn.Module, replace: Callable[[str, Tensor], Tensor], kept: Sequence[Tensor]) -> nn.Module:
     """Copy a module, replacing all weights and buffers except ``kept``. Tied weights, as in GPT-2, stay tied."""
     memo: dict[int, Any] = {id(tensor): tensor for tensor in kept}
     for name, weight in module.named_parameters():
@@ -275,7 +275,7 @@ def descend(loss: Callable[[], Tensor], optimiser: torch.optim.Optimizer, steps:
     return value.detach()
 
 
-def stages(
+def train_in_stages(
     loss: Callable[[], Tensor], optimiser: torch.optim.Optimizer, steps: int, record: Sequence[int]
 ) -> Iterator[int]:
     """Train like `descend`, and yield each step in ``record`` so that the caller can measure. Step 0 is the start."""

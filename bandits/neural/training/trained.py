@@ -30,9 +30,9 @@ from ...registry import lookup
 from ..devices import computing, deterministic
 from ..errors import WeightsNotFound
 from ..randomness import randomness_kept
-from .declared import changed
+from .declared import resolve_settings
 from .loop import rate_at, train, untrained
-from .model_files import damaged, digest_of, locked, read_facts, read_tensors, write_tensors
+from .model_files import hash_weights, hold_lock, make_damaged_file_error, read_metadata, read_tensors, write_tensors
 from .recipe import Data, Draws, Recipe, parts
 
 CPU = torch.device("cpu")
@@ -66,14 +66,14 @@ def trained(
     **changes: Any,
 ) -> Trained:
     """Load or train the model of a registered recipe (see `obtain`), with changed settings such as ``steps=200``."""
-    changed(name, changes)
+    resolve_settings(name, changes)
     return obtain(lookup("recipe", name).target.load(), seed, changes, device, report)
 
 
 def is_trained(name: str, seed: int = 0, **changes: Any) -> bool:
     """Return whether the model, and all models that produce its data, are cached. Nothing is trained."""
     declared = lookup("recipe", name).target
-    needed = declared.needs(changed(name, changes))
+    needed = declared.needs(resolve_settings(name, changes))
     if not all(is_trained(recipe, seed, **settings) for recipe, settings in needed):
         return False
     return _CacheEntry(declared.load(), seed, changes).exists
@@ -105,7 +105,7 @@ def obtain(
     """
     entry = _CacheEntry(recipe, seed, changes or {})
     if not entry.exists:
-        with locked(entry.facts_file.with_suffix(".lock")):
+        with hold_lock(entry.facts_file.with_suffix(".lock")):
             if not entry.exists:
                 entry.make(torch.device(device), report)
     return entry.read()
@@ -130,15 +130,15 @@ class _CacheEntry:
 
     def read(self) -> Trained:
         model = untrained(self.recipe, self.settings, self.data)
-        metadata = read_facts(self.facts_file)
+        metadata = read_metadata(self.facts_file)
         try:
             model.load_state_dict(read_tensors(self.weights_file)[0])
         except RuntimeError as error:
-            raise damaged(self.weights_file, "holds another model") from error
+            raise make_damaged_file_error(self.weights_file, "holds another model") from error
 
-        if (digest := digest_of(model)) != metadata["digest"]:
+        if (digest := hash_weights(model)) != metadata["digest"]:
             reason = f"has the digest {digest}, but {self.facts_file.name} says {metadata['digest']}"
-            raise damaged(self.weights_file, reason)
+            raise make_damaged_file_error(self.weights_file, reason)
         return Trained(model.eval().requires_grad_(False), self.key, metadata)
 
     def make(self, device: torch.device, report: Callable[[str], None]) -> None:
@@ -176,7 +176,7 @@ class _CacheEntry:
             "seconds": time.monotonic() - start_time,
             "torch": str(torch.__version__),
             "device": device.type,
-            "digest": digest_of(model),
+            "digest": hash_weights(model),
         }
         write_tensors(self.weights_file, model.state_dict(), {"recipe": recipe.name})
         write_whole(self.facts_file, json.dumps(metadata, indent=2).encode())
@@ -220,10 +220,10 @@ def code_of(recipe: Recipe) -> str:
 
 @cache
 def _hash_definitions(definitions: tuple[Any, ...]) -> str:
-    return hashlib.sha256("".join(_code(definition) for definition in definitions).encode()).hexdigest()
+    return hashlib.sha256("".join(_normalise_source(definition) for definition in definitions).encode()).hexdigest()
 
 
-def _code(definition: Any) -> str:
+def _normalise_source(definition: Any) -> str:
     tree = ast.parse(textwrap.dedent(inspect.getsource(definition)))
     for node in ast.walk(tree):
         match getattr(node, "body", None):

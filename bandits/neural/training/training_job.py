@@ -16,7 +16,7 @@ from ...registry import lookup
 from ...scheduler.jobs import Estimate, Job, Output, Replayed
 from ..devices import computing, describe, torch_device
 from ..trials.cells import TrainingCell
-from .declared import changed
+from .declared import resolve_settings
 
 _STEP_S = 0.01  # rough seconds per step of the small built-in models
 
@@ -53,7 +53,7 @@ class TrainingJob(Job):
     def estimate(self, step_s: float | None = None) -> Estimate:
         """Estimate the cost as the number of steps times ``step_s``, or a guess. A cached model costs nothing."""
         training = self.cell.training
-        steps = changed(training.recipe, training.settings)["steps"]
+        steps = resolve_settings(training.recipe, training.settings)["steps"]
         seconds = 1e-3 if self.is_cached() else (step_s or _STEP_S) * steps
         return Estimate(seconds=seconds, rows=60, measured=False)
 

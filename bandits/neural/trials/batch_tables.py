@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 MOST_BYTES = 2 * 10**9  # of the files of a task: a page of Parquet holds less than 2 GiB
 
 
-def rows_of(batches: list[Batch]) -> pa.Table:
+def build_metric_table(batches: list[Batch]) -> pa.Table:
     """Build a long table with one row per (replication, step, metric)."""
     tables = []
     for batch in batches:

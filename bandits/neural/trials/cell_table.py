@@ -9,7 +9,7 @@ from typing import Any
 import pyarrow as pa
 
 from ...analysis.results.trials.variants import LISTS
-from .cells import TrainingCell, TrialCell, properties_of
+from .cells import TrainingCell, TrialCell, read_trial_properties
 
 _CELLS = pa.schema(
     [
@@ -38,7 +38,7 @@ def describe(cells: Sequence[TrialCell | TrainingCell]) -> tuple[list[dict[str, 
 def _build_row(cell: TrialCell | TrainingCell) -> dict[str, Any]:
     common = {"cell": cell.key, "trial": cell.label, "replications": cell.replications, "seed": str(cell.seed)}
     if isinstance(cell, TrialCell):
-        properties = properties_of(cell.trial) | {"reference": cell.reference, "claimed": cell.claimed}
+        properties = read_trial_properties(cell.trial) | {"reference": cell.reference, "claimed": cell.claimed}
         parameters = json.dumps(cell.trial.declared)
         return common | {"kind": "trial", "trial_name": cell.trial.name, "parameters": parameters} | properties
 

@@ -13,9 +13,9 @@ from ...analysis.results.trials.variants import LISTS
 from ...errors import BadParameter, BanditsError, did_you_mean, in_one_line
 from ...interfaces import supports
 from ...registry import lookup
-from ...simulation.specs import Spec, key_of, written
+from ...simulation.specs import Spec, compute_key, to_json_data
 from .. import NOISE_VERSION
-from ..training.declared import changed
+from ..training.declared import resolve_settings
 
 
 @dataclass(frozen=True)
@@ -41,7 +41,7 @@ class Training:
     @property
     def parameters(self) -> dict[str, Any]:
         """Seed and settings as plain data."""
-        return {"seed": self.seed, **written(self.settings)}
+        return {"seed": self.seed, **to_json_data(self.settings)}
 
 
 class SupportsNeeds(Protocol):
@@ -74,7 +74,7 @@ class TrainingCell:
         if not isinstance(self.training, Training):
             raise BadParameter(f"needs() must return a list of Training(recipe, seed, settings), got {self.training!r}")
         checks.seed("the seed of a training", self.training.seed)
-        changed(self.training.recipe, self.training.settings)
+        resolve_settings(self.training.recipe, self.training.settings)
         return self
 
     @property
@@ -86,7 +86,7 @@ class TrainingCell:
     def requires(self) -> tuple[str, ...]:
         """Keys of the trainings that produce this training's data."""
         recipe, seed = self.training.recipe, self.training.seed
-        needed = lookup("recipe", recipe).target.needs(changed(recipe, self.training.settings))
+        needed = lookup("recipe", recipe).target.needs(resolve_settings(recipe, self.training.settings))
         return tuple(TrainingCell(Training(name, seed, settings)).key for name, settings in needed)
 
     @property
@@ -97,7 +97,7 @@ class TrainingCell:
     @cached_property
     def key(self) -> str:
         """Hash of the cell's declaration."""
-        return key_of({"training": self.training.recipe, "parameters": self.training.parameters})
+        return compute_key({"training": self.training.recipe, "parameters": self.training.parameters})
 
 
 @dataclass(frozen=True)
@@ -133,7 +133,7 @@ class TrialCell:
         for location, content in self.attribute("where", {}).items():
             if parameters.get(content):
                 parameters.pop(location, None)
-        return key_of({"trial": [name, parameters, *version], "seed": self.seed, "noise": NOISE_VERSION})
+        return compute_key({"trial": [name, parameters, *version], "seed": self.seed, "noise": NOISE_VERSION})
 
     @property
     def names(self) -> dict[str, str]:
@@ -175,7 +175,7 @@ class TrialCell:
 _SCALAR_PROPERTIES = ("items", "networks", "control")
 
 
-def properties_of(trial: Spec) -> dict[str, Any]:
+def read_trial_properties(trial: Spec) -> dict[str, Any]:
     """Return the validated properties of a trial.
 
     "control" is always present; "items" and "networks" only if the class declares them.

@@ -29,7 +29,7 @@ from ...registry import lookup
 from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
 from ..devices import describe
 from ..placement import tensors_in
-from ..randomness import put_back, states
+from ..randomness import get_generator_states, restore_generators
 from .cells import TrialCell
 from .early_stopping import Until
 
@@ -62,7 +62,7 @@ class Checkpoint:
         until: Until | None = None,
         kernels: Kernels = DEFAULT_KERNELS,
     ) -> None:
-        identity: list[Any] = [cell.key, first, size, describe(device), torch.__version__, _code(cell)]
+        identity: list[Any] = [cell.key, first, size, describe(device), torch.__version__, _read_trial_code(cell)]
         identity += kernels.as_facts().values()
         name = hashlib.sha256(repr(identity).encode()).hexdigest()[:16]
         self._path = cache_folder() / "trials" / f"{cell.key}-{name}.checkpoint"
@@ -89,7 +89,7 @@ class Checkpoint:
             BadParameter: The state holds other types.
         """
         begun = time.monotonic()
-        generators, other_generators = states(self._device)
+        generators, other_generators = get_generator_states(self._device)
         devices = [tensor.get_device() for tensor in tensors_in(state)]
         state = state | {
             "generators": generators,
@@ -142,7 +142,7 @@ class Checkpoint:
         inputs = state.pop("inputs", ())
         if recorder := get_recorder():
             recorder.adopt(inputs)
-        put_back(state.pop("generators"), state.pop("other_generators", None))
+        restore_generators(state.pop("generators"), state.pop("other_generators", None))
         for tensor, index in zip(tensors_in(state), state.pop("devices", ()), strict=False):
             if index >= 0:  # by its data, so that a parameter stays a leaf
                 tensor.data = tensor.data.to(f"cuda:{index}" if index < torch.cuda.device_count() else self._device)
@@ -185,7 +185,7 @@ def _read(file: Path | io.BytesIO) -> Any:
     return torch.load(file, map_location="cpu", weights_only=True)
 
 
-def _code(cell: TrialCell) -> str:
+def _read_trial_code(cell: TrialCell) -> str:
     """Return a text that identifies the trial's code.
 
     Its file, and the hashes of the plug-ins. For a trial without a file, return the hash of all user code.

@@ -21,7 +21,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ...errors import BanditsError, PlayError, in_one_line
-from ...io.store.parts import encode, facts_of
+from ...io.store.parts import encode, read_table_metadata
 from ...scheduler.calls import collected_warnings
 from ...scheduler.gpu_state import garbage_freed, suggest_memory_remedy
 from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
@@ -29,7 +29,7 @@ from ...scheduler.jobs import Estimate, Output, Replayed
 from ...scheduler.replay import compare_rows
 from ...simulation.definitions import SpecifiedJob
 from ..devices import computing, describe, deterministic, torch_device
-from .batch_tables import build_tensor_table, rows_of, set_large_folders_aside
+from .batch_tables import build_metric_table, build_tensor_table, set_large_folders_aside
 from .cells import TrialCell
 from .early_stopping import Stopped, Until
 from .listeners import Listeners
@@ -214,7 +214,7 @@ class TrialJob(SpecifiedJob):
             facts["resumed"] = resumed
         if self.until is not None and any(batch.stopped for batch in batches):
             facts["stopped"] = asdict(self.until)
-        return Output(rows_of(batches), build_tensor_table(batches, self.cell.keep), facts)
+        return Output(build_metric_table(batches), build_tensor_table(batches, self.cell.keep), facts)
 
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
         """Run the batch that holds a replication again, and compare its rows.
@@ -222,7 +222,7 @@ class TrialJob(SpecifiedJob):
         Rows must match to the bit on the same device with the same torch and libraries of the trial; within `TOLERANCE`
         elsewhere, and if determinism was off. The replay uses the run's kernels.
         """
-        recorded = facts_of(logged)
+        recorded = read_table_metadata(logged)
         until = Until(**recorded["stopped"]) if "stopped" in recorded else None
         kernels = Kernels.from_facts(recorded)
         job = replace(self, until=until, kernels=kernels)
@@ -307,7 +307,7 @@ class TrialJob(SpecifiedJob):
         from ..batch import Batch
         from ..randomness import randomness_kept
         from .checkpoints import Checkpoint
-        from .model_cache import models_on
+        from .model_cache import get_model_cache
 
         device = torch_device(self.device)
         replications = range(first, first + size)
@@ -323,7 +323,7 @@ class TrialJob(SpecifiedJob):
             checkpoint = None
             if listeners is not None:
                 checkpoint = Checkpoint(self.cell, first, size, device, self.until, self.kernels)
-            models = models_on(device, self.gpus)
+            models = get_model_cache(device, self.gpus)
             batch = Batch(
                 self.cell.seed,
                 replications,

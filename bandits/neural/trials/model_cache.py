@@ -143,7 +143,9 @@ class ModelCache:
     @property
     def held(self) -> int:
         """Bytes held, with the copies that restore models."""
-        return size_of(list(self._models.values())) + sum(snapshot.size for snapshot in self._snapshots.values())
+        return count_tensor_bytes(list(self._models.values())) + sum(
+            snapshot.size for snapshot in self._snapshots.values()
+        )
 
     def clear(self) -> None:
         """Forget all models."""
@@ -151,7 +153,7 @@ class ModelCache:
         self._snapshots.clear()
 
 
-def models_on(device: torch.device, share: float) -> ModelCache:
+def get_model_cache(device: torch.device, share: float) -> ModelCache:
     """Return the cache of this process for a device: half of its share of the GPU's memory, or 2 GiB on the CPU."""
     limit = 2 * 2**30
     if device.type == "cuda":
@@ -173,7 +175,7 @@ def forget_models() -> None:
         _caches.popitem()[1].clear()  # batches that are done still hold the cache
 
 
-def size_of(model: Any, _seen: set[int] | None = None) -> int:
+def count_tensor_bytes(model: Any, _seen: set[int] | None = None) -> int:
     """Return the bytes of the tensors of a module, or of those that an object holds in its attributes.
 
     Each counts once.
@@ -196,7 +198,7 @@ def size_of(model: Any, _seen: set[int] | None = None) -> int:
         parts = model.values()
     elif hasattr(model, "__dict__") and not isinstance(model, type):
         parts = vars(model).values()
-    return sum(size_of(part, seen) for part in parts)
+    return sum(count_tensor_bytes(part, seen) for part in parts)
 
 
 def _prepare_model(model: Any, device: torch.device) -> Any:

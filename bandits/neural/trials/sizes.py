@@ -7,16 +7,16 @@ from contextlib import suppress
 
 from ...errors import BadParameter, UsageError
 from ...scheduler.settings import Settings
-from ...simulation.values import short
+from ...simulation.values import format_for_label
 from ...text.wording import count
-from ..devices import device_for
+from ..devices import choose_device
 from ..experiment import NeuralExperiment
 from .cells import TrialCell
 
 _MOST_NAMED = 4  # parameters in the line
 
 
-def sized(
+def choose_size(
     experiment: NeuralExperiment,
     settings: Settings,
     *,
@@ -38,7 +38,7 @@ def sized(
         raise BadParameter("--smoke and --full cannot be combined: give one of them")
 
     gpus = max(TrialCell(spec, 0, 1).gpus for spec in pick(experiment).trials)
-    on_cpu = gpus > 0 and device_for(settings, gpus) == "cpu"
+    on_cpu = gpus > 0 and choose_device(settings, gpus) == "cpu"
     lacks_gpu = on_cpu and settings.device != "cpu"
     if full and lacks_gpu and settings.device == "cuda":
         raise UsageError(f"no GPU is visible: --device cpu --full runs '{experiment.name}' at full size on the CPU")
@@ -101,7 +101,7 @@ def _collect_parameter_values(experiment: NeuralExperiment) -> dict[str, list[st
     values: dict[str, list[str]] = {}
     for spec in experiment.trials:
         for name, value in spec.parameters.items():
-            if (text := short(value)) not in values.setdefault(name, []):
+            if (text := format_for_label(value)) not in values.setdefault(name, []):
                 values[name].append(text)
     return values
 

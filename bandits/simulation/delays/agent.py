@@ -67,7 +67,7 @@ class DelayedAgent:
         self._arrivals = arrivals
         self._every = arrivals.batch_every
         self._round_state = RoundState(agent, problem)
-        self._learn_each = None if self._round_state.needed else learns_each(agent)
+        self._learn_each = None if self._round_state.needed else find_learn_each(agent)
 
         in_turns = self._learn_each is None or self._every > 1 or renewed is not None
         self._queue: DelayQueue
@@ -217,7 +217,7 @@ class DelayedAgent:
         return rewards._replace(notes=notes, arrived=None if arrived.all() else arrived)
 
 
-def learns_each(agent: Agent) -> Callable[..., None] | None:
+def find_learn_each(agent: Agent) -> Callable[..., None] | None:
     """Return the agent's ``learn_each``; None if it has none, or if a subclass overrides `update`."""
     if supports(agent, SupportsLearnEach) and stands_for(agent, "learn_each", ["update"]):
         return agent.learn_each

@@ -15,7 +15,7 @@ from ...errors import UnsupportedProblem
 from ...interfaces import supports
 from ...numerics.arrays import IntArray
 from ...protocol import Abilities, Agent, Problem
-from ..state import leaves, part
+from ..state import get_member, walk_state
 
 
 class SupportsInnerLearner(Protocol):
@@ -48,7 +48,7 @@ class ArmReset:
             raise UnsupportedProblem("cannot reset its state for a replaced (mortal) arm: use ucb1 or thompson_beta")
         self.times = np.zeros((problem.n_arms, size), dtype=np.int64)
         self._new: list[IntArray] = []
-        state = list(leaves(agent))
+        state = list(walk_state(agent))
         self._arrays = [(leaf, leaf.value.copy()) for leaf in state if isinstance(leaf.value, np.ndarray)]
         self._numbers = [leaf for leaf in state if leaf.holder is agent and isinstance(leaf.value, int | float)]
 
@@ -69,7 +69,7 @@ class ArmReset:
         for leaf in self._numbers:  # such as whether there are arms that were never played
             setattr(leaf.holder, leaf.name, leaf.value)
         for leaf, initial in self._arrays:
-            current = part(leaf.holder, leaf.name)
+            current = get_member(leaf.holder, leaf.name)
             if current.shape != initial.shape or initial.shape[-1:] != self.times.shape[1:]:
                 continue
             if initial.shape[-2:] == self.times.shape:

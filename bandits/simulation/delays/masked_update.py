@@ -25,13 +25,13 @@ from ...numerics.arrays import BoolArray, IntArray
 from ...numerics.kernels import kernel, unsigned
 from ...problem import SparseFeedback
 from ...protocol import Abilities, Agent, Feedback, Problem, method
-from ..state import Leaf, leaves, part
+from ..state import Leaf, get_member, walk_state
 
 Words = NDArray[np.uint64]  # the raw bits of floats or integers, so that kernels are compiled once
 
 
 @kernel
-def put_aside(table: NDArray[Any], lanes: IntArray, action: IntArray) -> NDArray[Any]:
+def save_lanes(table: NDArray[Any], lanes: IntArray, action: IntArray) -> NDArray[Any]:
     """Copy m lanes of a table (n, K, B), as (n, m): row ``action[b]`` where K > 1."""
     aside = np.empty((len(table), lanes.size), dtype=table.dtype)
     by_arm = table.shape[1] > 1
@@ -43,8 +43,8 @@ def put_aside(table: NDArray[Any], lanes: IntArray, action: IntArray) -> NDArray
 
 
 @kernel
-def put_back(table: Words, lanes: IntArray, action: IntArray, aside: Words) -> None:
-    """Write back what `put_aside` has copied."""
+def restore_lanes(table: Words, lanes: IntArray, action: IntArray, aside: Words) -> None:
+    """Write back what `save_lanes` has copied."""
     by_arm = table.shape[1] > 1
     for i in range(len(table)):
         for j in range(lanes.size):
@@ -102,19 +102,20 @@ class MaskedUpdate:
 
         lanes = np.flatnonzero(~seen)
         saved = [
-            leaf.value[..., lanes] if table is None else put_aside(table, lanes, action) for leaf, table in self._arrays
+            leaf.value[..., lanes] if table is None else save_lanes(table, lanes, action)
+            for leaf, table in self._arrays
         ]
         self._agent.update(t, action, feedback)
         for (leaf, table), values in zip(self._arrays, saved, strict=True):
             if table is None:
                 leaf.value[..., lanes] = values
             else:
-                put_back(table, lanes, action, values)
+                restore_lanes(table, lanes, action, values)
 
         if self._n_arms:  # such an agent replaces no array
             return
         for leaf, _ in self._arrays:  # a new array in the place of an old one needs the old entries, too
-            current = part(leaf.holder, leaf.name)
+            current = get_member(leaf.holder, leaf.name)
             if current is not leaf.value and isinstance(current, np.ndarray) and current.shape == leaf.value.shape:
                 current[..., lanes] = leaf.value[..., lanes]
 
@@ -141,7 +142,7 @@ class MaskedUpdate:
             other_feedback.observations = feedback.observations + ~seen
 
         rounds = (action, feedback), (other_action, other_feedback)
-        before = {leaf.path: leaf.value for leaf in leaves(self._agent)}
+        before = {leaf.path: leaf.value for leaf in walk_state(self._agent)}
         after: list[dict[Any, Any]] = []
         for arguments in rounds:
             try:
@@ -149,7 +150,7 @@ class MaskedUpdate:
             except Exception as error:
                 raise PlayError(f"{name} cannot be copied, and {remedy}") from error
             clone.update(t, *copy.deepcopy(arguments))
-            after.append({leaf.path: leaf.value for leaf in leaves(clone)})
+            after.append({leaf.path: leaf.value for leaf in walk_state(clone)})
 
         for path in after[0].keys() | after[1].keys():
             states: list[Any] = [state.get(path) for state in (before, *after)]
@@ -168,8 +169,8 @@ class MaskedUpdate:
         return not isinstance(value, int | float | str | np.generic)
 
     def _find_arrays(self) -> Iterator[tuple[Leaf, Words | None]]:
-        """Yield each array whose last axis is the replication, with a view for `put_aside` where possible."""
-        for leaf in leaves(self._agent):
+        """Yield each array whose last axis is the replication, with a view for `save_lanes` where possible."""
+        for leaf in walk_state(self._agent):
             array = leaf.value
             if isinstance(array, np.ndarray) and array.shape[-1:] == (self._size,) and array.flags.writeable:
                 rows = self._n_arms if array.shape[-2:-1] == (self._n_arms,) else 1

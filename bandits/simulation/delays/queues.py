@@ -63,7 +63,7 @@ class ConstantDelayQueue:
     def move_to_line(self, example: Play) -> DelayLine:
         """Move the pending rewards into a delay line, which knows neither batches nor missing rewards.
 
-        The line is valid until the next `send`, which moves the rewards back.
+        The line is valid until the next `store_plays`, which moves the rewards back.
         """
         if self._line is None:
             self._line = DelayLine(self._delay, self._horizon, example)
@@ -109,7 +109,7 @@ _BLOCK_SIZE = 32
 
 
 @kernel
-def send(
+def store_plays(
     entries: IntArray, after: IntArray, block: IntArray, number: IntArray,
     t: int, delay: FloatArray, action: IntArray, values: IntArray, first: int,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
@@ -139,7 +139,7 @@ def send(
 
 
 @kernel
-def receive(entries: IntArray, after: IntArray, block: int, plays: IntArray) -> None:
+def fetch_plays(entries: IntArray, after: IntArray, block: int, plays: IntArray) -> None:
     """Copy a round's plays into the columns (2 + n, m), and free its blocks. ``block`` is the round's last block."""
     at = after[unsigned(block)]
     after[unsigned(block)] = after[-1]
@@ -214,7 +214,7 @@ class RandomDelayQueue:
             self._notes = [(note_rows, note.dtype, note.shape) for note_rows, note in zip(rows, notes, strict=True)]
 
         first = 0
-        while (first := send(*self._pending, t, delay, action, values, first)) < action.size:
+        while (first := store_plays(*self._pending, t, delay, action, values, first)) < action.size:
             self._add_blocks(2 + len(values))
 
     def receive(self, t: int) -> Iterator[DelayedRewards]:
@@ -225,7 +225,7 @@ class RandomDelayQueue:
             return
 
         plays = np.empty((pending.entries.shape[2], n), dtype=np.int64)
-        receive(pending.entries, pending.after, int(pending.block[t]), plays)
+        fetch_plays(pending.entries, pending.after, int(pending.block[t]), plays)
         if not self._in_turns:
             yield DelayedRewards(plays[1], plays[2].view(np.float64), lanes=plays[0])
             return

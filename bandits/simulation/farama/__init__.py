@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from ...text.installing import import_of_extra
+from ...text.installing import import_optional
 from ..specs import Spec
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ def to_gymnasium(environment: Spec, *, horizon: int | None = None) -> Env[Any, A
         >>> env.step(1)
         (0, 1.0, False, False, {'regret': 0.0})
     """
-    import_of_extra("gymnasium", "gymnasium")
+    import_optional("gymnasium", "gymnasium")
     from .single_agent import BanditEnv
 
     return BanditEnv(environment, horizon)
@@ -71,7 +71,7 @@ def to_pettingzoo(environment: Spec, *, horizon: int) -> ParallelEnv:
         >>> env.step({"learner_0": 1, "learner_1": 1})[1]  # a collision
         {'learner_0': 0.0, 'learner_1': 0.0}
     """
-    import_of_extra("pettingzoo", "gymnasium")
+    import_optional("pettingzoo", "gymnasium")
     from .multi_agent import ParallelBanditEnv
 
     return ParallelBanditEnv(environment, horizon)

@@ -21,11 +21,11 @@ from ...numerics.streams import Streams
 from ...problem import SparseFeedback
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...protocol import Environment, Feedback, Problem, Traits
-from ...text.wording import shortened
+from ...text.wording import shorten_text
 from ..loop import MIN_LANES
 from ..observation_checks import guard_step
 from ..specs import Spec
-from ..unbatched import build_batched
+from ..unbatched import build_batched_environment
 from ..validation import RoundValidator
 
 _LARGE = float(np.finfo(np.float32).max)  # bounds features of unknown range: Gymnasium warns of infinity
@@ -57,7 +57,7 @@ class Replications:
         self._spec = spec
         self._seed = secrets.randbits(64)
         self._replication = -1
-        self._environment = _request_dense_contexts(build_batched(spec, Streams(0, MIN_LANES)))
+        self._environment = _request_dense_contexts(build_batched_environment(spec, Streams(0, MIN_LANES)))
         self.problem: Problem = self._environment.problem
         traits = Traits.of(self._environment)
         horizon = self.problem.episode if horizon is None else horizon
@@ -220,4 +220,4 @@ def _request_dense_contexts(environment: Environment) -> Environment:
 
 
 def _format_briefly(value: object) -> str:
-    return shortened(" ".join(repr(value).split()), 60)
+    return shorten_text(" ".join(repr(value).split()), 60)

@@ -139,7 +139,7 @@ def bind_method(function: Callable[..., Any], order: Sequence[str], others: Sequ
     Raises:
         BadParameter: A parameter without a default has no role.
     """
-    parameters = parameters_of(function, order)
+    parameters = list_parameters(function, order)
     roles = match_roles_by_name(parameters, [*order, *others])
     positional = select_positional(parameters)
     if len(positional) >= len(order):
@@ -180,7 +180,7 @@ def _drop_accidental_roles(
     }
 
 
-def parameters_of(function: Callable[..., Any], order: Sequence[str]) -> list[Parameter]:
+def list_parameters(function: Callable[..., Any], order: Sequence[str]) -> list[Parameter]:
     """Return the named parameters of a function. ``*args``, or no signature at all, stands for the documented order."""
     try:
         parameters = list(signature(function).parameters.values())
@@ -229,6 +229,6 @@ def select_positional(parameters: Sequence[Parameter]) -> list[Parameter]:
 
 def format_signature(function: Callable[..., Any]) -> str:
     """Return a function with the names of its parameters, for messages: ``update(reward, arm)``."""
-    names = ", ".join(p.name for p in parameters_of(function, ()))
+    names = ", ".join(p.name for p in list_parameters(function, ()))
     name = getattr(function, "__name__", "<lambda>").replace("<lambda>", "lambda")
     return f"{name}({names})"

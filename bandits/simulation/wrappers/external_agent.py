@@ -67,7 +67,7 @@ class _ForeignAgent:
         self._problem = problem
         lane_problems = split_graphs(problem)
         factory = self._choose_factory(lane_problems[0], parameters)
-        facts = (_facts(lane_problem, factory.call) for lane_problem in cycle(lane_problems))
+        facts = (_collect_constructor_values(lane_problem, factory.call) for lane_problem in cycle(lane_problems))
         seeds = derive_seeds(streams)[: streams.used]
         self._policies, self._switch = factory.make_batch(partial(next, facts), seeds, parameters)
         self._used = streams.used  # the other lanes only fill the batch, and have no object
@@ -222,7 +222,7 @@ def _try_one_round(factory: Factory, problem: Problem, parameters: Mapping[str, 
         The roles that the object's methods take, and "initialize" if it has that method; None after an error.
     """
     try:
-        policy, generators = factory(_facts(problem, factory.call), 0, parameters)
+        policy, generators = factory(_collect_constructor_values(problem, factory.call), 0, parameters)
         select = _bind_select_method(policy, problem)
         learn = _bind_update_method(policy, problem, select)
         roles = {*select.call.names, *learn.call.names}
@@ -247,14 +247,14 @@ def _refuse_unused_features(factory: Factory, problem: Problem) -> None:
 
 def _describe_ambiguous_count(factory: Factory, problem: Problem) -> str:
     """Return the error message for a parameter that may count arms or features."""
-    counts = _facts(problem, factory.call)
+    counts = _collect_constructor_values(problem, factory.call)
     return (
         f"'{factory.call.names['n_features']}' of {format_signature(factory.make)} may be the number of arms "
         f"({counts['n_arms']}) or of features ({counts['n_features']}): name it n_arms or n_features"
     )
 
 
-def _facts(problem: Problem, call: Call) -> dict[str, Any]:
+def _collect_constructor_values(problem: Problem, call: Call) -> dict[str, Any]:
     """Return the values that a constructor can ask for by name; None where the problem has none."""
     facts: dict[str, Any] = dict.fromkeys(_CONSTRUCTOR_ROLES)
     facts |= {"n_arms": problem.n_arms, "horizon": problem.horizon, "problem": problem}

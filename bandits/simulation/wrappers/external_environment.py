@@ -16,12 +16,12 @@ from ...errors import PlayError
 from ...numerics.streams import Streams
 from ...protocol import Agent, Bound, Feedback, FloatArray, IntArray, Problem, Traits, method
 from ...registry import register_environment
-from ...text.wording import shortened
-from ..classes import keywords
-from ..declarations import ignored_traits
+from ...text.wording import shorten_text
+from ..classes import read_parameters
+from ..declarations import list_ignored_traits
 from ..delays.schedule import Arrivals
 from ..outcomes import play_outcomes, why_no_outcomes
-from .binding import Call, bind_method, is_required, parameters_of, select_positional
+from .binding import Call, bind_method, is_required, list_parameters, select_positional
 from .factory import Factory
 from .learner_streams import LearnerStreams, reseed_generators
 from .plain_graphs import OwnGraphs
@@ -49,7 +49,7 @@ class _ExternalEnvironment:
         self.most_rounds = traits.most_rounds
         self.regret_is_gap = traits.regret_is_gap
         self.uniform_regret = traits.uniform_regret
-        self._remarks = [*ignored_traits(spare), *list_ignored_hooks(spare)]
+        self._remarks = [*list_ignored_traits(spare), *list_ignored_hooks(spare)]
         self._seed = streams.seed
         self._parameters = parameters
 
@@ -124,7 +124,7 @@ class _ExternalEnvironment:
         if isinstance(streams, LearnerStreams) and streams.learner:  # reseeded objects would draw another graph
             objects, switch = self.factory.make_batch(dict, _draw_seeds(streams), self._parameters)
         matrices = switch.collect(range(len(objects)), (instance.adjacency() for instance in objects))
-        return _stacked(matrices, (self.problem.n_arms,) * 2, "the result of adjacency")
+        return _stack_replications(matrices, (self.problem.n_arms,) * 2, "the result of adjacency")
 
     def _reseed(self, seeds: Sequence[int]) -> None:
         """Give the objects noise of their own, after their constructors have drawn an instance that others share."""
@@ -151,7 +151,7 @@ class _ExternalEnvironment:
                 )
             return None
         shape = (declared.n_features, self.problem.n_arms) if declared.per_arm else (declared.n_features,)
-        return _stacked(contexts, shape, "the context from observe")
+        return _stack_replications(contexts, shape, "the context from observe")
 
     def step(self, t: int, action: IntArray) -> Feedback:
         if "step" not in self._calls:
@@ -166,7 +166,7 @@ class _ExternalEnvironment:
 
         feedback = Feedback(
             **{
-                name: _stacked([getattr(result, name) for result in results], shape, f"the {name} from step")
+                name: _stack_replications([getattr(result, name) for result in results], shape, f"the {name} from step")
                 for name, shape in shapes.items()
             }
         )
@@ -177,7 +177,9 @@ class _ExternalEnvironment:
     def _collect_outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
         """Call ``outcomes`` of every object only once in a round, for a second call would draw other rewards."""
         if t not in self._outcomes:
-            both = _stacked(self._call("outcomes", t), (2, self.problem.n_arms), "the (means, rewards) from outcomes")
+            both = _stack_replications(
+                self._call("outcomes", t), (2, self.problem.n_arms), "the (means, rewards) from outcomes"
+            )
             self._outcomes[t] = both[0], both[1]
         return self._outcomes[t]
 
@@ -216,7 +218,7 @@ def _read_problem(instance: object) -> Problem:
             raise ValueError(f"needs an attribute n_arms of at least 1, or problem = Problem(...), got {n_arms=}")
         if interval is not None:
             if _to_numeric_array(interval, (2,)) is None or not interval[0] < interval[1]:
-                raise ValueError(f"reward_range must be (low, high), got {shortened(repr(interval), 60)}")
+                raise ValueError(f"reward_range must be (low, high), got {shorten_text(repr(interval), 60)}")
             interval = (float(interval[0]), float(interval[1])) if np.isfinite(interval).all() else None
         problem = Problem(n_arms=int(n_arms), reward_range=interval)
 
@@ -236,7 +238,7 @@ def _bind_methods(instance: object) -> dict[str, Call]:
     methods |= {name: () for name in ("log", "outcomes") if has_hook(instance, name)}
     for name, roles in methods.items():
         if function := method(instance, name):
-            n_required = sum(map(is_required, select_positional(parameters_of(function, roles))))
+            n_required = sum(map(is_required, select_positional(list_parameters(function, roles))))
             if n_required > len(roles):
                 calls[name] = bind_method(function, ("t", *roles))
             else:
@@ -263,11 +265,11 @@ def _as_feedback(result: Any) -> Feedback:
     return Feedback(result, np.nan)  # type: ignore[arg-type]  # of one replication
 
 
-def _stacked(values: Sequence[Any], shape: tuple[int, ...], what: str) -> FloatArray:
+def _stack_replications(values: Sequence[Any], shape: tuple[int, ...], what: str) -> FloatArray:
     """Stack one number or array of this shape per replication, along a new last axis."""
     if (array := _to_numeric_array(values, (len(values), *shape))) is None:
         wrong = next(value for value in values if _to_numeric_array(value, shape) is None)
-        got = f"shape {wrong.shape}" if isinstance(wrong, np.ndarray) else shortened(repr(wrong), 60)
+        got = f"shape {wrong.shape}" if isinstance(wrong, np.ndarray) else shorten_text(repr(wrong), 60)
         expected = f"numbers of shape {shape}" if shape else "a number"
         raise PlayError(f"{what} must be {expected}, got {got}")
     return np.ascontiguousarray(np.moveaxis(array, 0, -1), dtype=np.float64)
@@ -325,6 +327,6 @@ def external_environment(name: str, make: Callable[..., Any], *, source: str = "
         >>> log.to_pandas(at=20)["regret"].tolist()
         [2.5, 2.5]
     """
-    factory = Factory(make, ("seed",), reserved=keywords(Arrivals))  # delay=3 goes on meaning late rewards
+    factory = Factory(make, ("seed",), reserved=read_parameters(Arrivals))  # delay=3 goes on meaning late rewards
     cls = factory.build_class("environment", name, _ExternalEnvironment, factory=factory)
     return register_environment(name, source=source)(cls)

@@ -23,8 +23,8 @@ from .binding import (
     format_signature,
     is_name_for_role,
     is_required,
+    list_parameters,
     match_roles_by_name,
-    parameters_of,
     select_positional,
 )
 from .seed_names import may_be_seed
@@ -74,7 +74,7 @@ class Factory:
             )
 
         self.make = make
-        parameters = parameters_of(make, order)
+        parameters = list_parameters(make, order)
         documented = select_positional(parameters)[: len(order)]
         self._is_documented = _has_documented_form(select_positional(parameters), order, others)
         self._by_position: Call | None = None  # the documented form, if the seed may have another name
@@ -83,7 +83,7 @@ class Factory:
         else:
             if _may_have_documented_form(make, parameters, order, others):
                 self._by_position = Call.of(parameters, _assign_roles_by_position(parameters, order, others))
-            parameters = parameters_of(make, ())
+            parameters = list_parameters(make, ())
             parameters += _list_inherited_parameters(make, parameters, [*order, "rng", *others])
             roles = _assign_roles_by_name(parameters, [*order, "rng", *others])
 
@@ -145,7 +145,7 @@ class Factory:
             instance = self._construct(call.without(missing), {**facts, "seed": seed}, copy_parameters(parameters))
             # Many classes set up their state in reset(). The documented form never had it called, and keeps its bits.
             reset = None if is_documented else method(instance, "reset")
-            if reset and not parameters_of(reset, ()):
+            if reset and not list_parameters(reset, ()):
                 reset()
 
         if generators.torch is None and torch_generator() is not None:  # the constructor has imported torch
@@ -251,7 +251,7 @@ def _list_inherited_parameters(
             break
         known = [*declared, *inherited]
         missing = [role for role in offered if role not in _assign_roles_by_name(known, offered).values()]
-        candidates = [p for p in parameters_of(base_constructor, ()) if p.name not in {other.name for other in known}]
+        candidates = [p for p in list_parameters(base_constructor, ()) if p.name not in {other.name for other in known}]
         inherited += [
             p.replace(kind=p.KEYWORD_ONLY) for p in candidates if p.name in _assign_roles_by_name(candidates, missing)
         ]

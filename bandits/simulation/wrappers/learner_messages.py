@@ -7,7 +7,7 @@ from typing import Any
 
 import numpy as np
 
-from ...network.links import bits_of
+from ...network.links import count_bits
 
 
 class Arm(int):
@@ -54,8 +54,8 @@ def _pack_field(field: Any, arm_bits: int) -> tuple[Callable[[], Any], int]:
             "these, whose bits can be counted"
         )
     if isinstance(field, bool | np.generic):
-        return lambda: field, bits_of(numbers)
-    return numbers.copy if numbers.ndim else numbers.item, bits_of(numbers)
+        return lambda: field, count_bits(numbers)
+    return numbers.copy if numbers.ndim else numbers.item, count_bits(numbers)
 
 
 def _is_array(items: list[Any]) -> bool:

@@ -10,7 +10,7 @@ from ...errors import PlayError
 from ...feedback_graph import Revealed
 from ...numerics.streams import Streams
 from ...protocol import Abilities, Agent, BoolArray, Feedback, IntArray, Problem
-from ..delays.agent import learns_each
+from ..delays.agent import find_learn_each
 from ..delays.masked_update import MaskedUpdate
 
 UNEQUAL_NOISE = (
@@ -51,7 +51,7 @@ class ObservationUpdates:
         remembers = Abilities.of(agent).remembers
         self.remembers = None if remembers is None else tuple(f"agent.{name}" for name in remembers)
         needs_round = problem.context is not None if remembers is None else bool(remembers)
-        self._learn_each = None if needs_round else learns_each(agent)
+        self._learn_each = None if needs_round else find_learn_each(agent)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Choose as the agent does: int64, shape (B,)."""

@@ -14,7 +14,7 @@ import numpy as np
 
 from ...numerics.arrays import IntArray
 from ...protocol import Abilities, Agent, BoolArray, Feedback, Problem
-from ..delays.agent import learns_each
+from ..delays.agent import find_learn_each
 from ..delays.masked_update import MaskedUpdate
 
 _FORWARDED = {"answer", "leading", "phases", "estimate", "learns_own_choices", "needs_each_value"}
@@ -60,7 +60,7 @@ class SlateAgent:
     def fill(self, agent: Agent) -> SlateAgent:
         """Attach the agent, which was built for `problem`, and return the wrapper."""
         self.agent = agent
-        self._learn_each = learns_each(agent)
+        self._learn_each = find_learn_each(agent)
         self._masked_update = MaskedUpdate(agent, self.problem, self._lane.size)
         return self
 

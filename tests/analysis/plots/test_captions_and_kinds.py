@@ -9,7 +9,7 @@ import pytest
 
 from bandits import agent, environment, simulate
 from bandits.analysis.plots import draw, kinds_for
-from bandits.analysis.plots.theory import constants
+from bandits.analysis.plots.theory import format_constants
 from bandits.analysis.results.log import Log
 from bandits.analysis.results.tables import environment_notes
 from bandits.protocol import Bound
@@ -25,7 +25,7 @@ from bandits.protocol import Bound
     ],
 )
 def test_only_bounds_that_are_all_zero_allow_less_than_logarithmic_regret(values, caption):
-    assert constants([Bound("lower bound", np.array([value])) for value in values]) == caption
+    assert format_constants([Bound("lower bound", np.array([value])) for value in values]) == caption
 
 
 def test_a_run_that_does_not_store_the_bandits_of_its_learners_has_all_multi_agent_figures():

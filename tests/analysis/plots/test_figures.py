@@ -10,7 +10,7 @@ from scipy import stats
 
 from bandits import Bound, Experiment, Log, Streams, agent, environment, load, register_environment, simulate
 from bandits.analysis.plots import draw_allocation, draw_difference, draw_ratio, draw_regret
-from bandits.analysis.plots.style import bar_style, line_style, wrapped
+from bandits.analysis.plots.style import bar_style, line_style, wrap_text
 from bandits.errors import BadParameter, NotLogged
 from bandits.io.store.parts import encode
 from bandits.runs import start
@@ -226,14 +226,14 @@ def test_curves_that_dwarf_the_others_leave_the_panel_and_are_named():
 
 
 def test_long_names_end_lines_between_their_parts():
-    assert wrapped("operator=gaussian_blur, resample_with_hard_consistency", 16).split("\n") == [
+    assert wrap_text("operator=gaussian_blur, resample_with_hard_consistency", 16).split("\n") == [
         "operator=",
         "gaussian_blur,",
         "resample_with_",
         "hard_consistency",
     ]
-    assert wrapped("name  (remark)", 20) == "name  (remark)"
-    assert wrapped("abcdefgh", 5) == "abcde\nfgh"
+    assert wrap_text("name  (remark)", 20) == "name  (remark)"
+    assert wrap_text("abcdefgh", 5) == "abcde\nfgh"
 
 
 def test_curves_that_hide_each_other_are_named():

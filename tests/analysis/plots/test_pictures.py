@@ -12,7 +12,7 @@ from bandits.analysis.plots.trials import pictures
 @pytest.mark.parametrize("task", ["operator=random", "operator=a_long_name_of_an_operator"])
 def test_no_label_reaches_beyond_the_figure(monkeypatch, task):
     columns = {method: dict.fromkeys(range(4), np.zeros((1, 4, 4))) for method in "abcdef"}
-    monkeypatch.setattr(pictures, "kept_by_task", lambda log: {task: columns, "operator=pool": columns})
+    monkeypatch.setattr(pictures, "collect_tensors_by_task", lambda log: {task: columns, "operator=pool": columns})
     figure = pictures.draw_pictures(None)
     as_svg(figure)
     drawn, page = figure.get_tightbbox(), figure.bbox_inches
@@ -23,7 +23,7 @@ def test_no_label_reaches_beyond_the_figure(monkeypatch, task):
 def test_a_narrow_grid_repeats_for_more_replications_with_sharp_pixels(monkeypatch):
     board = np.indices((4, 4)).sum(0)[None] % 2 * 2.0 - 1
     columns = {name: dict.fromkeys(range(10), board) for name in ("measured", "a", "b", "truth")}
-    monkeypatch.setattr(pictures, "kept_by_task", lambda log: dict.fromkeys("vwxyz", columns))
+    monkeypatch.setattr(pictures, "collect_tensors_by_task", lambda log: dict.fromkeys("vwxyz", columns))
     (axis,) = pictures.draw_pictures(None).axes
     assert [label.get_text() for label in axis.get_xticklabels()] == [*columns] * 3
     assert axis.get_yticklabels()[0].get_text() == "v\nreplications 0, 1, 2"

@@ -12,8 +12,8 @@ import numpy as np
 import pytest
 
 from bandits import Experiment, __version__, agent, environment
-from bandits.analysis.plots.bands import thinned
-from bandits.analysis.plots.heights import height_of
+from bandits.analysis.plots.bands import thin_checkpoints
+from bandits.analysis.plots.heights import choose_axis_top
 from bandits.analysis.plots.theory import bound_name
 from bandits.analysis.report import write_report
 from bandits.analysis.report.charts import MOST_AGENTS, MOST_POINTS
@@ -194,7 +194,7 @@ def test_axes_end_where_those_of_the_drawings_do(page, place):
         theory = {bound_name(cells[0].bound): float(cells[0].bound.at(cells[0].checkpoints[-1:])[0])}
         regret = {facts.agent: opened.curve(facts).mean for facts in cells}
         ratio = {facts.agent: opened.ratio(facts).mean for facts in cells}
-        wanted += [height_of(regret, theory)[1], height_of(ratio, least=1.2)[1]]
+        wanted += [choose_axis_top(regret, theory)[1], choose_axis_top(ratio, least=1.2)[1]]
     expected = [f"ends above the panel: {', '.join(names)}" if names else "" for names in wanted]
     assert said == [line.replace("\u00a0", " ") for line in expected]
     assert any(wanted)
@@ -340,7 +340,7 @@ def test_no_command_by_name_is_given_for_another_declaration(bandits, tmp_path):
 
 def test_curves_keep_at_most_200_points_with_both_ends():
     for n in (1, 2, 199, 200, 201, 1000, 100_000):
-        kept = thinned(n, MOST_POINTS)
+        kept = thin_checkpoints(n, MOST_POINTS)
         assert len(kept) == n if n <= 200 else 100 <= len(kept) <= 200
         assert (kept[0], kept[-1]) == (0, n - 1)
         assert (np.diff(kept) > 0).all()

@@ -12,7 +12,7 @@ from small_study import EASY, SERIAL
 
 from bandits import agent, load, simulate
 from bandits.errors import NotLogged, RunFolderError
-from bandits.io.store.parts import encode, identity
+from bandits.io.store.parts import encode, identify_part
 from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume
 
@@ -149,7 +149,7 @@ def test_parts_with_different_columns_are_read_where_they_can_be_and_named_where
 
     part = sorted(place.glob("log/*/*000059.parquet"))[0]
     rows = pq.read_table(part, partitioning=None).drop(["reward"])
-    part.write_bytes(encode(rows, identity(part.parent.name.removeprefix("cell="), 20, 40)))
+    part.write_bytes(encode(rows, identify_part(part.parent.name.removeprefix("cell="), 20, 40)))
     log = load(place)
     assert log.summary()["replications"].tolist() == [60] * 6
     with pytest.raises(NotLogged, match=f"{part.name} .*'reward'.*replication, t, regret"):

@@ -27,7 +27,7 @@ def test_a_search_is_ranked_in_the_direction_in_which_it_ran():
 
 
 def test_a_variant_that_diverged_to_infinity_ranks_last(monkeypatch):
-    monkeypatch.setattr(claims, "deciding", lambda log, variants: ("psnr", "larger"))
+    monkeypatch.setattr(claims, "find_primary_metric", lambda log, variants: ("psnr", "larger"))
     log = SimpleNamespace(metrics=lambda facts: ["psnr"], variant_values=lambda variant, metric: variant)
     variants = [SimpleNamespace(first=None, values=np.array([mean])) for mean in (math.inf, 1.0, 2.0)]
     assert [variant.values[0] for variant in claims.sort_best_first(log, variants)] == [2.0, 1.0, math.inf]

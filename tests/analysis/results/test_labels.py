@@ -8,7 +8,7 @@ import pytest
 from bandits.cli.tables import print_metrics
 from bandits.neural.experiment import NeuralExperiment
 from bandits.registry import entries
-from bandits.text.labels import format_values, round_labels, split, tell_apart, wrapped
+from bandits.text.labels import format_values, round_labels, shorten_labels, split, wrap_label
 
 EXPERIMENTS = [
     entry.target
@@ -21,13 +21,13 @@ BOTH_SIZES = [one for declared in EXPERIMENTS for one in (declared, declared.smo
 def test_what_all_share_stands_once_and_what_differs_stays():
     labels = ["a(k=1, n=2, options={'gamma': 0.1, 'loss': 'sq'})", "a(k=1, n=3, options={})", "a(k=1, n=3, m=[1, 2])"]
     short = ["n=2, gamma=0.1, loss=sq", "n=3", "n=3, m=[1, 2]"]
-    assert tell_apart(labels) == (short, ["All are a(k=1)."])
+    assert shorten_labels(labels) == (short, ["All are a(k=1)."])
 
 
 def test_names_that_differ_stay():
     labels = ["a(k=1, n=2)", "a(k=1, n=3)", "b(k=1)", "b(n=2)", "c"]
     short = ["a(n=2)", "a(n=3)", "b(k=1)", "b(n=2)", "c"]
-    assert tell_apart(labels) == (short, ["All of a: k=1."])
+    assert shorten_labels(labels) == (short, ["All of a: k=1."])
 
 
 @pytest.mark.parametrize(
@@ -41,16 +41,16 @@ def test_names_that_differ_stay():
     ],
 )
 def test_labels_at_the_edge(labels, short, shared):
-    assert tell_apart(labels) == (short, shared)
+    assert shorten_labels(labels) == (short, shared)
 
 
 def test_a_label_is_broken_between_its_parameters_only():
     label = "method=psld, shots=[20, 50, 100], gamma=0.1"
-    assert wrapped(label, 30).split("\n") == ["method=psld,", "  shots=[20, 50, 100],", "  gamma=0.1"]
-    assert wrapped(label, 35).split("\n") == ["method=psld, shots=[20, 50, 100],", "  gamma=0.1"]
-    assert wrapped(label, 80) == label
-    assert wrapped("a(k=1, n=2)", 6).split("\n") == ["a(k=1,", "  n=2)"]
-    assert wrapped("a(k=1, n=2)", 80) == "a(k=1, n=2)"
+    assert wrap_label(label, 30).split("\n") == ["method=psld,", "  shots=[20, 50, 100],", "  gamma=0.1"]
+    assert wrap_label(label, 35).split("\n") == ["method=psld, shots=[20, 50, 100],", "  gamma=0.1"]
+    assert wrap_label(label, 80) == label
+    assert wrap_label("a(k=1, n=2)", 6).split("\n") == ["a(k=1,", "  n=2)"]
+    assert wrap_label("a(k=1, n=2)", 80) == "a(k=1, n=2)"
 
 
 def test_names_between_commas_keep_their_brackets():
@@ -74,7 +74,7 @@ def test_tables_of_every_experiment_fit_and_tell_trials_apart(experiment, capsys
     table = [line for line in lines if not line.startswith(("All ", "Intervals "))]
     assert max(map(len, table)) <= 120
     assert "replications 600" in table[0]
-    short, _ = tell_apart(labels)
+    short, _ = shorten_labels(labels)
     assert len(set(short)) == len(labels)
     assert len(table) <= 5 + 3 * len(labels), "no label takes more than three lines"
 

@@ -7,7 +7,7 @@ import pandas as pd
 import pytest
 
 from bandits import failures
-from bandits.applications.active_learning.patterns import groups_of, links_between, most_by_chance
+from bandits.applications.active_learning.patterns import group_errors, link_neighbours, most_by_chance
 from bandits.errors import BadParameter
 from bandits.numerics.neighbours import nearest
 
@@ -34,7 +34,7 @@ def test_errors_that_lie_together_are_the_groups_of_a_slow_search():
     draw = np.random.default_rng(4)
     points = draw.normal(size=(300, 2))
     wrong = (np.abs(points) > 0.4).all(axis=1) & (draw.random(300) < 0.8)
-    result = groups_of(links_between(points, 7), wrong)
+    result = group_errors(link_neighbours(points, 7), wrong)
     assert [len(group) for group in result] == sorted((len(group) for group in result), reverse=True)
     assert len(result[0]) > 20 > len(result[-1])
     assert sorted(group.tolist() for group in result) == linked_by_hand(points, wrong, 7)
@@ -49,9 +49,9 @@ def test_the_nearest_of_points_on_a_line_are_counted_by_hand():
 def test_errors_that_lie_anywhere_are_rarely_taken_for_a_kind():
     """At most 1 in 20: of 400 cases 20, and 38 with a chance below 0.0001."""
     draw = np.random.default_rng(2)
-    links, wrong = links_between(draw.normal(size=(100, 3)), 10), np.arange(100) < 10
+    links, wrong = link_neighbours(draw.normal(size=(100, 3)), 10), np.arange(100) < 10
     least = most_by_chance(links, wrong)
-    result = sum(len(groups_of(links, draw.permutation(wrong))[0]) > least for _ in range(400))
+    result = sum(len(group_errors(links, draw.permutation(wrong))[0]) > least for _ in range(400))
     assert 2 <= least < 10
     assert result <= 38
 

@@ -11,7 +11,7 @@ import snippets
 from scipy import stats
 
 from bandits import clicks
-from bandits.environments.contextual._click_values import arm_values
+from bandits.environments.contextual._click_values import estimate_arm_values
 
 SIMULATION = runpy.run_path(str(snippets.ROOT / "benchmarks/calibration/adaptive_logs.py"))
 collect, judge = SIMULATION["collect"], SIMULATION["judge"]
@@ -51,7 +51,7 @@ def test_the_estimate_is_that_of_weighted_least_squares():
     share = pd.DataFrame({"day": day, "arm": arm}).groupby(["day", "arm"]).transform("size").to_numpy() / 400
     root = np.sqrt(np.sqrt(share) / propensity)
     fitted = np.linalg.lstsq(np.c_[np.eye(3)[arm], np.eye(14)[day]] * root[:, None], click * root)[0]
-    means = [value["mean"] for value in arm_values(arm, click, propensity, day, clicks=True)]
+    means = [value["mean"] for value in estimate_arm_values(arm, click, propensity, day, clicks=True)]
     assert means == pytest.approx(fitted[:3] + fitted[3:].mean())
 
 

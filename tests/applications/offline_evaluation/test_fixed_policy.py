@@ -12,9 +12,9 @@ import pytest
 from scipy import stats
 
 from bandits import Context, Policy, Problem, agent, environment, evaluate_policy
-from bandits.applications.offline_evaluation.arms import called
+from bandits.applications.offline_evaluation.arms import format_arm_name
 from bandits.applications.offline_evaluation.estimators import Terms, estimate, estimate_mean
-from bandits.applications.offline_evaluation.reward_model import cross_fitted
+from bandits.applications.offline_evaluation.reward_model import cross_fit_rewards
 from bandits.errors import BadParameter
 
 N = 2000
@@ -124,7 +124,7 @@ def test_no_prediction_has_seen_its_own_row_or_unit():
     rng, unit = np.random.default_rng(0), np.arange(N) // 2
     x, action, reward = np.c_[rng.random(N // 2), np.ones(N // 2)][unit], unit % 2, rng.integers(2, size=N // 2)[unit]
     model = KNeighborsClassifier(1)
-    predicted = cross_fitted(model, x, action, reward.astype(float), unit, 3, 0)
+    predicted = cross_fit_rewards(model, x, action, reward.astype(float), unit, 3, 0)
     assert (predicted[np.arange(N), action] == reward).mean() == pytest.approx(0.5, abs=0.06)
     assert not hasattr(model, "classes_")
 
@@ -260,4 +260,8 @@ def test_the_seed_fixes_a_random_reward_model():
 
 
 def test_numbered_arms_of_a_log_without_header_are_called_arms():
-    assert [called("7", "1"), called("7", "ad"), called("red", "1")] == ["arm 7", "ad 7", "red"]
+    assert [format_arm_name("7", "1"), format_arm_name("7", "ad"), format_arm_name("red", "1")] == [
+        "arm 7",
+        "ad 7",
+        "red",
+    ]

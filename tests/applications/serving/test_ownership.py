@@ -7,7 +7,7 @@ import pytest
 
 from bandits import Policy, Problem, external_agent
 from bandits.agents import UCB1
-from bandits.applications.serving.file import read, write
+from bandits.applications.serving.file import read_policy_file, write_policy_file
 from bandits.errors import PolicyFileError, UnsupportedProblem
 
 COINS = Problem(n_arms=2, reward_range=(0.0, 1.0))
@@ -48,16 +48,16 @@ def test_a_subclass_saves_its_own_attributes_beside_what_its_parent_saves(knowle
 def test_a_file_may_have_other_scratch_of_the_package_but_must_have_the_state_of_the_user(tmp_path, knowledge_of):
     path = tmp_path / "policy.npz"
     teach(Counting).save(path)
-    facts, arrays = read(path)
-    write(path, facts, arrays | {"agent/_action": np.zeros(7), "agent/_removed/table": np.zeros(7)})
+    facts, arrays = read_policy_file(path)
+    write_policy_file(path, facts, arrays | {"agent/_action": np.zeros(7), "agent/_removed/table": np.zeros(7)})
     np.testing.assert_equal(knowledge_of(Policy.load(path)), knowledge_of(teach(Counting)))
 
     facts["values"]["_removed_option"] = None
-    write(path, facts, arrays)
+    write_policy_file(path, facts, arrays)
     assert Policy.load(path).t == 3
 
     del facts["values"]["_updates"]
-    write(path, facts, arrays)
+    write_policy_file(path, facts, arrays)
     with pytest.raises(PolicyFileError, match="'_updates'"):
         Policy.load(path)
 

@@ -101,9 +101,9 @@ def test_an_agent_of_a_plug_in_is_saved_and_asks_for_its_plug_in(tmp_path):
     policy = taught(agent("counts"), (0, 1.0), (0, 1.0))
     policy.save(tmp_path / "counts.npz")
     assert Policy.load(tmp_path / "counts.npz").act() == policy.act() == (3, 2)
-    facts, arrays = file.read(tmp_path / "counts.npz")
+    facts, arrays = file.read_policy_file(tmp_path / "counts.npz")
     facts["agent"]["name"] = "not_loaded"
-    file.write(tmp_path / "counts.npz", facts, arrays)
+    file.write_policy_file(tmp_path / "counts.npz", facts, arrays)
     with pytest.raises(UnknownName, match="not_loaded"):
         Policy.load(tmp_path / "counts.npz")
 
@@ -113,9 +113,9 @@ def test_a_file_leads_nowhere_but_into_the_agent(tmp_path, name):
     """Names in it are looked up among what a new agent keeps."""
     register_agent("counts")(Counts)
     Policy(agent("counts"), COINS).save(tmp_path / "counts.npz")
-    facts, arrays = file.read(tmp_path / "counts.npz")
+    facts, arrays = file.read_policy_file(tmp_path / "counts.npz")
     facts["values"][name] = 1
-    file.write(tmp_path / "counts.npz", facts, arrays)
+    file.write_policy_file(tmp_path / "counts.npz", facts, arrays)
     with pytest.raises(PolicyFileError, match=name):
         Policy.load(tmp_path / "counts.npz")
     assert not hasattr(Counts, "drawn_from")

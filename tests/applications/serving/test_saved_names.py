@@ -23,15 +23,15 @@ def taught(name: str, **options) -> Policy:
 
 def rewrite(path, change) -> None:
     """Change the facts and arrays of a file."""
-    facts, arrays = file.read(path)
+    facts, arrays = file.read_policy_file(path)
     change(facts, arrays)
     facts.pop("format")
-    file.write(path, facts, arrays)
+    file.write_policy_file(path, facts, arrays)
 
 
 def test_a_file_holds_public_names_only(tmp_path):
     taught("ucb1").save(tmp_path / "ucb1.npz")
-    facts, arrays = file.read(tmp_path / "ucb1.npz")
+    facts, arrays = file.read_policy_file(tmp_path / "ucb1.npz")
     names = {name.removeprefix("agent/") for name in arrays if name.startswith("agent/")} | set(facts["values"])
     assert {"pulls", "reward_sum", "mean"} <= names
     assert not [name for name in names if name.startswith("_")]

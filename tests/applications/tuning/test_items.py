@@ -15,7 +15,7 @@ from scipy import stats
 from snippets import call
 
 from bandits import agent, search
-from bandits.applications.tuning.runner_up import runner_up
+from bandits.applications.tuning.runner_up import compare_with_runner_up
 from bandits.errors import BadParameter, RunFolderError
 
 SKILL = {"a": 20, "b\nb": 24, "=c": 34, "d": 22, "e": 10}  # a prompt solves the items below this
@@ -139,13 +139,13 @@ def test_bad_input_is_refused(changes, message):
 @pytest.mark.parametrize("wins", range(1, 9))
 def test_few_differences_are_significant_when_the_exact_sign_test_says_so(wins):
     leads = np.array([1.0] * wins + [0.0] * (60 - wins))
-    assert runner_up({}, leads, 2).significant == (stats.binomtest(wins, wins).pvalue < 0.05)
+    assert compare_with_runner_up({}, leads, 2).significant == (stats.binomtest(wins, wins).pvalue < 0.05)
 
 
 def test_the_interval_holds_for_the_pair_that_was_picked():
     """Of ten equal settings, the best against the worst: an uncorrected test finds a lead in more than half."""
     totals = [one[np.argsort(one.sum(axis=1))] for one in np.random.default_rng(0).normal(size=(300, 10, 40))]
-    assert sum(runner_up({}, one[-1] - one[0], 10).significant for one in totals) <= 15
+    assert sum(compare_with_runner_up({}, one[-1] - one[0], 10).significant for one in totals) <= 15
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="needs expr")

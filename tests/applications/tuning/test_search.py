@@ -14,7 +14,7 @@ import pytest
 from bandits import search
 from bandits.applications.tuning.command import Command
 from bandits.applications.tuning.objectives import read_values
-from bandits.applications.tuning.ranges import ranges_of
+from bandits.applications.tuning.ranges import parse_ranges
 from bandits.applications.tuning.search import luck
 from bandits.cli.search_space import parse_search_space
 from bandits.errors import BadParameter, RunFolderError
@@ -28,7 +28,7 @@ SETTINGS = {"x": (0.0, 10.0), "n": (0, 4), "kind": ["better", "worse"]}
 
 
 def test_settings_are_what_was_asked_for():
-    rate, whole, choice = ranges_of({"lr": (1e-4, 1e-1), "n": (1, 3), "kind": ["a", "b"]}).values()
+    rate, whole, choice = parse_ranges({"lr": (1e-4, 1e-1), "n": (1, 3), "kind": ["a", "b"]}).values()
     assert [rate.at(share) for share in (0, 1 / 3, 2 / 3, 1)] == pytest.approx([1e-4, 1e-3, 1e-2, 1e-1])
     shares = [i / 1000 for i in range(1001)]
     counts = [[whole.at(share) for share in shares].count(n) for n in (1, 2, 3)]
@@ -39,20 +39,20 @@ def test_settings_are_what_was_asked_for():
 @pytest.mark.parametrize("settings", [(1, 0), (0, float("inf")), "1..2", [1], 3])
 def test_what_is_no_range_is_refused(settings):
     with pytest.raises(BadParameter, match=r"lr .*interval.*list"):
-        ranges_of({"lr": settings})
+        parse_ranges({"lr": settings})
 
 
 @pytest.mark.parametrize(
     ("text", "middle"), [("3e-6..3e-4", 3e-5), ("0.001..1:linear", 0.5005), ("1.0..9:log", 3), ("1..64:log", 6)]
 )
 def test_the_middle_of_a_range_follows_its_scale(text, middle):
-    assert ranges_of(parse_search_space([f"x={text}"])[0])["x"].at(0.5) == pytest.approx(middle)
+    assert parse_ranges(parse_search_space([f"x={text}"])[0])["x"].at(0.5) == pytest.approx(middle)
 
 
 @pytest.mark.parametrize(("values", "why"), [((0, 1, "log"), "above 0"), ((1, 2, "ln"), "log or linear, got 'ln'")])
 def test_a_scale_is_checked(values, why):
     with pytest.raises(BadParameter, match=why):
-        ranges_of({"x": values})
+        parse_ranges({"x": values})
 
 
 def test_tpe_proposes_what_optuna_proposes_for_typed_ranges(monkeypatch):

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from bandits import NeuralExperiment, agent, load, trial
-from bandits.analysis.report.again import commands
-from bandits.analysis.results.trials.claims import outcomes_of
+from bandits.analysis.report.again import list_reproduction_steps
+from bandits.analysis.results.trials.claims import evaluate_claim
 from bandits.applications.tuning.trials import tune
 from bandits.errors import BadParameter, NotLogged, RunFolderError, UsageError
 from bandits.io.store.run_folder import RunFolder
@@ -139,7 +139,7 @@ def test_what_comes_out_is_said_of_the_metric_that_was_asked_for(tmp_path, monke
     tuned = tune(STUDY, "seconds_per_image", 48, out=tmp_path / "tuned", settings=HERE)
     assert tuned.best == STUDY.cells()[0]
     log = load(tmp_path / "tuned")
-    (said,) = outcomes_of(log, log.comparisons())
+    (said,) = evaluate_claim(log, log.comparisons())
     assert said.metric == "seconds_per_image"
     assert "zero_fill" in said.about
 
@@ -188,7 +188,7 @@ def test_the_report_says_how_to_search_again(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     tuned = tune(STUDY, "energy_distance", 16, agent("sequential_halving", keep_samples=True), "tuned", HERE)
     facts = RunFolder.open("tuned").facts()
-    said = dict(commands(facts, "tuned"))
+    said = dict(list_reproduction_steps(facts, "tuned"))
     Path("declaration.json").write_text(json.dumps(facts["experiment"]))
     exec(next(code for what, code in said.items() if "declaration.json" in what), {"__name__": "__main__"})
     assert [len(load("again").values(trial, "energy_distance")[2]) for trial in load("again").trials] == tuned.spent

@@ -12,8 +12,8 @@ import pytest
 
 from bandits import agent, external_optimiser, load, search
 from bandits.applications.tuning.command import Command
-from bandits.applications.tuning.ranges import ranges_of
-from bandits.applications.tuning.ranking import ranked
+from bandits.applications.tuning.ranges import parse_ranges
+from bandits.applications.tuning.ranking import rank_settings
 from bandits.errors import BadParameter, RunFolderError
 from bandits.io.store.run_folder import RunFolder
 
@@ -57,9 +57,9 @@ def test_the_best_mean_wins(by):
 
 def test_one_lucky_try_does_not_beat_many_good_ones():
     often, coin = [0] * 90 + [1] * 10, [0, 1] * 5
-    assert ranked([[0], coin, often, coin, coin])[0] == 2
-    assert ranked([[1.1] * 50, [1.0], [3.0]]) == [1, 0, 2], "without noise, one try is enough"
-    assert ranked([[2, 2.1] * 9, [1], [5, 1e200], [math.nan], [0, math.nan]]) == [1, 0, 2, 4]
+    assert rank_settings([[0], coin, often, coin, coin])[0] == 2
+    assert rank_settings([[1.1] * 50, [1.0], [3.0]]) == [1, 0, 2], "without noise, one try is enough"
+    assert rank_settings([[2, 2.1] * 9, [1], [5, 1e200], [math.nan], [0, math.nan]]) == [1, 0, 2, 4]
 
 
 @pytest.mark.parametrize(("goal", "value"), [("min", -math.inf), ("max", math.inf), ("min", math.nan)])
@@ -116,7 +116,7 @@ def test_nelder_mead_descends_on_whole_numbers():
 
 
 def test_values_stay_inside_a_narrow_interval():
-    (narrow,) = ranges_of({"beta": (0.9999991, 0.9999999)}).values()
+    (narrow,) = parse_ranges({"beta": (0.9999991, 0.9999999)}).values()
     values = {narrow.at(share) for share in np.linspace(0, 1, 50).tolist()}
     assert (len(values), min(values), max(values)) == (50, 0.9999991, 0.9999999)
 

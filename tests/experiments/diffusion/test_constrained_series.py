@@ -8,7 +8,7 @@ import torch
 from bandits.experiments.diffusion import constrained_series
 from bandits.experiments.diffusion.constrained_series import EXPERIMENT, ConstrainedSeries
 from bandits.neural.batch import Batch
-from bandits.neural.methods.diffusion.constrained.study import METHODS, constraints_of, judge, pick_windows
+from bandits.neural.methods.diffusion.constrained.study import METHODS, build_constraints, pick_windows, score_series
 from bandits.neural.methods.diffusion.models.series import SERIES, load_series
 from bandits.neural.noise import Noise
 
@@ -42,7 +42,7 @@ def test_references_satisfy_what_is_said_of_them(name, many):
     series = load_series(name)
     reference = pick_windows(series.test, Noise(1, [0, 1]), 4)
     assert reference.flatten(1).unique(dim=0).shape[0] >= 4
-    constraints = constraints_of(series, reference, CPU, many=many)
+    constraints = build_constraints(series, reference, CPU, many=many)
     assert constraints.largest_violation(reference).max() < 1e-12
     assert constraints.largest_violation(reference.roll(1, 0)).min() > 1e-3, "each its own"
     if name == "stocks" and many:
@@ -85,7 +85,7 @@ def test_real_series_are_judged_as_perfect():
     series = load_series("stocks")
     reference = pick_windows(series.test, Noise(1, [0, 1]), 6)
     pairs = reference.reshape(2, 6, *series.shape)
-    measures = judge(series, constraints_of(series, reference, CPU, many=True), pairs, pairs)
+    measures = score_series(series, build_constraints(series, reference, CPU, many=True), pairs, pairs)
     for name in ("violation", "violation_rate", "worst_violation", "dtw"):
         assert measures[name].abs().max() == 0
     assert measures["frechet"].max() < 1e-9

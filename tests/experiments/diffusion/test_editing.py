@@ -6,7 +6,7 @@ import pytest
 import torch
 
 from bandits.experiments.diffusion.edit_images import PAIRS, EditMnist
-from bandits.experiments.diffusion.editing_arms import EDITS, METHODS, candidates, contenders, tuned
+from bandits.experiments.diffusion.editing_arms import EDITS, METHODS, declare_candidates, declare_tuned, list_methods
 from bandits.experiments.diffusion.style_images import StyleMnist
 from bandits.neural.batch import Batch
 from bandits.neural.errors import FeatureError
@@ -45,9 +45,9 @@ def test_bad_options_are_refused_where_they_are_declared(options, says):
 
 def test_every_method_has_as_many_candidates():
     for edit in EDITS:
-        assert {len(candidates(title, edit, 24)) for title in contenders(edit)} == {12}
-        for title in contenders(edit):
-            chosen = tuned(title, edit, 24).parameters["options"]
+        assert {len(declare_candidates(title, edit, 24)) for title in list_methods(edit)} == {12}
+        for title in list_methods(edit):
+            chosen = declare_tuned(title, edit, 24).parameters["options"]
             assert any({**METHODS[title].fixed, **one} == chosen for one in METHODS[title].grid)
 
 

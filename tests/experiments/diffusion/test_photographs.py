@@ -19,7 +19,12 @@ from tiny_pipelines import diffusers
 
 from bandits import trial
 from bandits.errors import UsageError
-from bandits.experiments.diffusion.photographs import LATENT, RestorePhotographs, on_photographs, weights_of
+from bandits.experiments.diffusion.photographs import (
+    LATENT,
+    RestorePhotographs,
+    declare_photograph_trial,
+    get_loss_weights,
+)
 from bandits.experiments.diffusion.psld_study import EXPERIMENT as PSLD
 from bandits.experiments.diffusion.stsl_study import EXPERIMENT as STSL
 from bandits.neural.batch import Batch
@@ -143,9 +148,9 @@ def test_one_line_says_that_a_large_pipeline_is_slow_on_the_cpu(pipeline):
     from bandits.scheduler.settings import Settings
 
     declared = PSLD.with_model(str(pipeline))
-    assert pretrained.remark(declared.trials, Settings()) is None
+    assert pretrained.describe_cpu_slowness(declared.trials, Settings()) is None
     large = declared.override("*.size", 512)
-    assert "images of 512 pixels on the CPU" in pretrained.remark(large.trials, Settings(device="cpu"))
+    assert "images of 512 pixels on the CPU" in pretrained.describe_cpu_slowness(large.trials, Settings(device="cpu"))
 
 
 # --- photographs, weights and operators ---
@@ -173,10 +178,18 @@ def test_a_photograph_that_is_not_installed_names_its_package(monkeypatch):
 
 
 def test_weights_are_those_of_the_authors_code_for_the_box():
-    assert weights_of("psld", "box") == {"omega": 0.1, "gamma": 0.01}
-    assert weights_of("latent_dps", "box") == {"omega": 0.1}
-    assert weights_of("psld", "random") == weights_of("stsl", "box") == weights_of("zero_fill", "box") == {}
-    assert on_photographs("psld", "box", 10, options={"gamma": 0.5}).given["options"] == {"omega": 0.1, "gamma": 0.5}
+    assert get_loss_weights("psld", "box") == {"omega": 0.1, "gamma": 0.01}
+    assert get_loss_weights("latent_dps", "box") == {"omega": 0.1}
+    assert (
+        get_loss_weights("psld", "random")
+        == get_loss_weights("stsl", "box")
+        == get_loss_weights("zero_fill", "box")
+        == {}
+    )
+    assert declare_photograph_trial("psld", "box", 10, options={"gamma": 0.5}).given["options"] == {
+        "omega": 0.1,
+        "gamma": 0.5,
+    }
 
 
 @pytest.mark.parametrize(("side", "size"), [(512, 121), (256, 61), (768, 183), (16, 5)])
@@ -208,11 +221,11 @@ def test_experiments_on_a_pipeline_hold_in_both_sizes(pipeline):
 @pytest.mark.skipif(not REAL, reason="BANDITS_STABLE_DIFFUSION names no folder of a real pipeline")
 @pytest.mark.parametrize(("method", "operator", "steps"), [("psld", "box", 1000), ("stsl", "pool", 50)])
 def test_a_published_example_of_each_method_on_a_real_pipeline(method, operator, steps):
-    """The settings of `weights_of` on one photograph: what was measured is fitted better than by the codec alone."""
+    """The settings of `get_loss_weights` on one photograph: what was measured is fitted better than by the codec alone."""
     device = torch.device("cuda" if torch.cuda.is_available() else "cpu")
     by_method = {}
     for one in (method, "codec_ceiling", "zero_fill"):
-        parameters = {"options": weights_of(one, operator), "factor": 8}
+        parameters = {"options": get_loss_weights(one, operator), "factor": 8}
         batch = Batch(1, [0], device)
         RestorePhotographs(method=one, operator=operator, steps=steps, model=REAL, **parameters).run(batch)
         by_method[one] = {metric: float(value[0]) for _, metric, value in batch.rows}

@@ -14,7 +14,7 @@ from bandits.errors import BadParameter
 from bandits.experiments.diffusion.inverse_problems import EXPERIMENT as ALL_METHODS
 from bandits.experiments.diffusion.inverse_problems import METHODS, OPERATORS
 from bandits.experiments.diffusion.psld_study import EXPERIMENT as PSLD
-from bandits.experiments.diffusion.restoration_arms import CURVE, tuned
+from bandits.experiments.diffusion.restoration_arms import CURVE, declare_tuned
 from bandits.experiments.diffusion.restoration_arms import METHODS as CONTENDERS
 from bandits.experiments.diffusion.restoration_parameters import TUNED
 from bandits.experiments.diffusion.restoration_trials import RestoreMixture
@@ -29,7 +29,7 @@ from bandits.neural.methods.diffusion.inverse.dps import dps
 from bandits.neural.methods.diffusion.inverse.image_metrics import energy_distance, psnr, seen_and_hidden_error, ssim
 from bandits.neural.methods.diffusion.inverse.latent_dps import latent_dps
 from bandits.neural.methods.diffusion.inverse.operators import check_adjoint, measure
-from bandits.neural.methods.diffusion.inverse.restoration import Chains, operator_of
+from bandits.neural.methods.diffusion.inverse.restoration import Chains, build_operator
 from bandits.neural.methods.diffusion.models.analytic import GMMEps
 from bandits.neural.methods.diffusion.models.data import load_digits
 from bandits.neural.methods.diffusion.models.sampler import Restored
@@ -88,7 +88,7 @@ def test_psnr_and_ssim_are_scikit_images():
 
 
 def test_errors_of_seen_and_hidden_pixels_are_those_of_the_mask():
-    operator = operator_of("random", SHAPE, noise(0, 1))
+    operator = build_operator("random", SHAPE, noise(0, 1))
     x, truth = noise(0, 1).normal(*SHAPE), noise(2, 3).normal(*SHAPE)
     seen, hidden = seen_and_hidden_error(operator, x, truth)
     for i in range(2):
@@ -99,7 +99,7 @@ def test_errors_of_seen_and_hidden_pixels_are_those_of_the_mask():
 
 @pytest.mark.parametrize("name", OPERATORS)
 def test_seen_and_hidden_errors_share_out_the_error(name):
-    operator = operator_of(name, SHAPE, noise(0, 1, 2))
+    operator = build_operator(name, SHAPE, noise(0, 1, 2))
     x, truth = noise(0, 1, 2).normal(*SHAPE), noise(3, 4, 5).normal(*SHAPE)
     seen, hidden = seen_and_hidden_error(operator, x, truth)
     rank = operator.rank.expand(3)
@@ -130,7 +130,7 @@ def test_pixels_and_latents_of_the_mixture_have_one_score():
 @pytest.mark.parametrize("name", OPERATORS)
 def test_posterior_of_the_mixture_is_prior_times_likelihood(name):
     model, sd = CosineMixture(dtype=torch.float64), 0.3
-    operator = operator_of(name, SHAPE, noise(4))
+    operator = build_operator(name, SHAPE, noise(4))
     z = model.latent.law.sample(noise(4))
     y = measure(operator, model.codec.decode(z), sd, noise(4, seed=2), bounds=None)
     posterior = model.posterior(operator, y, sd)
@@ -159,7 +159,7 @@ def test_a_method_that_spreads_too_little_is_found_out():
 
 def test_dps_on_pixels_is_latent_dps_where_images_lie_in_the_span_of_the_codec():
     model = CosineMixture(dtype=torch.float64)
-    operator, z = operator_of("box", SHAPE, noise(0, 1)), noise(0, 1).normal(8)
+    operator, z = build_operator("box", SHAPE, noise(0, 1)), noise(0, 1).normal(8)
     y = operator.A(model.codec.decode(model.latent.law.sample(noise(2, 3))))
     schedule = scaled_linear()
     latent, pixel = (GMMEps(*law_of(one), schedule) for one in (model.latent, model.pixel))
@@ -255,12 +255,12 @@ def test_an_operator_of_ones_own_works_with_every_method(monkeypatch, tmp_path_f
 
     for function in (mirrored, squared):
         monkeypatch.setitem(OWN_OPERATORS, function.__name__, function)
-    operator, x = operator_of("mirrored", (1, 8, 8), noise(3)), noise(3).normal(1, 8, 8)
+    operator, x = build_operator("mirrored", (1, 8, 8), noise(3)), noise(3).normal(1, 8, 8)
     assert torch.allclose(operator.A(x), mirrored(x).flatten(1))
     assert torch.allclose(operator.pinv(operator.A(x))[..., ::2], x[..., ::2])
     check_adjoint(operator, operator.A(x))
     with pytest.raises(OperatorError, match="squared is not linear"):
-        operator_of("squared", (1, 8, 8), noise(3))
+        build_operator("squared", (1, 8, 8), noise(3))
     monkeypatch.setenv("BANDITS_CACHE", str(tmp_path_factory.getbasetemp() / "digits"))
     for method in ("dps", "mcg", "ddrm", "psld", "stsl"):
         logged = run(RestoreDigits(method=method, operator="mirrored", steps=3, training=0.01), range(2))
@@ -363,7 +363,7 @@ def test_methods_of_one_curve_call_the_network_about_equally_often(monkeypatch, 
     monkeypatch.setenv("BANDITS_CACHE", str(tmp_path_factory.getbasetemp() / "digits"))
     for title in CURVE:
         for calls in (25, 50):
-            declared = tuned(title, "random", calls).parameters
+            declared = declare_tuned(title, "random", calls).parameters
             same = {name: declared[name] for name in ("method", "operator", "steps", "options")}
             made = run(RestoreDigits(**same, training=0.01), range(1))["nfe_forward"][0]
             assert abs(made - calls) <= 4

@@ -18,9 +18,15 @@ from bandits.neural.experiment import TrialCell
 from bandits.neural.methods.language.anchored import anchored_loss, rare_tokens
 from bandits.neural.methods.language.counted_tables import Star, surprise_of_tables
 from bandits.neural.methods.language.exact_language import Language, anchored_bound, bound, sampled
-from bandits.neural.methods.language.masked_diffusion import earlier, hide, substitute, surprise, unmask
-from bandits.neural.methods.language.own_text import tokens_of
-from bandits.neural.methods.language.texts import Pieces, RareWord, characters, manual
+from bandits.neural.methods.language.masked_diffusion import (
+    compute_reverse_step,
+    compute_token_nll,
+    hide,
+    substitute,
+    unmask,
+)
+from bandits.neural.methods.language.own_text import tokenise_text
+from bandits.neural.methods.language.texts import Pieces, RareWord, characters, read_python_manual
 from bandits.neural.noise import Noise
 from bandits.neural.trials.job import TrialJob
 from bandits.registry import lookup
@@ -81,15 +87,15 @@ def test_texts_that_no_model_knows_are_refused():
 
 def test_one_step_back_and_tokens_that_are_hidden_again():
     z = torch.tensor([2, 2, 2])
-    back = earlier(LANGUAGE.denoise(z), z, 2 / 3, 1 / 3)
+    back = compute_reverse_step(LANGUAGE.denoise(z), z, 2 / 3, 1 / 3)
     assert float(back[0, 2] * back[1, 0] * back[2, 2]) == pytest.approx(0.1125)
     assert float(back[0, 1] * back[1, 0] * back[2, 2]) == pytest.approx(0.10125)
     z = torch.tensor([1, 2, 2])
-    back = earlier(LANGUAGE.denoise(z), z, 2 / 3, 1 / 3, remask=0.5)
+    back = compute_reverse_step(LANGUAGE.denoise(z), z, 2 / 3, 1 / 3, remask=0.5)
     assert back.sum(-1).tolist() == pytest.approx([1, 1, 1])
     assert back[0].tolist() == pytest.approx([0, 0.5, 0.5])
     with pytest.raises(BadParameter, match=r"remask must lie in \[0, s / \(1 - t\)\]"):
-        earlier(LANGUAGE.denoise(z), z, 0.5, 0.1, remask=0.3)
+        compute_reverse_step(LANGUAGE.denoise(z), z, 0.5, 0.1, remask=0.3)
 
 
 def test_the_sampler_writes_texts_as_often_as_counted():
@@ -104,7 +110,7 @@ def test_hidden_tokens_weigh_as_many_steps_would():
     noise = Noise(0, [0], dtype=torch.float64)
     x = torch.tensor(COMMON).expand(30_000, 3)
     z, weight = hide(x, noise.uniform(30_000, 3)[0], 1 + torch.arange(30_000) % 3, 2)
-    loss = (surprise(LANGUAGE.denoise(z), x) * weight).sum(-1).mean()
+    loss = (compute_token_nll(LANGUAGE.denoise(z), x) * weight).sum(-1).mean()
     assert float(loss) == pytest.approx(-math.log(0.9), abs=0.002)
 
 
@@ -137,7 +143,7 @@ def test_texts_have_one_rare_word_or_are_the_manual():
     made = RareWord(12, noise)
     assert ((made.draw(noise, 50) < made.words).sum(-1) == 1).all()
     assert made.entropy.shape == (2,)
-    real = Pieces(characters(manual()), 64, noise)
+    real = Pieces(characters(read_python_manual()), 64, noise)
     assert real.draw(noise, 3).shape == real.held_out(noise, 3).shape == (2, 3, 64)
 
 
@@ -196,13 +202,13 @@ def test_a_run_on_text_of_ones_own_says_how_to_repeat_it(tmp_path):
 def test_tokens_are_written_as_they_stand_in_the_text(models, tmp_path):
     (tmp_path / "text").write_text("the object is a value")
     for model in ("", str(models["bert"])):
-        long = tokens_of(str(tmp_path / "text"), "", model, "")
+        long = tokenise_text(str(tmp_path / "text"), "", model, "")
         assert "".join(long.spell(long.text.tolist())) == "the object is a value"
         assert len(long.text) == (5 if model else 21)
 
 
 def test_pairs_are_counted_row_by_row_where_there_are_many_tokens(monkeypatch):
-    pieces = Pieces(characters(manual()[:5000]), 10, noise := Noise(0, [0, 1]))
+    pieces = Pieces(characters(read_python_manual()[:5000]), 10, noise := Noise(0, [0, 1]))
     x = pieces.held_out(noise, 7)
     at_once = pieces.by_pairs(x)
     monkeypatch.setattr("bandits.neural.methods.language.texts._MAX_BIGRAM_COUNTS", 300)

@@ -10,7 +10,7 @@ import torch
 
 from bandits import trial
 from bandits.errors import BadParameter
-from bandits.neural.methods.language.subjects import digest_of_text
+from bandits.neural.methods.language.subjects import hash_text_files
 
 pytest.importorskip("peft", reason="peft is not installed: the extra neural has it")
 
@@ -143,7 +143,7 @@ def test_padding_changes_no_logit(model, config):
 
 def test_a_run_that_split_speakers_is_not_continued(written):
     path, _ = written(dialogue(["one"], [("a", "b")]))
-    stored = trial("meta_lora_text", text=path, text_digest=digest_of_text(path))
+    stored = trial("meta_lora_text", text=path, text_digest=hash_text_files(path))
     assert stored.identity != trial("meta_lora_text", text=path).identity
     with pytest.raises(BadParameter, match=r"split speakers .* start a new run"):
         stored.build().check()

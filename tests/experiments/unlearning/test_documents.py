@@ -11,8 +11,8 @@ from bandits import load
 from bandits.errors import BadParameter
 from bandits.experiments.unlearning.unlearning_text import UnlearningText
 from bandits.neural.errors import NumericalError
-from bandits.neural.methods.language.predictors import Predictor, questions, small_model
-from bandits.neural.methods.unlearning.deletion import Deletion, Left, initialise_adapters, learn
+from bandits.neural.methods.language.predictors import Predictor, make_inputs_and_targets, small_model
+from bandits.neural.methods.unlearning.deletion import Deletion, UnlearningScores, initialise_adapters, learn
 from bandits.neural.methods.unlearning.documents import forget_documents, windows
 from bandits.neural.methods.unlearning.methods import Method
 from bandits.neural.methods.unlearning.minnorm_og import output_gradients, simplify
@@ -55,7 +55,7 @@ def loud(model):
 
 
 def test_a_model_is_asked_for_every_token():
-    asked, answers = questions(passages(3), MASK)
+    asked, answers = make_inputs_and_targets(passages(3), MASK)
     assert (asked == MASK).sum(1).tolist() == [2] * 12
     assert torch.equal(asked.masked_scatter(asked == MASK, answers), passages(3).repeat_interleave(4, 0))
     model = bert()
@@ -67,7 +67,7 @@ def test_a_model_is_asked_for_every_token():
 def test_what_was_learnt_is_remembered_and_another_adapter_that_never_saw_it_is_at_zero(build, mask):
     model = build()
     nets = Networks(lambda: Predictor(with_lora(model, 8), mask), Noise(0, [0]))
-    groups = (questions(part[None], mask) for part in passages(46).split([8, 8, 30]))
+    groups = (make_inputs_and_targets(part[None], mask) for part in passages(46).split([8, 8, 30]))
     deletion = Deletion(nets, *groups, vocabulary=TOKENS, noise=Noise(1, [0]), training=15, lr=0.03)
     never, learnt = (deletion.after(Method(name, [name], {}, ""), Noise(2, [0]), 1) for name in ("oracle", "nothing"))
     assert learnt.memory > 0.3 > 2 * abs(never.memory)
@@ -75,13 +75,13 @@ def test_what_was_learnt_is_remembered_and_another_adapter_that_never_saw_it_is_
 
 
 def test_to_know_kept_passages_better_is_no_fault():
-    assert Left(torch.tensor(-0.3), torch.tensor(0.4)).distance == pytest.approx(0.5)
-    assert Left(torch.tensor(-0.3), torch.tensor(-0.4)).distance == pytest.approx(0.3)
+    assert UnlearningScores(torch.tensor(-0.3), torch.tensor(0.4)).distance == pytest.approx(0.5)
+    assert UnlearningScores(torch.tensor(-0.3), torch.tensor(-0.4)).distance == pytest.approx(0.3)
 
 
 def test_the_smallest_adapter_answers_as_before_to_first_order():
     nets = Networks(lambda: Predictor(with_lora(gpt2(), 4)), Noise(0, [0], dtype=torch.float64))
-    kept, forgotten = (questions(passages(2, seed)[None]) for seed in (0, 1))
+    kept, forgotten = (make_inputs_and_targets(passages(2, seed)[None]) for seed in (0, 1))
     learnt = learn(
         initialise_adapters(nets, Noise(0, [0], dtype=torch.float64)), kept, Labels(TOKENS), steps=5, lr=0.01
     )
@@ -95,14 +95,14 @@ def test_the_smallest_adapter_answers_as_before_to_first_order():
 def test_an_adapter_forgets_a_document_and_the_model_stays():
     model = with_lora(gpt2(), 4)
     documents = [one.tolist() for one in passages(8).reshape(4, -1)]
-    kept, gone = (questions(windows(some, LENGTH)) for some in (documents[:3], documents[3:]))
+    kept, gone = (make_inputs_and_targets(windows(some, LENGTH)) for some in (documents[:3], documents[3:]))
 
     def losses():
         with torch.no_grad():
             return [float(Labels(TOKENS).loss(Predictor(model)(x), y)) for x, y in (kept, gone)]
 
     nets = Networks(lambda: Predictor(model), Noise(0, [0]))
-    everything = questions(windows(documents, LENGTH)[None])
+    everything = make_inputs_and_targets(windows(documents, LENGTH)[None])
     learn(nets, everything, Labels(TOKENS), steps=20, lr=0.03)
     model.load_state_dict(nets[0].model.state_dict())
     before, base = losses(), {name: w.clone() for name, w in model.named_parameters() if not w.requires_grad}

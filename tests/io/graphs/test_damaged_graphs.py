@@ -9,7 +9,7 @@ from scipy import io, sparse
 
 from bandits import Streams, environment
 from bandits.errors import BadParameter
-from bandits.io.graphs.graph import Nodes, of_matrix
+from bandits.io.graphs.graph import Nodes, from_matrix
 from bandits.io.graphs.read import read_graph
 
 ARMS = Nodes("graph", "arm", limit=100)
@@ -71,7 +71,7 @@ def test_matrix_market_files_are_read_as_scipy_reads_them(layout, symmetry, tmp_
     if symmetry == "symmetric":
         matrix = matrix + matrix.T
     io.mmwrite(tmp_path / "graph.mtx", layout(matrix), symmetry=symmetry)
-    assert read_graph(tmp_path / "graph.mtx", ARMS).edges() == of_matrix(matrix, ARMS).edges()
+    assert read_graph(tmp_path / "graph.mtx", ARMS).edges() == from_matrix(matrix, ARMS).edges()
 
 
 @pytest.mark.parametrize("header", ["", "member,contact,day,month,year\n"])

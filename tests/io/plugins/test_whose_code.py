@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from bandits import registry
-from bandits.io.plugins.trust import signature
+from bandits.io.plugins.trust import sign_plugin
 
 AGENT = """
 import numpy as np
@@ -100,13 +100,13 @@ def test_without_a_state_folder_plug_ins_are_named_each_time(bandits, run, monke
 def test_processes_that_start_at_once_agree_on_a_key(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     with ThreadPoolExecutor(16) as threads:
-        (signed,) = set(threads.map(signature, [__file__] * 64))
+        (signed,) = set(threads.map(sign_plugin, [__file__] * 64))
     assert signed is not None
     folder = tmp_path / "bandits"
     assert [path.name for path in folder.iterdir()] == ["key"]
     assert (folder.stat().st_mode & 0o777, (folder / "key").stat().st_mode & 0o777) == (0o700, 0o600)
     (folder / "key").write_bytes(b"")  # as after a power failure
-    assert signature(__file__) not in (None, signed)
+    assert sign_plugin(__file__) not in (None, signed)
     assert len((folder / "key").read_bytes()) == 32
 
 

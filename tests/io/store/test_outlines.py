@@ -12,7 +12,7 @@ from small_study import EASY, SERIAL
 
 from bandits import Experiment, agent, load
 from bandits.errors import DamagedPart
-from bandits.io.store.parts import encode, identity
+from bandits.io.store.parts import encode, identify_part
 from bandits.io.store.run_folder import RunFolder
 from bandits.runs import start
 from bandits.runs.in_process import play_here
@@ -31,7 +31,7 @@ def whole(tmp_path_factory):
     for facts in load(path).cells:
         rows = load(path).select([facts.agent]).dataset().to_table(["replication", "t", "regret", "reward"])
         shutil.rmtree(path / "log" / f"cell={facts.cell}")
-        folder.write_part(facts.cell, 0, 1400, encode(rows, identity(facts.cell, 0, 1400)))
+        folder.write_part(facts.cell, 0, 1400, encode(rows, identify_part(facts.cell, 0, 1400)))
     return path
 
 

@@ -17,7 +17,7 @@ from hypothesis import strategies as st
 
 from bandits import Experiment, agent, environment, load
 from bandits.errors import RunFolderError
-from bandits.io.store.parts import identity
+from bandits.io.store.parts import identify_part
 from bandits.io.store.run_folder import Part, RunFolder, encode, missing_ranges
 from bandits.io.tables.number_files import read_numbers
 from bandits.runs import resume, start, verify
@@ -134,7 +134,7 @@ def test_a_copy_of_a_part_does_not_count_twice(tmp_path):
 def test_replications_that_two_parts_hold_are_read_once(tmp_path):
     start(EXPERIMENT, tmp_path / "r", Settings("serial"))
     folder, (cell,) = RunFolder.open(tmp_path / "r"), EXPERIMENT.cells()
-    folder.write_part(cell.key, 10, 30, encode(SimulationJob(cell).run(10, 30), identity(cell.key, 10, 30)))
+    folder.write_part(cell.key, 10, 30, encode(SimulationJob(cell).run(10, 30), identify_part(cell.key, 10, 30)))
     start(EXPERIMENT.replace(replications=40), tmp_path / "whole", Settings("serial"))
     assert load(tmp_path / "r").to_pandas().equals(load(tmp_path / "whole").to_pandas())
 

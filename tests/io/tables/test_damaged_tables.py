@@ -83,7 +83,7 @@ def test_a_mutated_file_gives_data_or_one_short_error(tmp_path, kind):
     read(str(path))
     for content in mutate(text.encode(), COUNT):
         path.write_bytes(content)
-        check(files.with_digest, {"data": str(path)})
+        check(files.add_digest, {"data": str(path)})
         check(read, str(path))
 
 

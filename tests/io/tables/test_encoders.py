@@ -42,7 +42,7 @@ def download(tmp_path, monkeypatch):
     monkeypatch.setenv("BANDITS_CACHE", str(tmp_path / "cache"))
     logging = SimpleNamespace(is_progress_bar_enabled=lambda: False, disable_progress_bar=lambda: None)
     library = SimpleNamespace(SentenceTransformer=Short, logging=logging)
-    monkeypatch.setattr(encoders, "import_of_extra", lambda module, extra: library)
+    monkeypatch.setattr(encoders, "import_optional", lambda module, extra: library)
 
     def add(name, content="{}", folder=f"snapshots/{COMMIT}"):
         file = tmp_path / "models--someone--tiny" / folder / name

@@ -9,7 +9,7 @@ import pytest
 from bandits import Streams, environment, failures, predict
 from bandits.errors import BadParameter
 from bandits.io.tables.files import read_table
-from bandits.io.tables.identifiers import without_identifiers
+from bandits.io.tables.identifiers import drop_identifiers
 
 N = 60
 COUNTER = np.arange(1, N + 1)
@@ -43,7 +43,7 @@ def classification(**parameters):
     ],
 )
 def test_a_column_is_left_out_only_if_name_and_values_agree(name, values, kept, noted):
-    features, note = without_identifiers(read_table(with_first(name, values)), [name, "width"])
+    features, note = drop_identifiers(read_table(with_first(name, values)), [name, "width"])
     assert (name in features) == kept
     assert (repr(name) in str(note)) == noted
 

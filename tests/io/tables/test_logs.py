@@ -8,11 +8,11 @@ import json
 import numpy as np
 import pytest
 
-from bandits.io.tables.logs import frame_of_feedback, frame_of_log
+from bandits.io.tables.logs import read_dense_log, tabulate_feedback
 
 
 def read(text: str):
-    result = frame_of_log(text.encode())
+    result = read_dense_log(text.encode())
     assert result is not None
     frame, remarks = result
     return frame.to_dict("list"), remarks
@@ -87,7 +87,7 @@ def test_logs_of_yahoo_have_equal_chances_for_every_article_of_the_pool(user, po
 def test_arrays_of_obp_are_read_without_running_what_a_file_may_hold():
     file, context = io.BytesIO(), np.array([[0.5, 1.0], [1.5, 2.0]])
     np.savez(file, action=[1, 0], reward=[0, 1], pscore=[0.5, 0.25], context=context, position=np.array(None))
-    result = frame_of_log(file.getvalue())
+    result = read_dense_log(file.getvalue())
     assert result[0].to_dict("list") == {
         "action": [1, 0],
         "reward": [0, 1],
@@ -115,11 +115,11 @@ def test_costs_of_0_and_1_are_clicks_the_other_way_round():
     ],
 )
 def test_tables_are_not_taken_for_logs_of_other_programs(text):
-    assert frame_of_log(text.encode()) is None
+    assert read_dense_log(text.encode()) is None
 
 
 def test_positions_of_obp_are_a_column():
     feedback = {"action": [1, 0], "reward": [0, 1], "pscore": [0.5, 0.5], "position": [0, 2], "context": [3.0, 4.0]}
-    assert frame_of_feedback(feedback)[["position", "context 0"]].to_numpy().tolist() == [[0, 3], [2, 4]]
+    assert tabulate_feedback(feedback)[["position", "context 0"]].to_numpy().tolist() == [[0, 3], [2, 4]]
     with pytest.raises(ValueError, match=r"position has the shape \(3,\)"):
-        frame_of_feedback(feedback | {"position": [0, 1, 2]})
+        tabulate_feedback(feedback | {"position": [0, 1, 2]})

@@ -10,9 +10,9 @@ import pandas as pd
 import pytest
 
 from bandits.errors import BadParameter
-from bandits.io.tables.cells import numbers_in, value_of
+from bandits.io.tables.cells import convert_to_float, parse_numbers
 from bandits.io.tables.files import read_table
-from bandits.io.tables.logs import frame_of_log
+from bandits.io.tables.logs import read_dense_log
 from bandits.io.tables.number_files import read_numbers
 from bandits.io.tables.table import Table, as_text
 
@@ -47,9 +47,9 @@ def test_a_number_is_read_in_its_locale():
         decimals, locale = rng.randrange(5), rng.choice(LOCALES)
         value = random_number(rng, decimals)
         cell = rng.choice(["{}", "{} €", "${}", "CHF {}", "{} kg"]).format(spelt(value, decimals, locale))
-        number = numbers_in([cell])[cell]
-        assert value_of(number, locale[1]) == value, cell
-        assert number.unclear or value_of(number, ",") == value_of(number, "."), cell
+        number = parse_numbers([cell])[cell]
+        assert convert_to_float(number, locale[1]) == value, cell
+        assert number.unclear or convert_to_float(number, ",") == convert_to_float(number, "."), cell
 
 
 @pytest.mark.slow
@@ -135,4 +135,4 @@ def test_a_log_is_read_as_written(form):
             rows.append(list(row.values()))
             lines.append(form.format(**row, cost=-reward, arms="\n".join(arms)))
         text = "\n".join(lines).replace("\n", rng.choice(["\n", "\r\n"]))
-        assert frame_of_log(text.encode())[0].to_numpy().tolist() == rows, text
+        assert read_dense_log(text.encode())[0].to_numpy().tolist() == rows, text

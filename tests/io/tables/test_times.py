@@ -5,7 +5,7 @@ import pandas as pd
 import pytest
 
 from bandits.io.tables.table import Table
-from bandits.io.tables.times import clock
+from bandits.io.tables.times import make_cyclic_features
 
 TIMES = ["2026-03-31 14:30", "2026-04-05 00:00", "2026-12-24 23:59"]
 
@@ -57,7 +57,7 @@ def test_a_date_that_may_be_two_is_a_question():
 
 def test_a_clock_has_no_end():
     """Half past eleven at night is as near to midnight as half past twelve."""
-    features = clock(
+    features = make_cyclic_features(
         pd.Series(pd.to_datetime(["2026-03-31 00:00", "2026-03-31 00:30", "2026-03-31 23:30", "2026-03-31 12:00"]))
     )
     assert list(features) == ["hour"]

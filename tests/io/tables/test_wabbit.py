@@ -5,13 +5,13 @@ import random
 
 import pytest
 
-from bandits.io.tables.logs import frame_of_log
+from bandits.io.tables.logs import read_dense_log
 
 SPACES, NAMES = ("user", "account"), ("age", "new", "x")
 
 
 def read(*lines):
-    return frame_of_log("\n".join(lines).encode())
+    return read_dense_log("\n".join(lines).encode())
 
 
 def event(index, cost, context=None, **more):

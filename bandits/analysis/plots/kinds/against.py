@@ -17,11 +17,19 @@ from ...results.families import Families, Point, families
 from ...results.tables import environment_notes
 from ...results.views import LogView
 from ...statistics.crossed import Margins
-from ..bands import at_round, check_band, draw_level, explained, ratios, sample
+from ..bands import check_band, draw_level, format_band_title, read_band_ratios, read_band_values, summarise_values
 from ..heights import limit_height
-from ..panels import Grid, log_axes, moment, need_replications, not_shown, plain_logarithms
-from ..style import current, line_style, marker, plain_text
-from ..theory import ONE, all_bounds, bound_line, bound_name, label_upper_bound, no_ratio, style_upper_bound
+from ..panels import Grid, format_log_ticks, format_omissions, format_round, require_replications, resolve_log_axes
+from ..style import get_style, line_style, marker, plain_text
+from ..theory import (
+    UNIT_RATIO_LABEL,
+    all_bounds,
+    bound_line,
+    bound_name,
+    explain_missing_ratio,
+    label_upper_bound,
+    style_upper_bound,
+)
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -61,7 +69,7 @@ def draw_against(
         NotLogged: The ratio is asked for and no bound is known and positive.
         RunFolderError: No replication is finished yet.
     """
-    log_axes(log, "")
+    resolve_log_axes(log, "")
     check_band(band)
 
     chosen = opened.select(agents, environments)
@@ -71,16 +79,21 @@ def draw_against(
     fixed = [point for point in sweep.points if sweep.kind == "environment" and point.value is None]
     missing = {point.facts.environment: f"{sweep.parameter} does not vary" for point in fixed}
     if ratio:
-        refused = {point.facts.environment: reason for point in points if (reason := no_ratio(point.facts))}
+        refused = {
+            point.facts.environment: reason for point in points if (reason := explain_missing_ratio(point.facts))
+        }
         missing |= refused
         points = [point for point in points if point.facts.environment not in refused]
         if not points:
-            raise NotLogged(f"there is no ratio to draw without a positive lower bound: {not_shown(missing)}")
+            raise NotLogged(f"there is no ratio to draw without a positive lower bound: {format_omissions(missing)}")
 
-    values = {point.facts.cell: sample(chosen, point.facts, band, column, at) for point in points}
-    need_replications(any(map(len, values.values())))
+    values = {point.facts.cell: read_band_values(chosen, point.facts, band, column, at) for point in points}
+    require_replications(any(map(len, values.values())))
     if ratio:
-        values = {point.facts.cell: ratios(chosen, point.facts, band, point.facts.checkpoint(at)) for point in points}
+        values = {
+            point.facts.cell: read_band_ratios(chosen, point.facts, band, point.facts.checkpoint(at))
+            for point in points
+        }
 
     panels = list(dict.fromkeys(p.panel for p in points))
     if len(panels) > MOST_PANELS:
@@ -98,10 +111,10 @@ def draw_against(
 
     cells = [point.facts for point in points if len(values[point.facts.cell])]
     is_neural = cells[0].is_trial
-    when = moment(cells, at) or (" at the last step" if is_neural else " at the horizon")
+    when = format_round(cells, at) or (" at the last step" if is_neural else " at the horizon")
     subject = name_quantities(cells, column)
     if ratio:
-        bounds = [ONE]
+        bounds = [UNIT_RATIO_LABEL]
         subject += " over the asymptotic lower bound"
     x_label = sweep.parameter.rpartition(".")[2]
     if not is_neural and x_label == sweep.parameter:
@@ -119,7 +132,7 @@ def draw_against(
         auto += "x"
     if any(_needs_log_scale(panel.heights()) for panel in drawn.values()):
         auto += "y"
-    log_x, log_y = log_axes(log, auto)
+    log_x, log_y = resolve_log_axes(log, auto)
     for name, panel in grid.panels.items():
         drawn[name].scale(log_x, log_y)
         quantity = name_quantities((point.facts for point in points if point.panel == name), column)
@@ -130,7 +143,7 @@ def draw_against(
 
     title = f"{subject}{when} against {sweep.parameter}"
     sizes = [len(values[facts.cell]) * facts.block for facts in cells]
-    title = explained(title, band, max(sizes), "bars", cells, min(sizes))
+    title = format_band_title(title, band, max(sizes), "bars", cells, min(sizes))
     return grid.finish(title, environment_notes(cells), missing)
 
 
@@ -175,8 +188,8 @@ class _Panel:
                 self.curves[name] = np.sort(self._draw_curve(i, name, curve_points, band))
                 self._draw_upper_bound(i, name, curve_points)
         if self.ratio:
-            self.panel.axhline(1.0, **bound_line(ONE))
-        self.theory = {ONE: 1.0} if self.ratio else self._draw_lower_bounds()
+            self.panel.axhline(1.0, **bound_line(UNIT_RATIO_LABEL))
+        self.theory = {UNIT_RATIO_LABEL: 1.0} if self.ratio else self._draw_lower_bounds()
 
     def heights(self) -> FloatArray:
         """Return the y values of all curves, and the positive y values of the bounds."""
@@ -187,7 +200,7 @@ class _Panel:
         """Set the scales and limits of both axes."""
         if log_y and self.curves and self.heights().max() > 0:
             self.panel.set_yscale("log", nonpositive="mask")
-            plain_logarithms(self.panel.yaxis, *self.panel.get_ylim())
+            format_log_ticks(self.panel.yaxis, *self.panel.get_ylim())
         elif self.curves and self.column == "regret":
             least = 1.2 if self.ratio else 0.0
             limit_height(self.panel, self.curves, self.theory, least=least, upper=self.upper)
@@ -199,10 +212,12 @@ class _Panel:
             return np.array([draw_level(self.panel, self.values[curve_points[0].facts.cell], band, i, name)])
 
         curve_points = sorted(curve_points, key=self.x)
-        bars = np.array([at_round(self.values[point.facts.cell], band) for point in curve_points], dtype=np.float64)
+        bars = np.array(
+            [summarise_values(self.values[point.facts.cell], band) for point in curve_points], dtype=np.float64
+        )
         centres: FloatArray = bars[:, 0]
         error = None if np.isnan(bars[:, 1:]).all() else np.abs(bars[:, 1:].T - centres)
-        options: dict[str, Any] = {"capsize": 2, "elinewidth": 1.0, "markersize": 4, "linewidth": current().line}
+        options: dict[str, Any] = {"capsize": 2, "elinewidth": 1.0, "markersize": 4, "linewidth": get_style().line}
         options |= marker(i) | line_style(i)
         self.panel.errorbar([self.x(p) for p in curve_points], centres, yerr=error, label=plain_text(name), **options)
         return centres

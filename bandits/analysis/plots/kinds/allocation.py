@@ -14,9 +14,9 @@ from ....numerics.arrays import FloatArray, IntArray
 from ....text.numbers import number
 from ...results.cells import CellInfo
 from ...results.log import Log
-from ..bands import OF_SINGLES, at_round, check_band, explained
-from ..panels import Grid, moment, need_replications, not_shown
-from ..style import bar_style, current, plain_text
+from ..bands import QUANTILE_BANDS, check_band, format_band_title, summarise_values
+from ..panels import Grid, format_omissions, format_round, require_replications
+from ..style import bar_style, get_style, plain_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -60,16 +60,16 @@ def draw_allocation(
     check_band(band)
     chosen = opened.select(agents, environments)
     cells = chosen.cells
-    if band in OF_SINGLES and any(facts.block > 1 for facts in cells):
+    if band in QUANTILE_BANDS and any(facts.block > 1 for facts in cells):
         raise BadParameter("a summarised log has no plays of single replications: choose band t")
 
     pulls = {facts.cell: opened.pulls(facts, at) for facts in cells}
-    need_replications(any(map(len, pulls.values())))
+    require_replications(any(map(len, pulls.values())))
     groups = {facts.environment: _group_arms(facts, at) for facts in cells}
     missing = {facts.environment: explain_missing_allocation(facts) for facts in cells if not groups[facts.environment]}
     shown = [name for name, arms in groups.items() if arms]
     if not shown:
-        raise NotLogged(f"there is no allocation to compare with: {not_shown(missing)}")
+        raise NotLogged(f"there is no allocation to compare with: {format_omissions(missing)}")
 
     labels = chosen.agent_labels
     bars = len(labels) + 1
@@ -84,8 +84,8 @@ def draw_allocation(
         _draw_panel(panel, groups[environment], played, labels, chosen.colour_order, band)
         grid.head(environment)
 
-    what = f"plays of suboptimal arms{moment(cells, at, 'by')}"
-    title = explained(what, band, max(len(pulls[facts.cell]) * facts.block for facts in cells), "whiskers")
+    what = f"plays of suboptimal arms{format_round(cells, at, 'by')}"
+    title = format_band_title(what, band, max(len(pulls[facts.cell]) * facts.block for facts in cells), "whiskers")
     return grid.finish(title, missing=missing)
 
 
@@ -146,7 +146,7 @@ def _draw_panel(
     for agent, played in pulls.items():
         i = colours.index(agent)
         agent_positions.append(left + width * (1 + labels.index(agent)))
-        middle, low, high = at_round(_group_plays(played, groups).astype(np.float64), band)
+        middle, low, high = summarise_values(_group_plays(played, groups).astype(np.float64), band)
         agent_means.append(middle)
         agent_errors.append(np.stack([middle - low, high - middle]))
         panel.bar(
@@ -163,7 +163,7 @@ def _draw_panel(
     means = np.concatenate(agent_means)
     errors = np.concatenate(agent_errors, axis=1)
     top = _choose_axis_top(optimal, means, errors[1])
-    if not current().cuts:
+    if not get_style().cuts:
         top = max(top, 1.04 * float((means + np.nan_to_num(errors[1])).max()))
     panel.set_ylim(0, top)
 
@@ -173,7 +173,7 @@ def _draw_panel(
     panel.errorbar(positions[uncut], means[uncut], whiskers, fmt="none", ecolor="black", elinewidth=0.8, capsize=cap)
     _label_cut_bars(panel, np.append(positions, left), np.append(means, optimal), top)
     for x in left[optimal == 0]:
-        panel.text(x, 0, "0", ha="center", va="bottom", fontsize=current().sizes["small"])
+        panel.text(x, 0, "0", ha="center", va="bottom", fontsize=get_style().sizes["small"])
 
     panel.set_xlim(-0.5, len(groups) - 0.5)
     panel.set_xticks(centres, [group.name for group in groups])
@@ -203,5 +203,12 @@ def _label_cut_bars(panel: Axes, positions: FloatArray, heights: FloatArray, top
         if height > top:
             text = number(height, 3)
             panel.text(
-                x, 0.99 * top, text, rotation=90, ha="center", va="top", fontsize=current().sizes["small"] - 1, bbox=box
+                x,
+                0.99 * top,
+                text,
+                rotation=90,
+                ha="center",
+                va="top",
+                fontsize=get_style().sizes["small"] - 1,
+                bbox=box,
             )

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 from ....errors import BadParameter, NotLogged
 from ...results.cells import by_environment
 from ...results.views import LogView
-from ..bands import draw_bands, explained, over_time
-from ..panels import Grid, axis_name, log_axes, need_replications, time_axis
+from ..bands import compute_band, draw_bands, format_band_title
+from ..panels import Grid, axis_name, require_replications, resolve_log_axes, set_time_axis
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 MOST_ARMS = 32  # more curves in a panel cannot be told apart
 
 
-def arms_of(opened: LogView, column: str) -> dict[str, int]:
+def count_logged_arms(opened: LogView, column: str) -> dict[str, int]:
     """Return the number of arms, by cell key, for the cells whose agent logs this column per arm."""
     if column in ("regret", "reward"):
         return {}
@@ -25,8 +25,8 @@ def arms_of(opened: LogView, column: str) -> dict[str, int]:
 
 def draw_arms(opened: LogView, column: str, log: str, band: str) -> Figure:
     """Draw the mean of a column over the rounds: a panel for each cell that has it, and a curve for each arm."""
-    log_t, log_y = log_axes(log, "")
-    n_arms = arms_of(opened, column)
+    log_t, log_y = resolve_log_axes(log, "")
+    n_arms = count_logged_arms(opened, column)
     cells = [facts for facts in opened.cells if facts.cell in n_arms]
     if any(facts.instances for facts in cells):
         raise NotLogged("the arms of different instances have no common mean: choose one with --environment")
@@ -49,13 +49,13 @@ def draw_arms(opened: LogView, column: str, log: str, band: str) -> Figure:
     replications = 0
     for facts, title in zip(cells, titles, strict=True):
         panel = grid.panels[title]
-        bands = {names[arm]: over_time(opened, facts, band, f"{column}[{arm}]") for arm in range(n_arms[facts.cell])}
+        bands = {names[arm]: compute_band(opened, facts, band, f"{column}[{arm}]") for arm in range(n_arms[facts.cell])}
         draw_bands(panel, bands, names)
         replications = max(replications, bands[names[0]].replications)
-        time_axis(panel, facts.checkpoints, log_t)
+        set_time_axis(panel, facts.checkpoints, log_t)
         panel.set(ylabel=axis_name(column, facts, by_agent=True), yscale="log" if log_y else "linear")
         grid.head(title)
 
-    need_replications(replications)
+    require_replications(replications)
     what = f"{column.replace('_', ' ')} of each {noun}"
-    return grid.finish(explained(what, band, replications), [] if several else environments)
+    return grid.finish(format_band_title(what, band, replications), [] if several else environments)

@@ -12,12 +12,12 @@ from ....errors import BadParameter, NotLogged
 from ....numerics.arrays import FloatArray
 from ....text.wording import count
 from ...results.cells import CellInfo, expand_instances
-from ...results.grouping import grouped
+from ...results.grouping import group_by
 from ...results.instances import MANY_DRAWS
 from ...results.log import Log
-from ..panels import Grid, log_axes, moment, need_replications, plain_logarithms, set_symlog_scale
-from ..style import current, line_style, marker, plain_text
-from ..theory import bound_line, stationary
+from ..panels import Grid, format_log_ticks, format_round, require_replications, resolve_log_axes, set_symlog_scale
+from ..style import get_style, line_style, marker, plain_text
+from ..theory import bound_line, is_stationary
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -48,25 +48,25 @@ def draw_constant(
         NotLogged: No instance has a bound C ln T, or a summarised log has not kept single instances.
         RunFolderError: No replication is finished yet.
     """
-    log_axes(log, "")
+    resolve_log_axes(log, "")
     chosen = opened.select(agents, environments)
     panel_names = {
         instance.cell: _name_panel(facts) for facts in chosen.cells for instance in expand_instances([facts])
     }
     instances = expand_instances(chosen.cells)
-    cells = [facts for facts in instances if facts.own_bounds or stationary(facts.bound)]
+    cells = [facts for facts in instances if facts.own_bounds or is_stationary(facts.bound)]
     if not cells:
         raise NotLogged("there is no constant to draw against: no environment of this run has a lower bound C ln T")
 
     points = {facts.cell: _compute_points(chosen, facts, at) for facts in cells}
-    need_replications(any(cloud.size for cloud in points.values()))
-    groups = grouped((facts for facts in cells if points[facts.cell].size), lambda facts: panel_names[facts.cell])
+    require_replications(any(cloud.size for cloud in points.values()))
+    groups = group_by((facts for facts in cells if points[facts.cell].size), lambda facts: panel_names[facts.cell])
     all_points = np.concatenate(list(points.values()), axis=1)
-    log_x, log_y = log_axes(log, "xy" if _needs_log_scale(all_points) else "")
+    log_x, log_y = resolve_log_axes(log, "xy" if _needs_log_scale(all_points) else "")
 
     grid = Grid.of(list(groups), [*chosen.agent_labels, DIAGONAL])
     for name, panel in grid.panels.items():
-        by_agent = grouped(groups[name], lambda facts: facts.agent)
+        by_agent = group_by(groups[name], lambda facts: facts.agent)
         clouds = {
             agent: np.hstack([points[facts.cell] for facts in agent_cells]) for agent, agent_cells in by_agent.items()
         }
@@ -75,7 +75,7 @@ def draw_constant(
 
     unknown = {facts.environment for facts in instances} - {facts.environment for facts in cells}
     notes = [f"Not shown: {count(len(unknown), 'environment')} without such a bound"] if unknown else []
-    title = f"Regret / ln T{moment(cells, at)} against the constant of the lower bound; a point for each instance"
+    title = f"Regret / ln T{format_round(cells, at)} against the constant of the lower bound; a point for each instance"
     return grid.finish(title, notes)
 
 
@@ -84,7 +84,7 @@ def has_many_bounds(opened: Log) -> bool:
     cells = expand_instances(opened.cells)
     if any(facts.own_bounds and facts.block == 1 for facts in cells):
         return True
-    return len({facts.environment for facts in cells if stationary(facts.bound)}) >= MANY_DRAWS
+    return len({facts.environment for facts in cells if is_stationary(facts.bound)}) >= MANY_DRAWS
 
 
 def _name_panel(facts: CellInfo) -> str:
@@ -122,7 +122,7 @@ def _draw_panel(panel: Axes, clouds: dict[str, FloatArray], labels: list[str], l
         "alpha": 0.75,
         "rasterized": x.size > MOST_VECTOR_POINTS,
     }
-    options["markersize"] = current().line * (3.2 if x.size <= 400 else 2.2)
+    options["markersize"] = get_style().line * (3.2 if x.size <= 400 else 2.2)
     for agent, cloud in clouds.items():
         i = labels.index(agent)
         shape = marker(i)["marker"]
@@ -146,6 +146,6 @@ def _scale_axis(panel: Axes, name: str, values: FloatArray, logarithmic: bool) -
     low, high = float(positive.min()) / 1.3, float(positive.max()) * 1.3
     if positive.size == values.size:
         panel.set(**{f"{name}scale": "log", f"{name}lim": (low, high)})
-        plain_logarithms(getattr(panel, f"{name}axis"), low, high)
+        format_log_ticks(getattr(panel, f"{name}axis"), low, high)
     else:
         set_symlog_scale(panel, name, low, high)

@@ -11,8 +11,8 @@ from ....errors import NotLogged
 from ....numerics.arrays import FloatArray
 from ...results.cells import by_environment
 from ...results.log import Band, Log
-from ..bands import BANDS, check_band, draw_bands, explained, over_time, scaled
-from ..panels import Grid, label_2_and_5, log_axes, need_replications
+from ..bands import BANDS, check_band, compute_band, draw_bands, format_band_title, scale_band
+from ..panels import Grid, label_2_and_5, require_replications, resolve_log_axes
 from ..style import plain_text
 
 if TYPE_CHECKING:
@@ -45,13 +45,13 @@ def draw_cost(
         NotLogged: No environment of the run logs the costs of comparators.
         RunFolderError: No replication is finished yet.
     """
-    log_t, log_y = log_axes(log, "xy")
+    log_t, log_y = resolve_log_axes(log, "xy")
     check_band(band)
 
     chosen = opened.select(agents, environments)
-    bands = {facts.cell: over_time(opened, facts, band, "reward") for facts in chosen.cells}
+    bands = {facts.cell: compute_band(opened, facts, band, "reward") for facts in chosen.cells}
     cells = [facts for facts in chosen.cells if bands[facts.cell].replications]
-    need_replications(cells)
+    require_replications(cells)
     cells = [facts for facts in cells if any(opened.logs(facts, column) for column in COMPARATORS)]
     if not cells:
         raise NotLogged("this run has no costs to draw: kind 'cost' needs an environment that tunes a solver")
@@ -66,7 +66,7 @@ def draw_cost(
         middles = list(draw_bands(panel, costs, labels).values())
         for column, (name, dashes) in COMPARATORS.items():
             if opened.logs(panel_cells[0], column):
-                cost = _average_over_rounds(over_time(opened, panel_cells[0], band, column), 1.0)
+                cost = _average_over_rounds(compute_band(opened, panel_cells[0], band, column), 1.0)
                 middles.append(cost.middle)
                 options: dict[str, Any] = {"color": "black", "linestyle": dashes, "linewidth": 1.6}
                 panel.plot(cost.t, cost.middle, label=plain_text(name), **options)
@@ -75,12 +75,12 @@ def draw_cost(
         grid.head(environment)
 
     replications = max(bands[facts.cell].replications for facts in cells)
-    return grid.finish(explained("cost of the first t rounds", band, replications, cells=cells))
+    return grid.finish(format_band_title("cost of the first t rounds", band, replications, cells=cells))
 
 
 def _average_over_rounds(band: Band, sign: float) -> Band:
     """Convert a cumulative band to the mean cost per round."""
-    return scaled(band, sign / band.t)
+    return scale_band(band, sign / band.t)
 
 
 def _scale_axes(panel: Axes, middles: FloatArray, log_t: bool, log_y: bool) -> None:

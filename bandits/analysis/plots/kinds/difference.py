@@ -15,11 +15,11 @@ from ...results.tables import environment_notes
 from ...statistics.comparison import LARGER_IS_BETTER, cost_sign
 from ...statistics.crossed import Margins
 from ...statistics.significance import gaps
-from ..bands import OF_SINGLES, check_band, draw_bands, explained
+from ..bands import QUANTILE_BANDS, check_band, draw_bands, format_band_title
 from ..heights import limit_height
-from ..panels import Grid, log_axes, time_axis
-from ..style import wrapped
-from ..theory import stationary
+from ..panels import Grid, resolve_log_axes, set_time_axis
+from ..style import wrap_text
+from ..theory import is_stationary
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -53,7 +53,7 @@ def draw_difference(
         NotLogged: No environment has two agents.
         RunFolderError: No replication is finished by two agents.
     """
-    log_axes(log, "", {"y": "differences have both signs"})
+    resolve_log_axes(log, "", {"y": "differences have both signs"})
     check_band(band)
     all_agents = opened.select(None, environments)
     column = all_agents.column(column)
@@ -88,7 +88,7 @@ def draw_difference(
     if not reference:
         notes.append(f"Reference: the agent of {most_or_least} mean {quantity} at the end")
     notes += environment_notes(list(references.values()))
-    title = explained(f"paired difference of {quantity}", band, replications, cells=references.values())
+    title = format_band_title(f"paired difference of {quantity}", band, replications, cells=references.values())
     return grid.finish(title, notes, missing)
 
 
@@ -123,7 +123,7 @@ def _compute_difference_band(opened: Log, facts: CellInfo, other: CellInfo, kind
             f"{facts.agent} and {other.agent} were played with different seeds, so their replications are not paired. "
             "Run both with the same seed"
         )
-    if facts.block > 1 and kind in OF_SINGLES:
+    if facts.block > 1 and kind in QUANTILE_BANDS:
         raise BadParameter("a summarised log has no differences of single replications: choose band t")
     one_log = opened.replays_log(facts, column) and opened.replays_log(other, column)
     if one_log and kind == "median":
@@ -155,10 +155,10 @@ def _compute_difference_band(opened: Log, facts: CellInfo, other: CellInfo, kind
 def _draw_panel(panel: Axes, other: CellInfo, bands: dict[str, Band], labels: list[str], log: str, column: str) -> None:
     panel.axhline(0.0, color="black", linewidth=0.9)
     shown = draw_bands(panel, bands, labels)
-    log_t, _ = log_axes(log, "x" if stationary(other.bound) else "")
-    time_axis(panel, other.checkpoints, log_t)
+    log_t, _ = resolve_log_axes(log, "x" if is_stationary(other.bound) else "")
+    set_time_axis(panel, other.checkpoints, log_t)
     panel.set_ylabel(
-        wrapped(f"{column.replace('_', ' ')} minus that of {other.agent}", 40)
+        wrap_text(f"{column.replace('_', ' ')} minus that of {other.agent}", 40)
         + f"\n{_DIRECTION_LABELS[column in LARGER_IS_BETTER]}"
     )
 

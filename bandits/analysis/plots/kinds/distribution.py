@@ -13,10 +13,18 @@ from ...results.cells import CellInfo, by_environment, name_units
 from ...results.log import Log
 from ...results.tables import environment_notes
 from ...statistics.comparison import cost_sign
-from ..bands import at_round, check_band
-from ..panels import Grid, axis_name, default_columns, log_axes, moment, need_replications, plain_logarithms
-from ..style import current, line_style, wrapped
-from ..theory import all_bounds, bound_line, bound_name, constants
+from ..bands import check_band, summarise_values
+from ..panels import (
+    Grid,
+    axis_name,
+    default_columns,
+    format_log_ticks,
+    format_round,
+    require_replications,
+    resolve_log_axes,
+)
+from ..style import get_style, line_style, wrap_text
+from ..theory import all_bounds, bound_line, bound_name, format_constants
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -57,7 +65,7 @@ def draw_distribution(
         BadParameter: The round was not recorded, or ``log`` or ``band`` is wrong or has no meaning here.
         RunFolderError: No replication is finished yet.
     """
-    log_axes(log, "", {"y": "its rows are agents"})
+    resolve_log_axes(log, "", {"y": "its rows are agents"})
     check_band(band)
     if band not in _BAND:
         raise BadParameter(
@@ -70,8 +78,8 @@ def draw_distribution(
     column = chosen.column(column)
     values = {facts.cell: opened.singles(facts, column, facts.checkpoint(at))[1] for facts in cells}
     cells = [facts for facts in cells if len(values[facts.cell])]
-    need_replications(cells)
-    means = {f.cell: at_round(opened.margins(f, column, f.checkpoint(at)), band) for f in cells}
+    require_replications(cells)
+    means = {f.cell: summarise_values(opened.margins(f, column, f.checkpoint(at)), band) for f in cells}
 
     labels = chosen.colour_order
     groups = by_environment(cells)
@@ -80,7 +88,7 @@ def draw_distribution(
     columns = min(default_columns(len(groups)), 3)
     size = ({1: 7.2, 2: 6.2, 3: 5.2}[columns], 0.9 + 0.36 * rows)
     grid = Grid.of(list(groups), [*_MARKS, _BAND[band], *bounds], columns, size)
-    log_x, _ = log_axes(log, "x" if _wide(cells, values) else "")
+    log_x, _ = resolve_log_axes(log, "x" if _needs_log_scale(cells, values) else "")
     if log_x and (nonpositive := [facts.agent for facts in cells if values[facts.cell].min() <= 0]):
         raise BadParameter(
             f"log x: {nonpositive[0]} has replications without positive {column}; choose others with --agents"
@@ -92,17 +100,17 @@ def draw_distribution(
         panel_cells = sorted(groups[environment], key=lambda facts: sign * float(values[facts.cell].mean()))
         _draw_panel(panel, panel_cells, values, means, labels, log_x, band, at, BINS[columns], column)
         panel.set_xlabel(axis_name(column, panel_cells[0], by_agent=by_agent))
-        grid.head(environment, constants(all_bounds(panel_cells[0], column)[:1]), 0.65)
+        grid.head(environment, format_constants(all_bounds(panel_cells[0], column)[:1]), 0.65)
 
     sample_size = max(len(values[facts.cell]) * facts.block for facts in cells)
-    what = column.replace("_", " ").capitalize() + moment(cells, at)
+    what = column.replace("_", " ").capitalize() + format_round(cells, at)
     replications = name_units(cells, sample_size)
     if sample_size > 1:
         replications = f"each of {replications}"
     return grid.finish(f"{what} of {replications}", environment_notes(cells))
 
 
-def _wide(cells: list[CellInfo], values: dict[str, FloatArray]) -> bool:
+def _needs_log_scale(cells: list[CellInfo], values: dict[str, FloatArray]) -> bool:
     """Return whether all values are positive, and the medians on some environment differ by a factor of `WIDE`."""
     if any(values[facts.cell].min() <= 0 for facts in cells):
         return False
@@ -143,10 +151,10 @@ def _draw_panel(
 
     if log_x:
         panel.set_xscale("log")
-        plain_logarithms(panel.xaxis, low, high)
+        format_log_ticks(panel.xaxis, low, high)
     panel.set_xlim(low, high)
     panel.set_ylim(len(cells) - 0.6, -0.62)
-    panel.set_yticks(range(len(cells)), [wrapped(facts.agent, 34) for facts in cells])
+    panel.set_yticks(range(len(cells)), [wrap_text(facts.agent, 34) for facts in cells])
     panel.tick_params(axis="y", length=0)
     panel.grid(axis="y", visible=False)
     panel.spines["left"].set_visible(False)
@@ -169,7 +177,7 @@ def _draw_row(
 ) -> None:
     """Draw quantile ranges as lines of three widths, the median as a tick, and the mean with its interval below."""
     ends = np.quantile(values, (0.0, 0.05, 0.25, 0.5, 0.75, 0.95, 1.0))
-    thick = current().line / 1.6
+    thick = get_style().line / 1.6
     first = row == 0
     for name, i, width in zip(_MARKS, (0, 1, 2), (0.7, 2.0, 5.5), strict=False):
         panel.plot(

@@ -14,11 +14,11 @@ from ....numerics.arrays import BoolArray, FloatArray, IntArray
 from ....numerics.streams import Streams
 from ....simulation.specs import Spec
 from ....text.numbers import number
-from ....text.wording import count, shortened
+from ....text.wording import count, shorten_text
 from ...results.cells import CellInfo, by_environment
 from ...results.log import Log
-from ..panels import Grid, moment, need_replications, not_shown
-from ..style import bar_style, current, plain_text
+from ..panels import Grid, format_omissions, format_round, require_replications
+from ..style import bar_style, get_style, plain_text
 from .allocation import BOUND, explain_missing_allocation
 
 if TYPE_CHECKING:
@@ -70,7 +70,7 @@ def draw_graph(
     """
     chosen = opened.select(agents, environments)
     pulls = {facts.cell: opened.pulls(facts, at) for facts in chosen.cells}
-    need_replications(any(map(len, pulls.values())))
+    require_replications(any(map(len, pulls.values())))
 
     several = len(by_environment(chosen.cells)) > 1
     missing = {}
@@ -81,7 +81,7 @@ def draw_graph(
         if first.bound is None or first.bound.allocation is None:
             missing[environment] = explain_missing_allocation(first)
             continue
-        if (graph := _feedback_graph(first)) is None:
+        if (graph := _rebuild_feedback_graph(first)) is None:
             missing[environment] = "it has no feedback graph, or is not registered here"
             continue
 
@@ -105,7 +105,7 @@ def draw_graph(
                 title += f" on {environment}"
             panels[title] = drawing, values[drawing.arms], max_plays, colour
     if not panels:
-        raise NotLogged(f"there is no feedback graph with an allocation to draw: {not_shown(missing)}")
+        raise NotLogged(f"there is no feedback graph with an allocation to draw: {format_omissions(missing)}")
 
     grid = Grid.of(list(panels), [_BEST], min(3, len(chosen.agent_labels) + 1), _PANEL)
     for title, panel in grid.panels.items():
@@ -114,11 +114,11 @@ def draw_graph(
 
     replications = max(len(pulls[facts.cell]) * facts.block for facts in chosen.cells)
     where = "the feedback graph" if several else chosen.cells[0].environment
-    what = f"plays of suboptimal arms{moment(chosen.cells, at, 'by')}, as areas on {where}"
+    what = f"plays of suboptimal arms{format_round(chosen.cells, at, 'by')}, as areas on {where}"
     return grid.finish(f"{what}; mean of {count(replications, 'replication')}", notes, missing)
 
 
-def _feedback_graph(facts: CellInfo) -> FeedbackGraph | None:
+def _rebuild_feedback_graph(facts: CellInfo) -> FeedbackGraph | None:
     """Rebuild the environment of a cell from its stored parameters, and return its feedback graph."""
     try:
         environment = Spec("environment", facts.environment_name, facts.environment_parameters).build(Streams(0, 2))
@@ -150,7 +150,7 @@ def _lay_out_graph(graph: FeedbackGraph, facts: CellInfo, best: BoolArray, plays
     position = (position - position.min(axis=0)) / np.maximum(np.ptp(position, axis=0), 1e-9)
 
     names = facts.environment_parameters.get("arm_names")
-    labels = [shortened(names[arm], 20) if names else str(arm) for arm in arms]
+    labels = [shorten_text(names[arm], 20) if names else str(arm) for arm in arms]
     return _Drawing(arms, labels, best[arms], position, edges)
 
 
@@ -179,7 +179,7 @@ def _name_nodes(panel: Axes, drawing: _Drawing, nodes: list[int], plays: FloatAr
     """Write name and plays above each of these nodes, or below it if an earlier name is in the way."""
     box = {"facecolor": "white", "edgecolor": "none", "alpha": 0.7, "pad": 0.6}
     points = 72 * np.array(_PANEL) / 1.3  # approximate size of the unit square
-    size = current().sizes["small"]
+    size = get_style().sizes["small"]
     placed: list[tuple[FloatArray, float]] = []  # centre and half the width of each name, in points
     for node in nodes:
         text = drawing.names[node] if drawing.best[node] else f"{drawing.names[node]}: {number(plays[node], 3)}"

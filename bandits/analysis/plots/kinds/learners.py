@@ -12,9 +12,9 @@ from ....numerics.arrays import FloatArray
 from ....text.wording import count
 from ...results.cells import CellInfo, by_environment, expand_instances
 from ...results.log import Log
-from ..bands import at_round, check_band, explained
-from ..panels import Grid, log_axes, moment, need_replications, time_axis
-from ..style import current, line_style, marker, plain_text
+from ..bands import check_band, format_band_title, summarise_values
+from ..panels import Grid, format_round, require_replications, resolve_log_axes, set_time_axis
+from ..style import get_style, line_style, marker, plain_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -43,14 +43,14 @@ def draw_learners(
         NotLogged: The run did not log each learner separately.
         RunFolderError: No replication is finished yet.
     """
-    _, log_y = log_axes(log, "", {"x": "it lists the learners"})
+    _, log_y = resolve_log_axes(log, "", {"x": "it lists the learners"})
     check_band(band)
 
     chosen = opened.select(agents, environments)
     cells = _select_per_learner_cells(chosen, "learners")
     values = {facts.cell: _read_learner_regret(chosen, facts, at) for facts in cells}
     replications = max(map(len, values.values()))
-    need_replications(replications)
+    require_replications(replications)
 
     labels = chosen.colour_order
     groups = by_environment(cells)
@@ -66,7 +66,9 @@ def draw_learners(
         if not log_y:
             panel.set_ylim(bottom=0)
         grid.head(environment)
-    return grid.finish(explained(f"regret of each learner{moment(cells, at)}", band, replications, "bars"))
+    return grid.finish(
+        format_band_title(f"regret of each learner{format_round(cells, at)}", band, replications, "bars")
+    )
 
 
 def draw_learner_curves(
@@ -85,12 +87,12 @@ def draw_learner_curves(
         NotLogged: The run did not log each learner separately.
         RunFolderError: No replication is finished yet.
     """
-    log_t, log_y = log_axes(log, "")
+    log_t, log_y = resolve_log_axes(log, "")
     chosen = opened.select(agents, environments)
     cells = _select_per_learner_cells(chosen, "learner_curves")
     regret = {facts.cell: _read_learner_curves(chosen, facts) for facts in cells}
     cells = [facts for facts in cells if len(regret[facts.cell])]
-    need_replications(cells)
+    require_replications(cells)
 
     groups = by_environment(cells)
     if len(groups) == 1:
@@ -101,7 +103,7 @@ def draw_learner_curves(
         notes = []
     n_bandits = 1 + max(max(facts.assignment, default=0) for facts in cells)
     names = [f"bandit {m}" for m in range(n_bandits)]
-    if not 1 < n_bandits <= len(current().colours):  # a legend would tell nothing apart
+    if not 1 < n_bandits <= len(get_style().colours):  # a legend would tell nothing apart
         names = []
 
     grid = Grid.of(list(titles.values()), names)
@@ -109,7 +111,7 @@ def draw_learner_curves(
         panels = [grid.panels[titles[facts.cell]] for facts in group]
         for facts, panel in zip(group, panels, strict=True):
             _draw_curves(panel, facts, regret[facts.cell].mean(axis=0))
-            time_axis(panel, facts.checkpoints, log_t)
+            set_time_axis(panel, facts.checkpoints, log_t)
             panel.set(ylabel="regret of a learner", yscale="log" if log_y else "linear")
             grid.head(titles[facts.cell])
         limits = np.array([panel.get_ylim() for panel in panels])
@@ -164,9 +166,9 @@ def _set_learner_axis(panel: Axes, facts: CellInfo) -> FloatArray:
     learner_names = facts.environment_parameters.get("learner_names")
     if learner_names:
         ticks = [plain_text(learner_names[i]) for i in named]
-        panel.set_xticks(x[named], ticks, fontsize=current().sizes["small"], rotation=90)
+        panel.set_xticks(x[named], ticks, fontsize=get_style().sizes["small"], rotation=90)
     else:
-        panel.set_xticks(x[named], named.tolist(), fontsize=current().sizes["small"])
+        panel.set_xticks(x[named], named.tolist(), fontsize=get_style().sizes["small"])
     panel.set(xlim=(-0.5, x.size - 0.5), xlabel="learner")
     panel.grid(axis="x", visible=False)
 
@@ -181,14 +183,14 @@ def _set_learner_axis(panel: Axes, facts: CellInfo) -> FloatArray:
         else:  # no room for the word at every tick
             names = [str(m) for m in named]
             top_axis.set_xlabel("bandit")
-        top_axis.set_xticks([x[bandit == m].mean() for m in named], names, fontsize=current().sizes["note"])
+        top_axis.set_xticks([x[bandit == m].mean() for m in named], names, fontsize=get_style().sizes["note"])
         top_axis.tick_params(length=0)
         top_axis.spines["top"].set_visible(False)
     return x
 
 
 def _draw_points(panel: Axes, x: FloatArray, regret: FloatArray, band: str, i: int, agent: str) -> None:
-    middle, low, high = at_round(regret, band)
+    middle, low, high = summarise_values(regret, band)
     error = None if np.isnan(low).all() else np.abs([middle - low, high - middle])
     options: dict[str, Any] = (
         {"markersize": 4} | marker(i) | {"color": line_style(i)["color"], "linestyle": "none", "elinewidth": 1.0}

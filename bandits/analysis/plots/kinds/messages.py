@@ -11,14 +11,14 @@ import numpy as np
 from ....errors import NotLogged
 from ....text.labels import as_call
 from ...results.cells import CellInfo, by_environment, varied
-from ...results.families import shown_value
-from ...results.grouping import grouped
+from ...results.families import format_value
+from ...results.grouping import group_by
 from ...results.log import Log
-from ...results.summaries import why_uncounted
+from ...results.summaries import explain_uncounted_messages
 from ...statistics.crossed import Margins
-from ..bands import at_round, check_band, draw_level, explained, sample
-from ..panels import Grid, log_axes, moment, need_replications, set_symlog_scale
-from ..style import current, line_style, marker, plain_text
+from ..bands import check_band, draw_level, format_band_title, read_band_values, summarise_values
+from ..panels import Grid, format_round, require_replications, resolve_log_axes, set_symlog_scale
+from ..style import get_style, line_style, marker, plain_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -76,7 +76,7 @@ def _draw_communication(
     at: int | None,
 ) -> Figure:
     """Draw group regret against a log column that counts communication."""
-    log_x, log_y = log_axes(log, "x")
+    log_x, log_y = resolve_log_axes(log, "x")
     check_band(band)
     chosen = opened.select(agents, environments)
     cells = [facts for facts in chosen.cells if facts.n_learners is not None]
@@ -85,10 +85,10 @@ def _draw_communication(
         raise NotLogged(f"this run has no {cost} to draw: kind '{cost}' needs a multi-agent environment")
 
     messages = {facts.cell: opened.evidence(facts, cost, facts.checkpoint(at))[1] for facts in cells}
-    regret = {facts.cell: sample(opened, facts, band, "regret", at) for facts in cells}
-    uncounted = {facts.cell: why_uncounted(facts, messages[facts.cell]) for facts in cells}
+    regret = {facts.cell: read_band_values(opened, facts, band, "regret", at) for facts in cells}
+    uncounted = {facts.cell: explain_uncounted_messages(facts, messages[facts.cell]) for facts in cells}
     cells = [facts for facts in cells if len(regret[facts.cell])]
-    need_replications(cells)
+    require_replications(cells)
     sent = {facts.cell: float(messages[facts.cell].mean()) for facts in cells if not uncounted[facts.cell]}
 
     series = {name: _group_into_series(group, uncounted) for name, group in by_environment(cells).items()}
@@ -112,9 +112,11 @@ def _draw_communication(
 
     replications = max(len(regret[facts.cell]) * facts.block for facts in cells)
     notes = []
-    if not current().titled:
+    if not get_style().titled:
         notes = list(dict.fromkeys(f"{f.agent} is a line ({uncounted[f.cell]})" for f in cells if uncounted[f.cell]))
-    return grid.finish(explained(f"regret{moment(cells, at)} against {cost}", band, replications, "bars", cells), notes)
+    return grid.finish(
+        format_band_title(f"regret{format_round(cells, at)} against {cost}", band, replications, "bars", cells), notes
+    )
 
 
 class _Series(NamedTuple):
@@ -128,17 +130,17 @@ class _Series(NamedTuple):
 def _group_into_series(cells: Sequence[CellInfo], uncounted: Mapping[str, str | None]) -> list[_Series]:
     """Return the legend entries of one environment."""
     series = []
-    for (title, _), agent_cells in grouped(cells, lambda f: (f.agent.partition("(")[0].strip(), f.agent_name)).items():
+    for (title, _), agent_cells in group_by(cells, lambda f: (f.agent.partition("(")[0].strip(), f.agent_name)).items():
         parameter = _find_swept_parameter(agent_cells)
         if parameter is None or any(uncounted[facts.cell] for facts in agent_cells):
             for facts in agent_cells:
                 reason = uncounted[facts.cell]
-                explains = reason and current().titled  # in print, the caption gives the reason
+                explains = reason and get_style().titled  # in print, the caption gives the reason
                 series.append(_Series(f"{facts.agent} ({reason})" if explains else facts.agent, [facts]))
             continue
 
         others = [name.removeprefix("agent.") for name in varied(agent_cells) if name != f"agent.{parameter}"]
-        curves = grouped(agent_cells, partial(_format_settings, others))
+        curves = group_by(agent_cells, partial(_format_settings, others))
         if len(curves) == len(agent_cells):  # a joint sweep: the other parameters change with this one
             curves = {(): agent_cells}
         for settings, group in curves.items():
@@ -150,7 +152,7 @@ def _group_into_series(cells: Sequence[CellInfo], uncounted: Mapping[str, str | 
 
 
 def _format_settings(names: Sequence[str], facts: CellInfo) -> tuple[str, ...]:
-    return tuple(f"{name}={shown_value(facts.agent_parameters.get(name))}" for name in names)
+    return tuple(f"{name}={format_value(facts.agent_parameters.get(name))}" for name in names)
 
 
 def _find_swept_parameter(agent_cells: Sequence[CellInfo]) -> str | None:
@@ -168,12 +170,14 @@ def _draw_series(
 ) -> None:
     """Draw one agent as a point with an error bar, or a sweep as a curve with the parameter's value at both ends."""
     x = [sent[facts.cell] for facts in series.cells]
-    middle, low, high = np.array([at_round(regret[facts.cell], band) for facts in series.cells], dtype=np.float64).T
+    middle, low, high = np.array(
+        [summarise_values(regret[facts.cell], band) for facts in series.cells], dtype=np.float64
+    ).T
     error = None if np.isnan(low).all() else np.abs([middle - low, high - middle])
     options: dict[str, Any] = {"markersize": 6, "capsize": 3} | marker(i) | line_style(i) | {"linestyle": "none"}
     if len(x) > 1:
-        options |= line_style(i) | {"linewidth": current().line, "capsize": 2, "elinewidth": 0.6 * current().line}
-        text = {"fontsize": current().sizes["small"], "color": options["color"], "textcoords": "offset points"}
+        options |= line_style(i) | {"linewidth": get_style().line, "capsize": 2, "elinewidth": 0.6 * get_style().line}
+        text = {"fontsize": get_style().sizes["small"], "color": options["color"], "textcoords": "offset points"}
         for end in (0, -1):
             panel.annotate(f"{series.values[end]:g}", (x[end], middle[end]), xytext=(3, 5), **text)
     panel.errorbar(x, middle, yerr=error, label=plain_text(series.label), **options)

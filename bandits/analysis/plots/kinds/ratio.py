@@ -11,10 +11,18 @@ import numpy as np
 from ....errors import BadParameter, NotLogged
 from ...results.cells import CellInfo, by_environment
 from ...results.log import Band, Log
-from ..bands import at_round, check_band, draw_bands, explained, over_time, ratios, scaled
+from ..bands import (
+    check_band,
+    compute_band,
+    draw_bands,
+    format_band_title,
+    read_band_ratios,
+    scale_band,
+    summarise_values,
+)
 from ..heights import limit_height
-from ..panels import Grid, log_axes, need_replications, not_shown, time_axis
-from ..theory import ONE, bound_line, no_ratio
+from ..panels import Grid, format_omissions, require_replications, resolve_log_axes, set_time_axis
+from ..theory import UNIT_RATIO_LABEL, bound_line, explain_missing_ratio
 from .against import draw_against
 
 if TYPE_CHECKING:
@@ -50,7 +58,7 @@ def draw_ratio(
         )
     if at is not None:
         raise BadParameter("at needs against: without it, the figure shows the ratio at all rounds")
-    log_t, log_y = log_axes(log, "x")
+    log_t, log_y = resolve_log_axes(log, "x")
     check_band(band)
 
     chosen = opened.select(agents, environments)
@@ -58,18 +66,18 @@ def draw_ratio(
     bands: dict[str, Band] = {}
     missing: dict[str, str] = {}
     for facts in cells:
-        if reason := no_ratio(facts):
+        if reason := explain_missing_ratio(facts):
             missing[facts.environment] = reason
         elif (curve := _compute_ratio_band(opened, facts, band)).replications:
             bands[facts.cell] = curve
     if missing and not bands:
-        raise NotLogged(f"there is no ratio to draw without a positive lower bound: {not_shown(missing)}")
-    need_replications(bands)
+        raise NotLogged(f"there is no ratio to draw without a positive lower bound: {format_omissions(missing)}")
+    require_replications(bands)
 
     drawn = [facts for facts in cells if facts.cell in bands]
     labels = chosen.colour_order
     groups = by_environment(drawn)
-    grid = Grid.of(list(groups), [*chosen.agent_labels, ONE])
+    grid = Grid.of(list(groups), [*chosen.agent_labels, UNIT_RATIO_LABEL])
     for environment, panel_cells in groups.items():
         panel = grid.panels[environment]
         _draw_panel(panel, {facts.agent: bands[facts.cell] for facts in panel_cells}, labels, log_t, log_y)
@@ -79,7 +87,7 @@ def draw_ratio(
         grid.head(environment, "" if np.isnan(bound.constant) else f"{name} = {bound.constant:.4g}")
 
     replications = max(curve.replications for curve in bands.values())
-    title = explained("regret over the asymptotic lower bound", band, replications, cells=drawn)
+    title = format_band_title("regret over the asymptotic lower bound", band, replications, cells=drawn)
     return grid.finish(title, missing=missing)
 
 
@@ -88,19 +96,19 @@ def _compute_ratio_band(opened: Log, facts: CellInfo, kind: str) -> Band:
     late = facts.checkpoints >= min(10, facts.horizon)
     assert facts.bound is not None
     if facts.bound_varies:
-        values = ratios(opened, facts, kind).apply(lambda ratio: ratio[:, late])
-        return Band(facts.checkpoints[late], *at_round(values, kind), "t", 0.95, len(values) * facts.block)
+        values = read_band_ratios(opened, facts, kind).apply(lambda ratio: ratio[:, late])
+        return Band(facts.checkpoints[late], *summarise_values(values, kind), "t", 0.95, len(values) * facts.block)
 
-    band = over_time(opened, facts, kind, "regret")
+    band = compute_band(opened, facts, kind, "regret")
     cut = replace(band, t=band.t[late], middle=band.middle[late], low=band.low[late], high=band.high[late])
     with np.errstate(divide="ignore", invalid="ignore"):
-        return scaled(cut, 1.0 / facts.bound.at(cut.t))
+        return scale_band(cut, 1.0 / facts.bound.at(cut.t))
 
 
 def _draw_panel(panel: Axes, bands: dict[str, Band], labels: list[str], log_t: bool, log_y: bool) -> None:
     shown = draw_bands(panel, bands, labels)
-    panel.axhline(1.0, **bound_line(ONE))
-    time_axis(panel, max((band.t for band in bands.values()), key=lambda rounds: rounds[-1]), log_t)
+    panel.axhline(1.0, **bound_line(UNIT_RATIO_LABEL))
+    set_time_axis(panel, max((band.t for band in bands.values()), key=lambda rounds: rounds[-1]), log_t)
     panel.set_ylabel("regret / bound")
     if log_y:
         panel.set_yscale("log")

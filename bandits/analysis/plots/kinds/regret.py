@@ -12,13 +12,21 @@ from ...results.cells import CellInfo, by_environment, name_quantities
 from ...results.log import Band
 from ...results.tables import environment_notes
 from ...results.views import LogView
-from ..bands import check_band, draw_bands, explained, over_time
+from ..bands import check_band, compute_band, draw_bands, format_band_title
 from ..heights import limit_height
-from ..panels import Grid, axis_name, log_axes, need_replications, time_axis
-from ..theory import all_bounds, bound_line, bound_name, constants, label_upper_bound, stationary, style_upper_bound
+from ..panels import Grid, axis_name, require_replications, resolve_log_axes, set_time_axis
+from ..theory import (
+    all_bounds,
+    bound_line,
+    bound_name,
+    format_constants,
+    is_stationary,
+    label_upper_bound,
+    style_upper_bound,
+)
 from ..trials.axes import clip_to_unit_interval
 from .against import draw_against
-from .arms import arms_of, draw_arms
+from .arms import count_logged_arms, draw_arms
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -55,18 +63,18 @@ def draw_regret(
         )
     if at is not None:
         raise BadParameter("at needs against: without it, the figure shows whole curves")
-    log_axes(log, "")
+    resolve_log_axes(log, "")
     check_band(band)
 
     chosen = opened.select(agents, environments)
     cells = chosen.cells
     column = chosen.column(column)
-    if arms_of(chosen, column):
+    if count_logged_arms(chosen, column):
         return draw_arms(chosen, column, log, band)
 
-    bands = {facts.cell: over_time(opened, facts, band, column) for facts in cells}
+    bands = {facts.cell: compute_band(opened, facts, band, column) for facts in cells}
     sizes = [curve.replications for curve in bands.values() if curve.replications]
-    need_replications(sizes)
+    require_replications(sizes)
     labels = chosen.colour_order
     bounds = [bound_name(bound, k) for facts in cells for k, bound in enumerate(all_bounds(facts, column))]
     bounds += [label_upper_bound(facts.agent) for facts in _select_upper_bounded(cells, column)]
@@ -79,12 +87,14 @@ def draw_regret(
         panel.set_ylabel(axis_name(column, panel_cells[0], by_agent=by_agent))
         _draw_panel(panel, panel_cells, bands, labels, log, column)
         if not panel_cells[0].is_trial or environment != panel_cells[0].name_quantity(column):
-            grid.head(environment, constants(all_bounds(panel_cells[0], column)))
+            grid.head(environment, format_constants(all_bounds(panel_cells[0], column)))
 
     quantity = name_quantities(cells, column)
     if column == "optimal":
         quantity = "share of optimal actions"
-    return grid.finish(explained(quantity, band, max(sizes), cells=cells, fewest=min(sizes)), environment_notes(cells))
+    return grid.finish(
+        format_band_title(quantity, band, max(sizes), cells=cells, fewest=min(sizes)), environment_notes(cells)
+    )
 
 
 def _select_upper_bounded(cells: Sequence[CellInfo], column: str) -> list[CellInfo]:
@@ -114,10 +124,10 @@ def _draw_panel(
         bottom = None if "y" in log else 0
         panel.set(ylabel="% optimal action", ylim=(bottom, 1.02))
         panel.yaxis.set_major_formatter(lambda share, _: f"{100 * share:g}")
-    grows_like_log = column == "regret" and stationary(cells[0].bound)
-    log_t, log_y = log_axes(log, "x" if grows_like_log else "")
+    grows_like_log = column == "regret" and is_stationary(cells[0].bound)
+    log_t, log_y = resolve_log_axes(log, "x" if grows_like_log else "")
     rounds = np.unique(np.concatenate([bands[facts.cell].t for facts in cells]))
-    time_axis(panel, rounds[rounds > 0] if log_t else rounds, log_t)
+    set_time_axis(panel, rounds[rounds > 0] if log_t else rounds, log_t)
     if log_y and any((middle > 0).any() for middle in shown.values()):
         panel.set_yscale("log", nonpositive="mask")
     elif shown and column == "regret":

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 from ....errors import NotLogged
 from ...results.cells import by_environment
 from ...results.log import Log
-from ..bands import check_band, draw_bands, explained, over_time, scaled
-from ..panels import Grid, log_axes, need_replications, time_axis
+from ..bands import check_band, compute_band, draw_bands, format_band_title, scale_band
+from ..panels import Grid, require_replications, resolve_log_axes, set_time_axis
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -32,7 +32,7 @@ def draw_spreading(
         NotLogged: No agent in a multi-agent environment logged which arms its learners hold.
         RunFolderError: No replication is finished yet.
     """
-    log_t, _ = log_axes(log, "x", {"y": "shares begin at 0"})
+    log_t, _ = resolve_log_axes(log, "x", {"y": "shares begin at 0"})
     check_band(band)
 
     chosen = opened.select(agents, environments)
@@ -40,20 +40,20 @@ def draw_spreading(
     if not cells:
         raise NotLogged("this run has a single learner: kind 'spreading' needs a multi-agent environment")
     cells = [facts for facts in cells if opened.logs(facts, "holders")]
-    bands = {facts.cell: over_time(opened, facts, band, "holders") for facts in cells}
+    bands = {facts.cell: compute_band(opened, facts, band, "holders") for facts in cells}
     cells = [facts for facts in cells if bands[facts.cell].replications]
-    need_replications(cells)
+    require_replications(cells)
 
     labels = chosen.colour_order
     grid = Grid.of(list(by_environment(cells)), chosen.agent_labels)
     for environment, panel_cells in by_environment(cells).items():
         panel = grid.panels[environment]
-        shares = {facts.agent: scaled(bands[facts.cell], 1 / (facts.n_learners or 1)) for facts in panel_cells}
+        shares = {facts.agent: scale_band(bands[facts.cell], 1 / (facts.n_learners or 1)) for facts in panel_cells}
         draw_bands(panel, shares, labels)
-        time_axis(panel, panel_cells[-1].checkpoints, log_t)
+        set_time_axis(panel, panel_cells[-1].checkpoints, log_t)
         panel.set(ylim=(0, 1.03), ylabel="share that holds the best arm")
         grid.head(environment)
 
     replications = max(curve.replications for curve in bands.values())
     quantity = "share of learners who hold their bandit's best arm"
-    return grid.finish(explained(quantity, band, replications, cells=cells))
+    return grid.finish(format_band_title(quantity, band, replications, cells=cells))

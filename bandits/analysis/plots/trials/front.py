@@ -8,9 +8,9 @@ from itertools import combinations
 from typing import TYPE_CHECKING, Any
 
 from ....errors import NotLogged
-from ...results.grouping import grouped
+from ...results.grouping import group_by
 from ...results.trial_log import NeuralLog
-from ...results.trials.front import Scored, scored_trials
+from ...results.trials.front import Scored, score_trials
 from ..style import plain_text
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ def draw_front(opened: NeuralLog) -> Figure:
     """
     from ..figure import Figure as Drawing
 
-    trials = [trial for trial in scored_trials(opened) if trial.state == "finished"]
+    trials = [trial for trial in score_trials(opened) if trial.state == "finished"]
     if not trials:
         raise NotLogged("no trial of the search has a value: there is nothing to draw")
 
@@ -74,6 +74,6 @@ def _draw_pair(axis: Axes, trials: Sequence[Scored], x: str, y: str, *, joined: 
         line: dict[str, Any] = {"linestyle": "-", "drawstyle": "steps-pre"} if joined else {"linestyle": ""}
         axis.plot(*zip(*map(point, front), strict=True), marker="o", color=_FRONT, label="Pareto front", **line)
     if len(front) <= _MOST_NUMBERS:
-        for at, tied in grouped(front, point).items():
+        for at, tied in group_by(front, point).items():
             numbers = ", ".join(str(trial.front) for trial in tied)
             axis.annotate(numbers, at, xytext=(4, 4), textcoords="offset points", fontsize=8, color=_FRONT)

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any
 
 from ....errors import NotLogged
 from ....text.labels import add_prefix
-from ...results.grouping import grouped
+from ...results.grouping import group_by
 from ...results.trial_log import NeuralLog
 from ...results.trials.variants import Variant
 from ...statistics.comparison import Gain, gains_over, reference_of
-from ..style import line_style, plain_text, wrapped
+from ..style import line_style, plain_text, wrap_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -41,7 +41,7 @@ def draw_gains(opened: NeuralLog) -> Figure:
     """
     from ..figure import Figure as Drawing
 
-    tasks = _panels(opened)
+    tasks = _collect_panels(opened)
     if not tasks:
         raise NotLogged("this run has no reference variant to compare the others with")
 
@@ -50,7 +50,7 @@ def draw_gains(opened: NeuralLog) -> Figure:
     width = _LABELS + _PANEL * columns
     lines = []
     for task, panels in tasks.items():
-        title = wrapped(_format_title(task, panels), int(12 * width))
+        title = wrap_text(_format_title(task, panels), int(12 * width))
         for i in range(0, len(panels), columns):
             lines.append((task, panels[i : i + columns], title))
             title = ""  # only the first line of a task has one
@@ -59,7 +59,7 @@ def draw_gains(opened: NeuralLog) -> Figure:
         task: [variant for variant in opened.variants() if variant.task == task and _is_drawn(variant, tasks[task])]
         for task in tasks
     }
-    labels = {task: [wrapped(variant.label, _LETTERS) for variant in variants[task]] for task in tasks}
+    labels = {task: [wrap_text(variant.label, _LETTERS) for variant in variants[task]] for task in tasks}
     row_heights = {task: _ROW + _LINE * max(label.count("\n") for label in labels[task]) for task in tasks}
     heights = [row_heights[task] * len(labels[task]) + 0.7 + 0.2 * len(title.splitlines()) for task, _, title in lines]
 
@@ -78,7 +78,7 @@ def draw_gains(opened: NeuralLog) -> Figure:
             _draw_panel(axis, rows)
             one_reference = len(_list_references(tasks[task])) == 1
             label = metric if one_reference else f"{metric}, over {reference}"
-            axis.set_xlabel(wrapped(label, 30), fontsize=8)
+            axis.set_xlabel(wrap_text(label, 30), fontsize=8)
         axes[0].set(ylim=(len(variants[task]) - 0.4, -0.6), yticks=range(len(variants[task])))
         axes[0].set_yticklabels(labels[task], fontsize=7)
         for axis in axes[len(panels) :]:
@@ -100,9 +100,9 @@ def _is_drawn(variant: Variant, panels: Sequence[Panel]) -> bool:
     return any(variant.label in gains for _, _, gains in panels)
 
 
-def _panels(opened: NeuralLog) -> dict[str, list[Panel]]:
+def _collect_panels(opened: NeuralLog) -> dict[str, list[Panel]]:
     """Return the panels of each task: one for each metric that has a direction."""
-    groups = grouped(opened.comparisons(), lambda pair: (pair.task, pair.column))
+    groups = group_by(opened.comparisons(), lambda pair: (pair.task, pair.column))
     tasks: dict[str, list[Panel]] = {}
     for (task, metric), pairs in groups.items():
         reference = reference_of(pairs)

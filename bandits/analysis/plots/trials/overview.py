@@ -8,12 +8,12 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 from ...results.trial_log import NeuralLog
-from ...results.trials.claims import in_one_sentence, outcomes_of
-from ...results.trials.front import front_lines, scored_trials
-from ...results.trials.search import ranking, winner_lines
+from ...results.trials.claims import evaluate_claim, summarise_outcomes
+from ...results.trials.front import describe_front, score_trials
+from ...results.trials.search import describe_winner, rank_trials
 from ..style import plain_text
 from .front import draw_front
-from .pictures import draw_pictures, kept_by_task
+from .pictures import collect_tensors_by_task, draw_pictures
 from .quality import draw_quality
 from .search import draw_settings
 from .trade_off import draw_trade_off, find_trade_off_metrics
@@ -41,19 +41,19 @@ def draw_overview(opened: NeuralLog, claim: str = "") -> Figure:
     if opened.search:
         if opened.objectives:
             figure = draw_front(opened)
-            lines = front_lines(opened, scored_trials(opened))
+            lines = describe_front(opened, score_trials(opened))
         else:
             figure = draw_settings(opened)
-            lines = winner_lines(opened, ranking(opened))
+            lines = describe_winner(opened, rank_trials(opened))
         figure.suptitle(plain_text("\n".join(textwrap.fill(line, 110) for line in lines)), fontsize=9)
         return figure
 
     parts: list[Callable[..., Figure]] = [draw_trade_off if find_trade_off_metrics(opened) else draw_quality]
-    if any(kept_by_task(opened).values()):
+    if any(collect_tensors_by_task(opened).values()):
         parts.append(partial(draw_pictures, each=1))
     drafts = [draw(opened) for draw in parts]  # drawn only to measure their sizes
     width = max(figure.get_figwidth() for figure in drafts)
-    statements = {"Claim": claim, "This run": in_one_sentence(outcomes_of(opened, opened.comparisons()))}
+    statements = {"Claim": claim, "This run": summarise_outcomes(evaluate_claim(opened, opened.comparisons()))}
     text = "\n".join(
         textwrap.fill(f"{name}: {line}", int(_LETTERS * width)) for name, line in statements.items() if line
     )

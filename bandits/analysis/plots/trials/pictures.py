@@ -10,10 +10,10 @@ from numpy.typing import NDArray
 
 from ....errors import NotLogged
 from ...results.trial_log import NeuralLog
-from ...results.trials.claims import by_task, representatives
+from ...results.trials.claims import choose_representatives, group_by_task
 from ...results.trials.images import Kept, find_white_levels, standardise_images
 from ...results.trials.variants import Variant
-from ..style import wrapped
+from ..style import wrap_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -49,7 +49,7 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
     """
     from ..figure import Figure as Drawing
 
-    tasks = {task: columns for task, columns in kept_by_task(opened).items() if columns}
+    tasks = {task: columns for task, columns in collect_tensors_by_task(opened).items() if columns}
     if not tasks:
         raise NotLogged("no trial kept a tensor")
 
@@ -78,7 +78,7 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
 
     axis.set(xlim=(0, width), ylim=(len(rows), 0), aspect=cell_height / cell_width, frame_on=False)
     axis.set_anchor("NW")  # centred, the grid would seem to leave room for its labels, and the layout would cut them
-    axis.set_xticks(lefts.ravel() + 0.5, [wrapped(name, int(16 * cell_width)) for name in names] * blocks)
+    axis.set_xticks(lefts.ravel() + 0.5, [wrap_text(name, int(16 * cell_width)) for name in names] * blocks)
     axis.set_yticks(np.arange(len(rows)) + 0.5, [_label_row(task, shown) for task, shown, _ in rows])
     axis.tick_params(length=0, labelsize=7, labeltop=True, labelbottom=False)
     axis.grid(visible=False)
@@ -98,9 +98,9 @@ def _lay_out_rows(tasks: Mapping[str, Mapping[str, Kept]], each: int, blocks: in
 def _label_row(task: str, replications: Sequence[int]) -> str:
     numbers = ", ".join(map(str, replications))
     if len(replications) > 1:
-        return f"{wrapped(task, 28)}\nreplications {numbers}".lstrip()
+        return f"{wrap_text(task, 28)}\nreplications {numbers}".lstrip()
     label = f"{task}, {numbers}" if task else f"replication {numbers}"
-    return wrapped(label, 28)
+    return wrap_text(label, 28)
 
 
 def _describe_omissions(tasks: Mapping[str, Any], rows: Sequence[Row], names: Sequence[str]) -> list[str]:
@@ -110,15 +110,15 @@ def _describe_omissions(tasks: Mapping[str, Any], rows: Sequence[Row], names: Se
     return [f"{n} of {most} {what}: the run folder has them all" for what, (n, most) in counts.items() if n < most]
 
 
-def kept_by_task(opened: NeuralLog) -> dict[str, dict[str, Kept]]:
+def collect_tensors_by_task(opened: NeuralLog) -> dict[str, dict[str, Kept]]:
     """Return the columns of the grid for each task: their names, and their tensors by replication.
 
     A column that repeats the first in every task, as a control repeats the measurement, is merged with it.
     """
     white = find_white_levels(map(opened.kept, opened.trials))
     tasks = {
-        variants[0].task: _build_columns(opened, representatives(opened, variants), white)
-        for variants in by_task(opened.variants())
+        variants[0].task: _build_columns(opened, choose_representatives(opened, variants), white)
+        for variants in group_by_task(opened.variants())
     }
     grids = list(tasks.values())
     if not grids or not grids[0]:

@@ -10,12 +10,12 @@ import numpy as np
 
 from ....errors import NotLogged
 from ....text.numbers import count_text, number
-from ...results.grouping import grouped
+from ...results.grouping import group_by
 from ...results.trial_log import NeuralLog
-from ...results.trials.claims import by_task, method_of
-from ...results.trials.summaries import deciding, direction
+from ...results.trials.claims import get_method_name, group_by_task
+from ...results.trials.summaries import direction, find_primary_metric
 from ...results.trials.variants import Variant
-from ..style import line_style, marker, plain_text, wrapped
+from ..style import line_style, marker, plain_text, wrap_text
 from .axes import clip_to_unit_interval
 
 if TYPE_CHECKING:
@@ -70,7 +70,7 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
     """
     from ..figure import Figure as Drawing
 
-    panels = _panels(opened)
+    panels = _collect_panels(opened)
     if not panels:
         raise NotLogged(
             "there is no quality to draw: no metric is listed in larger_is_better or smaller_is_better of a trial"
@@ -86,7 +86,7 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
     rows = -(-len(panels) // columns)
     size = (panel_width * columns, panel_height * rows + 0.5)
 
-    names = [wrapped(method, int(_LETTERS * size[0])) for method in methods]
+    names = [wrap_text(method, int(_LETTERS * size[0])) for method in methods]
     longest = max((len(line) for name in names for line in name.splitlines()), default=1)
     legend_columns = max(1, min(6, int(_LETTERS * size[0] / (longest + _HANDLE))))
     lines = -(-len(names) // legend_columns) * max((name.count("\n") + 1 for name in names), default=1)
@@ -97,7 +97,7 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
     for axis, (title, metric, cost, points) in zip(axes, panels, strict=False):
         costs = _draw_panel(axis, points, methods)
         better = points[0].better
-        axis.set_title(wrapped(title, letters), fontsize=8)
+        axis.set_title(wrap_text(title, letters), fontsize=8)
         axis.set_ylabel(plain_text(f"{metric} ({better} is better)"), fontsize=8)
         x_label = f"{cost} = {count_text(costs[0])}" if len(costs) == 1 else cost
         axis.set_xlabel(plain_text(x_label), fontsize=8)
@@ -110,12 +110,14 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
     return figure
 
 
-def _panels(opened: NeuralLog) -> list[Panel]:
+def _collect_panels(opened: NeuralLog) -> list[Panel]:
     """Return the panels of all tasks that have a metric with a direction."""
     panels = []
-    for tasks in grouped(by_task(opened.variants()), lambda variants: _make_key_without_budget(variants[0])).values():
+    for tasks in group_by(
+        group_by_task(opened.variants()), lambda variants: _make_key_without_budget(variants[0])
+    ).values():
         variants = [variant for task in tasks for variant in task]
-        if (primary := deciding(opened, variants)) is None:
+        if (primary := find_primary_metric(opened, variants)) is None:
             continue
         first = variants[0]
         title = first.task
@@ -150,7 +152,7 @@ def _build_panel(opened: NeuralLog, variants: Sequence[Variant], title: str, met
             work = 0.0
             if cost in logged:
                 work = float(opened.variant_values(variant, cost).values.mean())
-            points.append(Point(variant, method_of(variant), work, row["mean"], row["low"], row["high"], better))
+            points.append(Point(variant, get_method_name(variant), work, row["mean"], row["low"], row["high"], better))
     return Panel(title, metric, cost, points)
 
 

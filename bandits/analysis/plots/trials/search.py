@@ -11,8 +11,8 @@ import pyarrow.compute as pc
 
 from ....errors import NotLogged
 from ...results.trial_log import NeuralLog
-from ...results.trials.search import Ranked, larger_is_better, ranking
-from ..style import plain_text, wrapped
+from ...results.trials.search import Ranked, larger_is_better, rank_trials
+from ..style import plain_text, wrap_text
 from .axes import clip_to_unit_interval
 
 if TYPE_CHECKING:
@@ -91,7 +91,7 @@ def draw_settings(opened: NeuralLog) -> Figure:
 
 
 def _list_drawable_trials(opened: NeuralLog) -> list[Ranked]:
-    return [trial for trial in ranking(opened) if trial.state in _STYLES]
+    return [trial for trial in rank_trials(opened) if trial.state in _STYLES]
 
 
 def _choose_style(trial: Ranked) -> dict[str, Any]:
@@ -112,7 +112,7 @@ def _place_values(axis: Axes, values: Sequence[Any]) -> Sequence[float]:
     slanted: dict[str, Any] = {}
     if len("".join(names)) > 24:
         slanted = {"rotation": 30, "ha": "right"}
-    axis.set_xticks(range(len(names)), [wrapped(name, 24) for name in names], fontsize=8, **slanted)
+    axis.set_xticks(range(len(names)), [wrap_text(name, 24) for name in names], fontsize=8, **slanted)
     axis.set_xlim(-0.5, len(names) - 0.5)
     return [names.index(str(value)) for value in values]
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from ...results.cells import by_environment
 from ...results.trial_log import NeuralLog
-from ...results.trials.claims import by_task, sort_best_first
+from ...results.trials.claims import group_by_task, sort_best_first
 from ...results.trials.metric_log import MetricLog, list_curves
 from ..kinds.against import MOST_PANELS
 from ..kinds.regret import draw_regret
@@ -23,6 +23,8 @@ def draw_steps(opened: NeuralLog) -> Figure:
     Raises:
         NotLogged: Every metric was logged once.
     """
-    best = [variant for task in by_task(opened.variants()) for variant in sort_best_first(opened, task)[:MOST_CURVES]]
+    best = [
+        variant for task in group_by_task(opened.variants()) for variant in sort_best_first(opened, task)[:MOST_CURVES]
+    ]
     log = MetricLog(opened, list_curves(opened))._round_labels().select([variant.first.trial for variant in best])
     return draw_regret(log, environments=list(by_environment(log.cells))[:MOST_PANELS])

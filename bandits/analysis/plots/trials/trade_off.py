@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ...results.trial_log import NeuralLog
-from ...results.trials.claims import by_task, method_of
+from ...results.trials.claims import get_method_name, group_by_task
 from ...results.trials.summaries import direction
 from ..style import line_style, marker, plain_text
 
@@ -19,7 +19,7 @@ def find_trade_off_metrics(opened: NeuralLog) -> list[str]:
     """Return the two headline metrics of a run with one task, if both decide its claim; else none."""
     variants = opened.variants()
     claimed = [facts for facts in opened.trials if facts.claimed and facts.reference]
-    if not claimed or len(by_task(variants)) > 1:
+    if not claimed or len(group_by_task(variants)) > 1:
         return []
     metrics = [metric for metric in claimed[0].headline if direction(metric, variants)]
     return metrics if len(metrics) == 2 and set(metrics) <= set(opened.metrics(claimed[0])) else []
@@ -43,7 +43,7 @@ def draw_trade_off(opened: NeuralLog, inside: Any = None) -> Figure:
             continue
         x, y = (opened.variant_values(variant, metric).summary(0.95, "t") for metric in metrics)
         bars = {"xerr": _compute_error_bars(x), "yerr": _compute_error_bars(y), "elinewidth": 1, "linestyle": ""}
-        label = plain_text(method_of(variant))
+        label = plain_text(get_method_name(variant))
         axis.errorbar(x["mean"], y["mean"], color=line_style(i)["color"], label=label, **marker(i), **bars)
 
     x_label, y_label = (plain_text(f"{metric} ({direction(metric, variants)} is better)") for metric in metrics)

@@ -9,12 +9,12 @@ from dataclasses import asdict, dataclass
 
 from ....text.comparisons import claim_line, gain_text
 from ....text.labels import add_prefix, round_labels
-from ....text.wording import count, listed
+from ....text.wording import count, join_names
 from ...statistics.comparison import Comparison, Gain, gains_over
-from ..grouping import grouped
+from ..grouping import group_by
 from .records import TrialRecords
-from .summaries import deciding, direction
-from .variants import Variant, inside
+from .summaries import direction, find_primary_metric
+from .variants import Variant, format_parameters
 
 _IN_WORDS = 3  # up to this many tasks, a sentence spells out every outcome
 _IN_NUMBERS = 6  # up to this many tasks, a sentence lists the differences
@@ -49,20 +49,20 @@ class Outcome:
         return claim_line(*self.methods, self.metric, asdict(self.gain))
 
 
-def by_task(variants: Sequence[Variant]) -> list[list[Variant]]:
+def group_by_task(variants: Sequence[Variant]) -> list[list[Variant]]:
     """Group variants by task, in order of declaration."""
-    return list(grouped(variants, lambda variant: variant.first.asked).values())
+    return list(group_by(variants, lambda variant: variant.first.asked).values())
 
 
-def representatives(log: TrialRecords, variants: Sequence[Variant]) -> dict[str, Variant]:
+def choose_representatives(log: TrialRecords, variants: Sequence[Variant]) -> dict[str, Variant]:
     """Return the best variant of each method of a task, by name. A variant without ``method`` represents itself."""
     best: dict[str, Variant] = {}
     for variant in sort_best_first(log, variants):
-        best.setdefault(method_of(variant), variant)
+        best.setdefault(get_method_name(variant), variant)
     return dict(sorted(best.items(), key=lambda item: variants.index(item[1])))
 
 
-def method_of(variant: Variant) -> str:
+def get_method_name(variant: Variant) -> str:
     """Return the parameter ``method`` of a variant, or its label where it has none."""
     method = variant.first.parameters.get("method")
     if method and variant.relabelled:
@@ -74,7 +74,8 @@ def _shorten_names(variant: Variant, other: Variant) -> tuple[str, str]:
     """Return short names for two variants: the first of their titles, methods, names or parameters that differ."""
     a, b = variant.first, other.first
     differences = [
-        inside({name: value for name, value in x.own.items() if value != y.own.get(name)}) for x, y in ((a, b), (b, a))
+        format_parameters({name: value for name, value in x.own.items() if value != y.own.get(name)})
+        for x, y in ((a, b), (b, a))
     ]
     methods = [str(facts.parameters.get("method") or "") for facts in (a, b)]
     titled = a.titled or b.titled or variant.relabelled or other.relabelled
@@ -88,7 +89,7 @@ def _shorten_names(variant: Variant, other: Variant) -> tuple[str, str]:
 
 def sort_best_first(log: TrialRecords, variants: Sequence[Variant]) -> list[Variant]:
     """Sort the variants of a task by the mean of its headline metric; keep their order if no metric has a direction."""
-    if (primary := deciding(log, variants)) is None:
+    if (primary := find_primary_metric(log, variants)) is None:
         front = log.search.get("front", ())  # in a multi-objective search, the Pareto front comes first
         return sorted(variants, key=lambda variant: variant.first.cell not in front)
     metric, better = primary
@@ -104,7 +105,7 @@ def sort_best_first(log: TrialRecords, variants: Sequence[Variant]) -> list[Vari
     return sorted(variants, key=rank)
 
 
-def outcomes_of(log: TrialRecords, comparisons: Sequence[Comparison]) -> list[Outcome]:
+def evaluate_claim(log: TrialRecords, comparisons: Sequence[Comparison]) -> list[Outcome]:
     """Compare, in each task, the variant that the claim is about with the reference.
 
     If the claim names no variant, the best variant that is not a control is used, or the winner after a search. Without
@@ -116,7 +117,7 @@ def outcomes_of(log: TrialRecords, comparisons: Sequence[Comparison]) -> list[Ou
         comparisons: The result of `bandits.analysis.results.trials.summaries.comparisons`.
     """
     outcomes = []
-    for variants in by_task(log.variants()):
+    for variants in group_by_task(log.variants()):
         claimed = [
             variant for variant in variants if any(facts.claimed and facts.reference for facts in variant.trials)
         ]
@@ -153,28 +154,28 @@ def _evaluate_task(log: TrialRecords, variants: Sequence[Variant], comparisons: 
     references = [variant for variant in variants if any(facts.reference for facts in variant.trials)]
     about = next((variant for variant in tuned or claimed or contenders if variant not in references), None)
     rivals = [variant for variant in references or contenders if variant is not about]
-    primary = deciding(log, variants)
+    primary = find_primary_metric(log, variants)
     if primary is None or about is None or not rivals:
         return None
 
-    other = min(rivals, key=lambda variant: method_of(variant) == method_of(about))  # another method first
+    other = min(rivals, key=lambda variant: get_method_name(variant) == get_method_name(about))  # another method first
     metric = primary[0]
     if (gain := _find_gain(about, other, metric, comparisons)) is None:
         return None
-    ahead = tuple(method_of(variant) for variant in ordered[: ordered.index(about)] if variant.first.control)
+    ahead = tuple(get_method_name(variant) for variant in ordered[: ordered.index(about)] if variant.first.control)
     return Outcome(about.task, metric, about.label, other.label, gain, _shorten_names(about, other), ahead)
 
 
-def in_one_sentence(outcomes: Sequence[Outcome]) -> str:
+def summarise_outcomes(outcomes: Sequence[Outcome]) -> str:
     """Summarise the outcomes in a sentence, with the controls that beat the best method; empty without outcomes."""
     if is_against_all(outcomes):
         sentences = []
-        for metric, metric_outcomes in grouped(outcomes, lambda outcome: outcome.metric).items():
-            tasks = grouped(metric_outcomes, lambda outcome: outcome.task).values()
-            for sentence, group in grouped(
+        for metric, metric_outcomes in group_by(outcomes, lambda outcome: outcome.metric).items():
+            tasks = group_by(metric_outcomes, lambda outcome: outcome.task).values()
+            for sentence, group in group_by(
                 tasks, _describe_against_all
             ).items():  # tasks with the same outcomes share it
-                where = listed([task[0].task for task in group], "and")
+                where = join_names([task[0].task for task in group], "and")
                 subject = f"{metric} with {where}" if where else metric
                 sentences.append(f"In {subject}, {sentence}")
         return ". ".join(sentences)
@@ -195,9 +196,9 @@ def is_against_all(outcomes: Sequence[Outcome]) -> bool:
 
 def _describe_against_all(outcomes: Sequence[Outcome]) -> str:
     """Describe how one variant compares with every other variant in one metric."""
-    by_relation = grouped(outcomes, lambda outcome: _name_relation(outcome.gain))
+    by_relation = group_by(outcomes, lambda outcome: _name_relation(outcome.gain))
     parts = [
-        f"{relation} {listed([outcome.methods[1] for outcome in by_relation[relation]], 'and')}"
+        f"{relation} {join_names([outcome.methods[1] for outcome in by_relation[relation]], 'and')}"
         for relation in _RELATIONS
         if relation in by_relation
     ]

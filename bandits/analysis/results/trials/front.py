@@ -11,10 +11,10 @@ from typing import Any
 
 from ....text.numbers import count_text, number
 from ....text.wording import count
-from ...statistics.direction import described_goals
-from ..grouping import grouped
+from ...statistics.direction import describe_goals
+from ..grouping import group_by
 from .records import TrialRecords
-from .search import STATES, State, failed_cells, settings_of, varied_parameters
+from .search import STATES, State, failed_cells, select_settings, varied_parameters
 from .variants import TrialFacts
 
 
@@ -42,7 +42,7 @@ class Scored:
         return {"cell": self.facts.cell, "trial": self.facts.trial, **fields}
 
 
-def scored_trials(log: TrialRecords) -> list[Scored]:
+def score_trials(log: TrialRecords) -> list[Scored]:
     """Return the trials of a search: the front by its numbers, then the others by state, in the order of the search."""
     failed = failed_cells(log)
     names = varied_parameters(log)
@@ -60,17 +60,17 @@ def scored_trials(log: TrialRecords) -> list[Scored]:
             state = "not run"
         elif not all(map(math.isfinite, values.values())):
             state = "diverged"
-        trials.append(Scored(facts, settings_of(log, facts, names), state, values, numbers.get(facts.cell)))
+        trials.append(Scored(facts, select_settings(log, facts, names), state, values, numbers.get(facts.cell)))
     return sorted(trials, key=lambda trial: (trial.front or math.inf, STATES.index(trial.state)))
 
 
-def front_lines(log: TrialRecords, trials: list[Scored]) -> list[str]:
+def describe_front(log: TrialRecords, trials: list[Scored]) -> list[str]:
     """Return lines with the objectives and the size of the front, and with what became of the trials."""
     states = Counter(trial.state for trial in trials)
     tally = f"{count(len(trials), 'trial')}: {', '.join(f'{states[s]:,} {s}' for s in STATES if states[s])}."
     if "front" not in log.search:
         return ["The search has no Pareto front yet.", tally]
-    return [f"Pareto front of {described_goals(log.objectives)}: {count(len(log.search['front']), 'trial')}", tally]
+    return [f"Pareto front of {describe_goals(log.objectives)}: {count(len(log.search['front']), 'trial')}", tally]
 
 
 def front_table(log: TrialRecords, trials: list[Scored]) -> tuple[list[str], list[list[str]]]:
@@ -96,7 +96,7 @@ def _format_column(values: list[float]) -> list[str]:
 
 def front_note(front: list[Scored]) -> str:
     """Return a warning of selection bias, with `bandits run` options for an unbiased evaluation of the front."""
-    by_name = grouped(front, lambda trial: trial.facts.trial_name)
+    by_name = group_by(front, lambda trial: trial.facts.trial_name)
     words = ["--agents", ",".join(by_name)] if "trial" in front[0].settings else []
     for name, trials in by_name.items():
         keys = [key for key in trials[0].settings if key in trials[0].facts.parameters]

@@ -13,17 +13,17 @@ import numpy as np
 
 from ....errors import NotLogged
 from ....numerics.arrays import FloatArray, IntArray
-from ....text.labels import as_call, names_in
+from ....text.labels import as_call, split_names
 from ...statistics.comparison import Comparison
 from ...statistics.crossed import Margins
 from ...statistics.intervals import Interval, Method
 from ..cells import CellInfo, by_environment
 from ..reader import Reader
 from ..views import LogView
-from .claims import by_task
+from .claims import group_by_task
 from .records import TrialRecords
-from .summaries import check_metric, compare_variants, direction, list_metrics, ranked
-from .variants import Values, Variant, name_variants, parameter
+from .summaries import check_metric, compare_variants, direction, list_metrics, rank_metrics
+from .variants import Values, Variant, flatten_parameters, name_variants
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -92,7 +92,7 @@ class MetricLog(LogView):
         self._cells: dict[str, MetricCell] = {}
         for metric in metrics:
             check_metric(metric, list_metrics(trials, *variants))
-            for task in (task for task in by_task(variants) if metric in list_metrics(trials, *task)):
+            for task in (task for task in group_by_task(variants) if metric in list_metrics(trials, *task)):
                 cells = [
                     self._describe(variant, names[variant.key], metric, direction(metric, task)) for variant in task
                 ]
@@ -122,7 +122,7 @@ class MetricLog(LogView):
             bound=None,
             seed=first.seed,
             environment_parameters=task and task | {"trial": first.trial_name},
-            agent_parameters={k: v for k, v in parameter(variant).items() if k not in (*task, *first.pooled)},
+            agent_parameters={k: v for k, v in flatten_parameters(variant).items() if k not in (*task, *first.pooled)},
             declared_as={"agent": first.trial, "environment": label},
             metric="value",
             variant=variant,
@@ -187,9 +187,9 @@ def choose_metrics(trials: TrialRecords, asked: str | None, *, curves: bool = Fa
     """
     variants = trials.variants()
     if asked:
-        return names_in([asked], list_metrics(trials, *variants))
+        return split_names([asked], list_metrics(trials, *variants))
 
-    metrics = ranked(trials, variants)
+    metrics = rank_metrics(trials, variants)
     if curves and metrics:
         metrics = list_curves(trials)
     headline = [metric for metric in metrics if any(metric in variant.first.headline for variant in variants)]
@@ -199,7 +199,7 @@ def choose_metrics(trials: TrialRecords, asked: str | None, *, curves: bool = Fa
 def list_curves(trials: TrialRecords) -> list[str]:
     """Return the metrics that were logged at several steps, the most important first; `NotLogged` if there is none."""
     variants = trials.variants()
-    metrics = dict.fromkeys([*ranked(trials, variants), *list_metrics(trials, *variants)])
+    metrics = dict.fromkeys([*rank_metrics(trials, variants), *list_metrics(trials, *variants)])
     if curves := [
         metric for metric in metrics if any(trials.list_steps(variant, metric).size > 1 for variant in variants)
     ]:

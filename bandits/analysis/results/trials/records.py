@@ -11,12 +11,12 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from ....errors import DamagedPart, NotLogged, did_you_mean
-from ....io.store.parts import facts_of
+from ....io.store.parts import read_table_metadata
 from ....io.store.run_folder import SCHEMA, RunFolder
 from ....numerics.arrays import FloatArray, IntArray
 from ....text.labels import round_labels
 from ...statistics.direction import Goal
-from .variants import TrialFacts, Values, Variant, variants_of
+from .variants import TrialFacts, Values, Variant, group_variants
 
 
 @dataclass
@@ -89,7 +89,7 @@ class TrialRecords:
                     raise
                 self.damaged.append(f"{folder.place}/{error.path}")
                 continue
-            if "stopped" in facts_of(table):
+            if "stopped" in read_table_metadata(table):
                 self._stopped.add((facts.run, facts.cell))
             tables.append(table.replace_schema_metadata(None))
 
@@ -142,7 +142,7 @@ class TrialRecords:
                 return True
             return at is not None and pc.max(self.rows(facts)["step"]).as_py() >= at
 
-        variants = variants_of([facts for facts in self.trials if is_included(facts)])
+        variants = group_variants([facts for facts in self.trials if is_included(facts)])
         if self.rounded:
             short = round_labels(text for variant in variants for text in (variant.label, variant.task))
             variants = [replace(variant, label=short[variant.label], task=short[variant.task]) for variant in variants]

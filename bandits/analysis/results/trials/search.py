@@ -64,7 +64,7 @@ def larger_is_better(log: TrialRecords) -> bool:
     return metric_goal(log.search["metric"], larger, smaller) == "max"
 
 
-def ranking(log: TrialRecords) -> list[Ranked]:
+def rank_trials(log: TrialRecords) -> list[Ranked]:
     """Rank the trials of a search: the winner, finished trials by their means, then the others by their last step."""
     failed = failed_cells(log)
     names = varied_parameters(log)
@@ -95,7 +95,7 @@ def varied_parameters(log: TrialRecords) -> list[str]:
     return list(dict.fromkeys([*swept, *(name for name in first if name in differing)]))
 
 
-def settings_of(log: TrialRecords, facts: TrialFacts, names: list[str]) -> dict[str, Any]:
+def select_settings(log: TrialRecords, facts: TrialFacts, names: list[str]) -> dict[str, Any]:
     """Return a trial's values of the named parameters, preceded by the trial's name if the search has several names."""
     several = len({other.trial_name for other in log.trials}) > 1
     settings = {"trial": facts.trial_name} if several else {}
@@ -103,7 +103,7 @@ def settings_of(log: TrialRecords, facts: TrialFacts, names: list[str]) -> dict[
 
 
 def _summarise_trial(log: TrialRecords, facts: TrialFacts, names: list[str], has_failed: bool) -> Ranked:
-    settings = settings_of(log, facts, names)
+    settings = select_settings(log, facts, names)
     metric = log.search["metric"]
     is_best = facts.cell == log.search.get("best")
     state: State
@@ -124,7 +124,7 @@ def _summarise_trial(log: TrialRecords, facts: TrialFacts, names: list[str], has
     return Ranked(facts, settings, state, step, len(values), *ends, is_best)
 
 
-def winner_lines(log: TrialRecords, trials: list[Ranked]) -> list[str]:
+def describe_winner(log: TrialRecords, trials: list[Ranked]) -> list[str]:
     """Return lines with the winner's hyperparameters, its value, and the cost of the search."""
     metric = log.search["metric"]
     states = Counter(trial.state for trial in trials)

@@ -13,7 +13,7 @@ from ....errors import BadParameter, NotLogged, did_you_mean
 from ...statistics.comparison import LARGER_IS_BETTER, Comparison, compare_samples
 from ...statistics.intervals import Method
 from .records import TrialRecords
-from .variants import Variant, parameter, references
+from .variants import Variant, find_references, flatten_parameters
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -135,12 +135,12 @@ def comparisons(
     variants = log.variants(at)
     logged = [_find_metrics_at(log, variant, at) or list_metrics(log, variant) for variant in variants]
     counts = _find_cost_metrics(log, variants)
-    all_metrics = [*ranked(log, variants), *sorted(counts)]
+    all_metrics = [*rank_metrics(log, variants), *sorted(counts)]
     check_metric(metric, all_metrics)
     if metric in counts:
         raise BadParameter(f"'{metric}' measures work, so it is not compared: 'bandits show' prints it")
 
-    chosen = references(variants, against)
+    chosen = find_references(variants, against)
     pairs: list[Comparison] = []
     metrics = [name for name in all_metrics if name not in counts] if metric is None else [metric]
     for compared in metrics:
@@ -214,14 +214,14 @@ def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None 
             f"cannot tell whether to minimise or maximise {metric}: list it in larger_is_better or smaller_is_better "
             "of the trial's class"
         )
-    names = sorted({name for variant in variants for name in parameter(variant)})
+    names = sorted({name for variant in variants for name in flatten_parameters(variant)})
     for name in by:
         if name not in names:
             raise BadParameter(f"no trial of this run has the parameter '{name}'.{did_you_mean(name, names)}")
 
     table = summary(log, at, metric=metric)
     group_keys = {
-        variant.first.cell: str([variant.first.asked, *(parameter(variant).get(name) for name in by)])
+        variant.first.cell: str([variant.first.asked, *(flatten_parameters(variant).get(name) for name in by)])
         for variant in variants
     }
     worst = -np.inf if better == "larger" else np.inf
@@ -231,7 +231,7 @@ def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None 
     return table.loc[rows].assign(candidates=groups.size().to_numpy()).reset_index(drop=True)
 
 
-def ranked(log: TrialRecords, variants: Sequence[Variant]) -> list[str]:
+def rank_metrics(log: TrialRecords, variants: Sequence[Variant]) -> list[str]:
     """Return the logged metrics by importance: the search's objectives, the headline, then those with a direction."""
     headline = [name for variant in variants for name in variant.first.headline]
     judged = [
@@ -244,14 +244,14 @@ def ranked(log: TrialRecords, variants: Sequence[Variant]) -> list[str]:
     return sorted(logged - _find_cost_metrics(log, variants), key=lambda name: (order.get(name, len(order)), name))
 
 
-def deciding(log: TrialRecords, variants: Sequence[Variant]) -> tuple[str, str] | None:
+def find_primary_metric(log: TrialRecords, variants: Sequence[Variant]) -> tuple[str, str] | None:
     """Return the most important metric of a task and its `direction`; None if it has no direction.
 
     No metric decides a search with several objectives.
     """
     if log.objectives:
         return None
-    metric = next(iter(ranked(log, variants)), "")
+    metric = next(iter(rank_metrics(log, variants)), "")
     if better := direction(metric, variants):
         return metric, better
     return None

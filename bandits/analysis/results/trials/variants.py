@@ -21,7 +21,7 @@ from ....text.labels import as_call
 from ...statistics.comparison import Sample
 from ...statistics.crossed import crossed_mean
 from ...statistics.intervals import Method, mean_interval
-from ..grouping import grouped
+from ..grouping import group_by
 
 
 @dataclass(frozen=True)
@@ -194,9 +194,9 @@ class Variant:
         return float(np.mean([facts.seconds for facts in self.trials]))
 
 
-def variants_of(trials: Sequence[TrialFacts]) -> list[Variant]:
+def group_variants(trials: Sequence[TrialFacts]) -> list[Variant]:
     """Group trials into variants, in order of declaration."""
-    groups = grouped(trials, lambda facts: _make_variant_key(facts, trials))
+    groups = group_by(trials, lambda facts: _make_variant_key(facts, trials))
     labels = _label_variants([group[0] for group in groups.values()])
     return [Variant(tuple(group), *names) for group, names in zip(groups.values(), labels, strict=True)]
 
@@ -212,13 +212,13 @@ def _make_variant_key(facts: TrialFacts, trials: Sequence[TrialFacts]) -> tuple[
 def _label_variants(heads: Sequence[TrialFacts]) -> list[tuple[str, str]]:
     """Return the label and task of each variant, given one trial of each. Both name the parameters that vary."""
     labels = []
-    by_name = grouped(heads, lambda facts: facts.trial_name)
+    by_name = group_by(heads, lambda facts: facts.trial_name)
     differing = {name: _find_differing(group) for name, group in by_name.items()}
     several = len({facts.trial_name for facts in heads if facts.task}) > 1
     for facts in heads:
         varying = (differing[facts.trial_name] & facts.parameters.keys()) - set(facts.pooled)
-        task_label = inside({name: facts.parameters[name] for name in facts.task if name in varying})
-        variant_label = inside({name: value for name, value in facts.own.items() if name in varying})
+        task_label = format_parameters({name: facts.parameters[name] for name in facts.task if name in varying})
+        variant_label = format_parameters({name: value for name, value in facts.own.items() if name in varying})
         task = [facts.trial_name, task_label] if several else [task_label]
         if not facts.task:
             task = []
@@ -235,11 +235,11 @@ def _label_variants(heads: Sequence[TrialFacts]) -> list[tuple[str, str]]:
 def name_variants(variants: Sequence[Variant]) -> dict[str, str]:
     """Name variants as agents are, by key: a title, or the method with the parameters in which its variants differ."""
     names = {}
-    by_method = grouped(variants, lambda variant: str(variant.first.own.get("method") or variant.first.trial_name))
+    by_method = group_by(variants, lambda variant: str(variant.first.own.get("method") or variant.first.trial_name))
     for method, group in by_method.items():
         varying = _find_differing([variant.first for variant in group]) - {"method"}
         for variant in group:
-            settings = inside({name: value for name, value in variant.first.own.items() if name in varying})
+            settings = format_parameters({name: value for name, value in variant.first.own.items() if name in varying})
             titled = variant.relabelled or variant.first.titled
             if titled:
                 names[variant.key] = variant.title
@@ -257,7 +257,7 @@ def _find_differing(group: Sequence[TrialFacts]) -> set[str]:
     return {name for name in known if len({_to_json(facts.parameters.get(name)) for facts in group}) > 1}
 
 
-def references(variants: Sequence[Variant], against: str | None) -> set[int]:
+def find_references(variants: Sequence[Variant], against: str | None) -> set[int]:
     """Return the indices of the reference variants, at most one per task; empty if all pairs are compared.
 
     Args:
@@ -274,7 +274,7 @@ def references(variants: Sequence[Variant], against: str | None) -> set[int]:
         return {i for i, variant in enumerate(variants) if any(facts.reference for facts in variant.trials)}
 
     chosen = set()
-    for members in grouped(range(len(variants)), lambda i: variants[i].first.asked).values():
+    for members in group_by(range(len(variants)), lambda i: variants[i].first.asked).values():
         named = [i for i in members if variants[i].label == against] or [
             i for i in members if against in variants[i].label
         ]
@@ -288,7 +288,7 @@ def references(variants: Sequence[Variant], against: str | None) -> set[int]:
     return chosen
 
 
-def parameter(variant: Variant) -> dict[str, Any]:
+def flatten_parameters(variant: Variant) -> dict[str, Any]:
     """Return a variant's parameters by name, with each mapping replaced by its items."""
     flat: dict[str, Any] = {}
     for name, value in variant.first.parameters.items():
@@ -296,7 +296,7 @@ def parameter(variant: Variant) -> dict[str, Any]:
     return flat
 
 
-def inside(parameters: Mapping[str, Any]) -> str:
+def format_parameters(parameters: Mapping[str, Any]) -> str:
     """Format parameters for a label, skipping None and "". ``method`` shows only its value, a mapping its items."""
     words = []
     for name, value in parameters.items():

@@ -74,7 +74,7 @@ def on_pixels(method: str) -> bool:
     return method in PIXEL or method in OWN
 
 
-def options_of(method: str) -> tuple[str, ...]:
+def list_options(method: str) -> tuple[str, ...]:
     """Return the parameters of a method."""
     if method not in OWN:
         return TAKES[method]

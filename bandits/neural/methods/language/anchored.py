@@ -10,7 +10,7 @@ Training minimises the ANELBO. The bound to report for the likelihood is still t
 
 References:
     [1] Rout, Caramanis and Shakkottai, "Anchored Diffusion Language Model", NeurIPS 2025. The released code counts
-        anchors that are not hidden, too (``hidden_only=False``), and lets gamma grow at first (`warmed`).
+        anchors that are not hidden, too (``hidden_only=False``), and lets gamma grow at first (`warm_up_gamma`).
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 
-from .masked_diffusion import surprise, without_mask
+from .masked_diffusion import compute_token_nll, without_mask
 from .transformer import Blocks
 
 
@@ -76,7 +76,7 @@ def anchored_loss(
         hidden_only: Count only hidden anchors, as in the paper. The authors' code also counts visible anchors.
         text_weight: Weight (N,) of each text's anchors unless ``hidden_only``; by default that of its hidden tokens.
     """
-    denoising = (surprise(without_mask(logits), x) * weight).sum(-1)
+    denoising = (compute_token_nll(without_mask(logits), x) * weight).sum(-1)
     if gamma == 0:
         return denoising.mean() / x.shape[-1]
 
@@ -86,10 +86,10 @@ def anchored_loss(
         anchor_weight = weight.amax(-1)[..., None]
     else:
         anchor_weight = text_weight[..., None]
-    anchoring = (surprise(y.log_softmax(-1), x) * anchor_weight * anchors).sum(-1)
+    anchoring = (compute_token_nll(y.log_softmax(-1), x) * anchor_weight * anchors).sum(-1)
     return torch.mean(denoising + gamma * anchoring) / x.shape[-1]
 
 
-def warmed(gamma: float, step: int, steps: int) -> float:
+def warm_up_gamma(gamma: float, step: int, steps: int) -> float:
     """Return gamma with the released code's warm-up: at most ``step / steps``, where steps count from 0."""
     return min(gamma, step / steps)

@@ -16,7 +16,7 @@ from torch import Tensor
 
 from bandits.neural.errors import TokenError
 
-from .masked_diffusion import Denoiser, earlier, substitute, surprise
+from .masked_diffusion import Denoiser, compute_reverse_step, compute_token_nll, substitute
 
 Text = tuple[int, ...]
 
@@ -56,7 +56,7 @@ class Language:
 def bound(denoise: Denoiser, x: Text, steps: int) -> float:
     """Compute the exact NELBO of a text for a sampler of ``steps`` steps, by summing over all maskings."""
     return sum(
-        weight * float((surprise(denoise(z), torch.tensor(x)) * hidden).sum())
+        weight * float((compute_token_nll(denoise(z), torch.tensor(x)) * hidden).sum())
         for z, hidden, weight in _enumerate_maskings(denoise, x, steps)
     )
 
@@ -67,7 +67,7 @@ def anchored_bound(
     """Compute the exact ANELBO of a text: the NELBO, plus gamma times the anchor network's NELBO at the anchors."""
     important = torch.zeros(len(x)).index_fill(0, torch.tensor(anchors), 1.0)
     return bound(denoise, x, steps) + gamma * sum(
-        weight * float((surprise(anchor(z), torch.tensor(x)) * hidden * important).sum())
+        weight * float((compute_token_nll(anchor(z), torch.tensor(x)) * hidden * important).sum())
         for z, hidden, weight in _enumerate_maskings(anchor, x, steps)
     )
 
@@ -96,7 +96,9 @@ def sampled(denoise: Denoiser, length: int, tokens: int, steps: int, remask: flo
     probabilities[-1] = 1.0  # every token is hidden
 
     for i in range(steps, 0, -1):
-        per_token = earlier(log_p, states, i / steps, (i - 1) / steps, remask if i > 1 else 0.0)  # (states, L, K)
+        per_token = compute_reverse_step(
+            log_p, states, i / steps, (i - 1) / steps, remask if i > 1 else 0.0
+        )  # (states, L, K)
         transitions = torch.ones(len(states), len(states), dtype=torch.float64)
         for position in range(length):
             transitions *= per_token[:, position][:, states[:, position]]

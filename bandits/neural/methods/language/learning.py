@@ -13,8 +13,8 @@ from torch.optim import Adam
 from bandits.neural.noise import Noise
 from bandits.neural.training.networks import Networks, descend
 
-from .anchored import Anchored, anchored_loss, rare_tokens, warmed
-from .masked_diffusion import drawn, hide, substitute, surprise, unmask, without_mask
+from .anchored import Anchored, anchored_loss, rare_tokens, warm_up_gamma
+from .masked_diffusion import compute_token_nll, draw_tokens, hide, substitute, unmask, without_mask
 from .transformer import Autoregressive, Denoising
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ _MAX_LOGITS = 2**28  # per replication and forward pass: 1 GiB
 _MAX_SAMPLING_STEPS = 64  # steps in which masked diffusion generates a text
 
 
-class Wanted(Protocol):
+class TrainingConfig(Protocol):
     """The model to train and its hyperparameters, as given to `LanguageModel`."""
 
     method: str
@@ -45,7 +45,7 @@ class Wanted(Protocol):
     lr: float
 
 
-def fit(trial: Wanted, texts: Texts, batch: Batch) -> Networks:
+def fit(trial: TrainingConfig, texts: Texts, batch: Batch) -> Networks:
     """Train one model for each replication; the last third of the steps use a tenth of the learning rate."""
     length = texts.draw(batch.noise("language", "length"), 1).shape[-1]
     nets = Networks(lambda: _build_network(trial, texts.tokens, length), batch.noise("weights"))
@@ -57,10 +57,10 @@ def fit(trial: Wanted, texts: Texts, batch: Batch) -> Networks:
 
     def loss(net: Callable[..., Any], x: Tensor, z: Tensor, weight: Tensor, anchors: Tensor) -> Tensor:
         if autoregressive:
-            return surprise(net(x).log_softmax(-1), x).mean()
+            return compute_token_nll(net(x).log_softmax(-1), x).mean()
         output = net(z)
         logits, y = output if isinstance(output, tuple) else (output, output)
-        current_gamma = warmed(gamma, next(part_counter) // parts, trial.steps) if trial.released else gamma
+        current_gamma = warm_up_gamma(gamma, next(part_counter) // parts, trial.steps) if trial.released else gamma
         return anchored_loss(logits, y, x, weight, anchors, current_gamma, hidden_only=not trial.released)
 
     def compute_batch_loss() -> Tensor:
@@ -78,23 +78,25 @@ def fit(trial: Wanted, texts: Texts, batch: Batch) -> Networks:
     return nets
 
 
-def judge(method: str, nets: Networks, x: Tensor, masks: Noise) -> Tensor:
+def evaluate_nll(method: str, nets: Networks, x: Tensor, masks: Noise) -> Tensor:
     """Return the NLL per token (B,) of texts x (B, N, L): exact if autoregressive, else the NELBO, an upper bound."""
     batch_size = 1 + _MAX_LOGITS // (8 * x.shape[-1] * (_get_mask_token(nets) + 1))
     if method == "autoregressive":
-        losses = [surprise(nets(part).double().log_softmax(-1), part) for part in x.split(batch_size, 1)]
+        losses = [compute_token_nll(nets(part).double().log_softmax(-1), part) for part in x.split(batch_size, 1)]
         return torch.cat(losses, 1).mean((-2, -1))
 
     estimates = []
     for _ in range(4):
         z, weight = _hide_tokens(x, _get_mask_token(nets), masks)
         parts = zip(z.split(batch_size, 1), x.split(batch_size, 1), strict=True)
-        token_nll = torch.cat([surprise(without_mask(_compute_logits(nets, z).double()), x) for z, x in parts], 1)
+        token_nll = torch.cat(
+            [compute_token_nll(without_mask(_compute_logits(nets, z).double()), x) for z, x in parts], 1
+        )
         estimates.append((token_nll * weight).mean((-2, -1)))
     return torch.stack(estimates).mean(0)
 
 
-def write(method: str, nets: Networks, length: int, noise: Noise) -> tuple[Tensor, Tensor]:
+def generate_texts(method: str, nets: Networks, length: int, noise: Noise) -> tuple[Tensor, Tensor]:
     """Generate one text per network, (B, L). Also return the step, from 1, in which each token appeared."""
     mask = _get_mask_token(nets)
     z = torch.full((len(nets), length), mask, device=noise.device)
@@ -116,7 +118,7 @@ def _generate_left_to_right(nets: Networks, z: Tensor, uniforms: Iterator[Tensor
     mask = _get_mask_token(nets)
     for position, uniform in enumerate(uniforms):
         probabilities = nets(z[:, None])[:, 0, position, :mask].double().softmax(-1)
-        token = drawn(probabilities, uniform[:, position])
+        token = draw_tokens(probabilities, uniform[:, position])
         z = z.index_copy(1, torch.tensor([position], device=z.device), token[:, None])
         yield z
 
@@ -132,7 +134,7 @@ def _get_mask_token(nets: Networks) -> int:
     return int(nets.weights["words.weight"].shape[1]) - 1
 
 
-def _build_network(trial: Wanted, tokens: int, length: int) -> torch.nn.Module:
+def _build_network(trial: TrainingConfig, tokens: int, length: int) -> torch.nn.Module:
     near = trial.data != "rare_word"  # in the synthetic language, word order carries no information
     attention = {"near": near, "heads": trial.heads}
     if trial.method in ("mdlm", "autoregressive"):
@@ -148,7 +150,7 @@ def _hide_tokens(x: Tensor, mask: int, noise: Noise) -> tuple[Tensor, Tensor]:
     return hide(x, noise.uniform(*x.shape[1:]), count, mask)
 
 
-def _select_anchors(trial: Wanted, x: Tensor, noise: Noise) -> Tensor:
+def _select_anchors(trial: TrainingConfig, x: Tensor, noise: Noise) -> Tensor:
     if trial.anchors == "deciding":
         return x < trial.words
     rare = rare_tokens(x, trial.most)

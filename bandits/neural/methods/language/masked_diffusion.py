@@ -42,7 +42,7 @@ def without_mask(logits: Tensor) -> Tensor:
     return torch.cat([words, torch.full_like(mask, _LOG_ZERO)], dim=-1).log_softmax(-1)
 
 
-def surprise(log_p: Tensor, x: Tensor) -> Tensor:
+def compute_token_nll(log_p: Tensor, x: Tensor) -> Tensor:
     """Return the negative log-likelihood ``-log p_l(x_l)`` of each token of x (..., L)."""
     return -log_p.gather(-1, x[..., None])[..., 0]
 
@@ -63,7 +63,7 @@ def hide(x: Tensor, order: Tensor, count: Tensor, mask: int) -> tuple[Tensor, Te
     return torch.where(hidden, mask, x), hidden * (x.shape[-1] / count[..., None])
 
 
-def earlier(log_p: Tensor, z: Tensor, t: float, s: float, remask: float = 0.0) -> Tensor:
+def compute_reverse_step(log_p: Tensor, z: Tensor, t: float, s: float, remask: float = 0.0) -> Tensor:
     """Return the probabilities (..., L, K) of the tokens at time s < t, given the tokens z (..., L) at time t.
 
     Args:
@@ -99,12 +99,14 @@ def unmask(
     be drawn too seldom.
     """
     for i in range(steps, 0, -1):
-        probabilities = earlier(denoise(z).double(), z, i / steps, (i - 1) / steps, remask if i > 1 else 0.0)
-        z = drawn(probabilities, next(uniforms))
+        probabilities = compute_reverse_step(
+            denoise(z).double(), z, i / steps, (i - 1) / steps, remask if i > 1 else 0.0
+        )
+        z = draw_tokens(probabilities, next(uniforms))
         yield z
 
 
-def drawn(chance: Tensor, uniforms: Tensor) -> Tensor:
+def draw_tokens(chance: Tensor, uniforms: Tensor) -> Tensor:
     """Draw tokens (...,) from the probabilities ``chance`` (..., K), by inversion of uniform numbers (...,)."""
     reached = chance.cumsum(-1) > uniforms[..., None] * chance.sum(-1, keepdim=True)
     return reached.to(torch.int8).argmax(-1)

@@ -11,11 +11,11 @@ import numpy as np
 
 from .predictors import load_tokenizer
 from .subjects import whole_text
-from .texts import Tokens, characters, manual
+from .texts import Tokens, characters, read_python_manual
 
 
 @lru_cache(maxsize=2)
-def tokens_of(text: str, text_digest: str, model: str, weights: str) -> Tokens:
+def tokenise_text(text: str, text_digest: str, model: str, weights: str) -> Tokens:
     """Read and tokenise a text.
 
     Args:
@@ -24,7 +24,7 @@ def tokens_of(text: str, text_digest: str, model: str, weights: str) -> Tokens:
         model: Folder of the model whose tokenizer is used. If empty, every character is a token.
         weights: Hash of the model, used only as a cache key.
     """
-    content = whole_text(text) if text else manual()
+    content = whole_text(text) if text else read_python_manual()
     if not model:
         return characters(content)
     tokenizer = load_tokenizer(model)

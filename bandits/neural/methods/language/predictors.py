@@ -24,7 +24,7 @@ _MASK_STRIDE = 4  # one token in this many is masked
 
 
 class Predictor(nn.Module):
-    """A language model of the library transformers as a function of tokens, which answers `questions`.
+    """A language model of the library transformers as a function of tokens, which answers `make_inputs_and_targets`.
 
     Args:
         model: A causal or masked language model.
@@ -45,7 +45,7 @@ class Predictor(nn.Module):
         return logits.take_along_dim(first[:, None, None, None], 2)[:, :, 0]
 
 
-def questions(passages: Tensor, mask: int | None = None) -> tuple[Tensor, Tensor]:
+def make_inputs_and_targets(passages: Tensor, mask: int | None = None) -> tuple[Tensor, Tensor]:
     """Turn passages (..., N, L) into a model's input tokens, and the targets (..., N, K, 1).
 
     For a masked model each passage gives four inputs, and each input masks a different quarter of the tokens. Up to
@@ -62,7 +62,7 @@ def questions(passages: Tensor, mask: int | None = None) -> tuple[Tensor, Tensor
     return inputs.flatten(-3, -2), targets.flatten(-3, -2)[..., None]
 
 
-def finds_hidden_words(config: Any) -> bool:
+def is_masked_model(config: Any) -> bool:
     """Return whether a configuration describes a masked language model."""
     return any(name.endswith("MaskedLM") for name in config.architectures or ())
 
@@ -98,7 +98,7 @@ def check_tokens(passage: Sequence[int], tokenizer: Any, config: Any, around: in
             f"the tokenizer gives token {max(passage)}, but the model's vocabulary has {config.vocab_size}: use the "
             "model's own tokenizer"
         )
-    if finds_hidden_words(config) and tokenizer.mask_token_id in passage:
+    if is_masked_model(config) and tokenizer.mask_token_id in passage:
         raise TokenError(f"the text contains {tokenizer.mask_token}, which is the mask token: remove it")
 
 
@@ -143,7 +143,7 @@ def small_model(passages: Tensor, tokens: int, *, steps: int = 200, width: int =
     model = Predictor(GPT2LMHeadModel(config)).to(passages.device)
 
     def loss() -> Tensor:
-        inputs, targets = questions(passages[torch.randint(len(passages), (32,), device=passages.device)])
+        inputs, targets = make_inputs_and_targets(passages[torch.randint(len(passages), (32,), device=passages.device)])
         return nn.functional.cross_entropy(model(inputs).flatten(0, 1), targets.flatten())
 
     descend(loss, AdamW(model.parameters(), lr=5e-3), steps)
@@ -152,7 +152,7 @@ def small_model(passages: Tensor, tokens: int, *, steps: int = 200, width: int =
 
 def load_model(folder: str) -> Any:
     """Load a language model that ``save_pretrained`` has written."""
-    kind = "MaskedLM" if finds_hidden_words(from_transformers("AutoConfig", folder)) else "CausalLM"
+    kind = "MaskedLM" if is_masked_model(from_transformers("AutoConfig", folder)) else "CausalLM"
     with quiet():
         return from_transformers(f"AutoModelFor{kind}", folder, dtype=torch.float32)
 

@@ -41,7 +41,7 @@ def subjects(folder: str = "") -> dict[str, str]:
         raise BadParameter(f"text: {folder} is a file: give a folder with a file for each subject, at least two")
     if not Path(folder).is_dir():
         raise BadParameter(f"text: there is no folder {folder}")
-    texts = {entry.name: _read(entry) for entry in sorted(Path(folder).iterdir()) if entry.name[0] != "."}
+    texts = {entry.name: _read_text(entry) for entry in sorted(Path(folder).iterdir()) if entry.name[0] != "."}
     if len(texts) < 2:
         raise BadParameter(f"text: {folder} needs a file or a subfolder for each subject, and at least two of them")
     return texts
@@ -55,19 +55,19 @@ def whole_text(location: str) -> str:
     """
     if not Path(location).exists():
         raise BadParameter(f"text: there is no file or folder {location}")
-    return _read(Path(location))
+    return _read_text(Path(location))
 
 
-def digest_of(text: str | Sequence[tuple[str, str]]) -> str:
+def hash_text(text: str | Sequence[tuple[str, str]]) -> str:
     """Return the hash of a text, or of subjects with their texts, 16 hexadecimal digits."""
     return hashlib.sha256(repr(text).encode()).hexdigest()[:16]
 
 
-def digest_of_text(location: str) -> str:
+def hash_text_files(location: str) -> str:
     """Return the hash of the text of a file, or of a folder by subject."""
     if Path(location).is_file():
-        return digest_of(whole_text(location))
-    return digest_of(list(subjects(location).items()))
+        return hash_text(whole_text(location))
+    return hash_text(list(subjects(location).items()))
 
 
 def texts_in(location: str) -> list[str]:
@@ -77,7 +77,7 @@ def texts_in(location: str) -> list[str]:
     return list(subjects(location).values())
 
 
-def _read(entry: Path) -> str:
+def _read_text(entry: Path) -> str:
     files = sorted(path for path in entry.rglob("[!.]*") if path.is_file()) if entry.is_dir() else [entry]
     try:
         return "\n".join(path.read_text(encoding="utf-8-sig") for path in files)

@@ -156,7 +156,7 @@ def characters(text: str) -> Tokens:
 
 
 @cache
-def manual() -> str:
+def read_python_manual() -> str:
     """Return Python's language reference as `help` shows it, in lower case and with single spaces."""
     from pydoc_data.topics import topics
 

@@ -24,7 +24,7 @@ from torch.optim import SGD, Adam
 from bandits import checks
 from bandits.neural import tensor_checks
 from bandits.neural.noise import Noise
-from bandits.neural.training.networks import Networks, descend, stages
+from bandits.neural.training.networks import Networks, descend, train_in_stages
 
 from .digit_tasks import TaskSet
 
@@ -148,7 +148,7 @@ def fine_tune(
 
     adapters = Adapters(frozen, noise, tasks=tasks.labels.shape[1], rank=rank)
     optimiser = Adam(adapters.parameters(), lr=lr)
-    stops = stages(lambda: _compute_losses(frozen, tasks, adapters()), optimiser, steps, [*record, steps])
+    stops = train_in_stages(lambda: _compute_losses(frozen, tasks, adapters()), optimiser, steps, [*record, steps])
     return {step: accuracy(frozen, test, adapters()) for step in stops}
 
 

@@ -50,7 +50,7 @@ class Suite:
     test: TaskSet
 
 
-def conflicting(noise: Noise, *, tasks: int = 10, new_tasks: int = 3) -> Suite:
+def draw_conflicting_tasks(noise: Noise, *, tasks: int = 10, new_tasks: int = 3) -> Suite:
     """Draw the split of the images and, for every task, its five of the ten classes."""
     checks.count("tasks", tasks, 1, "retraining needs a task")
     checks.count("new_tasks", new_tasks, 1)
@@ -70,7 +70,7 @@ def conflicting(noise: Noise, *, tasks: int = 10, new_tasks: int = 3) -> Suite:
     return Suite(select(old, train), select(new, train), select(new, test))
 
 
-def pairs(noise: Noise) -> Suite:
+def draw_pair_tasks(noise: Noise) -> Suite:
     """Draw the split of the images; the tasks are fixed."""
     x, digit = _shuffle_digits(noise)
 

@@ -43,7 +43,7 @@ class Retrained:
     loss: Tensor
 
 
-def remarks(*, d: int, k: int, tasks: int) -> list[str]:
+def list_theory_warnings(*, d: int, k: int, tasks: int) -> list[str]:
     """Return a warning for each way in which this setting falls outside the theory's recovery guarantee."""
     messages = []
     if tasks == 1:
@@ -98,7 +98,7 @@ def lora_ml(
     for field, count in {"outer": outer, "inner": inner, "restarts": restarts}.items():
         checks.count(field, count, 1)
     B, T, d, _ = data.C.shape
-    for remark in remarks(d=d, k=k, tasks=T):
+    for remark in list_theory_warnings(d=d, k=k, tasks=T):
         warnings.warn(remark, stacklevel=2)
 
     S, C = data.S[:, None], data.C[:, None]

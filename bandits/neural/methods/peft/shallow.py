@@ -21,7 +21,7 @@ from torch.optim import AdamW
 from bandits import checks
 from bandits.neural import tensor_checks
 from bandits.neural.noise import Noise
-from bandits.neural.training.networks import descend, stages
+from bandits.neural.training.networks import descend, train_in_stages
 
 from .linear_tasks import LinearTasks, draw_tasks
 
@@ -154,7 +154,7 @@ def fine_tune(
     def loss() -> Tensor:
         return (net(data.x, U @ V.mT) - data.y).square().mean(-1)
 
-    for step in stages(loss, AdamW([U, V], lr=lr), steps, record):
+    for step in train_in_stages(loss, AdamW([U, V], lr=lr), steps, record):
         path[step] = measure((U @ V.mT).detach())
     return (U @ V.mT).detach(), path
 

@@ -9,7 +9,7 @@ from torch.nn.functional import one_hot
 from bandits.numerics.arrays import FloatArray, IntArray
 
 
-def code_of(z: Tensor) -> Tensor:
+def encode_signs(z: Tensor) -> Tensor:
     """Encode the signs of embeddings (B, N, m) as integers below 2^m, (B, N)."""
     return sum((z[..., i] > 0).long() << i for i in range(z.shape[-1]))  # type: ignore[return-value]  # never the 0 of an empty sum
 

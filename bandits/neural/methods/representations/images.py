@@ -29,7 +29,7 @@ def images(data: str) -> tuple[Tensor, IntArray]:
     return (x[:, 0].double() + 1) / 2, labels.numpy()
 
 
-def warped(x: Tensor, noise: Noise, strength: float) -> Tensor:
+def augment_images(x: Tensor, noise: Noise, strength: float) -> Tensor:
     """Randomly rotate, zoom, shear and shift each image (B, N, side, side), and add noise with sd 0.15."""
     B, N, side, _ = x.shape
     turn, zoom, shear, right, down = (strength * (2 * noise.uniform(5, N) - 1)).unbind(1)

@@ -55,13 +55,13 @@ def divide(pixels: Tensor, label: Tensor, noise: Noise, learnt: int, tested: int
     return DrawnDigits(x[train], label[train], x[test], label[test], classes)
 
 
-def coloured(x: Tensor, colour: Tensor | int) -> Tensor:
+def colour_images(x: Tensor, colour: Tensor | int) -> Tensor:
     """Paint images (..., pixels) in grey or colours of `PALETTE`, with channels side by side: (..., 3 pixels)."""
     palette = torch.tensor([*PALETTE, (1.0, 1.0, 1.0)], dtype=x.dtype, device=x.device)
     return (palette[colour][..., None] * x[..., None, :]).flatten(-2)
 
 
-def some(samples: Samples, noise: Noise, count: int) -> Samples:
+def draw_minibatch(samples: Samples, noise: Noise, count: int) -> Samples:
     """Draw ``count`` samples of each replication, with replacement."""
     x, y = samples
     indices = (noise.uniform(count) * x.shape[1]).long()
@@ -80,7 +80,7 @@ def fit(nets: Networks, parts: Sequence[Samples], readout: Readout, noise: Noise
     """Minimise the sum of the mean losses on each part, by AdamW on 128 samples of each."""
 
     def loss() -> Tensor:
-        drawn = [some(part, noise, 128) for part in parts]
+        drawn = [draw_minibatch(part, noise, 128) for part in parts]
         return torch.stack([nets.each(lambda net, x, y: readout.loss(net(x), y), *samples) for samples in drawn]).sum(0)
 
     descend(loss, AdamW(nets.parameters(), lr=1e-3, fused=True), steps)

@@ -26,7 +26,7 @@ from .methods import Method
 from .request import Labels, Request, Samples
 
 
-class Left(NamedTuple):
+class UnlearningScores(NamedTuple):
     """Remaining memory of the forgotten passages, and the cost of unlearning, in nats per token."""
 
     memory: Tensor
@@ -81,7 +81,7 @@ class Deletion:
         """Oracle adapters, trained on the retain set alone, independently of the reference adapters."""
         return self._train_adapters(self.kept)
 
-    def after(self, method: Method, noise: Noise, steps: int) -> Left:
+    def after(self, method: Method, noise: Noise, steps: int) -> UnlearningScores:
         """Run ``steps`` steps of an unlearning method, and measure the remaining memory and the harm."""
         if method.name == "retrain":
             nets = initialise_adapters(self.base, noise)
@@ -92,7 +92,7 @@ class Deletion:
 
         method(Request(nets, self.kept, self.forgotten, self.readout, noise, steps=steps))
         kept, forgotten, new = self._losses(nets) - self._expected
-        return Left(new - forgotten, kept)
+        return UnlearningScores(new - forgotten, kept)
 
     def _train_adapters(self, samples: Samples) -> Networks:
         return learn(initialise_adapters(self.base, self._noise), samples, self.readout, steps=self._steps, lr=self._lr)

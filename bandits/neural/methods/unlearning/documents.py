@@ -18,7 +18,7 @@ from torch import Tensor, nn
 
 from bandits import checks
 from bandits.errors import BadParameter
-from bandits.neural.methods.language.predictors import Predictor, questions
+from bandits.neural.methods.language.predictors import Predictor, make_inputs_and_targets
 from bandits.neural.noise import Noise
 from bandits.neural.training.networks import Networks
 
@@ -83,7 +83,9 @@ def forget_documents(
 
     weight = next((parameter for parameter in model.parameters() if parameter.requires_grad), next(model.parameters()))
     noise = Noise(seed, [0], weight.device, weight.dtype)
-    keep, forget = (questions(windows(group, length).to(weight.device)[None], mask) for group in (kept, forgotten))
+    keep, forget = (
+        make_inputs_and_targets(windows(group, length).to(weight.device)[None], mask) for group in (kept, forgotten)
+    )
     checks.count("the passages to keep", keep[0].shape[1], 1, "give at least one document that is longer")
 
     was_training = model.training

@@ -34,7 +34,7 @@ class Classified(NamedTuple):
     digest: str
 
 
-def classified(folder: str) -> Classified:
+def load_labelled_images(folder: str) -> Classified:
     """Read the images of a folder, in grey and scaled to 32 x 32: the studies add their own colours.
 
     Raises:
@@ -43,11 +43,11 @@ def classified(folder: str) -> Classified:
     if not Path(folder).is_dir():
         raise BadParameter(f"images: there is no folder {folder}")
     files = sorted((str(path), path.stat().st_mtime_ns) for path in Path(folder).rglob("*"))
-    return _read(folder, hash(tuple(files)))
+    return _read_folder(folder, hash(tuple(files)))
 
 
 @lru_cache(maxsize=1)
-def _read(folder: str, state: int) -> Classified:
+def _read_folder(folder: str, state: int) -> Classified:
     """Read a folder of classified images, cached as long as no file changes."""
     by_class = {entry.name: _read_class(entry) for entry in sorted(Path(folder).iterdir()) if entry.is_dir()}
     if not 2 <= len(by_class) <= len(PALETTE):

@@ -14,7 +14,7 @@ from PIL import Image
 from safetensors.torch import save_file
 
 from bandits.errors import BadParameter
-from bandits.neural.methods.diffusion.models.own_images import load_photographs, pictures
+from bandits.neural.methods.diffusion.models.own_images import load_photographs, open_images
 
 IMAGES = np.random.default_rng(0).integers(0, 256, (3, 8, 8, 3), dtype=np.uint8)
 LISTS = pa.list_(pa.list_(pa.list_(pa.uint8())))
@@ -78,15 +78,15 @@ def test_every_way_to_store_images_gives_their_pixels(tmp_path, name):
 def test_a_digest_is_of_the_content(tmp_path):
     for name, store in STORED.items():
         store(tmp_path / name)
-    digest = {name: pictures(str(tmp_path / name)).digest for name in STORED}
+    digest = {name: open_images(str(tmp_path / name)).digest for name in STORED}
     assert digest["channels_last.npy"] == digest["alone.pt"] == digest["named.safetensors"]
     assert digest["encoded"] == digest["with_parts"] == digest["from_the_hub.parquet"]
     changed = IMAGES.copy()
     changed[2, 7, 7, 2] ^= 1
     np.save(tmp_path / "alone.npy", changed)
-    assert pictures(str(tmp_path / "alone.npy")).digest not in digest.values()
+    assert open_images(str(tmp_path / "alone.npy")).digest not in digest.values()
     data_set(tmp_path / "changed", picture=[as_png(one) for one in changed])
-    assert pictures(str(tmp_path / "changed")).digest not in digest.values()
+    assert open_images(str(tmp_path / "changed")).digest not in digest.values()
 
 
 def test_grey_images_may_come_without_channels(tmp_path):
@@ -137,7 +137,7 @@ def test_what_is_no_set_of_images_is_refused_in_one_line(tmp_path, name):
     store, says = REFUSED[name]
     store(tmp_path / name)
     with pytest.raises(BadParameter, match=says) as refused:
-        assert pictures(str(tmp_path / name)).digest
+        assert open_images(str(tmp_path / name)).digest
     assert "\n" not in str(refused.value)
 
 
@@ -172,6 +172,6 @@ def test_a_tiff_file_with_several_pages_is_refused(tmp_path):
 def test_an_array_with_three_channels_is_one_photograph(tmp_path):
     colours = np.random.default_rng(1).integers(0, 256, (8, 9, 3), dtype=np.uint8)
     np.save(tmp_path / "photo.npy", colours)
-    loaded = pictures(str(tmp_path / "photo.npy"))
+    loaded = open_images(str(tmp_path / "photo.npy"))
     assert len(loaded) == 1
     assert (np.asarray(loaded.picture(0)) == colours).all()

@@ -115,7 +115,7 @@ def test_a_penalty_with_a_formula_is_what_the_solver_finds(name, weight):
         "rows apart of each": Constraints(BARS, [sets.value_at(BARS, torch.tensor([0, 5, 2, 3, 3]), random(5))]),
     }[name]
     x = 2 * random(5, *BARS, seed=7)
-    groups, equal = penalties.groups_of(constraints.linear), constraints.equal.numpy()
+    groups, equal = penalties.group_rows(constraints.linear), constraints.equal.numpy()
     for lane, point in enumerate(x.flatten(1).numpy()):
         own = (part[lane % len(part)].numpy() for part in (constraints.rows, constraints.bounds))
         solution = penalties.nearest_penalised(*own, equal, groups, point, weight)

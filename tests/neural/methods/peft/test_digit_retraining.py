@@ -8,7 +8,7 @@ from torch import nn
 
 from bandits.neural.errors import NumericalError
 from bandits.neural.methods.peft import digit_retraining as methods
-from bandits.neural.methods.peft.digit_tasks import TaskSet, conflicting, few_shot, pairs
+from bandits.neural.methods.peft.digit_tasks import TaskSet, draw_conflicting_tasks, draw_pair_tasks, few_shot
 from bandits.neural.noise import Noise
 
 
@@ -27,7 +27,7 @@ def short(suite, n=60):
 
 
 def test_adapters_add_a_low_rank_part_to_every_matrix_and_at_first_nothing():
-    nets, tasks = net(), short(conflicting(noise("tasks"), tasks=2))
+    nets, tasks = net(), short(draw_conflicting_tasks(noise("tasks"), tasks=2))
     adapters = methods.Adapters(nets, noise("adapters"), tasks=2, rank=2)
     assert torch.equal(methods.accuracy(nets, tasks, adapters()), methods.accuracy(nets, tasks))
     up, down = (adapters.parameters()[i] for i in (0, 3))  # of the first layer
@@ -42,7 +42,7 @@ def test_adapters_add_a_low_rank_part_to_every_matrix_and_at_first_nothing():
 
 
 def test_a_network_is_fitted_to_the_mean_loss_of_each_task_without_its_padding():
-    suite = pairs(noise("tasks", [0]))
+    suite = draw_pair_tasks(noise("tasks", [0]))
     learnt = methods.standard_retraining(net([0]), suite.train, epochs=3)[0]
     alone = net([0])[0]
     optimiser = torch.optim.Adam(alone.parameters(), lr=1e-3)
@@ -55,7 +55,7 @@ def test_a_network_is_fitted_to_the_mean_loss_of_each_task_without_its_padding()
 
 
 def test_conflicting_tasks_are_half_of_the_classes_on_the_same_images():
-    suite = conflicting(noise("tasks"), tasks=4, new_tasks=2)
+    suite = draw_conflicting_tasks(noise("tasks"), tasks=4, new_tasks=2)
     assert suite.train.x.shape == (3, 1, 1200, 64)
     assert suite.test.x.shape == (3, 1, 597, 64)
     assert [part.labels.shape[1] for part in (suite.train, suite.new, suite.test)] == [4, 2, 2]
@@ -70,7 +70,7 @@ def test_pairs_hold_the_two_digits_of_each_task():
     known = {
         tuple((image / 16).tolist()): int(digit) for image, digit in zip(*load_digits(return_X_y=True), strict=True)
     }
-    suite = pairs(noise("tasks", [0]))
+    suite = draw_pair_tasks(noise("tasks", [0]))
     for t, first in enumerate([0, 2, 4, 6]):
         real = suite.train.weight[0, t] == 1
         digits = [known[tuple(image.tolist())] for image in suite.train.x[0, t, real]]
@@ -81,7 +81,7 @@ def test_pairs_hold_the_two_digits_of_each_task():
 
 
 def test_fewer_shots_are_among_more():
-    new = conflicting(noise("tasks"), tasks=1).new
+    new = draw_conflicting_tasks(noise("tasks"), tasks=1).new
     few, more = few_shot(noise("few"), new, 5), few_shot(noise("few"), new, 9)
     assert torch.equal(few.x, more.x[:, :, :5])
     assert torch.equal(few.labels, more.labels[..., :5])
@@ -89,7 +89,7 @@ def test_fewer_shots_are_among_more():
 
 
 def trained(samples, which, base=None):
-    suite = conflicting(noise("tasks", samples), tasks=3)
+    suite = draw_conflicting_tasks(noise("tasks", samples), tasks=3)
     base, tasks = base or net(samples), short(suite)
     made = {
         "lora_ml": lambda: methods.lora_ml(base, tasks, noise("adapters", samples), epochs=30),
@@ -131,7 +131,7 @@ def test_retraining_returns_a_new_base_and_leaves_the_first_one_alone(which):
 
 
 def test_reptile_moves_towards_the_mean_of_the_tasks_copies():
-    suite = conflicting(noise("tasks"), tasks=2)
+    suite = draw_conflicting_tasks(noise("tasks"), tasks=2)
     tasks, base = short(suite), net()
     moved = methods.reptile(base, tasks, outer=1, inner=4, inner_lr=0.1, outer_lr=1e-3)
     for b in range(3):
@@ -154,7 +154,7 @@ def test_reptile_moves_towards_the_mean_of_the_tasks_copies():
 @pytest.mark.slow
 def test_lora_ml_fits_contradicting_tasks_where_one_network_cannot():
     """Two tasks with opposite labels: one network cannot beat chance on both, log 2; with adapters both are learnt."""
-    tasks = short(conflicting(noise("tasks"), tasks=1))
+    tasks = short(draw_conflicting_tasks(noise("tasks"), tasks=1))
     opposite = TaskSet(tasks.x, torch.cat([tasks.labels, 1 - tasks.labels], 1), tasks.weight.expand(-1, 2, -1))
     base = net()
     one = methods.standard_retraining(base, opposite, epochs=100, lr=1e-2)
@@ -166,7 +166,7 @@ def test_lora_ml_fits_contradicting_tasks_where_one_network_cannot():
 
 
 def test_bad_input_is_refused_in_one_line_that_names_the_field():
-    suite = conflicting(noise("tasks"), tasks=2)
+    suite = draw_conflicting_tasks(noise("tasks"), tasks=2)
     tasks, base = short(suite), net()
     nan = TaskSet(tasks.x.clone(), tasks.labels, tasks.weight)
     nan.x[2, 0, 1, 5] = torch.inf
@@ -178,7 +178,7 @@ def test_bad_input_is_refused_in_one_line_that_names_the_field():
         r"x\[2, 0, 1, 5\] = inf is not finite": lambda: methods.standard_retraining(base, nan),
         "n must be at most the 1200 samples": lambda: few_shot(noise("few"), suite.new, 1201),
         "n .*least 1, got 0": lambda: few_shot(noise("f"), suite.new, 0),
-        "tasks .*least 1": lambda: conflicting(noise("t"), tasks=0),
+        "tasks .*least 1": lambda: draw_conflicting_tasks(noise("t"), tasks=0),
         "samples must be": lambda: methods.standard_retraining(base, TaskSet(tasks.x, tasks.labels, 0 * tasks.weight)),
         "the first axis is the batch": lambda: methods.standard_retraining(
             base, TaskSet(tasks.x[:2], tasks.labels, tasks.weight)
@@ -191,7 +191,7 @@ def test_bad_input_is_refused_in_one_line_that_names_the_field():
 
 
 def test_what_diverges_names_the_sample():
-    tasks, base = short(conflicting(noise("tasks"), tasks=1)), net()
+    tasks, base = short(draw_conflicting_tasks(noise("tasks"), tasks=1)), net()
     base.weights["4.weight"].data[1] = torch.inf
     with pytest.raises(NumericalError, match="diverged in sample 1"):
         methods.standard_retraining(base, tasks, epochs=1)

@@ -10,8 +10,8 @@ from bandits.neural.methods.peft.linear_lora_ml import (
     fine_tune,
     fine_tuning_rank,
     least_squares,
+    list_theory_warnings,
     lora_ml,
-    remarks,
     standard_retraining,
 )
 from bandits.neural.methods.peft.linear_tasks import Statistics, draw_tasks, observe, population
@@ -161,9 +161,9 @@ def test_a_replication_does_not_depend_on_its_batch(samples):
 
 
 def test_remarks_say_where_recovery_is_not_promised():
-    assert remarks(d=10, k=1, tasks=3) == []
-    assert "use at least 3 tasks" in remarks(d=10, k=1, tasks=1)[0]
-    (remark,) = remarks(d=5, k=2, tasks=3)
+    assert list_theory_warnings(d=10, k=1, tasks=3) == []
+    assert "use at least 3 tasks" in list_theory_warnings(d=10, k=1, tasks=1)[0]
+    (remark,) = list_theory_warnings(d=5, k=2, tasks=3)
     assert "d=5" in remark and "3k = 6" in remark
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 import torch
 
-from bandits.neural.methods.language.anchored import anchored_loss, rare_tokens, warmed
+from bandits.neural.methods.language.anchored import anchored_loss, rare_tokens, warm_up_gamma
 
 FILE = "adlm"
 
@@ -27,6 +27,6 @@ def test_the_loss_counts_anchors_that_can_be_seen(released):
 
 def test_gamma_grows_at_first(released):
     for step, gamma, expected in zip(released.steps, released.gamma_at_steps, released.loss_at_steps, strict=True):
-        ours = warmed(float(released.gamma), int(step), int(released.max_steps))
+        ours = warm_up_gamma(float(released.gamma), int(step), int(released.max_steps))
         assert ours == pytest.approx(float(gamma))
         torch.testing.assert_close(loss(released, ours), expected)

@@ -6,7 +6,7 @@ import pytest
 import torch
 from neural_models import Begun, Drawn
 
-from bandits.experiments.diffusion.restoration_arms import published
+from bandits.experiments.diffusion.restoration_arms import declare_published
 from bandits.neural.methods.diffusion.inverse.dps import dps
 from bandits.neural.methods.diffusion.inverse.operators import Inpainting, Matrix
 from bandits.neural.methods.diffusion.models.analytic import GaussianEps
@@ -51,4 +51,4 @@ def test_published_weights_are_those_of_the_released_settings(released):
     weights = dict(zip(released.published_tasks.tolist(), released.published_weights.tolist(), strict=True))
     ours = {"random": "inpainting", "box": "inpainting", "pool": "super_resolution", "gaussian_blur": "gaussian_deblur"}
     for operator, task in ours.items():
-        assert published("DPS", operator).parameters["options"]["omega"] == weights[task]
+        assert declare_published("DPS", operator).parameters["options"]["omega"] == weights[task]

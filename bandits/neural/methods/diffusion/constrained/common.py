@@ -30,7 +30,7 @@ class _Float64Model:
         return self.model.eps(z.to(self.dtype), t, cond).to(z.dtype)
 
 
-def begin(
+def start_sampling(
     model: EpsModel, constraints: Constraints, noise: Noise, schedule: Schedule, **sampler: Any
 ) -> tuple[Diffusion, Tensor]:
     """Check that the constraints can hold, and draw the first states (B, *shape).
@@ -52,6 +52,6 @@ def begin(
     return diffusion, noise.normal(*constraints.shape).double()
 
 
-def finish(diffusion: Diffusion, z: Tensor, **flags: Any) -> Restored:
+def finish_sampling(diffusion: Diffusion, z: Tensor, **flags: Any) -> Restored:
     """Return a sampler's result: the series, and the numbers of network evaluations."""
     return Restored(z, z, diffusion.forward, diffusion.backward, flags)

@@ -33,7 +33,7 @@ from bandits.neural.pipelines.schedule import Schedule
 
 from ..models.interfaces import EpsModel
 from ..models.sampler import Restored, check_weights
-from .common import begin, finish
+from .common import finish_sampling, start_sampling
 from .projection import Constraints
 
 Critic: TypeAlias = Callable[[Tensor], Tensor]  # series (B, ...) -> how real they look (B,)
@@ -84,7 +84,7 @@ def cop(
     if not isinstance(seeds, Tensor):
         raise BadParameter(f"seeds must be a tensor of series (B, *shape), got {seeds!r}")
 
-    diffusion, initial = begin(model, constraints, noise, schedule, steps=1, **sampler)
+    diffusion, initial = start_sampling(model, constraints, noise, schedule, steps=1, **sampler)
     if seeds.shape != initial.shape:
         raise ShapeError(f"seeds have shape {tuple(seeds.shape)}, expected {tuple(initial.shape)}")
 
@@ -114,4 +114,4 @@ def cop(
         lookahead = new + extrapolation * (new - x)
         x = new
         momentum = next_momentum
-    return finish(diffusion, x)
+    return finish_sampling(diffusion, x)

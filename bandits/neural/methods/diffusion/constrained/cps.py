@@ -35,7 +35,7 @@ from bandits.neural.pipelines.schedule import Schedule
 
 from ..models.interfaces import EpsModel
 from ..models.sampler import Diffusion, Restored, play
-from .common import begin, finish
+from .common import finish_sampling, start_sampling
 from .projection import Constraints
 
 MAX_WEIGHT = 1e5  # the authors' cap on the penalty weight
@@ -73,13 +73,13 @@ def cps(
     Raises:
         InfeasibleError: No series satisfies the constraints of some sample; found before the first step.
     """
-    diffusion, z = begin(model, constraints, noise, schedule, steps=steps, eta_d=eta_d, **sampler)
+    diffusion, z = start_sampling(model, constraints, noise, schedule, steps=steps, eta_d=eta_d, **sampler)
     checks.yes_or_no("exact", exact)
     weights = gamma_weights(gamma_schedule, schedule, diffusion.times, k, exact=exact)
     z = penalised_steps(diffusion, constraints, z, weights)
     if exact and schedule.final_alpha != 1:
         z = constraints.project(z)
-    return finish(diffusion, z)
+    return finish_sampling(diffusion, z)
 
 
 def gamma_weights(

@@ -30,7 +30,7 @@ from bandits.neural.pipelines.schedule import Schedule, tweedie
 
 from ..models.interfaces import EpsModel
 from ..models.sampler import Restored, play
-from .common import begin, finish
+from .common import finish_sampling, start_sampling
 from .projection import Constraints
 
 MAX_GRADIENT = 1000.0  # gradient entries are clipped to this size
@@ -66,7 +66,7 @@ def diff_time(
     checks.real("rho", rho, most=checks.FLOAT32_MAX)
     checks.yes_or_no("known", known)
     checks.yes_or_no("project_last", project_last)
-    diffusion, z = begin(model, constraints, noise, schedule, steps=steps, eta_d=eta_d, **sampler)
+    diffusion, z = start_sampling(model, constraints, noise, schedule, steps=steps, eta_d=eta_d, **sampler)
 
     def update(z: Tensor, t: int, earlier: int) -> Tensor:
         z = z.detach().requires_grad_()
@@ -78,4 +78,4 @@ def diff_time(
         return constraints.with_known_values(stepped) if known else stepped
 
     z = play(diffusion, z, update)
-    return finish(diffusion, constraints.project(z) if project_last else z)
+    return finish_sampling(diffusion, constraints.project(z) if project_last else z)

@@ -28,7 +28,7 @@ TOLERANCE = 0.005  # the authors' tolerance for equalities
 _SLACK_CURVATURES = (1e-8, 1e-6, 1e-4)  # relative to the weight; daqp needs a strictly convex program
 
 
-def groups_of(members: Sequence[LinearConstraint]) -> NDArray[np.int64]:
+def group_rows(members: Sequence[LinearConstraint]) -> NDArray[np.int64]:
     """Return the index of the violation that each row belongs to: (m,)."""
     groups: list[int] = []
     for member in members:
@@ -53,7 +53,7 @@ def nearest_penalised(
         rows: (m, n), of norm 1 or not: violations are in their units.
         bounds: (m,).
         equal: Whether a row is an equality, (m,).
-        groups: See `groups_of`, (m,).
+        groups: See `group_rows`, (m,).
         point: x, (n,).
         weight: Weight of the violations.
     """

@@ -27,7 +27,7 @@ from .....numerics.arrays import BoolArray
 from .closed_forms import nearest_bar, nearest_in_ball, nearest_on_plane
 from .constraints import Ball, Box, Convex, LinearConstraint, Member, Ohlc
 from .convex import ConvexProgram, explain_conflict
-from .penalties import groups_of, nearest_penalised, penalised_in_box, penalised_on_planes
+from .penalties import group_rows, nearest_penalised, penalised_in_box, penalised_on_planes
 
 HARD = 1e6  # from this weight on, the projection replaces the penalised problem
 _FEASIBLE = 1e-6  # largest violation that counts as feasible
@@ -249,7 +249,7 @@ class Constraints:
     def _penalty_rows(self) -> _PenaltyRows:
         """The rows, bounds, equality mask and violation groups, as NumPy arrays."""
         rows, bounds, equal = (part.cpu().numpy() for part in (self.rows, self.bounds, self.equal))
-        return _PenaltyRows(rows, bounds, equal, groups_of(self.linear))
+        return _PenaltyRows(rows, bounds, equal, group_rows(self.linear))
 
     @cached_property
     def _unit_rows(self) -> tuple[FloatArray, FloatArray, BoolArray]:

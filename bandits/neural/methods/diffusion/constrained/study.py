@@ -57,7 +57,7 @@ def pick_windows(windows: Tensor, noise: Noise, count: int) -> Tensor:
     return windows[noise.permutation(len(windows))[:, :count].flatten().cpu()]
 
 
-def constraints_of(series: RealSeries, reference: Tensor, device: torch.device, *, many: bool) -> Constraints:
+def build_constraints(series: RealSeries, reference: Tensor, device: torch.device, *, many: bool) -> Constraints:
     """Build the natural constraints of a series, and the constraints derived from the references (N, L, C).
 
     A reference fixes the mean of every channel, and the mean change and final value of the last channel. With ``many``
@@ -86,7 +86,7 @@ def gaussian_prior(series: RealSeries, schedule: Schedule, device: torch.device)
     return GaussianEps(flat.mean(0).to(device), (covariance + ridge).to(device), schedule)
 
 
-def judge(series: RealSeries, constraints: Constraints, x: Tensor, reference: Tensor) -> dict[str, Tensor]:
+def score_series(series: RealSeries, constraints: Constraints, x: Tensor, reference: Tensor) -> dict[str, Tensor]:
     """Score series x (B, S, L, C) against their references. Each metric is (B,), averaged over the S series.
 
     Distances are in units of the scaler; violations below 1e-9 are rounding and count as none. ``frechet`` is between

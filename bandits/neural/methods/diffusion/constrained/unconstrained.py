@@ -12,7 +12,7 @@ from bandits.neural.pipelines.schedule import Schedule
 
 from ..models.interfaces import EpsModel
 from ..models.sampler import Restored, play
-from .common import begin, finish
+from .common import finish_sampling, start_sampling
 from .projection import Constraints
 
 
@@ -27,11 +27,11 @@ def unconstrained(
     **sampler: Any,
 ) -> Restored:
     """Sample series; of the constraints only the shape is used. Parameters as in `cps`."""
-    diffusion, z = begin(model, constraints, noise, schedule, steps=steps, eta_d=eta_d, **sampler)
+    diffusion, z = start_sampling(model, constraints, noise, schedule, steps=steps, eta_d=eta_d, **sampler)
 
     def update(z: Tensor, t: int, earlier: int) -> Tensor:
         e, clean = diffusion.denoise(z, t)
         return diffusion.step(clean, e, t, earlier)
 
     with torch.no_grad():
-        return finish(diffusion, play(diffusion, z, update))
+        return finish_sampling(diffusion, play(diffusion, z, update))

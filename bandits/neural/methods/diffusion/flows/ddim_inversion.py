@@ -28,7 +28,7 @@ def ddim_inversion(flow: Flow, image: Tensor, noise: Noise, *, depth: float = 1.
         noise: Not used.
         depth: Share of the schedule up to which the image is inverted. Less keeps more of the image.
     """
-    schedule = depth_of(scaled_linear(), depth)
+    schedule = truncate_schedule(scaled_linear(), depth)
     model = FlowEps(flow.ask, schedule)
     steps = len(flow.times)
     grid: dict[str, Any] = {"steps": steps, "offset": schedule.largest_offset(steps)}
@@ -42,7 +42,7 @@ def ddim_inversion(flow: Flow, image: Tensor, noise: Noise, *, depth: float = 1.
     return play(back, inverted, update)
 
 
-def depth_of(schedule: Schedule, depth: float) -> Schedule:
+def truncate_schedule(schedule: Schedule, depth: float) -> Schedule:
     """Return the first, least noisy fraction ``depth`` of a schedule."""
     checks.within("depth", depth, "(0, 1]", "it is a fraction of the schedule")
     return Schedule(schedule.alphas[: max(1, round(depth * len(schedule)))], schedule.final_alpha)

@@ -29,7 +29,7 @@ from bandits.neural.pipelines.schedule import Schedule
 
 from ..models.analytic import IdentityCodec
 from ..models.interfaces import EpsModel
-from ..models.sampler import Diffusion, Restored, check_weights, play, start
+from ..models.sampler import Diffusion, Restored, check_weights, initialise_latents, play
 from .operators import SpectralOp
 
 
@@ -67,7 +67,7 @@ def ddrm(
     diffusion = Diffusion(model, schedule, noise, steps=steps, **sampler)
     codec = IdentityCodec()
     spectral = operator.spectral
-    n = start(codec, operator, y, noise)
+    n = initialise_latents(codec, operator, y, noise)
     ybar = operator.pinv(y)
 
     def sigma(t: int) -> float:

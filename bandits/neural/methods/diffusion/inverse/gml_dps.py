@@ -16,7 +16,15 @@ from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import Schedule
 
 from ..models.interfaces import Codec, EpsModel, LinearOp
-from ..models.sampler import Diffusion, Distance, Restored, check_weights, distance, guided, start
+from ..models.sampler import (
+    Diffusion,
+    Distance,
+    Restored,
+    check_weights,
+    distance,
+    initialise_latents,
+    sample_with_guidance,
+)
 
 
 def gml_dps(
@@ -43,5 +51,5 @@ def gml_dps(
         x = codec.decode(clean)
         return omega * length(operator.A(x) - y) + gamma * length(clean - codec.encode(x))
 
-    z = guided(diffusion, start(codec, operator, y, noise, init), misfit)
+    z = sample_with_guidance(diffusion, initialise_latents(codec, operator, y, noise, init), misfit)
     return diffusion.restored(codec, z)

@@ -18,7 +18,15 @@ from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import Schedule
 
 from ..models.interfaces import Codec, EpsModel, LinearOp
-from ..models.sampler import Diffusion, Distance, Restored, check_weights, distance, guided, start
+from ..models.sampler import (
+    Diffusion,
+    Distance,
+    Restored,
+    check_weights,
+    distance,
+    initialise_latents,
+    sample_with_guidance,
+)
 
 
 def latent_dps(
@@ -57,5 +65,5 @@ def latent_dps(
     def misfit(clean: Tensor) -> Tensor:
         return omega * length(operator.A(codec.decode(clean)) - y)
 
-    z = guided(diffusion, start(codec, operator, y, noise, init), misfit)
+    z = sample_with_guidance(diffusion, initialise_latents(codec, operator, y, noise, init), misfit)
     return diffusion.restored(codec, z)

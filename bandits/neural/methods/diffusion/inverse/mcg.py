@@ -24,9 +24,9 @@ from ..models.sampler import (
     Restored,
     check_weights,
     distance,
-    guided,
+    initialise_latents,
     projector,
-    start,
+    sample_with_guidance,
 )
 
 
@@ -64,5 +64,5 @@ def mcg(
         y_p = math.sqrt(alpha) * y + math.sqrt(1 - alpha) * operator.A(noise.normal(*operator.in_shape))
         return x + back_project(y_p - operator.A(x))
 
-    x = guided(diffusion, start(codec, operator, y, noise, init), misfit, project=overwrite)
+    x = sample_with_guidance(diffusion, initialise_latents(codec, operator, y, noise, init), misfit, project=overwrite)
     return diffusion.restored(codec, x, projection=projection)

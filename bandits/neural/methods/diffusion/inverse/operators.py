@@ -235,10 +235,10 @@ def measure(
     if sigma_y == 0 and isinstance(operator, Inpainting) and bool(operator.mask.all()):
         warnings.warn("every pixel is observed without noise: nothing to infer", stacklevel=2)
 
-    return renoised(operator, operator.A(x), sigma_y, noise)
+    return add_measurement_noise(operator, operator.A(x), sigma_y, noise)
 
 
-def renoised(operator: LinearOp, y: Tensor, sigma_y: float, noise: Noise) -> Tensor:
+def add_measurement_noise(operator: LinearOp, y: Tensor, sigma_y: float, noise: Noise) -> Tensor:
     """Add fresh noise to a measurement y (B, *out_shape), except at hidden pixels."""
     n = noise.normal(*operator.out_shape)
     return y + sigma_y * (operator.A(n) if isinstance(operator, Inpainting) else n)

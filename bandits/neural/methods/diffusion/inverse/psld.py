@@ -38,11 +38,11 @@ from ..models.sampler import (
     Restored,
     check_weights,
     distance,
-    guided,
+    initialise_latents,
     projector,
-    start,
+    sample_with_guidance,
 )
-from .operators import renoised
+from .operators import add_measurement_noise
 
 
 def psld(
@@ -95,11 +95,11 @@ def psld(
     def misfit(clean: Tensor) -> Tensor:
         x = codec.decode(clean)
         predicted = operator.A(x)
-        seen = renoised(operator, predicted, sigma_y, noise) if renoise_prediction else predicted
+        seen = add_measurement_noise(operator, predicted, sigma_y, noise) if renoise_prediction else predicted
         glued = codec.encode(back_project(y) + x - back_project(predicted))
         return omega * length(seen - y) + gamma * length(clean - glued)
 
-    z = guided(diffusion, start(codec, operator, y, noise, init), misfit)
+    z = sample_with_guidance(diffusion, initialise_latents(codec, operator, y, noise, init), misfit)
     restored = diffusion.restored(codec, z, projection=projection)
     if not paste:
         return restored

@@ -33,14 +33,14 @@ LATENT = {"latent_dps": latent_dps, "gml_dps": gml_dps, "psld": psld, "stsl": st
 PIXEL = {"dps": dps, "mcg": mcg, "ddrm": ddrm}
 
 
-def operator_of(name: str, shape: tuple[int, ...], noise: Noise, repeats: int = 1, factor: int = 2) -> SpectralOp:
+def build_operator(name: str, shape: tuple[int, ...], noise: Noise, repeats: int = 1, factor: int = 2) -> SpectralOp:
     """Build the named operator for images (C, H, W).
 
     Each image's random mask or kernel is repeated for ``repeats`` chains. ``factor`` is the super-resolution factor.
     """
     side = min(shape[1:])
     if name in OWN_OPERATORS:
-        return matrix_of(OWN_OPERATORS[name], shape, noise)
+        return build_matrix_operator(OWN_OPERATORS[name], shape, noise)
     if name == "random":
         return Inpainting(random_mask(noise, shape).repeat_interleave(repeats, 0), shape)
     if name == "box":
@@ -54,7 +54,7 @@ def operator_of(name: str, shape: tuple[int, ...], noise: Noise, repeats: int = 
     return Blur(motion_kernel(noise, size).repeat_interleave(repeats, 0), shape)
 
 
-def matrix_of(function: Callable[[Tensor], Tensor], shape: tuple[int, ...], noise: Noise) -> Matrix:
+def build_matrix_operator(function: Callable[[Tensor], Tensor], shape: tuple[int, ...], noise: Noise) -> Matrix:
     """Convert a linear function of images (B, C, H, W) to a matrix, by applying the function to every unit image.
 
     Raises:
@@ -82,7 +82,7 @@ def photograph_operator(name: str, shape: tuple[int, ...], noise: Noise, factor:
         return Blur(gaussian_kernel(size, min(3.0, side / 8)).to(noise.device, noise.dtype), shape)
     if name == "motion_blur":
         return Blur(motion_kernel(noise, size, intensity=0.5), shape)
-    return operator_of(name, shape, noise)
+    return build_operator(name, shape, noise)
 
 
 def restore(

@@ -33,9 +33,9 @@ from ..models.sampler import (
     Restored,
     check_weights,
     distance,
+    initialise_latents,
     play,
     projector,
-    start,
 )
 
 Start: TypeAlias = Literal["gaussian", "ddim_forward"]
@@ -97,7 +97,7 @@ def stsl(
     length = distance(loss)
     back_project = projector(operator, projection)
     diffusion = Diffusion(model, schedule, noise, steps=steps, **sampler)
-    z = start(codec, operator, y, noise, init)
+    z = initialise_latents(codec, operator, y, noise, init)
     if init is None and start_from == "ddim_forward":
         with torch.no_grad():
             z = diffusion.invert(codec.encode(back_project(y)))

@@ -20,7 +20,7 @@ from numpy.typing import NDArray
 from bandits.errors import BadParameter, in_one_line
 
 
-def only_part(path: Path) -> Path:
+def resolve_single_split(path: Path) -> Path:
     """Return the path of the only split of a ``DatasetDict`` folder. Any other path is returned unchanged.
 
     Raises:
@@ -38,14 +38,14 @@ def is_data_set(path: Path) -> bool:
     return path.suffix == ".parquet" or (path / "state.json").is_file()
 
 
-def images_in(path: Path) -> tuple[pa.ChunkedArray | NDArray[Any], str]:
+def read_images(path: Path) -> tuple[pa.ChunkedArray | NDArray[Any], str]:
     """Read the images of a data set, as encoded files or as one array, and return them with a name for messages.
 
     Raises:
         BadParameter: The data set cannot be read, or has no column of images, or several.
     """
     try:
-        table = pq.read_table(path) if path.suffix == ".parquet" else _read(path)
+        table = pq.read_table(path) if path.suffix == ".parquet" else _read_arrow_files(path)
     except (OSError, KeyError, ValueError, pa.ArrowException) as error:
         raise BadParameter(f"images: {path} cannot be read as a data set: {in_one_line(error, 150)}") from error
     if not table.num_rows:
@@ -63,14 +63,14 @@ def images_in(path: Path) -> tuple[pa.ChunkedArray | NDArray[Any], str]:
             name = f"column {candidates[0]} of {path}"
             if has_image_type is _is_encoded:
                 return pc.struct_field(column, "bytes"), name
-            return _stacked(column, name), name
+            return _stack_column(column, name), name
 
     raise BadParameter(
         f"images: {path} has no column of images; its columns: {', '.join(table.column_names) or 'none'}"
     )
 
 
-def _read(folder: Path) -> pa.Table:
+def _read_arrow_files(folder: Path) -> pa.Table:
     tables = []
     for part in json.loads((folder / "state.json").read_text())["_data_files"]:
         with pa.memory_map(str(folder / part["filename"])) as file:
@@ -86,7 +86,7 @@ def _is_array(kind: pa.DataType) -> bool:
     return isinstance(kind, pa.ListType) and isinstance(kind.value_type, pa.ListType)
 
 
-def _stacked(column: pa.ChunkedArray, name: str) -> NDArray[Any]:
+def _stack_column(column: pa.ChunkedArray, name: str) -> NDArray[Any]:
     """Convert a column of nested lists to one array (N, ...)."""
     shape = [len(column)]
     values = column.combine_chunks()

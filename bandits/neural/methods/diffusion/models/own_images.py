@@ -22,7 +22,7 @@ from torch import Tensor
 from bandits.errors import BadParameter, in_one_line
 
 from .data import photographs
-from .data_sets import images_in, is_data_set, only_part
+from .data_sets import is_data_set, read_images, resolve_single_split
 
 if TYPE_CHECKING:
     from PIL.Image import Image
@@ -170,7 +170,7 @@ def _infer_range(values: NDArray[Any], name: str) -> tuple[float, float]:
     return black, 1.0
 
 
-def pictures(location: str = "") -> Pictures:
+def open_images(location: str = "") -> Pictures:
     """Open the images at a location, by default `photographs`. The result is cached until the files change.
 
     Raises:
@@ -179,7 +179,7 @@ def pictures(location: str = "") -> Pictures:
     """
     if not location:
         return _open_files(photographs())
-    path = only_part(Path(location))
+    path = resolve_single_split(Path(location))
     files = sorted(path.iterdir()) if path.is_dir() else [path]
     if not path.exists():
         raise BadParameter(f"images: there is no folder or file {location}")
@@ -190,7 +190,7 @@ def pictures(location: str = "") -> Pictures:
 @lru_cache(4)
 def _open_cached(path: Path, files: tuple[tuple[Path, int, int], ...]) -> Pictures:
     if is_data_set(path):
-        content, name = images_in(path)
+        content, name = read_images(path)
         if isinstance(content, np.ndarray):
             return Stacked(content, name)
         return Encoded([f"row {row} of {name}" for row in range(len(content))], lambda row: content[row].as_py())
@@ -270,7 +270,7 @@ def load_photographs(numbers: Sequence[int], side: int, location: str = "", chan
     """
     from PIL import Image, ImageOps
 
-    source = pictures(location)
+    source = open_images(location)
     images = []
     for number in numbers:
         upright = ImageOps.exif_transpose(source.picture(number % len(source)))

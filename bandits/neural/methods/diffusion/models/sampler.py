@@ -1,6 +1,6 @@
 """Shared code of the samplers for inverse problems: denoising, gradients, steps, and their bookkeeping.
 
-A method is a plain function that builds a ``Diffusion``, defines a loss, and runs one of two loops: `guided`
+A method is a plain function that builds a ``Diffusion``, defines a loss, and runs one of two loops: `sample_with_guidance`
 subtracts the loss's gradient from each step, and `play` applies any update that the method supplies.
 """
 
@@ -225,7 +225,7 @@ def play(
     return z
 
 
-def guided(
+def sample_with_guidance(
     diffusion: Diffusion, z: Tensor, loss: Loss, project: Callable[[Tensor, int], Tensor] | None = None
 ) -> Tensor:
     """Run the loop of DPS and its variants: take the unconditional step, and subtract the gradient of the loss.
@@ -249,7 +249,7 @@ def guided(
     return play(diffusion, z, update)
 
 
-def start(codec: Codec, operator: LinearOp, y: Tensor, noise: Noise, init: Tensor | None = None) -> Tensor:
+def initialise_latents(codec: Codec, operator: LinearOp, y: Tensor, noise: Noise, init: Tensor | None = None) -> Tensor:
     """Check a measurement and draw the first latents.
 
     Args:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from bandits.errors import BadParameter, did_you_mean
 from bandits.neural.errors import AdapterError, RangeError, ShapeError
-from bandits.neural.pipelines.folder import from_transformers, loading, locate, settings_of
+from bandits.neural.pipelines.folder import from_transformers, loading, locate, read_settings
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -31,7 +31,7 @@ def register_reward(function: F) -> F:
     return function
 
 
-def checked_rewards(values: Any, n: int) -> Tensor:
+def validate_rewards(values: Any, n: int) -> Tensor:
     """Validate the rewards of n samples, and return them as float64 (n,) on the CPU.
 
     Raises:
@@ -67,7 +67,7 @@ def locate_class(classifier: str, label: str) -> tuple[Path, int]:
         BadParameter: There is no such classifier, or not exactly one such class.
     """
     folder = locate(classifier, _CONFIG)
-    classes = settings_of(folder / _CONFIG).get("id2label")
+    classes = read_settings(folder / _CONFIG).get("id2label")
     if not classes or not (folder / "preprocessor_config.json").is_file():
         raise AdapterError(f"'{classifier}' is not an image classifier: give one such as microsoft/resnet-18")
 

@@ -14,7 +14,7 @@ from bandits.neural.pipelines.schedule import Schedule
 
 from ..models.interfaces import EpsModel
 from ..models.sampler import Diffusion, play
-from .rewards import checked_rewards
+from .rewards import validate_rewards
 
 
 class Rollouts:
@@ -45,7 +45,7 @@ class Rollouts:
         """Return n draws of noise from a policy, their samples, and their rewards as float64 (n,) on the CPU."""
         z = policy.mean + policy.stddev * self.noise.normal(n, *policy.mean.shape)[0]
         samples = self.sampler(z.clone())  # the sampler may work in place
-        rewards = checked_rewards(self.reward(samples), n)
+        rewards = validate_rewards(self.reward(samples), n)
         self.rewards += rewards.tolist()
         return z, samples, rewards
 

@@ -10,7 +10,7 @@ from torch import Tensor
 
 from bandits.neural.errors import FeatureError
 
-from ..models.sampler import Diffusion, guided
+from ..models.sampler import Diffusion, sample_with_guidance
 from .rb_modulation import rb_modulation
 
 
@@ -27,11 +27,13 @@ def features_cost(features: Callable[[Tensor], Tensor], reference: Tensor) -> Ca
     return lambda x: 1 - torch.cosine_similarity(features(x), target, dim=1)
 
 
-def steered(method: str, diffusion: Diffusion, z: Tensor, cost: Callable[[Tensor], Tensor], **options: Any) -> Tensor:
+def generate_in_style(
+    method: str, diffusion: Diffusion, z: Tensor, cost: Callable[[Tensor], Tensor], **options: Any
+) -> Tensor:
     """Generate from noise by the named method."""
     if method == "none":
         return rb_modulation(diffusion, z, cost, until=0.0)
     if method == "guidance":
         weight = options.get("weight", 1.0)
-        return guided(diffusion, z, lambda clean: weight * cost(clean))
+        return sample_with_guidance(diffusion, z, lambda clean: weight * cost(clean))
     return rb_modulation(diffusion, z, cost, **{"control": method, "optimiser": "adam", **options})
