@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 
 from bandits.errors import BadParameter
-from bandits.io.tables.files import add_digest, read_content, read_table
+from bandits.io.tables.files import add_digest, content_of, read_table
 from bandits.io.tables.first_line import find_doubtful_names, list_positions, looks_like_prices
 from bandits.io.tables.identifiers import counts_up, is_identifier, is_key
 from bandits.io.tables.layout import is_row_counter
@@ -44,11 +44,11 @@ def resolve_reward_table(parameters: Mapping[str, Any]) -> dict[str, Any]:
 
 def _refuse_ambiguous_first_line(path: str) -> None:
     """Refuse a first line that is like the rewards below it, but also like a list of prices or doses."""
-    names = find_doubtful_names(read_content(path))
+    names = find_doubtful_names(content_of(path))
     if looks_like_prices(names):
         raise ValueError(
-            f"the first line of {path} may name the arms or hold rewards: pass columns={shorten_text(str(names), 60)} if "
-            f"it names them, or else columns={shorten_text(str(list_positions(names)), 60)}"
+            f"the first line of {path} may name the arms or hold rewards: pass columns={shorten_text(str(names), 60)} "
+            f"if it names them, or else columns={shorten_text(str(list_positions(names)), 60)}"
         )
 
 

@@ -58,7 +58,7 @@ class GroupedCommand(Command):
     """A command whose help lists its options by `OPTION_GROUPS`, if it has many."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
-        """Parse the options, and suggest the `find_nearest_name` flag for an unknown flag. Typer's suggestions are too loose."""
+        """Parse the options, and suggest the nearest flag for an unknown flag. Typer's suggestions are too loose."""
         try:
             return super().parse_args(ctx, args)
         except Exception as error:  # typer's error for an unknown option has no public name

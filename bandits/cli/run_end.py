@@ -119,7 +119,8 @@ def _note_outdated_figures(run_path: str) -> None:
     log_mtime = max((path.stat().st_mtime for path in (folder / "log", *folder.glob("log/*"))), default=0.0)
     if old := [str(file) for file in figure_files if file.stat().st_mtime < log_mtime]:
         remark(
-            f"older than these results: {join_first_names(old, 'and')}. 'bandits report' and 'bandits plot' draw them again"
+            f"older than these results: {join_first_names(old, 'and')}. 'bandits report' and 'bandits plot' draw them "
+            "again"
         )
 
 

@@ -33,7 +33,7 @@ def get_generator_states(device: torch.device) -> tuple[list[Tensor], str]:
 
 
 def restore_generators(generators: Sequence[Tensor], text: str | None) -> None:
-    """Restore the result of `get_generator_states`, for the visible GPUs. Generators that a checkpoint lacks stay as they are."""
+    """Restore the result of `get_generator_states`, for the visible GPUs. Other generators stay unchanged."""
     for on_cpu in generators[:1]:
         torch.set_rng_state(on_cpu)
     for i, on_gpu in enumerate(generators[1 : 1 + torch.cuda.device_count()]):

@@ -67,7 +67,10 @@ def split_resumable_cells(folder: RunFolder, facts: Mapping[str, Any], plan: Exp
 
     rows = {row["cell"]: row for row in recorded.to_pylist()}
     reasons = {(pair.environment, pair.agent): pair.reason for pair in plan.left_out}
-    default_reason = f"it has changed since {describe_first_version(facts)}, which started the run: resume with that version, or start a new run"
+    first = describe_first_version(facts)
+    default_reason = (
+        f"it has changed since {first}, which started the run: resume with that version, or start a new run"
+    )
     others = {}
     for key, row in rows.items():
         if key not in planned_keys and row.get("kind") != "training":

@@ -73,8 +73,8 @@ def _order_by_class(rewards: Any, classes: Sequence[str]) -> Sequence[Any]:
         return rewards
     got = f"{len(rewards)} rows" if isinstance(rewards, list | tuple) else f"{rewards!r:.80}"
     raise ValueError(
-        f"rewards must have a row for each of the {len(classes)} classes, {join_first_names([*map(repr, classes)], 'and')}, in "
-        f"this order or by these names, got {got}"
+        f"rewards must have a row for each of the {len(classes)} classes, "
+        f"{join_first_names([*map(repr, classes)], 'and')}, in this order or by these names, got {got}"
     )
 
 

@@ -236,12 +236,12 @@ class JustOneByte(ReadsText):
     @staticmethod
     def _digest(text: str) -> str:
         """Hash the text. A table may be compressed or binary, so the raw bytes are hashed."""
-        from bandits.io.tables.files import read_content
+        from bandits.io.tables.files import content_of
         from bandits.io.tables.frames import compute_digest
         from bandits.neural.methods.language.subjects import hash_text_files
 
         if Path(text).is_file():
-            return compute_digest(read_content(text))
+            return compute_digest(content_of(text))
         return hash_text_files(text)
 
 

@@ -55,6 +55,7 @@ ENVIRONMENTS = [
 # Where formulas divide by zero, take logarithms of it, or overflow: no agent may give a warning or no arm.
 MANY = [0.1 + 0.01 * k for k in range(HORIZON + 15)]  # more arms than rounds
 EXTREMES = [
+    environment("multi_agent", of="linear(n_arms=1, n_features=2)", n_learners=2),
     environment("preferred_episodes", transitions=[[[1.0]]], rewards=[[0.5]], episode=2),
     environment("bernoulli", means=[0.5]),
     environment("gaussian", means=[0.5]),
@@ -281,7 +282,7 @@ def test_it_plays_valid_arms_where_formulas_degenerate(entry: Entry):
 def plays_valid_arms(cell: Cell):
     log = same_in_two_batches(cell)
     problem = offered(cell.environment).problem
-    at_once = problem.n_learners or problem.n_places or 1
+    at_once = 1 if problem.arriving_learner else problem.n_learners or problem.n_places or 1
     rounds = log["samples" if "samples" in log.column_names else "t"]  # an agent that has answered stops
     assert (np.array(log["pulls"].to_pylist()).sum(axis=1) == at_once * rounds.to_numpy()).all(), cell.label
 

@@ -19,7 +19,7 @@ from bandits.registry import lookup
         ("agent", "KL-UCB", "'kl_ucb'?"),
         ("agent", "ubc1", "'ucb1'?"),
         ("environment", "side_information", "'gaussian_side_observations'"),
-        ("environment", "multiagent", "'channels' or 'collaborative'"),
+        ("environment", "multiagent", "'multi_agent'"),
     ],
 )
 def test_an_unknown_name_leads_to_what_the_field_means_by_it(kind, name, meant):

@@ -15,7 +15,7 @@ from bandits import Experiment, agent, environment, load, load_plugin, simulate
 from bandits.errors import BadParameter
 from bandits.io.plugins.user_code import NOTHING
 from bandits.io.store.driver_files import DriverFiles, FileNeeded, FileRequest, reading_from
-from bandits.io.tables.files import read_content
+from bandits.io.tables.files import content_of
 from bandits.runs import resume, start, verify
 from bandits.scheduler import ray_backend, ray_relay
 from bandits.scheduler.progress import SilentProgress
@@ -118,7 +118,7 @@ def test_a_run_waits_for_a_node_and_sends_it_every_kind_of_file(tmp_path, monkey
 
 def request_for(path: Path) -> FileRequest:
     with reading_from(DriverFiles({})), pytest.raises(FileNeeded) as needed:
-        read_content(str(path))
+        content_of(str(path))
     return needed.value.request
 
 
@@ -147,9 +147,9 @@ def test_a_file_that_the_driver_lacks_is_looked_for_on_the_node(tmp_path):
     request = request_for(path)
     with reading_from(DriverFiles({request.key: request.read()})):
         with pytest.raises(BadParameter, match=r"cannot read .*rows\.csv"):
-            read_content(str(path))
+            content_of(str(path))
         path.write_text("of the node")
-        assert read_content(str(path)) == b"of the node"
+        assert content_of(str(path)) == b"of the node"
 
 
 def test_a_job_that_reads_its_own_temporary_files_does_not_ask_for_ever(tmp_path):
@@ -158,7 +158,7 @@ def test_a_job_that_reads_its_own_temporary_files_does_not_ask_for_ever(tmp_path
     def execute(code):
         path = tmp_path / f"temporary-{len(keys)}"
         path.write_text("made by the task")
-        return ray_relay.Result(task, None, cause=read_content(str(path)).decode())
+        return ray_relay.Result(task, None, cause=content_of(str(path)).decode())
 
     task = Mock(limit=None, execute=execute)
     for _ in range(100):

@@ -11,7 +11,7 @@ from ...io.tables.cells import parse_numbers
 from ...io.tables.columns import is_lists, is_number
 from ...io.tables.table import Table
 from . import names
-from .names import GOALS, USUAL, guess_role, normalise_name, phrase
+from .names import GOALS, USUAL, guess_role, normalise_heading, normalise_name
 from .questions import Reading
 
 OUTCOMES = ("conversions", "rate", "mean", "revenue")  # of several, the first is judged
@@ -95,7 +95,7 @@ def variant_evidence(table: Table, name: str) -> int | None:
             evidence = LIKELY
         else:
             evidence = POSSIBLE
-    elif names.ASSIGNMENT.search(phrase(name)):
+    elif names.ASSIGNMENT.search(normalise_heading(name)):
         evidence = POSSIBLE
 
     labels = (table.as_written(name) if evidence else column).dropna().unique()
@@ -108,7 +108,7 @@ def variant_evidence(table: Table, name: str) -> int | None:
         return None  # such as 1.250, which can mean two things
     if names.are_variants(labels):
         evidence += LIKELY
-        if names.SEVERAL_TESTS.fullmatch(phrase(name)):  # a column "experiment" that holds A and B
+        if names.SEVERAL_TESTS.fullmatch(normalise_heading(name)):  # a column "experiment" that holds A and B
             evidence += POSSIBLE
     return evidence
 
@@ -126,7 +126,9 @@ def _find_variant_column(table: Table, candidates: list[str], reading: Reading) 
         flags = [name for name in rivals if is_yes_no(frame[name])]
         if len(flags) == 1 and not any(map(names.is_outcome, frame.columns)) and not _select_amounts(table, candidates):
             rivals.remove(flags[0])  # no other column can be the outcome
-        has_control = any(names.CONTROL.search(phrase(label)) for label in frame[best].unique()[:MOST_VARIANTS])
+        has_control = any(
+            names.CONTROL.search(normalise_heading(label)) for label in frame[best].unique()[:MOST_VARIANTS]
+        )
         if evidence[best] > LIKELY or (evidence[best] == LIKELY and (has_control or guess_role(best) == "variant")):
             rivals = [name for name in rivals if evidence[name] == evidence[best]]
         elif evidence[best] == POSSIBLE:  # "page" beside "device" is the variant; beside "new_button" it may not be
@@ -148,13 +150,13 @@ def _find_variant_column(table: Table, candidates: list[str], reading: Reading) 
 def _find_summaries(table: Table, columns: dict[str, str], closed: set[str]) -> None:
     """Add the columns with a mean and a standard deviation, in a table of totals."""
     numbers = [name for name in list_unused_columns(table, columns) if is_number(table.frame[name])]
-    spreads = [name for name in numbers if names.SD.search(phrase(name))]
-    means = [name for name in numbers if names.MEAN.search(phrase(name)) and name not in spreads]
+    spreads = [name for name in numbers if names.SD.search(normalise_heading(name))]
+    means = [name for name in numbers if names.MEAN.search(normalise_heading(name)) and name not in spreads]
     if len(spreads) == 1 and "sd" not in closed:
         columns["sd"] = spreads[0]
     if len(means) == 1 and "mean" not in closed and ("sd" in columns or "revenue" not in columns):
         columns["mean"] = means[0]
-    elif "revenue" in columns and "mean" not in columns and names.MEAN.search(phrase(columns["revenue"])):
+    elif "revenue" in columns and "mean" not in columns and names.MEAN.search(normalise_heading(columns["revenue"])):
         columns["mean"] = columns.pop("revenue")
 
 
@@ -182,7 +184,7 @@ def _find_outcome_column(table: Table, columns: Mapping[str, str], reading: Read
         candidates = flags + amounts if per_visitor else flags
         results = [name for name in flags + amounts if names.is_outcome(name)]
         if len(results) == 1 and results[0] in flags:
-            may_be_covariate = names.EARLIER.search(phrase(results[0]))
+            may_be_covariate = names.EARLIER.search(normalise_heading(results[0]))
             may_be_treatment = amounts and _is_constant_in_a_variant(frame, columns, results[0])
             if not may_be_covariate and not may_be_treatment:
                 candidates = results
@@ -237,7 +239,9 @@ def is_id(table: Table, name: str) -> bool:
         return False
     counts = column.value_counts()
     is_consecutive = counts.nunique() == 1 and column.max() - column.min() + 1 == len(counts) > MOST_CODES
-    return bool(names.IDENTIFIER.search(phrase(name)) or is_consecutive or (column.is_unique and len(column) > 1000))
+    return bool(
+        names.IDENTIFIER.search(normalise_heading(name)) or is_consecutive or (column.is_unique and len(column) > 1000)
+    )
 
 
 def _are_ids(table: Table, name: str) -> bool:

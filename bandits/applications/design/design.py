@@ -194,7 +194,9 @@ def _prepare_rows(table: Table, reading: Reading) -> Rows:
 def build_labelled_rows(table: Table, columns: dict[str, str], reading: Reading) -> Rows:
     """Build `Rows` whose variants and ids keep their original spelling, so that 2.1 and 2.10 stay distinct."""
     labels = [columns[role] for role in ("variant", "user", "unit") if role in columns]
-    labels += [name for name in list_unused_columns(table, columns) if names.IDENTIFIER.search(names.phrase(name))]
+    labels += [
+        name for name in list_unused_columns(table, columns) if names.IDENTIFIER.search(names.normalise_heading(name))
+    ]
     if "visitors" in columns:  # parts of a test, such as releases
         spelt = [name for name in list_unused_columns(table, columns) if name in table.labels]
         labels += [name for name in spelt if table.as_written(name).nunique() > table.frame[name].nunique()]

@@ -16,7 +16,7 @@ from ...io.tables.columns import is_number
 from ...io.tables.table import Table
 from . import names
 from .columns import is_yes_no, variant_evidence
-from .names import guess_role, phrase, split_name
+from .names import guess_role, normalise_heading, split_name
 from .rows import replace_frame
 
 UNNAMED_OUTCOME = "outcome"  # has the role of conversions, but does not say that more is better
@@ -75,7 +75,7 @@ def convert_contingency_table(table: Table) -> Table:
     frame = table.frame
     counts = [name for name in frame.columns if frame[name].dtype.kind in "iu" and not is_yes_no(frame[name])]
     yes: Any = names.find_positive_label(counts)
-    coded = {phrase(name): name for name in counts}
+    coded = {normalise_heading(name): name for name in counts}
     for zero, one in (("0", "1"), ("false", "true")):  # as pandas.crosstab names its columns
         if table.named and coded.keys() == {zero, one}:
             yes = coded[one]
@@ -106,7 +106,7 @@ def _find_variant_columns(table: Table) -> list[str]:
 
     alike = len({(is_yes_no(frame[name]), frame[name].max() <= 1) for name in numbers}) == 1
     has_role = any(guess_role(name) or names.is_outcome(name) or variant_evidence(table, name) for name in numbers)
-    return numbers if names.TEST_ITEM.search(phrase(first)) and alike and not has_role else []
+    return numbers if names.TEST_ITEM.search(normalise_heading(first)) and alike and not has_role else []
 
 
 def _build_long_table(table: Table, frame: Any, remark_suffix: str = "") -> Table:
@@ -117,7 +117,7 @@ def _build_long_table(table: Table, frame: Any, remark_suffix: str = "") -> Tabl
 def _has_visitors_and_outcome(columns: list[str]) -> bool:
     """Whether the column names include both a visitor count and an outcome."""
     roles = {guess_role(name) for name in columns}
-    has_mean = any(names.MEAN.search(phrase(name)) for name in columns)
+    has_mean = any(names.MEAN.search(normalise_heading(name)) for name in columns)
     return "visitors" in roles and (has_mean or bool(roles & {"conversions", "rate", "revenue"}))
 
 

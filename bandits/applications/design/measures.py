@@ -12,7 +12,7 @@ from ...text.wording import count
 from . import names
 from .columns import YES_NO, is_id, is_yes_no
 from .estimates import Sample
-from .names import phrase
+from .names import normalise_heading
 from .questions import Doubt, Goal
 from .rows import Rows
 from .totals import list_key_columns
@@ -30,8 +30,8 @@ def find_goal(rows: Rows) -> Goal:
 
     column = rows.column(rows.outcome)
     positive_label = names.find_positive_label(column.dropna().unique()[:3]) or ""
-    has_placebo = any(names.PLACEBO.search(phrase(label)) for label in rows.column("variant").unique()[:100])
-    suggests_less = names.LESS_IS_BETTER.search(phrase(f"{name} {positive_label}")) or names.is_negated(name)
+    has_placebo = any(names.PLACEBO.search(normalise_heading(label)) for label in rows.column("variant").unique()[:100])
+    suggests_less = names.LESS_IS_BETTER.search(normalise_heading(f"{name} {positive_label}")) or names.is_negated(name)
     if suggests_less or (has_placebo and not names.names_a_gain(name)):
         ambiguity = f"cannot tell whether less or more of '{name}' is better"
         raise rows.question(ambiguity, replace(reading, goal="min"), replace(reading, goal="max"))

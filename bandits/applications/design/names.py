@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from ...io.tables.layout import phrase as phrase
+from ...io.tables.layout import normalise_heading as normalise_heading
 from ...io.tables.layout import split_name as split_name
 
 # The names of each role, in order of preference, normalised by `normalise_name`.
@@ -47,7 +47,7 @@ NEUTRAL = FILLERS | {
 
 
 def _compile_words(pattern: str) -> re.Pattern[str]:
-    """Compile a pattern for whole words of a `phrase`."""
+    """Compile a pattern for whole words of a `normalise_heading`."""
     return re.compile(rf"\b(?:{pattern})\b")
 
 
@@ -88,7 +88,7 @@ PREFIX = re.compile(r"(variant|variation|version|group|page|ad|arm|option|design
 
 def normalise_name(name: str) -> str:
     """Normalise a name by removing what differs between dashboards: case, spaces, and words such as "total"."""
-    words = phrase(name).split()
+    words = normalise_heading(name).split()
     return "".join([word for word in words if word not in FILLERS] or words)
 
 
@@ -101,14 +101,16 @@ def guess_role(name: str) -> str | None:
 
 def is_gain(name: str) -> bool:
     """Whether a name denotes conversions or money."""
-    return guess_role(name) in ("conversions", "rate", "revenue") or not GAINS.isdisjoint(phrase(name).split())
+    return guess_role(name) in ("conversions", "rate", "revenue") or not GAINS.isdisjoint(
+        normalise_heading(name).split()
+    )
 
 
 def has_direction(name: str) -> bool:
     """Whether a name leaves no doubt that more is better: all its words are known. "order_declined" is in doubt."""
     if not names_a_gain(name) or is_negated(name):
         return False
-    words = {word for word in phrase(name).split() if not word.isdecimal()}
+    words = {word for word in normalise_heading(name).split() if not word.isdecimal()}
     return guess_role(name) is not None or words <= GAINS | VAGUE | NEUTRAL
 
 
@@ -119,29 +121,29 @@ def names_a_gain(name: str) -> bool:
 
 def is_negated(name: str) -> bool:
     """Whether a name may say that something did not happen: "no_purchase", but not "No. purchases"."""
-    return NEGATED.search(phrase(re.sub(r"(?i)\bno\.", "number ", name))) is not None
+    return NEGATED.search(normalise_heading(re.sub(r"(?i)\bno\.", "number ", name))) is not None
 
 
 def is_outcome(name: str) -> bool:
     """Whether a name denotes an outcome, good or bad."""
-    return is_gain(name) or LESS_IS_BETTER.search(phrase(name)) is not None
+    return is_gain(name) or LESS_IS_BETTER.search(normalise_heading(name)) is not None
 
 
 def is_variant(name: str) -> bool:
     """Whether a column or a sheet is named like a variant: control, B, "ad 3"."""
-    return VARIANT.fullmatch(PREFIX.sub("", phrase(name))) is not None
+    return VARIANT.fullmatch(PREFIX.sub("", normalise_heading(name))) is not None
 
 
 def are_variants(labels: Iterable[object]) -> bool:
     """Whether labels look like an experiment's variants: one is a control, or they are A, B and so on."""
-    names = sorted({phrase(label) for label in labels})
+    names = sorted({normalise_heading(label) for label in labels})
     letters = [PREFIX.sub("", name) for name in names] == [chr(ord("a") + k) for k in range(len(names))]
     return letters or any(CONTROL.search(name) for name in names)
 
 
 def find_positive_label(labels: Iterable[object]) -> object | None:
     """Return the positive one of two labels such as "click" and "no click"; None for any other labels."""
-    names = {phrase(label): label for label in labels}
+    names = {normalise_heading(label): label for label in labels}
     if len(names) != 2:
         return None
     for yes, no in (names, reversed(names)):

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from ...errors import BadParameter
-from ...io.tables.files import read_content, read_table
+from ...io.tables.files import content_of, read_table
 from ...io.tables.first_line import find_doubtful_names, looks_like_prices
 from ...io.tables.frames import is_frame
 from ...io.tables.sheets import read_sheets
@@ -44,7 +44,7 @@ def read_results(data: Any, decimal: str | None, variant: str | None) -> Table:
 
     table = read_table(data, decimal=decimal)
     if variant is None and not table.named:
-        names = find_doubtful_names(read_content(str(data)))
+        names = find_doubtful_names(content_of(str(data)))
         if looks_like_prices(names):
             raise BadParameter(
                 f"the first line of {data} may name the variants or hold data: write names with a word, such as "

@@ -79,7 +79,12 @@ def _assign_periods(rows: Rows, name: str) -> tuple[IntArray, int | None]:
     else:
         readings = time_readings(rows.table, name)
     times, *other_readings = readings or [None]
-    if times is None and column.dtype.kind in "iu" and column.max() < 1000 and names.phrase(name).startswith("day"):
+    if (
+        times is None
+        and column.dtype.kind in "iu"
+        and column.max() < 1000
+        and names.normalise_heading(name).startswith("day")
+    ):
         times = pd.to_datetime(column, unit="D")  # day 1, day 2
 
     if times is None:

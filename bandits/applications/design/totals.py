@@ -12,7 +12,7 @@ from ...io.tables.columns import is_number
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from . import names
 from .columns import holds_times, is_yes_no, time_readings
-from .names import phrase
+from .names import normalise_heading
 from .rows import Rows, cross_tabulate
 
 LEAST_PERIODS = 3  # in which totals must rise to look like running ones
@@ -23,7 +23,11 @@ def refuse_several_tests(rows: Rows) -> None:
     """Refuse a table in which a column named like "test" or "metric" distinguishes several tests."""
     for name in rows.others():
         column = rows.table.frame[name].dropna()
-        if not names.SEVERAL_TESTS.fullmatch(phrase(name)) or name in named_strata(rows) or is_yes_no(column):
+        if (
+            not names.SEVERAL_TESTS.fullmatch(normalise_heading(name))
+            or name in named_strata(rows)
+            or is_yes_no(column)
+        ):
             continue
         shared = (cross_tabulate(rows.levels(name), rows.levels(rows.columns["variant"])) > 0).sum(axis=0) > 1
         if column.nunique() > 1 and shared.mean() >= 0.5 and rows.is_label(name):
@@ -138,7 +142,7 @@ def _find_total_rows(rows: Rows, name: str, within: IntArray) -> BoolArray | Non
     visitors = sums[: within.max() + 1].sum(axis=0)
     largest = int(visitors.argmax())
 
-    label = phrase(labels[largest])
+    label = normalise_heading(labels[largest])
     multiple = round(visitors.sum() / max(visitors[largest], 1))  # more than 2 if there are several breakdowns
     is_near_multiple = multiple > 1 and abs(visitors.sum() / visitors[largest] - multiple) < 0.05
     if names.TOTAL_LABEL.fullmatch(label) or (
@@ -178,7 +182,7 @@ def _take_differences(rows: Rows) -> None:
     first, last = (
         values[order, 0][ends].sum() for ends in (np.append(True, ~same_series), np.append(~same_series, True))
     )
-    if not (reading.cumulative or any(names.RUNNING.search(phrase(rows.columns[role])) for role in roles)):
+    if not (reading.cumulative or any(names.RUNNING.search(normalise_heading(rows.columns[role])) for role in roles)):
         periods = np.bincount(series).max()
         if (
             periods < LEAST_PERIODS

@@ -18,7 +18,7 @@ from ...text.wording import count
 from . import names
 from .columns import holds_times, is_yes_no
 from .estimates import Sample, compare
-from .names import phrase
+from .names import normalise_heading
 from .questions import Doubt, Goal
 from .rows import Rows, cross_tabulate, replace_frame
 from .totals import list_key_columns
@@ -74,7 +74,7 @@ def join_visits(rows: Rows, goal: Goal) -> None:
             f"{rows.table.name}: every visitor saw several variants, according to column '{user}'. If that is not a "
             f"visitor ID, add --columns user=none (in Python columns={{'user': None}})"
         )
-    if mixed[ids].mean() > 0.5 or goal == "min" or names.NO_SUM.search(phrase(outcome)):
+    if mixed[ids].mean() > 0.5 or goal == "min" or names.NO_SUM.search(normalise_heading(outcome)):
         rows.columns.setdefault("unit", rows.columns.pop("user"))
         return
 
@@ -128,7 +128,9 @@ def find_unit(rows: Rows, sample: Sample, period: str | None) -> Unit | None:
     nested = []
     pairing = []
     for name in rows.others():
-        is_result = is_number(frame[name]) and names.is_outcome(name) and not names.IDENTIFIER.search(phrase(name))
+        is_result = (
+            is_number(frame[name]) and names.is_outcome(name) and not names.IDENTIFIER.search(normalise_heading(name))
+        )
         if is_result or not frame[name].dropna().duplicated().any():
             continue
 
@@ -141,7 +143,7 @@ def find_unit(rows: Rows, sample: Sample, period: str | None) -> Unit | None:
         elif rows.are_totals or not rows.is_label(name):
             continue
         elif filled.mean() > 0.5 and counts.any(axis=1).all() and _are_pairs(counts):
-            if not names.ROW_NUMBER.fullmatch(phrase(name)) and (name != period or counts.max() == 1):
+            if not names.ROW_NUMBER.fullmatch(normalise_heading(name)) and (name != period or counts.max() == 1):
                 pairing.append(Unit(name, number, is_nested=False, is_stratum=not cells.all()))
         elif _is_id(rows, name, counts) and _test_overdispersion(sample, number) < BY_CHANCE:
             pairing.append(Unit(name, number, is_nested=False))
@@ -156,7 +158,7 @@ def _was_randomised(rows: Rows, sample: Sample, unit: Unit, n_units: int) -> boo
     """Whether a column that is nested in the variants is the randomised unit. Unclear cases add a `Doubt`."""
     name = str(unit.column)
     column = rows.table.frame[name]
-    is_called_id = bool(names.IDENTIFIER.search(phrase(name)))
+    is_called_id = bool(names.IDENTIFIER.search(normalise_heading(name)))
     most_variants = (cross_tabulate(unit.number, sample.variant) > 0).sum(axis=0).max()
     quantifier = "each" if most_variants == 1 else "nearly every"
     ambiguity = f"{quantifier} entry of '{name}' has one variant, so these may be what was randomised"
@@ -207,7 +209,7 @@ def _are_pairs(counts: FloatArray) -> bool:
 
 def _is_id(rows: Rows, name: str, counts: FloatArray) -> bool:
     """Whether a column holds many identifiers, none of which covers much of the table."""
-    is_called = any(pattern.search(phrase(name)) for pattern in (names.IDENTIFIER, names.TEST_ITEM))
+    is_called = any(pattern.search(normalise_heading(name)) for pattern in (names.IDENTIFIER, names.TEST_ITEM))
     is_name = is_called or (not is_number(rows.table.frame[name]) and counts.shape[1] > MOST_SEGMENTS)
     is_spread = counts.shape[1] >= MANY_UNITS and counts.sum(axis=0).max() <= counts.sum() / 10
     return is_name and bool(is_spread) and not holds_times(rows.table, name)

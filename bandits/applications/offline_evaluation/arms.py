@@ -133,7 +133,8 @@ def _describe_tie(rows: Sequence[Row], worse: Sequence[Row], unit: Unit) -> str:
     if not worse:
         return f"The log does not show which arm is best for everybody. {lead}."
     beaten = join_first_names([row["arm"] for row in worse], "and")
-    return f"{lead}. It is better than {beaten}. The log cannot tell whether it is better than {join_first_names(others, 'or')}."
+    undecided = join_first_names(others, "or")
+    return f"{lead}. It is better than {beaten}. The log cannot tell whether it is better than {undecided}."
 
 
 def _build_slate_row(rows: Sequence[Row]) -> dict[str, Any]:

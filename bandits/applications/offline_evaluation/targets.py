@@ -302,8 +302,8 @@ def _resolve_arm_names(
 
     named = f", {join_first_names([*map(repr, policy_names)], 'and')}," if policy_names else ""
     raise BadParameter(
-        f"cannot tell which of the policy's {n_arms} arms{named} are the log's {join_first_names([*map(repr, log.arms)], 'and')}: "
-        "name them in the policy's order, with arms=[...]"
+        f"cannot tell which of the policy's {n_arms} arms{named} are the log's "
+        f"{join_first_names([*map(repr, log.arms)], 'and')}: name them in the policy's order, with arms=[...]"
     )
 
 

@@ -76,8 +76,8 @@ def translate_paths(saved: Mapping[str, Any], there: Iterable[str]) -> dict[str,
 def import_state(known: Mapping[str, Any], agent: Agent) -> None:
     """Write a state into an agent, skipping the paths for which the agent has no place.
 
-    Paths are looked up among the paths that `export_state` finds. Names from a file are never followed with ``getattr``, which
-    could reach objects outside the agent.
+    Paths are looked up among the paths that `export_state` finds. Names from a file are never followed with
+    ``getattr``, which could reach objects outside the agent.
     """
     by_path = _index_leaves(agent)
     holders = {"": agent} | {path.rpartition("/")[0]: leaf.holder for path, leaf in by_path.items()}

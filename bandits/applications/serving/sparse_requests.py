@@ -89,8 +89,8 @@ def read_logged_events(problem: Problem, path: str) -> tuple[SparseRows, list[in
         names = problem.arm_names or tuple(str(k + 1) for k in range(problem.n_arms))
         if unknown := {*map(str, shown)} - {*names}:
             raise BadParameter(
-                f"{path} shows action {min(unknown)}, but the policy has {join_first_names(names, 'and')}: declare the log's "
-                "actions as arm_names"
+                f"{path} shows action {min(unknown)}, but the policy has {join_first_names(names, 'and')}: declare the "
+                "log's actions as arm_names"
             )
         shown = [names.index(str(action)) for action in shown]
     return rows, shown, events.table.numbers("reward", "rewards")

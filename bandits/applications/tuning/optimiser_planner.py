@@ -49,7 +49,7 @@ class SupportsRanges(Protocol):
 
 @dataclass(frozen=True)
 class Proposal:
-    """Settings, their `make_settings_key`, and the function that gives their cost to the optimiser that proposed them."""
+    """Settings, their key, and the function that gives their cost to the optimiser that proposed them."""
 
     settings: dict[str, Any]
     key: Hashable

@@ -136,7 +136,8 @@ class SearchResult:
         elif (n := len(self.ranking or self.tries)) > 1:
             summary += (
                 f" If values have an error, such as that of a small test set, the best of {n} equal "
-                f"settings looks {compute_selection_bias(n):.1f} standard errors too good: measure it once on held-out data."
+                f"settings looks {compute_selection_bias(n):.1f} standard errors too good: measure it once on held-out "
+                "data."
             )
         return summary
 

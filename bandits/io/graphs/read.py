@@ -134,8 +134,8 @@ def _convert_table(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
         return from_matrix(np.array([[entry or 0.0 for entry in row] for row in rows]), nodes, matrix.header)
     if not may_be_edges:
         raise ValueError(
-            f"{nodes.graph} has {len(rows)} rows such as {_format_row(rows[0])}, expected a square adjacency matrix, a row "
-            "[i, j] or [i, j, weight] for each edge, or columns named source and target"
+            f"{nodes.graph} has {len(rows)} rows such as {_format_row(rows[0])}, expected a square adjacency matrix, a "
+            "row [i, j] or [i, j, weight] for each edge, or columns named source and target"
         )
     return read_edge_table(table, nodes, weighted=weighted)
 

@@ -111,7 +111,7 @@ def read_local_sources(file: Path) -> tuple[Source, ...]:
 
 
 def read_module_sources(module: str) -> tuple[Source, ...]:
-    """Return `read_local_sources` of a module by its name, without importing it; none if it is installed, or not found."""
+    """Return the local sources of a module by its name, without importing it; none if it is installed, or not found."""
     package = module.partition(".")[0]
     if package in sys.stdlib_module_names or package == "bandits":
         return ()

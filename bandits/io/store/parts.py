@@ -133,7 +133,8 @@ def encode(table: pa.Table, facts: Mapping[str, Any] | None = None) -> bytes:
 
     Args:
         table: The rows.
-        facts: Metadata to store with the rows, for `read_table_metadata`. For a part, include the result of `identify_part`.
+        facts: Metadata to store with the rows, for `read_table_metadata`. For a part, include the result of
+            `identify_part`.
     """
     checksums = {name: column_crc32(table[name]) for name in table.column_names}
     table = table.replace_schema_metadata(

@@ -237,8 +237,8 @@ class RunFolder(Folder):
             cells = self._read_table("cells.parquet")
         except UNREADABLE as error:
             raise RunFolderError(
-                f"cannot read {self.place}/cells.parquet ({describe_os_error(error)}): 'bandits resume {self.place}' writes it "
-                "again"
+                f"cannot read {self.place}/cells.parquet ({describe_os_error(error)}): 'bandits resume {self.place}' "
+                "writes it again"
             ) from error
 
         missing = min((needed - set(cells.column_names) for needed in _CELL_COLUMNS), key=len)

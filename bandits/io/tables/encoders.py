@@ -1,7 +1,7 @@
 """Text encoders: a sentence-transformers model or a function turns texts into embeddings.
 
-An encoder is identified by a name: a model on the Hugging Face hub, a folder, or the name that `name_encoder` gives to a
-function. A name is never imported, and no code of a model's folder is run.
+An encoder is identified by a name: a model on the Hugging Face hub, a folder, or the name that `name_encoder` gives
+to a function. A name is never imported, and no code of a model's folder is run.
 
 In single precision, the last bits of an embedding depend on the processor and on the other texts of its batch. So a
 model runs in double precision, and its output, of length 1, is rounded to multiples of 2^-16. That removes such

@@ -67,12 +67,12 @@ def choose_digest(data: object, given: Iterable[object]) -> str | None:
     """Return the file's digest for the reading that has the columns named in ``given``; None for a data frame."""
     if is_frame(data):
         return None
-    content = read_content(str(data))
+    content = content_of(str(data))
     return compute_digest(content) if names_first_line(content, given) else compute_revised_digest(content)
 
 
 @read_on_driver
-def read_content(path: str) -> bytes:
+def content_of(path: str) -> bytes:
     """Read a file, or a cached data frame of this name. On a cluster, the driver's file is read.
 
     Raises:
@@ -141,11 +141,11 @@ def read_sparse_table(data: Any, digest: str | None = None, decimal: str | None 
 
 def read_checked_content(path: str, digest: str | None) -> bytes:
     """Read a file, and refuse it if it is empty or has another digest."""
-    content = read_content(path)
+    content = content_of(path)
     if digest is not None and compute_digest(content) != digest.removesuffix(MULTI_HOT).removesuffix(REVISED):
         raise BadParameter(
-            f"{path} has changed: its digest is {compute_digest(content)}, expected {digest}; restore the file, or declare "
-            "the environment again"
+            f"{path} has changed: its digest is {compute_digest(content)}, expected {digest}; restore the file, or "
+            "declare the environment again"
         )
     if not content[:1000].strip() and not content.strip():
         raise BadParameter(f"{path} is empty")

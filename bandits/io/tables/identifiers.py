@@ -16,7 +16,7 @@ from ...errors import BadParameter
 from ...numerics.arrays import FloatArray
 from ...text.wording import join_first_names
 from .columns import is_lists, is_words
-from .layout import is_row_counter, phrase
+from .layout import is_row_counter, normalise_heading
 from .table import Table
 
 if TYPE_CHECKING:
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 FEW_ROWS = 20  # in so few rows, real measurements may all be distinct
 LEAST_SORTED = 8  # this many rows are in ascending order by chance once in 40,320
 
-# These match the `phrase` of a name.
+# These match the `normalise_heading` of a name.
 ID_NAME = re.compile(
     r"(?:.* )?(?:id|uid|identifier)(?: (?:number|no|nr))?|id .*"
     r"|(?:row|user|customer|client|patient|passenger|subject|sample|record|order|item|product|session)id"
@@ -78,7 +78,9 @@ def drop_identifiers(
 
 def find_numeric_ids(table: Table, names: Sequence[str]) -> list[str]:
     """Return the columns of whole numbers that are called an id, such as user_id: hashing takes them as words."""
-    return [name for name in names if ID_NAME.fullmatch(phrase(name)) and _holds_whole_numbers(table.frame[name])]
+    return [
+        name for name in names if ID_NAME.fullmatch(normalise_heading(name)) and _holds_whole_numbers(table.frame[name])
+    ]
 
 
 def find_possible_codes(columns: Mapping[str, FloatArray]) -> list[str]:
@@ -88,7 +90,7 @@ def find_possible_codes(columns: Mapping[str, FloatArray]) -> list[str]:
         for name, column in columns.items()
         if not (column % 1).any() and 2 < len(np.unique(column)) < len(column) < 2 * np.count_nonzero(column)
     ]
-    return sorted(codes, key=lambda name: (not CODE_NAME.search(phrase(name)), -columns[name].min()))
+    return sorted(codes, key=lambda name: (not CODE_NAME.search(normalise_heading(name)), -columns[name].min()))
 
 
 def counts_up(column: pd.Series) -> bool:
@@ -109,7 +111,7 @@ def is_identifier(table: Table, name: str) -> bool:
     if not _holds_whole_numbers(column):
         return False
 
-    words = phrase(name)
+    words = normalise_heading(name)
     if ID_NAME.fullmatch(words):
         return bool(column.nunique() > max(len(column) / 2, 2))  # some customers come twice
     if ROW_NUMBER_NAME.fullmatch(words):
@@ -126,7 +128,7 @@ def is_key(table: Table, name: str) -> bool:
     if not _holds_whole_numbers(column):
         return False
 
-    words = phrase(name)
+    words = normalise_heading(name)
     if KEY_NAME.fullmatch(words) or (ID_NAME.fullmatch(words) and not words[-1].isdecimal()):  # "id 7" names an arm
         return bool(column.nunique() > 2)  # an arm with rewards of 0 and 1 may have any name
 
@@ -139,7 +141,7 @@ def is_key(table: Table, name: str) -> bool:
 def _is_text_identifier(table: Table, name: str) -> bool:
     """Return whether a column of words is called an id or a name, and most rows have a word of their own."""
     column = table.frame[name]
-    called = phrase(name)
+    called = normalise_heading(name)
     if not (ID_NAME.fullmatch(called) or called.split()[-1:] == ["name"]) or is_lists(column) or not is_words(column):
         return False
     return bool(column.nunique() > max(len(column) / 2, FEW_ROWS))
@@ -149,7 +151,7 @@ def _may_be_identifier(table: Table, name: str) -> bool:
     column = table.frame[name]
     if not _holds_whole_numbers(column):
         return False
-    if ID_NAME.fullmatch(phrase(name)):
+    if ID_NAME.fullmatch(normalise_heading(name)):
         return bool(column.nunique() > 2)  # two codes are as good as an indicator
     return counts_up(column) or (len(column) > FEW_ROWS and _is_first(table, name) and column.is_unique)
 

@@ -115,7 +115,7 @@ def split_name(name: str) -> list[str]:
     return re.findall(r"[^\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name))
 
 
-def phrase(name: object) -> str:
+def normalise_heading(name: object) -> str:
     """Return the words of a name in lower case, with spaces between them."""
     return " ".join(split_name(str(name))).casefold()
 

@@ -15,7 +15,7 @@ import numpy as np
 
 from ...errors import in_one_line
 from .cells import parse_numbers
-from .files import read_content
+from .files import content_of
 from .formats import _read_columnar, decompress, read_raw_rows
 from .frames import convert_to_pandas, is_frame
 from .number_files import ENDINGS, parse_cell
@@ -44,7 +44,7 @@ class Cells(NamedTuple):
         lines: The rows.
         row_labels: The index, or None.
         header: The column labels, or None.
-        in_file: Whether the source is text or a spreadsheet, whose labels are in ``lines`` until `split_labels_off` runs.
+        in_file: Whether the source is text or a spreadsheet, whose labels are in ``lines`` until they are split off.
         named_axes: Whether the row axis and the column axis have names, as from ``pandas.crosstab``.
         comments: The comment lines of the file.
     """
@@ -113,7 +113,7 @@ def read_cells(source: Any, name: str, size: int | None = None) -> Cells:
     if not isinstance(source, str | os.PathLike):
         return extract_cells(source, name)
     file = os.fspath(source)
-    content = read_content(file)
+    content = content_of(file)
     try:
         table = read_file_cells(decompress(content), file)
     except Exception as error:

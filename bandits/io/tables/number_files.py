@@ -7,7 +7,7 @@ from typing import Any
 
 from ...errors import in_one_line
 from .cells import convert_to_float, parse_numbers, quote_cell
-from .files import read_content
+from .files import content_of
 from .formats import read_raw_rows
 
 # The command line tells a file name from a list of numbers by these suffixes.
@@ -23,7 +23,7 @@ def read_numbers(file: str | os.PathLike[str]) -> list[list[float | None]]:
     Raises:
         ValueError: The file cannot be read, holds no cells, or a cell is not a number.
     """
-    content = read_content(os.fspath(file))
+    content = content_of(os.fspath(file))
     try:
         rows = read_raw_rows(content)
     except Exception as error:
@@ -53,7 +53,7 @@ def parse_cell(cell: Any, where: str, rule: str) -> float | None:
     number = numbers[cell]
     if number.unclear:
         raise ValueError(
-            f"{where}: {cell!r} may be {convert_to_float(number, ','):g} or {convert_to_float(number, '.'):g}. Write it without a "
-            "thousands separator, or add a decimal digit"
+            f"{where}: {cell!r} may be {convert_to_float(number, ','):g} or {convert_to_float(number, '.'):g}. Write "
+            "it without a thousands separator, or add a decimal digit"
         )
     return convert_to_float(number, ".")

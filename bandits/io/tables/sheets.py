@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from .files import clean_table, read_content, report_read_errors
+from .files import clean_table, content_of, report_read_errors
 from .formats import decompress, find_sheet_tables
 from .frames import is_frame
 from .logs import is_npz
@@ -20,7 +20,7 @@ def read_sheets(path: Any, decimal: str | None = None) -> dict[str, Table]:
     """
     if is_frame(path):
         return {}
-    content = read_content(str(path))
+    content = content_of(str(path))
     with report_read_errors(str(path)):
         content = decompress(content)
         if not is_workbook(content) or is_npz(content):

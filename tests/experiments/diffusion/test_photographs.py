@@ -221,7 +221,7 @@ def test_experiments_on_a_pipeline_hold_in_both_sizes(pipeline):
 @pytest.mark.skipif(not REAL, reason="BANDITS_STABLE_DIFFUSION names no folder of a real pipeline")
 @pytest.mark.parametrize(("method", "operator", "steps"), [("psld", "box", 1000), ("stsl", "pool", 50)])
 def test_a_published_example_of_each_method_on_a_real_pipeline(method, operator, steps):
-    """The settings of `get_loss_weights` on one photograph: what was measured is fitted better than by the codec alone."""
+    """The loss weights on one photograph: what was measured is fitted better than by the codec alone."""
     device = torch.device("cuda" if torch.cuda.is_available() else "cpu")
     by_method = {}
     for one in (method, "codec_ceiling", "zero_fill"):

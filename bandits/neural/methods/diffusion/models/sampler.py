@@ -1,7 +1,8 @@
 """Shared code of the samplers for inverse problems: denoising, gradients, steps, and their bookkeeping.
 
-A method is a plain function that builds a ``Diffusion``, defines a loss, and runs one of two loops: `sample_with_guidance`
-subtracts the loss's gradient from each step, and `play` applies any update that the method supplies.
+A method is a plain function that builds a ``Diffusion``, defines a loss, and runs one of two loops:
+`sample_with_guidance` subtracts the loss's gradient from each step, and `play` applies any update that the method
+supplies.
 """
 
 from __future__ import annotations
