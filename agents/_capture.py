@@ -9,7 +9,7 @@ import numpy as np
 from bandits.feedback_graph import Revealed
 from bandits.numerics.capture import ROUND, Capture, can_call_addresses
 from bandits.protocol import Agent, RoundKernels
-from bandits.simulation.captured_round import LastingKernels, capture_update
+from bandits.simulation.playing.captured_round import LastingKernels, capture_update
 
 
 class CapturedKernels:

@@ -13,7 +13,7 @@ from bandits.interfaces import SupportsPendingPlays, supports
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import lookup, register_agent
-from bandits.simulation.pairing import build_adapted_agent, make_agent_problem
+from bandits.simulation.playing.pairing import build_adapted_agent, make_agent_problem
 from bandits.simulation.specs import Spec
 
 from ._fixed_budget import FixedBudget

@@ -34,8 +34,8 @@ from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
-from bandits.simulation.agent_log import find_log
-from bandits.simulation.pairing import build_copies
+from bandits.simulation.playing.pairing import build_copies
+from bandits.simulation.recording.agent_log import find_log
 from bandits.simulation.specs import Spec
 
 from ._population import require_field

@@ -21,9 +21,9 @@ from bandits.interfaces import SupportsMaskedUpdate, supports
 from bandits.numerics.global_generators import GlobalGenerators
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import Agent, Feedback, FloatArray, Problem, method
-from bandits.simulation.agent_log import SupportsPlainObjects
 from bandits.simulation.delays.agent import find_learn_each
-from bandits.simulation.pairing import build_adapted_agent
+from bandits.simulation.playing.pairing import build_adapted_agent
+from bandits.simulation.recording.agent_log import SupportsPlainObjects
 from bandits.simulation.specs import Spec
 from bandits.simulation.state import walk_state
 

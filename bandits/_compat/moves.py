@@ -59,6 +59,12 @@ _TRIAL_MACHINERY = {
     "trials": "batch_tables cache:model_cache cell_table checkpoints early_stopping listeners sizes snapshot "
     "trainer_callback trial_cells:cells trial_interfaces:interfaces trial_job:job warm"
 }
+_SIMULATION = {
+    "declaring": "class_names classes experiment hints sizes study_file sweeps toml_lines values",
+    "checking": "declarations footprint plain_methods probe unbatched validation",
+    "playing": "captured_round compiled_loop instances loop pairing stepper",
+    "recording": "agent_log blocks cell_table identification log_table record trace",
+}
 
 MOVED = {  # without "bandits."; a key is today's path of the package that held the module, then the module's old name
     "ab_tests": "applications.ab_testing",
@@ -101,6 +107,7 @@ MOVED = {  # without "bandits."; a key is today's path of the package that held 
     **_from("simulation", "simulation.wrappers", places="slate", shuffled="shuffled_arms"),
     **_into_folders("agents.contextual", _CONTEXTUAL_HELPERS),
     **_into_folders("experiments", _EXPERIMENTS),
+    **_into_folders("simulation", _SIMULATION),
     **_into_folders("neural", _TRIAL_MACHINERY),
 }
 

@@ -7,6 +7,7 @@ this folder.
 from __future__ import annotations
 
 from .moves import MOVED as MOVED  # 0.2.0 had it here
+from .new_names import NEW_NAMES
 
 
 def _in(module: str, names: str = "", **renamed: str) -> dict[str, str]:
@@ -108,13 +109,13 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     | _in(".playing", "choose_backend"),
     "scheduler.tasks": _in("scheduler.tasks", execute="Task.execute"),
     "scheduler.time_limit": _in("scheduler.worker", ended_after="_ended_after"),
-    "simulation.cell": _in("simulation.pairing", told="problem_for"),
+    "simulation.cell": _in("simulation.playing.pairing", told="problem_for"),
     "simulation.wrappers.shuffled_arms": _in("simulation.wrappers.shuffled_arms", told_apart="why_not_shuffled"),
     "io.store.checksums": _in("io.store.checksums", seal="with_checksum", unseal="verified"),
     "text.comparisons": _in("text.comparisons", answer_line="claim_line"),
     "scheduler.task_queue": _in("scheduler.task_queue", Agenda="TaskQueue"),
     "scheduler.isolated_call": _in("scheduler.isolated_call", Apart="IsolatedCall"),
-    "simulation.validation": _in("simulation.validation", Referee="RoundValidator"),
+    "simulation.checking.validation": _in("simulation.checking.validation", Referee="RoundValidator"),
     "simulation.delays.queues": _in(
         "simulation.delays.queues",
         OneByOne="RandomDelayQueue",
@@ -137,6 +138,10 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     },
     "theory.simplex": _in("theory.simplex", ANSWERED="SOLVED") | _in(".theory", "solve"),
     "theory.simplex_batch": _in(".theory", "solve_lanes"),
+}
+RENAMED |= {
+    module: RENAMED.get(module, {}) | {old: f"{module}:{new}" for old, new in names.items()}
+    for module, names in NEW_NAMES.items()
 }
 
 FormerCall = dict[str, str] | str | tuple[str, int, str]
@@ -227,13 +232,15 @@ CALLS: dict[
     },
     "analysis.results.trials.summaries": {"direction": _ARMS, "ranked": _ARMS},
     "scheduler.backends": {"execute": {"task": "self"}, "run_tasks": {"agenda": "queue"}},
-    "simulation.compiled_loop": {f"CompiledLoop.{name}": {"referee": "validator"} for name in ("__init__", "of")},
+    "simulation.playing.compiled_loop": {
+        f"CompiledLoop.{name}": {"referee": "validator"} for name in ("__init__", "of")
+    },
     "scheduler.calls": {"answer": {"call": "self"}},
     "scheduler.run_jobs": {"Outcome.__init__": (".playing:work_done", 3, "dict")},
     "scheduler.tasks": {"execute": {"task": "self"}},
     "scheduler.worker": {"execute_in_time": {"order": "work"}, "Worker.send": {"order": "work"}},
     "simulation.job": {"SimulationJob.run": {"told": "progress"}},
-    "simulation.loop": {"play": {"told": "at_checkpoint"}},
+    "simulation.playing.loop": {"play": {"told": "at_checkpoint"}},
     "simulation.wrappers.shuffled_arms": {"Shuffled.__init__": (".playing:shuffled", 3, "ndarray")},
     "io.store.parts": {"Rows.__init__": {"sealed": "checksummed"}},
     "io.tables.files": {"with_digest": _GIVEN},

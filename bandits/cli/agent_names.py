@@ -8,9 +8,9 @@ from typing import Any
 from ..errors import BadParameter, did_you_mean
 from ..neural.experiment import NeuralExperiment
 from ..registry import describe, entries, find
-from ..simulation.experiment import Experiment
+from ..simulation.declaring.experiment import Experiment
+from ..simulation.declaring.values import read_call
 from ..simulation.specs import Spec, agent, to_plain_data
-from ..simulation.values import read_call
 from ..text.labels import split_names
 from ..text.search import suggest
 

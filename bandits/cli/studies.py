@@ -22,7 +22,7 @@ from .typed_numbers import make_fraction_parser, read_means, read_rates, read_si
 
 if TYPE_CHECKING:
     from ..analysis.results.log import Log
-    from ..simulation.experiment import Experiment
+    from ..simulation.declaring.experiment import Experiment
     from ..simulation.specs import Spec
 
 

@@ -25,9 +25,9 @@ from ..interfaces import supports
 from ..registry import entries
 from ..scheduler.gpus import DEFAULT_KERNELS
 from ..simulation.cell import LeftOut
-from ..simulation.sizes import MAX_REPLICATIONS, check_common_fields, check_integer, check_specs
+from ..simulation.declaring.sizes import MAX_REPLICATIONS, check_common_fields, check_integer, check_specs
+from ..simulation.declaring.sweeps import check_targets, expand_specs, parse_sweep
 from ..simulation.specs import Spec, are_equal_declarations, check_known_fields, compute_key
-from ..simulation.sweeps import check_targets, expand_specs, parse_sweep
 from . import NOISE_VERSION
 from .trials.cells import Training, TrainingCell, TrialCell, read_trial_properties
 from .trials.interfaces import SupportsCheck, SupportsRun

@@ -24,7 +24,7 @@ from ..io.store.run_folder import RunFolder
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
-from ..simulation.definitions import Name, find_cell_definitions, list_cell_specs
+from ..simulation.declaring.definitions import Name, find_cell_definitions, list_cell_specs
 from .code_state import NOTEBOOK, CodeState, deduplicate_sources, read_code_states, read_sources
 
 

@@ -19,7 +19,7 @@ from ..io.plugins.sources import Source, is_installed, read_loaded_modules, read
 from ..registry import Kind, find
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
-from ..simulation.definitions import CLASS, Name, find_definitions, list_declared_specs
+from ..simulation.declaring.definitions import CLASS, Name, find_definitions, list_declared_specs
 
 NOTEBOOK = ""  # the folder of code that lies in no file
 _UNKNOWN = Fingerprint(None, [], [])

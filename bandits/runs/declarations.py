@@ -20,8 +20,8 @@ from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
 from ..scheduler.progress import Progress
-from ..simulation.classes import get_former_versions
-from ..simulation.releases import find_version, versions_differ
+from ..simulation.declaring.classes import get_former_versions
+from ..simulation.declaring.releases import find_version, versions_differ
 from ..simulation.specs import Spec, SpecKind
 from ..version import __version__
 
@@ -109,7 +109,7 @@ def read_declaration(data: Mapping[str, Any]) -> Declaration:
         from ..neural.experiment import NeuralExperiment
 
         return NeuralExperiment.from_json(data)
-    from ..simulation.experiment import Experiment
+    from ..simulation.declaring.experiment import Experiment
 
     return Experiment.from_json(data)
 

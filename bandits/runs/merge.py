@@ -32,7 +32,7 @@ from ..errors import RunFolderError
 from ..io.store.parts import encode, identify_part, missing_ranges, read_table_metadata, trim_overlaps
 from ..io.store.run_folder import RunFolder
 from ..scheduler.run_jobs import total_timing
-from ..simulation.parameters import normalise_form_for_key
+from ..simulation.declaring.parameters import normalise_form_for_key
 from ..simulation.specs import compute_key
 from .code_record import copy_sources
 from .staleness import list_run_inputs

@@ -26,7 +26,7 @@ from ..io.store.run_folder import RunFolder
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell, Job
 from ..scheduler.progress import Progress
-from ..simulation.definitions import list_cell_specs
+from ..simulation.declaring.definitions import list_cell_specs
 from ..simulation.specs import Spec
 from .code_record import PresentCode, StoredCode
 from .provenance import is_same_code, is_same_engine

@@ -23,7 +23,7 @@ from ..scheduler.jobs import Job
 from ..scheduler.processes import exit_if_worker_importing
 from ..scheduler.progress import Progress
 from ..scheduler.settings import Settings
-from ..simulation.definitions import list_declared_specs
+from ..simulation.declaring.definitions import list_declared_specs
 from ..text.terminal import remark
 from ..text.wording import count, join_first_names
 from .code_record import PresentCode

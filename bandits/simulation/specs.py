@@ -23,8 +23,8 @@ from __future__ import annotations
 from typing import Any, Literal
 
 from ..errors import BadParameter
-from .specification import Spec, SpecKind, check_known_fields, parse_spec
-from .values import are_equal_declarations, compute_key, to_json_data, to_plain_data
+from .declaring.specification import Spec, SpecKind, check_known_fields, parse_spec
+from .declaring.values import are_equal_declarations, compute_key, to_json_data, to_plain_data
 
 __all__ = [
     "Spec",
@@ -114,6 +114,6 @@ def _resolve_name(kind: Literal["agent", "environment"], given: object) -> str:
             remedy = "make a class of a formula with @index_policy" if kind == "agent" else "use external_environment"
         raise BadParameter(f"{kind}(...) takes a name or a class, got {given!r:.60}: {remedy}")
 
-    from .class_names import name_class  # imported late: it loads wrappers that are seldom needed
+    from .declaring.class_names import name_class  # imported late: it loads wrappers that are seldom needed
 
     return name_class(kind, given)

@@ -18,7 +18,7 @@ from ..numerics.global_generators import GlobalGenerators
 from ..numerics.philox import Key
 from ..numerics.streams import Stream, Streams
 from ..protocol import Problem
-from .library_values import is_opaque
+from .declaring.library_values import is_opaque
 
 
 class Leaf(NamedTuple):

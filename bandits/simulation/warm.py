@@ -13,7 +13,6 @@ import pyarrow as pa
 
 from ..numerics.compile_notice import notice
 from ..registry import load_builtin
-from . import job  # noqa: F401 - workers run it
 
 notice.wanted = False  # the run says which cell a worker compiles
 

@@ -16,9 +16,9 @@ from bandits.interfaces import SupportsBestAction, SupportsLogColumns, SupportsL
 from bandits.numerics.streams import Streams
 from bandits.problem import SparseFeedback
 from bandits.protocol import BoolArray, Context, Environment, Feedback, FloatArray, IntArray
-from bandits.simulation.observation_checks import guard_step
-from bandits.simulation.outcomes import Outcomes, find_outcomes
-from bandits.simulation.validation import RoundValidator
+from bandits.simulation.checking.observation_checks import guard_step
+from bandits.simulation.checking.validation import RoundValidator
+from bandits.simulation.playing.outcomes import Outcomes, find_outcomes
 
 from ._bandits import Bandits
 

@@ -12,7 +12,7 @@ from bandits.interfaces import SupportsBegin, SupportsMortalArms, SupportsReject
 from bandits.numerics.streams import Streams
 from bandits.problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from bandits.protocol import Environment, FloatArray, Problem, Traits, method
-from bandits.simulation.instances import SupportsDrawnGraphs
+from bandits.simulation.playing.instances import SupportsDrawnGraphs
 from bandits.simulation.specs import Spec
 from bandits.simulation.wrappers.learner_streams import LearnerStreams
 

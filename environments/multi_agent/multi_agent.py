@@ -42,12 +42,12 @@ from bandits.network.schedule import ActiveLinks
 from bandits.numerics.streams import Streams
 from bandits.protocol import Agent, Bound, Environment, Feedback, FloatArray, IntArray, Traits
 from bandits.registry import register_environment
-from bandits.simulation.agent_log import unwrap
-from bandits.simulation.declarations import list_ignored_traits
-from bandits.simulation.instances import SupportsDrawnGraphs
-from bandits.simulation.outcomes import why_no_outcomes
+from bandits.simulation.checking.declarations import list_ignored_traits
+from bandits.simulation.checking.unbatched import build_batched_environment
+from bandits.simulation.playing.instances import SupportsDrawnGraphs
+from bandits.simulation.playing.outcomes import why_no_outcomes
+from bandits.simulation.recording.agent_log import unwrap
 from bandits.simulation.specs import Spec, to_plain_data
-from bandits.simulation.unbatched import build_batched_environment
 from bandits.simulation.wrappers.learner_streams import LearnerStreams
 
 from ..stochastic.bernoulli import Bernoulli

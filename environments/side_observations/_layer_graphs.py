@@ -23,8 +23,8 @@ from bandits.protocol import (
     Problem,
     method,
 )
+from bandits.simulation.checking.unbatched import check_environment
 from bandits.simulation.specs import Spec
-from bandits.simulation.unbatched import check_environment
 
 from ..stochastic._arms import Arms
 from ..stochastic.arms import AnyArms

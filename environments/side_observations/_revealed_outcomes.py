@@ -20,7 +20,7 @@ from bandits.protocol import (
     Traits,
     method,
 )
-from bandits.simulation.outcomes import Outcomes, play_outcomes
+from bandits.simulation.playing.outcomes import Outcomes, play_outcomes
 
 from ..stochastic.arms import AnyArms
 from ._bounds import compute_family_bound

@@ -34,7 +34,7 @@ from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray
 from bandits.registry import register_environment
-from bandits.simulation.classes import read_parameters
+from bandits.simulation.declaring.classes import read_parameters
 
 from ..stochastic import gaussian
 from ._feedback_graph import Draw, Graph, Sigma, Weights, build_instance, describe_graph, resolve

@@ -48,11 +48,11 @@ from bandits.protocol import (
     method,
 )
 from bandits.registry import register_environment
-from bandits.simulation.agent_log import unwrap
-from bandits.simulation.declarations import list_ignored_traits
-from bandits.simulation.outcomes import find_outcomes
+from bandits.simulation.checking.declarations import list_ignored_traits
+from bandits.simulation.checking.used_names import list_reachable_names
+from bandits.simulation.playing.outcomes import find_outcomes
+from bandits.simulation.recording.agent_log import unwrap
 from bandits.simulation.specs import Spec
-from bandits.simulation.used_names import list_reachable_names
 
 from ..stochastic.bernoulli import Bernoulli
 from ..stochastic.gaussian import Gaussian

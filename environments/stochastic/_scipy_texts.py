@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 
 from bandits.errors import did_you_mean
-from bandits.simulation.values import read_call, to_plain_data
+from bandits.simulation.declaring.values import read_call, to_plain_data
 
 __all__ = ["format_distribution", "parse_distribution"]
 

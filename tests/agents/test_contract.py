@@ -34,7 +34,7 @@ from bandits import Problem, Streams, agent, environment, registry
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.neural.agents import TorchAgent
 from bandits.registry import Entry, entries
-from bandits.simulation.experiment import Cell
+from bandits.simulation.declaring.experiment import Cell
 from bandits.simulation.specs import Spec
 from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 

@@ -25,7 +25,7 @@ from gossip import (
 )
 
 from bandits import agent
-from bandits.simulation.experiment import Cell
+from bandits.simulation.declaring.experiment import Cell
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.specs import Spec
 

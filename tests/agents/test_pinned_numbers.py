@@ -19,7 +19,7 @@ from bandits import agent, environment, simulate
 from bandits.errors import UsageError
 from bandits.neural.agents import TorchAgent
 from bandits.registry import Entry, entries
-from bandits.simulation.classes import get_former_versions
+from bandits.simulation.declaring.classes import get_former_versions
 from bandits.simulation.specs import Spec
 from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 

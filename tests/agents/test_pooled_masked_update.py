@@ -11,7 +11,7 @@ from bandits.agents.side_observations.pooled_ucb import PooledUCB
 from bandits.agents.side_observations.ucb_lp import UCBLP
 from bandits.simulation.cell import Cell
 from bandits.simulation.delays import masked_update
-from bandits.simulation.loop import play
+from bandits.simulation.playing.loop import play
 
 CYCLE = environment("gaussian_side_observations", n_arms=6, graph="cycle", sigma=0.25)
 NAMES = ["pooled_ucb", "pooled_thompson", "ucb_n", "ucb_lp", "lp_thompson", "lp_tracking", "ossb", "wgs"]

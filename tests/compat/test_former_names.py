@@ -103,7 +103,7 @@ def test_a_kernel_can_use_a_former_name():
 
 def test_a_function_takes_its_former_arguments_and_can_be_pickled():
     from bandits.results.claims import by_task
-    from bandits.simulation.loop import play
+    from bandits.simulation.playing.loop import play
 
     assert by_task(arms=[]) == by_task([]) == []
     assert pickle.loads(pickle.dumps([by_task, play])) == [by_task, play]

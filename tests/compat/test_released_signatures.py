@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from bandits.registry import entries, lookup
-from bandits.simulation.classes import get_former_versions, read_parameters
-from bandits.simulation.releases import find_former_defaults, select_version
+from bandits.simulation.declaring.classes import get_former_versions, read_parameters
+from bandits.simulation.declaring.releases import find_former_defaults, select_version
 from bandits.version import RELEASES, __version__
 
 TABLE = Path(__file__).with_name("signatures.jsonl")

@@ -15,7 +15,7 @@ from bandits.environments.contextual._clicks import ClickLog, compute_click_rate
 from bandits.errors import BadParameter, PlayError, UsageError
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
-from bandits.simulation.loop import play
+from bandits.simulation.playing.loop import play
 
 CLICKS = "age,country,article,p,click\n" + "".join(
     f"{20 + i % 7},{'nl' if i % 3 else 'be'},{'ab'[i % 2]},0.5,{int(i % 5 == 0)}\n" for i in range(400)

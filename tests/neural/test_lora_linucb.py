@@ -15,7 +15,7 @@ from bandits import Policy, Streams, agent, environment, simulate
 from bandits.errors import BadParameter, PlayError, UnsupportedProblem
 from bandits.io.tables.encoders import load
 from bandits.neural.agents.placement import Placement, use_placement
-from bandits.simulation.pairing import build_player
+from bandits.simulation.playing.pairing import build_player
 
 pytestmark = pytest.mark.slow
 

@@ -12,7 +12,7 @@ from bandits.errors import BadParameter, UsageError
 from bandits.runs import start
 from bandits.scheduler.settings import Settings
 from bandits.simulation.job import SimulationJob
-from bandits.simulation.loop import choose_batch_size
+from bandits.simulation.playing.loop import choose_batch_size
 
 COINS = environment("bernoulli", means=[0.9, 0.8])
 STUDY = Experiment(name="coins", environments=[COINS], agents=[agent("ucb1")], horizon=1000, replications=1000)
@@ -54,14 +54,14 @@ def test_an_array_that_the_memory_has_no_room_for_is_not_filled(tmp_path, monkey
 
 def test_workers_that_the_memory_has_no_room_for(tmp_path, monkeypatch):
     """Two replications have a matrix of 8 MB each."""
-    monkeypatch.setattr("bandits.simulation.footprint.memory", lambda: 7e7)
+    monkeypatch.setattr("bandits.simulation.checking.footprint.memory", lambda: 7e7)
     wide = STUDY.replace(environments=[environment("linear", n_arms=2, n_features=1000)], agents=[agent("linucb")])
     with pytest.raises(
         BadParameter, match=r"needs 16.* MB .* each of 4 workers, but this machine has 70 MB: use --workers 3"
     ):
         start(wide, tmp_path / "run", Settings(workers=4))
     assert len(wide.plan(workers=3)[0]) == len(wide.replace(replications=3).plan(workers=4)[0]) == 1
-    monkeypatch.setattr("bandits.simulation.footprint.memory", lambda: 1e7)
+    monkeypatch.setattr("bandits.simulation.checking.footprint.memory", lambda: 1e7)
     with pytest.raises(BadParameter, match=r"MB of memory, but this machine has 10 MB: use fewer arms"):
         wide.plan()
 

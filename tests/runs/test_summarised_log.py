@@ -12,8 +12,8 @@ from bandits.errors import BadParameter, UsageError
 from bandits.runs import resume, start, verify
 from bandits.runs.merge import merge
 from bandits.scheduler.settings import Settings
-from bandits.simulation.blocks import choose_block_size
 from bandits.simulation.job import SimulationJob
+from bandits.simulation.recording.blocks import choose_block_size
 
 STUDY = Experiment(
     name="coins",

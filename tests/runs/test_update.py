@@ -352,7 +352,7 @@ def test_verify_replays_in_the_python_loop_and_says_what_the_sample_has_covered(
     run(long.replace(replications=2), "out", settings=HERE)
     run(long.replace(replications=4), "out", settings=HERE)
 
-    monkeypatch.delattr("bandits.simulation.compiled_loop.CompiledLoop.of")
+    monkeypatch.delattr("bandits.simulation.playing.compiled_loop.CompiledLoop.of")
     [finding] = verify("out", sample=1)
     assert (finding.ok, finding.finished, finding.sampled_files) == (True, 4, 1)
     assert finding.files == len(files("out")) > 1

@@ -10,7 +10,7 @@ from bandits.errors import BadParameter, PlayError, UnsupportedProblem
 from bandits.registry import entries
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
-from bandits.simulation.loop import play
+from bandits.simulation.playing.loop import play
 
 SIZE = 4
 

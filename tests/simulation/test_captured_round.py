@@ -12,9 +12,9 @@ from bandits.agents.contextual.linucb import LinUCB
 from bandits.environments.contextual.linear import Linear
 from bandits.errors import PlayError
 from bandits.simulation.cell import Cell
-from bandits.simulation.compiled_loop import CompiledLoop
 from bandits.simulation.job import SimulationJob
-from bandits.simulation.loop import play
+from bandits.simulation.playing.compiled_loop import CompiledLoop
+from bandits.simulation.playing.loop import play
 from bandits.simulation.state import walk_state
 
 PER_ARM = environment("linear", n_arms=4, n_features=3)
@@ -183,7 +183,7 @@ def test_a_score_that_is_nan_is_reported_with_its_round(compiled_rounds):
 @pytest.mark.parametrize(("seconds", "expected"), [(0.1, [16, 32, 52]), (1.0, [16, 3] + [1] * 81)])
 def test_slow_rounds_return_to_python_often_so_that_ctrl_c_is_heard(seconds, expected, compiled_rounds, monkeypatch):
     clock = (seconds * (tick % 2) for tick in itertools.count())  # every call takes so many seconds
-    monkeypatch.setattr("bandits.simulation.compiled_loop.perf_counter", clock.__next__)
+    monkeypatch.setattr("bandits.simulation.playing.compiled_loop.perf_counter", clock.__next__)
     arms = Linear(Streams(1, 4), n_arms=4, n_features=3)
     play(arms, LinUCB(arms.problem, Streams(1, 4), tie="random"), size=4, checkpoints=[100], compiled=True)
     assert compiled_rounds == expected

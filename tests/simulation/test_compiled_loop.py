@@ -18,8 +18,8 @@ from bandits.numerics.kernels import kernel
 from bandits.protocol import RoundKernels
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
-from bandits.simulation.loop import play
-from bandits.simulation.record import Record
+from bandits.simulation.playing.loop import play
+from bandits.simulation.recording.record import Record
 
 COINS = environment("bernoulli", means=[0.3, 0.6, 0.55, 0.1, 0.5])
 NOISY = environment("gaussian", prior="normal", n_arms=4, sd=[1.0, 0.5, 2.0, 1.0])

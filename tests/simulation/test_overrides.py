@@ -20,10 +20,10 @@ from bandits.neural.agents import TorchAgent
 from bandits.numerics.kernels import kernel
 from bandits.protocol import RoundKernels
 from bandits.registry import entries
-from bandits.simulation import overrides
-from bandits.simulation.agent_log import unwrap
 from bandits.simulation.cell import Cell
+from bandits.simulation.checking import overrides
 from bandits.simulation.job import SimulationJob
+from bandits.simulation.recording.agent_log import unwrap
 from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
 COINS = environment("bernoulli", means=[0.3, 0.6, 0.55])

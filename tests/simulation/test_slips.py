@@ -18,7 +18,7 @@ from bandits import (
 )
 from bandits.errors import BadParameter, PlayError, location_in, with_location
 from bandits.simulation import job as jobs
-from bandits.simulation import probe
+from bandits.simulation.checking import probe
 
 ARMS = environment("gaussian", means=[0.5, 0.3, 0.0, 0.4])
 COINS = environment("bernoulli", means=[0.5, 0.45])

@@ -14,7 +14,7 @@ from typing import Any
 
 import numpy as np
 
-from bandits.simulation.values import parse
+from bandits.simulation.declaring.values import parse
 from bandits.text.installing import import_optional
 
 from . import allowed as _allowed

@@ -15,7 +15,7 @@ import pyarrow as pa
 
 from ...errors import BadParameter, did_you_mean
 from ...protocol import Bound, IntArray
-from ...simulation.values import read_call
+from ...simulation.declaring.values import read_call
 from ...text.labels import read_label, split
 from ...text.wording import count, join_first_names
 from ..statistics.comparison import LARGER_IS_BETTER, SMALLER_IS_BETTER, cost_sign

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any, Literal
 
 from ...registry import find
-from ...simulation.releases import find_version, list_versions, versions_differ
+from ...simulation.declaring.releases import find_version, list_versions, versions_differ
 from ...version import RELEASES
 from .cells import CellInfo
 

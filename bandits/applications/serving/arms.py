@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 from ...errors import BadParameter, UnsupportedProblem
 from ...problem_features import Feature
 from ...protocol import Agent, BoolArray, FloatArray, IntArray, Problem
-from ...simulation.loop import MIN_LANES
+from ...simulation.playing.loop import MIN_LANES
 from .batches import convert_each
 from .knowledge import export_state, import_state, is_array, is_plain, list_changes
 from .ownership import Owner, Ownership

@@ -15,7 +15,7 @@ from ...numerics.consecutive_rounds import consecutive_rounds
 from ...numerics.streams import Streams
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD
 from ...protocol import Abilities, Agent, Problem
-from ...simulation.loop import MIN_LANES
+from ...simulation.playing.loop import MIN_LANES
 from ...simulation.specs import Spec
 from .chances import FIRST_UNUSED_REPLICATION
 from .knowledge import export_state

@@ -21,9 +21,9 @@ import numpy as np
 from ...numerics.streams import Stream, Streams
 from ...protocol import Agent
 from ...registry import lookup
-from ...simulation.classes import get_former_versions
-from ...simulation.library_values import is_table
-from ...simulation.releases import find_parent, find_version
+from ...simulation.declaring.classes import get_former_versions
+from ...simulation.declaring.library_values import is_table
+from ...simulation.declaring.releases import find_parent, find_version
 from ...simulation.specs import Spec
 from ...simulation.state import Leaf, walk_state
 from .ownership import Owner, Ownership, join_path

@@ -10,7 +10,7 @@ from numpy.typing import ArrayLike, NDArray
 
 from ...errors import BadParameter
 from ...protocol import FloatArray, Problem
-from ...simulation.loop import MIN_LANES
+from ...simulation.playing.loop import MIN_LANES
 
 LARGEST_FEATURE = 1e6  # in sums of squares, a larger feature leaves no precision for the other features
 

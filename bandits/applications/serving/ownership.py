@@ -14,9 +14,9 @@ from typing import NamedTuple
 from ...io.plugins.sources import is_installed
 from ...numerics.global_generators import GlobalGenerators
 from ...protocol import Agent
+from ...simulation.checking.used_names import is_package_code, list_functions, list_names
 from ...simulation.later_state import LaterArray
 from ...simulation.state import Leaf, walk_state
-from ...simulation.used_names import is_package_code, list_functions, list_names
 
 
 class Owner(Enum):

@@ -7,7 +7,7 @@
     policy = Policy.load("policy.npz")
 
 If every reward arrives before the next request, the agent plays bit for bit like replication 0 of a simulation with the
-same seed. A batch has at least two replications (see `bandits.simulation.loop`): the second replication gets the same
+same seed. A batch has at least two replications (see `bandits.simulation.playing.loop`): the second replication gets the same
 rewards, and its choices are discarded.
 """
 
@@ -27,8 +27,8 @@ from ...numerics.arrays import FloatArray
 from ...numerics.compiled import forget_outdated_code
 from ...numerics.streams import STREAM_VERSION, Streams
 from ...protocol import Abilities, Environment, Problem
-from ...simulation.loop import MIN_LANES
-from ...simulation.pairing import match_contexts
+from ...simulation.playing.loop import MIN_LANES
+from ...simulation.playing.pairing import match_contexts
 from ...simulation.specs import Spec, as_spec
 from ...version import __version__
 from .arms import add_arms, is_per_request, make_absent_mask, make_absent_masks, transfer_state

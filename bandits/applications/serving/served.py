@@ -20,11 +20,11 @@ from ...numerics.sparse_rows import ENTRY, SparseRows
 from ...numerics.streams import Streams
 from ...protocol import Abilities, Feedback, Problem
 from ...registry import lookup
+from ...simulation.checking.validation import RoundValidator
 from ...simulation.delays.round_state import RoundState
-from ...simulation.loop import MIN_LANES
-from ...simulation.pairing import build_adapted_agent, make_agent_problem
+from ...simulation.playing.loop import MIN_LANES
+from ...simulation.playing.pairing import build_adapted_agent, make_agent_problem
 from ...simulation.specs import Spec
-from ...simulation.validation import RoundValidator
 from ...simulation.wrappers.slate import SlateAgent
 from .arms import Absence
 from .batches import Outcomes, Requests, convert_each

@@ -15,7 +15,7 @@ from ...numerics.sparse_rows import MOST_FEATURES, SHARED, Entries, SparseRows
 from ...problem import Preparation
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...protocol import BoolArray, Environment, FloatArray, IntArray, Problem, Traits
-from ...simulation.observation_checks import guard_step
+from ...simulation.checking.observation_checks import guard_step
 from ...simulation.specs import Spec
 from .cells import Warn
 from .observed import repeat_for_lanes

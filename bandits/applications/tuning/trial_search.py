@@ -22,8 +22,8 @@ from ...scheduler.jobs import Job
 from ...scheduler.progress import Progress, SilentProgress
 from ...scheduler.settings import Settings
 from ...scheduler.tasks import Result
+from ...simulation.declaring.values import read_call
 from ...simulation.specs import Spec, agent
-from ...simulation.values import read_call
 from .asha import Asha, AshaOptions, Leg, WholeTrials
 from .loop import FAILED, Costs, ask_and_tell, unpack_single_costs
 from .objectives import Goals, convert_to_costs, is_finite

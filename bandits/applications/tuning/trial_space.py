@@ -9,8 +9,8 @@ from typing import Any
 from ...errors import BadParameter, UsageError
 from ...neural.experiment import NeuralExperiment
 from ...neural.trials.cells import TrainingCell, TrialCell
+from ...simulation.declaring.sweeps import expand_spec, parse_sweep
 from ...simulation.specs import Spec, to_json_data
-from ...simulation.sweeps import expand_spec, parse_sweep
 from ...text.wording import one_line
 from .loop import FAILED, Costs
 from .optimiser_planner import OptimiserPlanner, Proposal, began_before_0_6

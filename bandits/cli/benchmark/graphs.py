@@ -8,7 +8,7 @@ from typing import Any
 
 from ...numerics.streams import Streams
 from ...simulation.cell import Cell
-from ...simulation.loop import play
+from ...simulation.playing.loop import play
 from ...simulation.specs import Spec, agent, environment
 from ...text.tables import print_table
 from .rounds import measure_median_nanoseconds, prepare_batch

@@ -21,7 +21,7 @@ import numpy as np
 from ...errors import UnknownName, did_you_mean
 from ...numerics.philox import NORMAL_SERIES, UNIFORM_SERIES
 from ...numerics.streams import Streams, fill_normal_series, fill_uniform_series
-from ...simulation.experiment import Experiment
+from ...simulation.declaring.experiment import Experiment
 from ...simulation.job import SimulationJob
 from ...simulation.specs import Spec
 from ...text.tables import print_table

@@ -14,7 +14,7 @@ import numpy as np
 from torch import Tensor, nn
 
 from ...errors import PlayError
-from ...simulation.used_names import list_reachable_names
+from ...simulation.checking.used_names import list_reachable_names
 from .snapshots import copy_value, is_batched, is_same, list_data
 
 _MOST_COPIED = 2**18  # numbers in an attribute: to copy and compare more would take longer than a round

@@ -21,7 +21,7 @@ from ...scheduler.calls import collected_warnings
 from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
 from ...scheduler.jobs import Estimate, Output, Replayed
 from ...simulation.job import Progress, SimulationJob
-from ...simulation.loop import MIN_LANES
+from ...simulation.playing.loop import MIN_LANES
 from ..devices import choose_device, computing, describe, deterministic, torch_device
 from .independence import check_independence
 from .placement import Placement, use_placement

@@ -17,7 +17,7 @@ from torch.optim.lr_scheduler import LRScheduler, ReduceLROnPlateau
 
 from ... import checks
 from ...errors import BadParameter
-from ...simulation.used_names import list_functions
+from ...simulation.checking.used_names import list_functions
 from ..errors import NumericalError, ShapeError
 from ..randomness import randomness_kept, seed_everything
 from .comparison import compare_optimisers, has_hooks, list_settings

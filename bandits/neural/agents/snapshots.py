@@ -17,7 +17,7 @@ import torch
 from torch import Tensor, nn
 
 from ...io.plugins.sources import is_installed
-from ...simulation.used_names import is_package_code
+from ...simulation.checking.used_names import is_package_code
 from .state import are_equal
 
 _SCALARS = (int, float, str, type(None), np.generic)

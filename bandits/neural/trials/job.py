@@ -27,7 +27,7 @@ from ...scheduler.gpu_state import garbage_freed, suggest_memory_remedy
 from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
 from ...scheduler.jobs import Estimate, Output, Replayed
 from ...scheduler.replay import compare_rows
-from ...simulation.definitions import SpecifiedJob
+from ...simulation.declaring.definitions import SpecifiedJob
 from ..devices import computing, describe, deterministic, torch_device
 from .batch_tables import build_metric_table, build_tensor_table, set_large_folders_aside
 from .cells import TrialCell

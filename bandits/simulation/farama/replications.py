@@ -22,11 +22,11 @@ from ...problem import SparseFeedback
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...protocol import Environment, Feedback, Problem, Traits
 from ...text.wording import shorten_text
-from ..loop import MIN_LANES
-from ..observation_checks import guard_step
+from ..checking.observation_checks import guard_step
+from ..checking.unbatched import build_batched_environment
+from ..checking.validation import RoundValidator
+from ..playing.loop import MIN_LANES
 from ..specs import Spec
-from ..unbatched import build_batched_environment
-from ..validation import RoundValidator
 
 _LARGE = float(np.finfo(np.float32).max)  # bounds features of unknown range: Gymnasium warns of infinity
 _SUPPORTED = (

@@ -17,8 +17,8 @@ from ...interfaces import SupportsPendingPlays, supports
 from ...numerics.arrays import IntArray
 from ...numerics.streams import Streams
 from ...protocol import Agent, Feedback, Problem
+from ..checking.validation import RoundValidator
 from ..delays.round_state import RoundState
-from ..validation import RoundValidator
 from .single_learner import make_streams, narrow_feedback, narrow_problem
 
 _LANES = 2  # the smallest batch; the second lane repeats the first

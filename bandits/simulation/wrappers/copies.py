@@ -20,8 +20,8 @@ from ...numerics.kernels import kernel, unsigned
 from ...numerics.streams import Streams
 from ...problem import GrowingArms
 from ...protocol import Abilities, Agent, Feedback, Problem
+from ..checking.validation import RoundValidator
 from ..delays.inbox import RewardInbox
-from ..validation import RoundValidator
 from .single_learner import make_streams, narrow_feedback, narrow_problem
 
 

@@ -17,10 +17,10 @@ from ...numerics.streams import Streams
 from ...protocol import Agent, Bound, Feedback, FloatArray, IntArray, Problem, Traits, method
 from ...registry import register_environment
 from ...text.wording import shorten_text
-from ..classes import read_parameters
-from ..declarations import list_ignored_traits
+from ..checking.declarations import list_ignored_traits
+from ..declaring.classes import read_parameters
 from ..delays.schedule import Arrivals
-from ..outcomes import play_outcomes, why_no_outcomes
+from ..playing.outcomes import play_outcomes, why_no_outcomes
 from .binding import Call, bind_method, is_required, list_parameters, select_positional
 from .factory import Factory
 from .learner_streams import LearnerStreams, reseed_generators

@@ -17,7 +17,7 @@ from ...errors import BadParameter, UnsupportedProblem
 from ...io.plugins.sources import is_installed
 from ...numerics.global_generators import GeneratorSwitch, GlobalGenerators, torch_generator
 from ...protocol import method
-from ..typed_values import copy_parameters
+from ..declaring.typed_values import copy_parameters
 from .binding import (
     Call,
     format_signature,

@@ -9,7 +9,7 @@ import numpy as np
 
 from ...feedback_graph import FeedbackGraph
 from ...protocol import Feedback, Problem
-from ..observation_checks import check_noise_matrix
+from ..checking.observation_checks import check_noise_matrix
 
 
 def split_graphs(problem: Problem) -> list[Problem]:

@@ -20,8 +20,8 @@ from ...network import Network
 from ...numerics.streams import Streams
 from ...protocol import Feedback, IntArray, Problem, method
 from ...registry import register_agent
+from ..declaring.typed_values import copy_parameters
 from ..delays.inbox import RewardInbox
-from ..typed_values import copy_parameters
 from .binding import is_required
 from .learner_mail import Mail, Node
 from .learner_messages import Arm

@@ -16,7 +16,7 @@ from ...numerics.arrays import IntArray
 from ...numerics.streams import Streams
 from ...problem_features import Feature
 from ...protocol import Agent, Feedback, Problem
-from ..validation import RoundValidator
+from ..checking.validation import RoundValidator
 
 # Features that say the same of every arm, so that the agent's problem is right in any order.
 _SYMMETRIC = frozenset(

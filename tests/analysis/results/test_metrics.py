@@ -10,7 +10,7 @@ from bandits.runs.in_process import play_here
 from bandits.runs.merge import merge
 from bandits.scheduler.settings import Settings
 from bandits.simulation.job import SimulationJob
-from bandits.simulation.record import Record
+from bandits.simulation.recording.record import Record
 
 MEANS = np.array([0.2, 0.7, 0.7, 0.5])  # two arms are best
 ARMS = environment("bernoulli", means=MEANS.tolist())

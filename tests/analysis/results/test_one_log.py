@@ -12,7 +12,7 @@ from bandits.environments.contextual import logged
 from bandits.environments.contextual._clicks import ClickLog
 from bandits.errors import BadParameter, NotLogged
 from bandits.simulation.cell import Cell
-from bandits.simulation.loop import play
+from bandits.simulation.playing.loop import play
 
 RATES, SHOWN = np.array([0.3, 0.2]), np.array([0.7, 0.3])
 

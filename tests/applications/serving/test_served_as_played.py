@@ -10,7 +10,7 @@ import pytest
 from scipy import sparse
 
 from bandits import Policy, Streams, agent, environment
-from bandits.simulation.pairing import match_contexts
+from bandits.simulation.playing.pairing import match_contexts
 
 N_ROWS = 40
 GENRES = ["war", "drama", "film noir", "comedy"]

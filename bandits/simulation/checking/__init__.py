@@ -1,0 +1,1 @@
+"""Checks of users' agents and environments, before a run and in each round."""

@@ -1,0 +1,102 @@
+"""Warnings about declarations without effect: attributes of `Abilities` or `Traits` with a wrong type, name or place.
+
+Such attributes are not errors, because a class may use the name for its own data.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from ...errors import find_nearest_name
+from ...interfaces import supports
+from ...protocol import Abilities, Traits, get_declared_type
+from ...text.wording import shorten_text
+from ..state import SupportsStateViews
+
+# The engine reads these before it constructs the agent.
+_READ_FROM_CLASS = (
+    "learns_from",
+    "uses_horizon",
+    "is_oracle",
+    "leaves_out_arms",
+    "plays_lists",
+    "chooses_points",
+    "reads_revealed",
+    "follows_graph",
+    "graph_per_replication",
+    "knows_neighbours",
+    "plays_population",
+    "knows_bandits",
+    "plays_in_turn",
+    "shares_outside_network",
+)
+_MAX_LENGTH_DIFFERENCE = 2  # letters by which a misspelt name may be longer or shorter
+_SHORTEST_NAME = 8  # a shorter name, such as note, is one typo away from unrelated words
+
+
+def list_ignored_abilities(agent: object) -> list[str]:
+    """Return a warning for each attribute of an agent that looks like a declaration, but has no effect."""
+    lines = list(_find_ignored_attributes(Abilities, agent))
+    of_object = Abilities.of(agent)
+    of_class = Abilities.of(type(agent))
+    for name in _READ_FROM_CLASS:
+        if (value := getattr(of_object, name)) != getattr(of_class, name):
+            lines.append(
+                f"{_format_attribute(agent, name, value)} is ignored: set it in the body of the class, not on self"
+            )
+
+    gpus = getattr(agent, "gpus", None)
+    if isinstance(gpus, int | float) and gpus > 0:
+        if not supports(agent, SupportsStateViews):
+            remedy = "subclass bandits.neural.agents.TorchAgent or ModuleAgent, which get a device"
+            lines.append(f"{_format_attribute(agent, 'gpus', gpus)} is ignored: {remedy}")
+        elif gpus != getattr(type(agent), "gpus", None):
+            lines.append(
+                f"{_format_attribute(agent, 'gpus', gpus)} is ignored: set it in the body of the class, not on self"
+            )
+    return lines
+
+
+def list_ignored_traits(environment: object) -> list[str]:
+    """Return a warning for each attribute of an environment that looks like a declaration, but has no effect."""
+    return list(_find_ignored_attributes(Traits, environment))
+
+
+def _find_ignored_attributes(kind: type[Abilities | Traits], holder: object) -> Iterator[str]:
+    """Yield the warnings about wrong types and misspelt names."""
+    fields = kind.__dataclass_fields__
+    declared = kind.of(holder)
+    for name, value in _collect_user_attributes(holder).items():
+        if name in fields:
+            value = getattr(holder, name, None)  # the value of a property
+            types, expected = get_declared_type(name)
+            is_default = getattr(declared, name) is fields[name].default
+            if value is not None and is_default and not isinstance(value, types):
+                yield f"{_format_attribute(holder, name, value)} is ignored: make it {expected}, or rename it"
+        elif meant := find_nearest_name(name, fields):
+            is_unset = getattr(declared, meant) is fields[meant].default
+            if is_unset and _is_near_miss(name, value, meant):
+                yield f"{_format_attribute(holder, name, value)} declares nothing. Did you mean '{meant}'?"
+
+
+def _is_near_miss(name: str, value: object, meant: str) -> bool:
+    """Return whether an attribute is close to a field, both in its name and in the type of its value."""
+    if len(meant) < _SHORTEST_NAME or abs(len(name) - len(meant)) > _MAX_LENGTH_DIFFERENCE:
+        return False
+    return isinstance(value, get_declared_type(meant)[0]) or (meant == "most_rounds" and isinstance(value, float))
+
+
+def _collect_user_attributes(holder: object) -> dict[str, Any]:
+    """Return the public attributes of an object and of its classes, without those that the package's classes set."""
+    attributes: dict[str, Any] = {}
+    for cls in reversed(type(holder).__mro__):
+        if not cls.__module__.startswith("bandits."):
+            attributes |= vars(cls)
+    attributes |= getattr(holder, "__dict__", {})
+    return {name: value for name, value in attributes.items() if not name.startswith("_")}
+
+
+def _format_attribute(holder: object, name: str, value: object) -> str:
+    shown = "a method" if callable(value) else shorten_text(" ".join(repr(value).split()), 40)
+    return f"{type(holder).__name__}.{name} = {shown}"

@@ -1,0 +1,153 @@
+"""Validation of the feedback graph and the side observations of a user's environment."""
+
+from __future__ import annotations
+
+import copy
+import warnings
+from collections.abc import Callable
+
+import numpy as np
+
+from ...errors import PlayError
+from ...fast_paths import is_built_in
+from ...feedback_graph import FeedbackGraph, Revealed
+from ...numerics.arrays import IntArray
+from ...problem import Feedback, Problem, SparseFeedback
+from ...protocol import Environment
+
+Step = Callable[[int, IntArray], Feedback]
+
+_THOROUGH_ROUNDS = 64  # later rounds are checked only for shapes and NaN, which costs little
+_ROUNDING = 1e-9
+_FROM_ADJACENCY = (
+    "a noise level of 0 means an exact observation, and np.inf means none. Pass np.where(adjacency, sd, np.inf), or, "
+    "if the zeros are meant, bandits.feedback_graph.FeedbackGraph.of_matrix(matrix)"
+)
+
+
+def check_noise_matrix(problem: Problem) -> None:
+    """Check that ``observation_sd`` holds noise levels, and warn if it looks like a multiple of an adjacency matrix.
+
+    Raises:
+        ValueError: The matrix has the wrong shape or a negative entry, or is an adjacency matrix.
+    """
+    given = vars(problem)["observation_sd"]
+    n_arms = problem.n_arms
+    if isinstance(given, FeedbackGraph) and given.n_arms != n_arms:
+        raise ValueError(f"observation_sd is a graph of {given.n_arms} arms, expected {n_arms}")
+    if given is None or isinstance(given, FeedbackGraph):
+        return
+
+    matrix = np.asarray(given)
+    if matrix.shape != (n_arms, n_arms):
+        raise ValueError(f"observation_sd has shape {matrix.shape}, expected {(n_arms, n_arms)}: a row for each arm")
+    if (matrix < 0).any():
+        raise ValueError("observation_sd has a negative entry, expected noise levels, with np.inf for an unseen arm")
+
+    levels = np.unique(matrix[~np.eye(n_arms, dtype=bool)]).tolist()
+    if matrix.dtype == bool or levels == [0, 1]:
+        raise ValueError(f"observation_sd is an adjacency matrix, but {_FROM_ADJACENCY}")
+    if 0 in levels and matrix.any() and np.isfinite(matrix).all():
+        warnings.warn(f"observation_sd has zeros and no np.inf: {_FROM_ADJACENCY}", stacklevel=1)
+
+
+def guard_step(environment: Environment, *, warns: bool = True) -> Step:
+    """Return an environment's ``step``, wrapped in a check of the side observations if a user wrote it.
+
+    Args:
+        environment: The environment of a batch.
+        warns: Whether to warn of implausible observations. One batch of a cell does.
+    """
+    is_tested = type(environment).__module__.startswith("bandits.") and is_built_in(environment.step)
+    if is_tested or not environment.problem.has_side_observations:
+        return environment.step
+    return _ValidatedStep(environment.step, environment.problem, warns)
+
+
+class _ValidatedStep:
+    """Calls ``step``, and checks the side observations. NaN for an arm that was not seen becomes 0."""
+
+    def __init__(self, step: Step, problem: Problem, warns: bool) -> None:
+        assert problem.feedback_graph is not None
+        self._step = step
+        self._problem = problem
+        self._graph = problem.feedback_graph
+        self._has_only_loops = bool((self._graph.played == self._graph.seen).all())
+        self._warns = warns
+
+    def __call__(self, t: int, action: IntArray) -> Feedback:
+        feedback = self._step(t, action)
+        if action.ndim > 1 or np.shape(getattr(feedback, "reward", 0.0)) != action.shape:
+            return feedback  # `RoundValidator` reports a wrong reward
+
+        if isinstance(feedback, SparseFeedback) and feedback.lists is not None:
+            if t <= _THOROUGH_ROUNDS:
+                self._check_edges(t, action, feedback.lists)
+            if t <= _THOROUGH_ROUNDS or not np.isfinite(feedback.lists.values).all():
+                self._check_values(action, feedback.lists)
+            return feedback
+        return self._check_table(t, action, feedback)
+
+    def _check_table(self, t: int, action: IntArray, feedback: Feedback) -> Feedback:
+        """Return the feedback with a table of finite float64."""
+        shape = (self._problem.n_arms, action.size)
+        table = getattr(feedback, "observations", None)
+        if table is None and self._has_only_loops:
+            return feedback
+        if not isinstance(table, np.ndarray) or table.shape != shape or table.dtype.kind not in "biuf":
+            got = f"{table.dtype} of shape {table.shape}" if isinstance(table, np.ndarray) else f"{table!r:.40}"
+            raise PlayError(
+                f"the environment declares observation_sd, so its feedback must include observations= of shape "
+                f"{shape}, with 0 for the arms not seen, got {got}"
+            )
+
+        values = table.astype(np.float64, copy=False)
+        finite = np.isfinite(values)
+        is_finite = bool(finite.all())
+        if self._problem.why_graph_is_uncertain is None and (t <= _THOROUGH_ROUNDS or not is_finite):
+            self._check_values(action, Revealed.of_table(self._graph, action, values))
+        if is_finite and values is table:
+            return feedback
+
+        cleaned = copy.copy(feedback)
+        cleaned.observations = np.where(finite, values, 0.0)
+        return cleaned
+
+    def _check_edges(self, t: int, action: IntArray, revealed: Revealed) -> None:
+        """Refuse revealed arms that are not sorted neighbours: agents traverse the list and the graph together."""
+        problem = self._problem
+        graph = self._graph if problem.graph_at is None else problem.graph_at(t)
+        for b, played in enumerate(action.tolist()):
+            listed = revealed.arms[: revealed.count[b], b].tolist()
+            neighbours = graph.seen[graph.edges_of(b * graph.stride + played)].tolist()
+            if listed != sorted(set(listed).intersection(neighbours)):
+                raise PlayError(
+                    f"the environment's observations after arm {played} are of the arms {listed}, expected its "
+                    f"neighbours in increasing order, {neighbours}"
+                )
+
+    def _check_values(self, action: IntArray, revealed: Revealed) -> None:
+        """Refuse non-finite observations, and warn once of a value that the declared distribution cannot produce."""
+        values = revealed.values
+        is_listed = np.arange(len(values))[:, None] < revealed.count
+
+        if (is_wrong := is_listed & ~np.isfinite(values)).any():
+            n, b = np.argwhere(is_wrong)[0]
+            raise PlayError(
+                f"the environment's observation of arm {revealed.arms[n, b]} is {values[n, b]:g}, expected a number: "
+                f"observation_sd says that arm {action[b]} reveals it"
+            )
+
+        if self._problem.reward_range is not None:
+            low, high = self._problem.reward_range
+            is_wrong = (values < low - _ROUNDING) | (values > high + _ROUNDING)
+            message = f"an observation of the environment lies outside its reward_range=({low:g}, {high:g})"
+        else:
+            is_wrong = (values == 0.0) & (revealed.sd > 0.0) & (self._problem.noise_sd is not None)
+            message = (
+                "an observation of the environment is exactly 0, although it is declared as Gaussian: fill in every "
+                "arm that the played arm's row of observation_sd reveals"
+            )
+        if self._warns and (is_listed & is_wrong).any():
+            self._warns = False
+            warnings.warn(message, stacklevel=1)

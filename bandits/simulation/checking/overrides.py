@@ -1,0 +1,91 @@
+"""Detection of overrides without effect: a built-in agent inherits some methods that it never calls."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Iterator
+from contextlib import suppress
+from types import FunctionType
+
+from ... import interfaces
+from ...errors import BadParameter
+from ...fast_paths import is_built_in
+from ...protocol import method
+from .used_names import list_functions, list_names
+
+# The methods that the engine calls. `index` is left out: only figures call it directly, which changes no result.
+_OPTIONAL = {name for protocol in vars(interfaces).values() for name in getattr(protocol, "__abstractmethods__", ())}
+_INTERNAL = {"is_capturable", "lanes_for", "learns_all", "learn_all"}
+_ENTRY_POINTS = {"__init__", "act", "update", *_OPTIONAL, *_INTERNAL} - {"index"}
+
+
+def check_overrides(agent: object) -> None:
+    """Refuse a subclass of a built-in agent that overrides a method which this agent inherits, but never calls.
+
+    Raises:
+        BadParameter: The override would have no effect, so the subclass would play as its parent.
+    """
+    cls = type(agent)
+    parents = [base for base in cls.__mro__ if base.__module__.startswith("bandits.agents.")]
+    inherited = {name for base in parents for name, member in vars(base).items() if isinstance(member, FunctionType)}
+    overridden = {name for name in inherited if method(agent, name) and not is_built_in(getattr(agent, name))}
+    overridden = {name for name in overridden if not name.startswith("_")} - _ENTRY_POINTS
+    if not overridden:
+        return
+
+    if unused := sorted(overridden - _find_reachable_names(cls, overridden)):
+        raise BadParameter(
+            f"{cls.__name__}.{unused[0]} would have no effect, because {parents[0].__name__} never calls {unused[0]}: "
+            "override act or update instead, or rename the method"
+        )
+
+
+def _find_reachable_names(cls: type, overridden: set[str]) -> set[str]:
+    """Return the attributes that the engine's calls may reach. When in doubt, a name counts as reached."""
+    waiting = _ENTRY_POINTS - {"round_kernels"}  # which only asks whether methods were overridden
+    for base in cls.__mro__:
+        if not base.__module__.startswith("bandits."):
+            waiting |= vars(base).keys() - overridden
+
+    reached: set[str] = set()
+    while waiting:
+        name = waiting.pop()
+        reached.add(name)
+        for base in cls.__mro__:
+            if name in vars(base):
+                used = set(_list_names(vars(base)[name], set()))
+                waiting |= used - reached
+                if name not in used:  # else it may call the method of its base class
+                    break
+    return reached
+
+
+def _list_names(member: object, seen: set[int]) -> Iterator[str]:
+    """Yield the names in the code of a function, property or class, and in the user's helpers that it refers to."""
+    if id(member) in seen:
+        return
+    seen.add(id(member))
+
+    helpers: list[object] = []
+    if isinstance(member, type) and not hasattr(member, "act"):  # a helper class, not the agent's own
+        helpers += vars(member).values()
+    for function in list_functions(member):
+        yield from list_names(function.__code__)
+        if not is_built_in(function):
+            helpers += _list_helpers(function)
+
+    for helper in helpers:
+        yield from _list_names(helper, seen)
+
+
+def _list_helpers(function: FunctionType) -> Iterator[object]:
+    """Yield the globals and the closure of a user's function, and what the function takes from modules among them."""
+    names = list_names(function.__code__)
+    for name in names & function.__globals__.keys():
+        value = function.__globals__[name]
+        yield value
+        if inspect.ismodule(value):
+            yield from (vars(value)[attribute] for attribute in names & vars(value).keys())
+    for cell in function.__closure__ or ():
+        with suppress(ValueError):  # an empty cell
+            yield cell.cell_contents

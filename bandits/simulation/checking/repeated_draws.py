@@ -1,0 +1,105 @@
+"""Detection of two draws from one stream in one round, which return the same numbers.
+
+A draw is a function of its stream, distribution and round, so ``normals(0, 10)`` and then ``normals(0, 200)`` overlap.
+That may be meant, as when the engine calls ``absent(t)`` several times. So a repeat counts only within one call from
+the engine, or from two places in the code; and only if a user's code has made one of the two draws.
+"""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable
+from types import FrameType
+from typing import Any, NamedTuple
+
+from ...errors import location_in
+from ...numerics.streams import STREAM_NUMBERS, Stream, Streams
+
+_KEPT_ROUNDS = 8  # few, because a frame keeps its arrays alive
+_FUNCTIONS_OF_THE_ROUND = ("observe", "absent", "best_action", "outcomes")  # a second call wants the same numbers
+_DISTRIBUTIONS = (
+    "uniform", "uniforms", "normal", "normals", "exponential", "exponentials", "gammas", "bernoulli", "integers",
+    "categorical", "permutation",
+)  # fmt: skip  # betas draws through gammas
+
+
+class _Draw(NamedTuple):
+    """The origin of a draw: the line of code, whether it is a user's, and the frame that the engine has called."""
+
+    location: str
+    is_by_user: bool
+    call: FrameType
+
+
+class RepeatedDraws:
+    """Watches the draws from some streams.
+
+    Attributes:
+        warnings: A message for each stream and distribution whose numbers were drawn twice.
+    """
+
+    def __init__(self) -> None:
+        self.warnings: dict[tuple[str, str], str] = {}
+
+    def watch(self, streams: Streams) -> Streams:
+        """Let these streams report their draws, and return them."""
+        for name in STREAM_NUMBERS:
+            stream = getattr(streams, name)
+            for distribution in _DISTRIBUTIONS:
+                setattr(stream, distribution, self._wrap_draw(stream, name, distribution))
+        return streams
+
+    def _wrap_draw(self, stream: Stream, name: str, distribution: str) -> Callable[..., Any]:
+        draw = getattr(stream, distribution)
+        latest: dict[int, _Draw] = {}  # by round
+
+        def draw_and_note(t: int, *arguments: Any, **keywords: Any) -> Any:
+            numbers = draw(t, *arguments, **keywords)
+            origin = _find_origin()
+            if t in latest and _is_accidental_repeat(latest[t], origin):
+                self.warnings.setdefault(
+                    (name, distribution), _describe_repeat(name, distribution, t, latest[t], origin)
+                )
+
+            latest[t] = origin
+            if len(latest) > _KEPT_ROUNDS:
+                del latest[next(iter(latest))]
+            return numbers
+
+        return draw_and_note
+
+
+def _find_origin() -> _Draw:
+    """Return the origin of the draw that is being made."""
+    frame = inspect.currentframe()
+    assert frame is not None
+    while _get_module(frame) in (__name__, Stream.__module__) and frame.f_back is not None:
+        frame = frame.f_back
+    location = location_in(frame.f_code.co_filename, frame.f_lineno, frame.f_code.co_name)
+
+    call = frame
+    while call.f_back is not None and not _get_module(call.f_back).startswith("bandits."):
+        if call.f_code.co_name in _FUNCTIONS_OF_THE_ROUND:
+            break
+        call = call.f_back
+    return _Draw(location, not _get_module(frame).startswith("bandits."), call)
+
+
+def _get_module(frame: FrameType) -> str:
+    return str(frame.f_globals.get("__name__"))
+
+
+def _is_accidental_repeat(first: _Draw, second: _Draw) -> bool:
+    if not first.is_by_user and not second.is_by_user:
+        return False
+    if {first.call.f_code.co_name, second.call.f_code.co_name} == {"outcomes", "step"}:  # two forms of one draw
+        return False
+    return first.call is second.call or first.location != second.location
+
+
+def _describe_repeat(name: str, distribution: str, t: int, first: _Draw, second: _Draw) -> str:
+    places = " and ".join(dict.fromkeys([first.location, second.location]))
+    return (
+        f"two calls of streams.{name}.{distribution} for round {t} return the same random numbers ({places}). For "
+        f'independent numbers, give each draw a name: streams.{name}.substream("name").{distribution}(...)'
+    )

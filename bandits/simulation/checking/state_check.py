@@ -1,0 +1,41 @@
+"""Consistency of a built-in class's arrays under a user's subclass.
+
+For speed, built-in classes keep arrays that follow from others, such as ``1 / sqrt(pulls)``. A subclass that changes
+``pulls`` alone would play with an outdated bonus. The first batch of a cell looks for this at its checkpoints.
+"""
+
+from __future__ import annotations
+
+import warnings
+from abc import abstractmethod
+from collections.abc import Callable, Iterable
+from typing import Protocol
+
+import numpy as np
+
+from ...interfaces import supports
+
+
+class SupportsStateCheck(Protocol):
+    """A built-in agent or environment that can tell when a user's code has left its state inconsistent."""
+
+    @abstractmethod
+    def _describe_inconsistency(self, t: int) -> str | None:
+        """Return a warning with its remedy; None if all is well. Raise `PlayError` if no result can be right."""
+
+
+def add_state_check(at_checkpoint: Callable[[int], object], holders: Iterable[object]) -> Callable[[int], None]:
+    """Extend the callback of a play by the check of these agents and environments. Each warns at most once."""
+    of_user = [holder for holder in holders if not type(holder).__module__.startswith("bandits.")]
+    watched = [holder for holder in of_user if supports(holder, SupportsStateCheck)]
+
+    def check_and_call(t: int) -> None:
+        for holder in watched.copy():
+            with np.errstate(all="ignore"):  # formulas divide by the pulls of unplayed arms
+                message = holder._describe_inconsistency(t)
+            if message:
+                watched.remove(holder)
+                warnings.warn(f"{type(holder).__name__}, by round {t}: {message}", stacklevel=1)
+        at_checkpoint(t)
+
+    return check_and_call

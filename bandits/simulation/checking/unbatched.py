@@ -1,0 +1,121 @@
+"""Recognise an agent or environment that is written for one replication, but registered as one that plays a batch."""
+
+from __future__ import annotations
+
+import inspect
+import traceback
+from collections.abc import Callable, Mapping
+from functools import cache
+from typing import Any, cast
+
+import numpy as np
+
+from ...errors import BadParameter, UnsupportedProblem
+from ...numerics.streams import Streams
+from ...protocol import Agent, Environment, Problem, method
+from ...registry import lookup
+from ..specs import Spec
+from ..wrappers.binding import is_name_for_role
+from .observation_checks import check_noise_matrix
+from .plain_methods import accepts_arguments, has_plain_methods, list_positional_names
+
+REMEDY = "For a class that plays one replication, use external_environment(name, cls), not @register_environment"
+_NEEDS_BATCHED_METHODS = "needs act(t, context) and update(t, action, feedback) for all replications at once"
+
+
+def build_batched_environment(spec: Spec, streams: Streams) -> Environment:
+    """Construct an environment, and check that it has what the protocol needs.
+
+    Raises:
+        BadParameter: The constructor fails, or a required method or attribute is missing.
+    """
+    try:
+        environment: Environment = spec.build(streams)
+    except BadParameter as error:
+        entry = lookup("environment", spec.name)
+        if error.__cause__ is None or "streams" in inspect.signature(entry.target).parameters:
+            raise
+        raise BadParameter(f"{error}. {REMEDY}") from error
+    check_environment(spec, environment)
+    return environment
+
+
+def check_environment(spec: Spec, environment: Environment) -> None:
+    """Raise `BadParameter` unless an environment has a problem, and methods for all replications at once."""
+    if spec.built_in:  # the contract tests have checked it
+        return
+    if not isinstance(getattr(environment, "problem", None), Problem):
+        raise BadParameter(f"environment {spec.label} has no attribute 'problem' of type Problem. {REMEDY}")
+    for name, arguments in (("step", ("t", "action")), ("observe", ("t",))):
+        if not accepts_arguments(method(environment, name), arguments):
+            needs = f"needs a method {name}({', '.join(arguments)}) for all replications at once"
+            raise BadParameter(f"environment {spec.label} {needs}. {REMEDY}")
+
+    if not isinstance(environment.problem.info, Mapping | None):
+        raise BadParameter(
+            f"environment {spec.label}: info must be a dict by name, got {environment.problem.info!r:.60}"
+        )
+    try:
+        check_noise_matrix(environment.problem)
+    except ValueError as error:
+        raise BadParameter(f"environment {spec.label}: {error}") from error
+
+
+def build_batched_agent(spec: Spec, problem: Problem, streams: Streams) -> Agent:
+    """Construct an agent, and check that a user's class is not one for a single replication.
+
+    Raises:
+        BadParameter: The class is written for a single replication.
+        UnsupportedProblem: The agent cannot play the problem.
+    """
+    entry = lookup("agent", spec.name)
+    cls = entry.target
+    if entry.built_in or not inspect.isclass(cls):
+        return cast(Agent, spec.build(problem, streams))
+
+    remedy = (
+        f'For a class that plays one replication, use external_agent("{spec.name}", {cls.__name__}), not register_agent'
+    )
+    try:
+        agent: Agent = spec.build(problem, streams)
+    except UnsupportedProblem:
+        raise
+    except Exception as error:
+        if has_plain_methods(cls):
+            raise BadParameter(f"agent {spec.label} {_NEEDS_BATCHED_METHODS}. {remedy}") from None
+        if isinstance(error, BadParameter) and any(
+            is_name_for_role("n_arms", name) for name in list_positional_names(cls)
+        ):
+            raise BadParameter(f"{error}. {remedy}") from error
+        raise
+
+    if has_plain_methods(agent):
+        raise BadParameter(f"agent {spec.label} {_NEEDS_BATCHED_METHODS}. {remedy}")
+    return agent
+
+
+def takes_array_for_number(environment: Environment, error: BaseException) -> bool:
+    """Return whether the error arose because the environment's code used an array as a single number."""
+    frames = traceback.walk_tb(error.__traceback__)
+    return str(error) in _collect_scalar_errors() and any(
+        frame.f_locals.get("self") is environment for frame, _ in frames
+    )
+
+
+def has_scalar_reward(feedback: object) -> bool:
+    """Return whether a step returned a single reward, in any wrapping."""
+    reward = feedback[0] if isinstance(feedback, tuple) and feedback else getattr(feedback, "reward", feedback)
+    return isinstance(reward, int | float | np.number | np.bool_)
+
+
+@cache
+def _collect_scalar_errors() -> set[str]:
+    """Collect this NumPy version's messages for an array that is used as a condition, number, index or key."""
+    uses: list[Callable[[Any], object]] = [bool, float, range, hash, {0: 0}.get, np.ndarray.item]
+    messages = set()
+    for use in uses:
+        try:
+            use(np.arange(2))
+        except (TypeError, ValueError) as error:
+            messages.add(str(error))
+    return messages

@@ -1,0 +1,1 @@
+"""Declarations as data: specifications, parameters, versions, sweeps, experiments and study files."""

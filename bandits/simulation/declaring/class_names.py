@@ -1,0 +1,105 @@
+"""Classes in place of names, as in ``agent(MyClass)``: look up the registered name, or register the class."""
+
+from __future__ import annotations
+
+import inspect
+import re
+import sys
+from itertools import count
+from typing import Literal
+
+from ...protocol import method
+from ...registry import Entry, entries, find, register_agent, register_environment
+from ..checking.plain_methods import has_plain_methods, list_positional_names
+from ..wrappers.binding import is_name_for_role
+from ..wrappers.external_agent import external_agent
+from ..wrappers.external_environment import external_environment
+from ..wrappers.plain_learner import register_learner
+
+Kind = Literal["agent", "environment"]
+
+_WORD_BORDER = re.compile(r"(?<=[a-z0-9])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")  # as in My|UCB|Agent
+
+
+def name_class(kind: Kind, cls: type) -> str:
+    """Return the registered name of a class. An unregistered class is first registered, in snake case."""
+    names = [entry.name for entry in entries(kind) if _find_user_class(entry) is cls]
+    if _is_redefined(cls):  # the new definition gets the plain name, and both may play in one experiment
+        names = [name for name in names if name != _make_plain_name(kind, cls)]
+    if names:
+        return names[0]
+
+    name = _choose_name(kind, cls)
+    if kind == "environment":
+        _register_environment(name, cls)
+    else:
+        _register_agent(name, cls)
+    return name
+
+
+def _find_user_class(entry: Entry) -> object:
+    """Return the class that the user wrote, which the registered class may wrap."""
+    bases = getattr(entry.target, "__bases__", ())  # a function may be registered, too
+    if not any(base.__module__.startswith("bandits.simulation.wrappers.") for base in bases):
+        return entry.target
+    return getattr(getattr(entry.target, "factory", entry.target), "make", None)
+
+
+def _make_plain_name(kind: Kind, cls: type) -> str:
+    """Return the name of a class in snake case, prefixed with ``my_`` if the package has that name."""
+    name = _WORD_BORDER.sub("_", cls.__name__).lower()
+    taken = find(kind, name)
+    return f"my_{name}" if taken is not None and taken.built_in else name
+
+
+def _find_current_definition(cls: type) -> object:
+    """Look up the name of a class in its module; None for a class that was defined inside a function."""
+    return getattr(sys.modules.get(cls.__module__), cls.__qualname__, None)
+
+
+def _is_redefined(cls: type) -> bool:
+    """Return whether a class was defined again, as when a notebook cell is rerun."""
+    return _find_current_definition(cls) is not cls and _has_same_qualified_name(_find_current_definition(cls), cls)
+
+
+def _choose_name(kind: Kind, cls: type) -> str:
+    """Return the plain name if it is free or belongs to an earlier definition of the class; else add a number."""
+    name = _make_plain_name(kind, cls)
+    taken = find(kind, name)
+    if taken is None and not _is_redefined(cls):
+        return name
+    if (
+        taken is not None
+        and _find_current_definition(cls) is cls
+        and _has_same_qualified_name(_find_user_class(taken), cls)
+    ):
+        return name
+    return next(f"{name}_{n}" for n in count(2) if find(kind, f"{name}_{n}") is None)
+
+
+def _has_same_qualified_name(other: object, cls: type) -> bool:
+    return isinstance(other, type) and (other.__module__, other.__qualname__) == (cls.__module__, cls.__qualname__)
+
+
+def _register_agent(name: str, cls: type) -> None:
+    """Register a learner, a plain class or an agent on arrays, as its methods say."""
+    if method(cls, "send") and method(cls, "receive") and not getattr(cls, "plays_population", False):
+        register_learner(name)(cls)
+    elif has_plain_methods(cls) or _has_plain_constructor(cls):
+        external_agent(name, cls)
+    else:
+        register_agent(name)(cls)
+
+
+def _has_plain_constructor(cls: type) -> bool:
+    """Return whether a constructor takes the number of arms in place of the problem and the streams."""
+    names = list_positional_names(cls)
+    return bool(names) and is_name_for_role("n_arms", names[0]) and "streams" not in names
+
+
+def _register_environment(name: str, cls: type) -> None:
+    """Register an environment on arrays, whose constructor takes streams, or else a plain class."""
+    if "streams" in inspect.signature(cls).parameters:
+        register_environment(name)(cls)
+    else:
+        external_environment(name, cls)

@@ -1,0 +1,127 @@
+"""The user's definitions in a cell or an experiment: the classes and functions that do not come with the package."""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from typing import Any, NamedTuple
+
+from ...errors import UsageError
+from ...io.plugins.callables import Reference, find_code
+from ...io.plugins.files import plugins
+from ...io.plugins.sources import is_installed
+from ...registry import find, list_loaded_entries
+from ...scheduler.declaration import Declaration
+from ...scheduler.jobs import AnyCell, Job
+from ..specs import Spec
+from .typed_values import list_references
+
+Name = tuple[str, str]  # kind and name of a definition
+
+CLASS = "class"  # the kind of a definition that is not registered
+
+
+class UserDefinition(NamedTuple):
+    """A class that does not come with the package, and the name of the module that defines or registers it."""
+
+    target: Any
+    origin: str
+
+
+class SpecifiedJob(Job):
+    """A job whose cell consists of specifications."""
+
+    @property
+    def user_code(self) -> list[object]:
+        """The user's classes and functions that the cell plays."""
+        return [definition.target for definition in find_cell_definitions(self.cell).values()]
+
+    @property
+    def is_given_code(self) -> bool:
+        """Whether a parameter names a class or function of the user's."""
+        return any(kind == CLASS for kind, _ in find_cell_definitions(self.cell))
+
+    @property
+    def user_parameters(self) -> list[object]:
+        """The parameters of the user's agent, environment or trial."""
+        return [spec.identity for spec in list_cell_specs(self.cell) if not spec.built_in]
+
+
+def list_declared_specs(experiment: Declaration) -> list[Spec]:
+    """Return the agents and environments of an experiment, or its trials."""
+    return [spec for kind in ("agents", "environments", "trials") for spec in getattr(experiment, kind, ())]
+
+
+def find_cell_definitions(cell: AnyCell) -> dict[Name, UserDefinition]:
+    """Return the user's definitions that a cell plays."""
+    specs = list_cell_specs(cell)
+    return find_definitions(specs) if specs else _list_recipes()  # a training has no specification
+
+
+def list_cell_specs(cell: AnyCell) -> list[Spec]:
+    """Return the agent and the environment of a cell, or its trial."""
+    return [part for part in vars(cell).values() if isinstance(part, Spec)]
+
+
+def find_definitions(specs: Iterable[Spec]) -> dict[Name, UserDefinition]:
+    """Return the user's definitions among specifications, and the code that their parameters name.
+
+    Names that are not registered, and wrong parameters, are left to the plan, which says what the mistake is.
+    """
+    definitions: dict[Name, UserDefinition] = {}
+    for spec in specs:
+        if (outer_entry := find(spec.kind, spec.name)) is None:
+            continue
+
+        entries = [outer_entry]
+        with suppress(UsageError):
+            entries = spec.entries
+        for entry in entries:
+            if not entry.built_in:
+                definitions[entry.kind, entry.name] = UserDefinition(entry.target, entry.origin)
+        if spec.kind == "trial":  # a trial may ask for any trained model
+            definitions |= _list_recipes()
+
+        for word in _find_identifiers(spec):
+            if cls := _find_user_class(word):
+                definitions[CLASS, word] = UserDefinition(cls, cls.__module__)
+        for reference in _find_references(spec):
+            with suppress(ValueError):  # the plan reports missing code
+                code = find_code(reference)
+                if not is_installed(module := getattr(code, "__module__", None) or "builtins"):
+                    definitions[CLASS, f"{reference.module}.{reference.label}"] = UserDefinition(code, module)
+    return definitions
+
+
+def _find_references(spec: Spec) -> Iterator[Reference]:
+    """Yield the references to the functions and classes that were given as parameters."""
+    for name, value in spec.given.items():
+        yield from _find_references(value) if isinstance(value, Spec) else list_references(spec.types.get(name))
+
+
+def _list_recipes() -> dict[Name, UserDefinition]:
+    recipes = [entry for entry in list_loaded_entries() if entry.kind == "recipe" and not entry.built_in]
+    return {(entry.kind, entry.name): UserDefinition(entry.target, entry.origin) for entry in recipes}
+
+
+def _find_identifiers(spec: Spec) -> Iterator[str]:
+    """Yield the names in the texts among the parameters, as in ``oracle="MyRegressor(depth=3)"``."""
+    for value in spec.given.values():
+        if isinstance(value, Spec):
+            yield from _find_identifiers(value)
+        elif isinstance(value, str):
+            yield from re.findall(r"[A-Za-z_]\w*", value)
+
+
+def _find_user_class(name: str) -> type | None:
+    """Return the class of this name that a plug-in, one of its modules, or the notebook or script has."""
+    modules = [
+        module for plugin in plugins() for module in (plugin.module, *(source.module for source in plugin.sources))
+    ]
+    for module in (*modules, "__main__"):
+        cls = getattr(sys.modules.get(module), "__dict__", {}).get(name)
+        if isinstance(cls, type) and not is_installed(cls.__module__):
+            return cls
+    return None

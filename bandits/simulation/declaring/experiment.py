@@ -1,0 +1,458 @@
+"""Experiment declarations: agents, environments, horizon, replications and seed, as plain data.
+
+    Experiment(
+        name="my_study",
+        environments=[environment("bernoulli", means=[0.9, 0.8, 0.5])],
+        agents=[agent("ucb1"), agent("thompson_beta")],
+        horizon=10_000, replications=1000, seed=1,
+    )
+
+Every agent plays every environment that it can play.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import warnings
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import TYPE_CHECKING, Any
+
+from ...errors import BadParameter, BanditsError, UnsupportedProblem, UsageError, in_one_line
+from ...interfaces import SupportsRemarks, supports
+from ...registry import lookup
+from ..cell import Cell, LeftOut, describe_problem_kind
+from ..checking.declarations import list_ignored_abilities, list_ignored_traits
+from ..checking.unbatched import build_batched_environment
+from ..recording.blocks import choose_block_size
+from ..specs import Spec, are_equal_declarations, check_known_fields, to_json_data
+from .releases import check_release, warn_of_corrections
+from .sizes import (
+    MAX_HORIZON,
+    MAX_REPLICATIONS,
+    check_common_fields,
+    check_integer,
+    check_specs,
+    make_log_spaced_rounds,
+    read_checkpoints,
+)
+from .sweeps import check_pairs, check_targets, drop_swept_duplicates, expand_specs, parse_sweep, should_play, write_row
+
+if TYPE_CHECKING:
+    import pyarrow as pa
+
+    from ...protocol import Agent, Environment
+    from ...scheduler.jobs import Job
+    from ...scheduler.settings import Settings
+
+
+MAX_ARMS = 10_000_000
+MAX_CHECKPOINTS = 1_000_000
+
+
+@dataclass(frozen=True, kw_only=True)
+class Experiment:
+    """Declare an experiment: every agent plays every environment that it supports.
+
+    All agents face the same random draws of an environment (common random numbers). The declaration is immutable, and
+    its methods return copies. Run it with `bandits.runs.start`, or register it for ``bandits run``.
+
+    Attributes:
+        name: Name of the experiment, in snake case. The run folder is named after it.
+        environments: Environments, from `environment`.
+        agents: Agents, from `agent`, or their names or classes. `Spec.in_group` gives environments their own agents.
+        horizon: Number of rounds T.
+        replications: Number of independent replications R of each cell.
+        seed: Seed of all randomness; replication r uses (seed, r).
+        checkpoints: Number of rounds to record (log-spaced, always with T), or a list of rounds.
+        every: Record every N-th round instead.
+        extras: Optional log columns: "pulls"; "trace", the action of every round with its probability; or "learners"
+            for one row per learner (multi-agent).
+        shuffle_arms: Put the arms in a new random order in every replication, so that no agent gains from their order.
+        block: Replications that each row of the log stands for, with their mean, standard deviation and a quantile.
+            `summarised` chooses a number that keeps the log small. By default, the log has each replication.
+        tied: Parameters that change together: the rows of values of each joint sweep. Use `sweep` to set this.
+        smoke: Fields to replace in the small version, such as ``dict(horizon=500, replications=8)``.
+        summary: One line that says what the experiment shows.
+        figures: A function of the `Log` that yields pairs of a name and a matplotlib figure. ``bandits run`` writes
+            them into the run's folder ``figures``.
+        release: Play all built-in agents and environments in the versions of this release, such as "0.5.0", so that a
+            later release gives the same numbers. An agent's or environment's own ``version`` takes precedence.
+
+    Example:
+        >>> from bandits import Experiment, agent, environment
+        >>> study = Experiment(
+        ...     name="my_study",
+        ...     environments=[environment("bernoulli", means=[0.9, 0.8, 0.5])],
+        ...     agents=[agent("ucb1"), agent("thompson_beta")],
+        ...     horizon=10_000,
+        ...     replications=1000,
+        ... )
+        >>> [spec.label for spec in study.sweep("ucb1.c", [0.5, 2.0]).agents]
+        ['ucb1(c=0.5)', 'ucb1(c=2)', 'thompson_beta']
+    """
+
+    name: str
+    environments: Sequence[Spec]
+    agents: Sequence[Spec]
+    horizon: int
+    replications: int
+    seed: int = 0
+    checkpoints: int | tuple[int, ...] = 200
+    every: int | None = None
+    extras: tuple[str, ...] = ()
+    shuffle_arms: bool = False
+    block: int = 1
+    tied: Sequence[Sequence[Mapping[str, Any]]] = ()
+    smoke: Mapping[str, Any] = field(default_factory=dict)
+    summary: str = ""
+    figures: Callable[[Any], Iterable[tuple[str, Any]]] | None = field(default=None, compare=False)
+    release: str | None = None
+
+    def __post_init__(self) -> None:
+        """Check the fields and bring them into their plain form; the declaration is frozen from then on."""
+        extras = (self.extras,) if isinstance(self.extras, str) else tuple(self.extras or ())
+        for name, allowed, named in (
+            ("smoke", {f.name for f in dataclasses.fields(self)}, self.smoke),
+            ("extras", {"pulls", "learners", "trace"}, extras),
+        ):
+            if unknown := sorted(set(named) - allowed):
+                raise BadParameter(f"{name} may contain {', '.join(sorted(allowed))}; got {unknown[0]!r}")
+
+        vars(self).update(
+            check_common_fields(self.name, self.replications, self.seed),
+            environments=check_specs("environment", self.environments, self.name),
+            agents=check_specs("agent", self.agents, self.name),
+            horizon=check_integer("horizon", self.horizon, 1, MAX_HORIZON),
+            every=None if self.every is None else check_integer("every", self.every, 1, MAX_HORIZON),
+            checkpoints=read_checkpoints(self.checkpoints),
+            extras=extras,
+            block=check_integer("block", self.block, 1, MAX_REPLICATIONS),
+        )
+
+        specs = [*self.environments, *self.agents]
+        vars(self)["tied"] = tuple(tuple(write_row(row, specs) for row in rows) for rows in self.tied)
+        if self.release is not None:
+            check_release(self.release)
+            vars(self).update(self._pin_specs(self.release))
+
+        if remainder := self.replications % self.block:
+            rounded_down = self.replications - remainder
+            nearest = " or ".join(f"{n:,}" for n in (rounded_down, rounded_down + self.block) if n)
+            raise BadParameter(
+                f"replications must be a multiple of the log's block size {self.block:,}, got {self.replications:,}: "
+                f"use {nearest}"
+            )
+
+    def _pin_specs(self, release: str | None) -> dict[str, Any]:
+        """Return the fields ``environments`` and ``agents``, pinned to a release."""
+
+        def pin(spec: Spec) -> Spec:
+            return spec if spec.release == release else dataclasses.replace(spec, release=release, former_key=False)
+
+        return {"environments": tuple(map(pin, self.environments)), "agents": tuple(map(pin, self.agents))}
+
+    def replace(self, **changes: Any) -> Experiment:
+        """Return a copy with some fields replaced."""
+        if "release" in changes and changes["release"] is None:
+            changes = self._pin_specs(None) | changes
+        return dataclasses.replace(self, **changes)
+
+    def smoked(self) -> Experiment:
+        """Return the small version. By default it has 1/20 of the horizon and at most 8 replications."""
+        default = {"horizon": max(1, self.horizon // 20), "replications": min(8, self.replications)}
+        return self.shortened(**(dict(self.smoke) or default))
+
+    def shortened(self, **changes: Any) -> Experiment:
+        """Return a copy with some fields replaced, which records no rounds beyond a shorter horizon.
+
+        If no listed checkpoint is left, the copy has the default number of checkpoints.
+        """
+        if "horizon" in changes:
+            check_integer("horizon", changes["horizon"], 1, MAX_HORIZON)
+        if "checkpoints" in changes:
+            changes.setdefault("every", None)
+        elif "horizon" in changes and not isinstance(self.checkpoints, int):
+            within = tuple(t for t in self.checkpoints if t <= changes["horizon"])
+            changes["checkpoints"] = within or Experiment.checkpoints
+        if self.block > 1 and "replications" in changes:
+            changes.setdefault("block", choose_block_size(changes["replications"]))
+        return self.replace(**changes)
+
+    def summarised(self) -> Experiment:
+        """Return a copy whose log does not grow with the replications: it has at most 200 rows for each round."""
+        return self.replace(block=choose_block_size(self.replications))
+
+    def override(self, target: str, value: Any) -> Experiment:
+        """Return a copy with another value for ``name.parameter`` of an agent or environment.
+
+        Agents or environments that differed in this parameter alone become one.
+
+        Raises:
+            BadParameter: The target does not have the form ``name.parameter``, or is not in this experiment.
+        """
+        return self._apply_sweep_rows([{target: value}])
+
+    def sweep(self, target: str, values: Sequence[Any]) -> Experiment:
+        """Return a copy with an agent or environment for each value of ``name.parameter``: ``sweep("ucb1.c", [1, 2])``.
+
+        You can call this several times: the result has every combination. If the experiment already has several values
+        of the parameter, the new values replace them. Labels show the values. `Log.parameters` returns them as columns,
+        such as ``agent.c`` or ``environment.gap``.
+
+        An environment inside a layer goes by its name, ``linear.n_arms``, or by its path, ``multi_agent.of.n_arms``. A
+        nested agent goes by its path, ``gossip.learner.c``.
+
+        Two parameters can change together: after ``sweep("gaussian.sd, ucb1.c", [(1, 2), (3, 18)])``, ucb1 plays with
+        c = 2 if sd is 1, and with c = 18 if sd is 3. A single value instead of a row is used for all parameters.
+
+        Raises:
+            BadParameter: The target does not have the form ``name.parameter`` or is not in this experiment, there is
+                no value, or a row does not have one value for each parameter.
+        """
+        rows = parse_sweep(target, values)
+        swept = self._apply_sweep_rows(rows)
+        if len(rows[0]) == 1:
+            return swept
+        return swept.replace(tied=[*swept.tied, rows])
+
+    def _apply_sweep_rows(self, rows: Sequence[Mapping[str, Any]]) -> Experiment:
+        """Replace each agent or environment that the targets name by a copy for each row of values."""
+        names = {layer.name for spec in (*self.agents, *self.environments) for layer in spec.layers}
+        check_targets(rows[0], names, "agent or environment", "ucb1.c=2.0")
+        targets = list(rows[0])
+        # A parameter that gets new values leaves its earlier joint sweep, which ends if only one parameter is left.
+        remaining = [[{t: v for t, v in row.items() if t not in targets} for row in tied] for tied in self.tied]
+        return self.replace(
+            agents=expand_specs(drop_swept_duplicates(self.agents, targets), rows),
+            environments=expand_specs(drop_swept_duplicates(self.environments, targets), rows),
+            tied=[tied for tied in remaining if len(tied[0]) > 1],
+        )
+
+    @cached_property
+    def recorded_rounds(self) -> tuple[int, ...]:
+        """The recorded rounds, in increasing order. The last one is the horizon."""
+        every = self.every
+        if every is None and "trace" in self.extras and self.checkpoints == Experiment.checkpoints:
+            every = 1  # a trace has every round, unless the user chose some
+
+        if every is not None:
+            n_checkpoints = self.horizon // every
+        elif isinstance(self.checkpoints, int):
+            n_checkpoints = self.checkpoints
+        else:
+            n_checkpoints = len(self.checkpoints)
+        if min(n_checkpoints, self.horizon) > MAX_CHECKPOINTS:
+            raise BadParameter(f"a log has at most {MAX_CHECKPOINTS:,} checkpoints: record fewer rounds")
+
+        if every is not None:
+            return tuple(sorted({*range(every, self.horizon + 1, every), self.horizon}))
+        if isinstance(self.checkpoints, int):
+            return make_log_spaced_rounds(self.horizon, self.checkpoints)
+        outside = [t for t in self.checkpoints if not 1 <= t <= self.horizon]
+        if outside or not self.checkpoints:
+            raise BadParameter(f"checkpoints must lie in 1..{self.horizon}, the horizon, got {outside[:5]}")
+        return tuple(sorted({*self.checkpoints, self.horizon}))
+
+    def plan(
+        self, unbuilt: Sequence[str] = (), *, lenient: bool = False, workers: int = 1
+    ) -> tuple[list[Cell], list[LeftOut]]:
+        """Build every pair once, as a check. Return the cells, and the pairs that an agent cannot play.
+
+        Args:
+            unbuilt: Full labels of agents to skip building, because their constructors crash the process.
+            lenient: Also leave out pairs with a wrong name or parameter, with the error as the reason.
+            workers: Processes that will play on this machine, and share its memory.
+
+        Raises:
+            UsageError: A name or a parameter is wrong, a pair is declared twice or too large, or none can be played.
+        """
+        from ...numerics.compiled import forget_outdated_code
+        from ...numerics.streams import Streams
+        from ..checking.footprint import check_memory
+
+        self._check_size()
+        warn_of_corrections(self.release)
+        forget_outdated_code()
+
+        cells: dict[str, Cell] = {}
+        left_out = []
+        inspected = set[int]()  # ids of the agents whose attributes were looked at
+        tolerated_errors = (UsageError,) if lenient else ()
+        cell_fields = self.seed, self.recorded_rounds, self.replications, self.extras, self.shuffle_arms, self.block
+        tasks = len(self.environments) * len(self.agents) * self.replications  # at most
+        for env_spec in self.environments:
+            try:
+                env = build_batched_environment(
+                    env_spec, Streams(self.seed, 2)
+                )  # the smallest batch will do for a check
+            except tolerated_errors as error:
+                left_out += [LeftOut(env_spec.label, agent_spec.label, str(error)) for agent_spec in self.agents]
+                continue
+
+            if not env_spec.built_in:
+                for line in list_ignored_traits(env):
+                    warnings.warn(f"{env_spec.label}: {line}", stacklevel=2)
+            kind = describe_problem_kind(env_spec, env.problem)
+            for agent_spec in (spec for spec in self.agents if should_play(self.tied, env_spec, spec)):
+                cell = Cell(env_spec, agent_spec, *cell_fields, problem_kind=kind)
+                try:
+                    if agent_spec.full_label not in unbuilt:
+                        player = cell.build_agent(env, Streams(self.seed, 2))
+                        ignored = [] if id(agent_spec) in inspected else _list_ignored_declarations(agent_spec, player)
+                        inspected.add(id(agent_spec))
+                        for remark in [*ignored, *_collect_remarks(env, player)]:
+                            warnings.warn(f"{cell.label}: {remark}", stacklevel=2)
+                        check_memory(cell.label, env, player, min(workers, tasks))
+                except (UnsupportedProblem, *tolerated_errors) as error:
+                    left_out.append(LeftOut(env_spec.label, agent_spec.label, str(error.__cause__ or error)))
+                    continue
+                except BanditsError:
+                    raise
+                except (Exception, SystemExit):
+                    pass  # a broken constructor is reported by the run, with its cell; other cells go on
+                if cell.key in cells:
+                    raise BadParameter(f"{cell.label} is declared twice: remove one, or change a parameter")
+                cells[cell.key] = cell
+
+        if not cells and not lenient:
+            why = left_out[0] if left_out else "no agent and environment share a group, or a row of the joint sweep"
+            raise UnsupportedProblem(f"no agent of '{self.name}' can play: {why}")
+        for spec in self.agents:
+            if not any(spec.meets(env_spec) for env_spec in self.environments):  # a mistyped group, most likely
+                groups = ", ".join(spec.groups)
+                warnings.warn(f"{spec.label} plays nowhere: no environment is in its group {groups}", stacklevel=2)
+        return list(cells.values()), left_out
+
+    def _check_size(self) -> None:
+        """Refuse too many cells or arms, before anything is built."""
+        check_pairs(self.name, self.tied, self.environments, self.agents)
+        for spec in (layer for outer in self.environments for layer in outer.layers):
+            n = spec.parameters.get("n_arms")
+            if isinstance(n, int) and n > MAX_ARMS:
+                raise BadParameter(f"{spec.label} has {n:,} arms, but the limit is {MAX_ARMS:,}: use fewer")
+
+    def cells(self) -> list[Cell]:
+        """Return every (environment, agent) pair that can be played, in the declared order."""
+        return self.plan()[0]
+
+    @property
+    def stream_version(self) -> int:
+        """Version of the random streams."""
+        from ...numerics.streams import STREAM_VERSION
+
+        return STREAM_VERSION
+
+    def describe(self, cells: Sequence[Cell]) -> tuple[list[dict[str, Any]], pa.Schema]:
+        """Return the rows of cells.parquet and its schema.
+
+        Raises:
+            UsageError: Learners should be logged separately, but no environment has learners.
+        """
+        from ..recording.cell_table import describe
+
+        rows, schema = describe(cells)
+        if "learners" in self.extras and all(row["n_learners"] is None for row in rows):
+            raise UsageError(f"no environment of '{self.name}' has several learners: leave out --per-learner")
+        return rows, schema
+
+    def jobs(self, cells: Sequence[Cell], settings: Settings, batch: int | None = None) -> list[Job]:
+        """Return one job per cell.
+
+        Args:
+            cells: The cells, from `plan`.
+            settings: The scheduler's settings; only neural agents need them.
+            batch: Replications that play at once; None chooses by the size of the cache.
+        """
+        from ..job import make_jobs
+
+        return [*make_jobs(cells, settings, batch)]
+
+    def moved(self, **places: str) -> Experiment:
+        """Raise an error: agents and environments use no pre-trained model, images or text."""
+        raise BadParameter(f"--{next(iter(places))} works only with neural runs")
+
+    def options_for(self, declared: Mapping[str, Any]) -> dict[str, Any] | None:
+        """Return the options of ``bandits run`` that repeat a declared experiment; None if there are none."""
+        sizes = {size: declared[size] for size in ("horizon", "replications", "seed")}
+        extras = tuple(declared["extras"])
+        shuffled = declared.get("shuffle_arms", False)
+        block = declared.get("block", 1)
+        current = self.replace(**sizes, extras=extras, block=block, release=declared.get("release")).as_json()
+        parts = ("environments", "agents", "checkpoints", "tied")
+        if not all(are_equal_declarations(current.get(part), declared.get(part)) for part in parts):
+            return None
+
+        options: dict[str, Any] = {{"learners": "per-learner"}.get(extra, extra): True for extra in extras}
+        if block > 1:
+            if block != choose_block_size(declared["replications"]):
+                return None
+            options["log"] = "summary"
+        if shuffled:
+            options["shuffle-arms"] = True
+        return sizes | options
+
+    def as_json(self) -> dict[str, Any]:
+        """Return the complete declaration as plain data, for `from_json`."""
+        names = ("shuffle_arms", "tied", "release")
+        optional = {name: to_json_data(value) for name in names if (value := getattr(self, name))}
+        if self.block > 1:  # defaults are left out, so that earlier releases can read the declaration
+            optional["block"] = self.block
+        return optional | {
+            "name": self.name,
+            "summary": self.summary,
+            "environments": [spec.as_json() for spec in self.environments],
+            "agents": [spec.as_json() for spec in self.agents],
+            "horizon": self.horizon,
+            "replications": self.replications,
+            "seed": self.seed,
+            "checkpoints": list(self.recorded_rounds),
+            "extras": list(self.extras),
+        }
+
+    @staticmethod
+    def from_json(data: Mapping[str, Any]) -> Experiment:
+        """Read the output of `as_json`."""
+        fields = {name: data[name] for name in ("name", "summary", "horizon", "replications", "seed")}
+        others = ("environments", "agents", "checkpoints", "extras", "shuffle_arms", "block", "tied", "release")
+        check_known_fields(data, (*fields, *others), "the experiment")
+        return Experiment(
+            **fields,
+            environments=[Spec.from_json("environment", spec) for spec in data["environments"]],
+            agents=[Spec.from_json("agent", spec) for spec in data["agents"]],
+            checkpoints=tuple(data["checkpoints"]),
+            extras=tuple(data["extras"]),
+            shuffle_arms=data.get("shuffle_arms", False),
+            block=data.get("block", 1),
+            tied=data.get("tied", ()),
+            release=data.get("release"),
+        )
+
+
+def _list_ignored_declarations(spec: Spec, player: Agent) -> list[str]:
+    """Return warnings about the attributes of a user's agent, which ``player`` is or wraps."""
+    from ..checking.overrides import check_overrides
+    from ..playing.pairing import find_chooser
+    from ..recording.agent_log import list_log_warnings, unwrap
+
+    entry = lookup("agent", find_chooser(spec).name)
+    if entry.built_in or not isinstance(entry.target, type):
+        return []
+    check_overrides(unwrap(player))
+    return [*list_ignored_abilities(unwrap(player)), *list_log_warnings(player)]
+
+
+def _collect_remarks(environment: Environment, player: Agent) -> list[str]:
+    """Return the environment's warnings about an agent. The run does not ask again, so a failure is reported here."""
+    try:
+        if not supports(environment, SupportsRemarks):
+            return []
+    except BadParameter as error:  # the user has an unrelated method `remarks`, which changes no result
+        return [str(error)]
+    try:
+        return list(environment.remarks(player))
+    except BanditsError:
+        raise
+    except Exception as error:
+        return [f"remarks(agent) of the environment failed: {in_one_line(error)}"]

@@ -1,0 +1,109 @@
+"""Check and convert parameter values against the type hints of a constructor."""
+
+from __future__ import annotations
+
+import inspect
+import math
+import sys
+import types
+import typing
+from collections.abc import Sequence
+from itertools import chain
+from typing import Any, Literal
+
+from ...errors import BadParameter
+
+_MISMATCH = object()
+_WORDS = {float: "a number", int: "a whole number", bool: "true or false", str: "a word", type(None): "null"}
+
+
+def coerce_value(value: Any, hint: Any, where: str, parameter: str | None = None) -> Any:
+    """Check a value against a type hint, turning whole numbers into floats where a float is meant."""
+    converted = _convert_value(value, hint)
+    if converted is _MISMATCH or (isinstance(value, float) and math.isnan(value)):
+        expected = " or ".join(map(_describe_hint, split_union(hint)))
+        raise BadParameter(f"{where} must be {expected}, got {value!r}", parameter=parameter)
+    return converted
+
+
+def split_union(hint: Any) -> tuple[Any, ...]:
+    """Return the members of a union, or the hint alone."""
+    union = isinstance(hint, types.UnionType) or typing.get_origin(hint) is typing.Union
+    return typing.get_args(hint) if union else (hint,)
+
+
+def asks_for_tuple(hint: Any) -> bool:
+    """Return whether a hint names a tuple or a `Sequence`, and no other collection."""
+    collections = {typing.get_origin(member) or member for member in split_union(hint)} - {*_WORDS, Literal}
+    return bool(collections) and collections <= {tuple, Sequence}
+
+
+def asks_for_list(hint: Any) -> bool:
+    """Return whether a hint names a list."""
+    return any((typing.get_origin(member) or member) is list for member in split_union(hint))
+
+
+def _convert_value(value: Any, hint: Any) -> Any:
+    """Convert a value to the first type of the hint that fits, or return `_MISMATCH`. Unknown hints accept anything."""
+    is_number = isinstance(value, int | float) and not isinstance(value, bool)
+    arguments = typing.get_args(hint)
+    members = split_union(hint)
+    if len(members) > 1:
+        conversions = (_convert_value(value, member) for member in members)
+        return next((converted for converted in conversions if converted is not _MISMATCH), _MISMATCH)
+
+    if hint is float:
+        too_large = isinstance(value, int) and abs(value) > sys.float_info.max
+        fits = (is_number and not too_large) or value in ("inf", "-inf")  # `written` stores infinity as text
+        return float(value) if fits else _MISMATCH
+    if hint is int:
+        is_whole = is_number and (isinstance(value, int) or value.is_integer())
+        return int(value) if is_whole else _MISMATCH
+    if hint in (bool, str, type(None)):
+        return value if isinstance(value, hint) else _MISMATCH
+    if typing.get_origin(hint) is Literal:
+        return value if value in arguments else _MISMATCH
+
+    if not _is_list(hint):
+        return value
+    if not isinstance(value, list):
+        return _MISMATCH
+
+    item_hint = arguments[0] if arguments else Any
+    if _has_exact_type(value, item_hint):
+        return value
+    items = [_convert_value(item, item_hint) for item in value]
+    if _MISMATCH in items and len(arguments) == len(value) and ... not in arguments:  # as in tuple[int, str]
+        items = list(map(_convert_value, value, arguments))
+    return _MISMATCH if _MISMATCH in items else items
+
+
+def _has_exact_type(items: list[Any], hint: Any) -> bool:
+    """Return whether all items have exactly the hinted type. This is a fast path for the edges of large graphs."""
+    kinds = set(map(type, items))
+    if hint in (int, float, str):
+        return kinds <= {hint}
+    if kinds == {list} and _is_list(hint) and typing.get_args(hint):
+        return _has_exact_type(list(chain.from_iterable(items)), typing.get_args(hint)[0])
+    return False
+
+
+def _describe_hint(hint: Any) -> str:
+    if hint in _WORDS:
+        return _WORDS[hint]
+    if typing.get_origin(hint) is Literal:
+        return "one of " + ", ".join(repr(option) for option in typing.get_args(hint))
+    if typing.get_origin(hint) is None:
+        return str(hint)
+
+    depth = 1
+    while inner := [option for item in typing.get_args(hint) for option in split_union(item) if _is_list(option)]:
+        hint = inner[0]
+        depth += 1
+    items = {(int,): "whole numbers", (str,): "words, such as [a, b]"}.get(typing.get_args(hint)[:1], "numbers")
+    return f"a list of {'lists of ' * (depth - 1)}{items}"
+
+
+def _is_list(hint: Any) -> bool:
+    origin = typing.get_origin(hint)
+    return inspect.isclass(origin) and issubclass(origin, Sequence)

@@ -1,0 +1,288 @@
+"""The parameters of a specification on their way to the constructor: stored as data, checked, completed, restored.
+
+Each value is stored as plain data and a *form*, which records the original types: see `typed_values`. A user's class
+gets each value as it was given. A value without a form arrives as plain data, with a tuple for the outermost list.
+Parameters of built-in classes have no form, and neither have parameters that releases up to 0.5.0 stored.
+"""
+
+from __future__ import annotations
+
+import inspect
+import json
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from functools import cached_property
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter, did_you_mean
+from ...interfaces import SupportsResolve, supports
+from ...io.plugins.callables import Code, Reference
+from ...registry import Entry
+from ..delays.schedule import Arrivals
+from .classes import list_inherited_parameters, read_parameters, read_type_hints
+from .hints import asks_for_list, asks_for_tuple, coerce_value
+from .typed_values import Form, Typed, copy_value, join_value, list_references, split_value
+from .values import to_json_data, to_plain_data
+
+_LIST = {"type": "list"}
+_TUPLE = {"type": "tuple"}
+_OF_DEFAULT = "a former default"  # in place of a module, in the reference to code that is a default
+
+
+class Resolved:
+    """The complete parameters of a specification. Every cell asks for them several times.
+
+    Attributes:
+        values: Data and form of each parameter.
+        data: The data alone.
+        is_final: Whether the class is built in. A notebook may register a user's class anew, or change its defaults.
+    """
+
+    def __init__(self, entry: Entry, values: dict[str, Typed]) -> None:
+        self.values = values
+        self.data = {name: value.data for name, value in values.items()}
+        self.is_final = entry.built_in
+        self._definition = _list_definition(entry)
+        _check_writable(entry, self.data)
+
+    def is_current(self, entry: Entry) -> bool:
+        """Return whether the class and its defaults are unchanged since the parameters were completed."""
+        return list(map(id, self._definition)) == list(map(id, _list_definition(entry)))
+
+    @cached_property
+    def written(self) -> dict[str, Any]:
+        """The data as JSON holds it."""
+        return dict(to_json_data(self.data))
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Pickle without the cached JSON copy of the data."""
+        return {name: value for name, value in vars(self).items() if name != "written"}
+
+
+def _list_definition(entry: Entry) -> list[object]:
+    return [] if entry.built_in else [entry.target, *(p.default for p in read_parameters(entry.target).values())]
+
+
+def store_given(entry: Entry, given: Mapping[str, Any], forms: Mapping[str, Form]) -> dict[str, Typed]:
+    """Apply the class's ``resolve``, if it has one, and turn the given values into data.
+
+    Args:
+        entry: The class.
+        given: The parameters that were given.
+        forms: The forms of the parameters that are data already.
+
+    Raises:
+        BadParameter: A file cannot be read, or a value cannot be stored.
+    """
+    accepted = read_parameters(entry.target)
+    typed = {name: Typed(value, forms[name]) for name, value in given.items() if forms.get(name)}
+    values = dict(given) | {name: restore_value(entry, name, value) for name, value in typed.items()}
+    _replace_aliases(entry, values)
+    try:
+        resolved = entry.target.resolve(dict(values)) if supports(entry.target, SupportsResolve) else values
+        if entry.kind == "environment" and "delay" not in accepted:  # else `delay` is the class's own parameter
+            resolved = Arrivals.resolve(resolved)
+    except (ValueError, TypeError, OverflowError) as error:
+        raise BadParameter(f"{entry.kind} '{entry.name}': {error}") from error
+
+    stored = {}
+    for name, value in resolved.items():
+        is_plain = entry.built_in or name not in accepted or (name in forms and name not in typed)
+        with _locate_errors(entry, name):
+            if name in typed and value is values[name]:
+                stored[name] = typed[name]
+            elif is_plain:
+                stored[name] = Typed(to_plain_data(value))
+            else:
+                stored[name] = _store_value(_adapt_sequence(entry, name, value))
+    return stored
+
+
+def _replace_aliases(entry: Entry, values: dict[str, Any]) -> None:
+    """Rename the values that were given under a second name, as the class lists them in ``parameter_aliases``."""
+    for alias, name in getattr(entry.target, "parameter_aliases", ()):
+        if alias in values and alias not in read_parameters(entry.target):
+            if name in values:
+                raise BadParameter(
+                    f"{entry.kind} '{entry.name}': {name} and {alias} are one parameter: give only {name}"
+                )
+            values[name] = values.pop(alias)
+
+
+def _store_value(value: object) -> Typed:
+    """Split a value into data and form. If that fails, store the reason, to be raised when parameters are checked."""
+    try:
+        return _mark_outer_list(split_value(value))
+    except ValueError as error:
+        return Typed(type(value).__name__, {"type": "refused", "reason": str(error)})
+
+
+def _adapt_sequence(entry: Entry, name: str, value: Any) -> Any:
+    """Turn a list or array into a tuple where the constructor, or that of its built-in parent, asks for one.
+
+    Earlier releases promised a tuple for a list, and classes hash it or index arrays with it. So the outermost list
+    stays a list only if the annotation or the default is one.
+    """
+    is_array = (isinstance(value, np.ndarray) and value.ndim > 0) or hasattr(value, "to_numpy")
+    if not is_array and type(value) not in (list, tuple, range):
+        return value
+    if name in list_inherited_parameters(entry.target):
+        return tuple(to_plain_data(value))
+
+    hints = read_type_hints(entry.target)
+    parameter = read_parameters(entry.target)[name]
+    hint = hints.get(name, parameter.annotation)
+    if asks_for_tuple(hint):
+        return tuple(to_plain_data(value) if is_array else value)
+    if type(value) is list and type(parameter.default) is not list and not asks_for_list(hint):
+        return tuple(value)
+    return value
+
+
+def _mark_outer_list(value: Typed) -> Typed:
+    """Mark an outermost list with a form. A tuple needs no form, because tuples are the default."""
+    if value.form is None and isinstance(value.data, list):
+        return Typed(value.data, _LIST)
+    return Typed(value.data) if value.form == _TUPLE else value
+
+
+def normalise_form_for_key(form: Form) -> Form:
+    """Return a form as it counts in a cell's key. Lists and infinite numbers keep the keys of earlier releases."""
+    return None if form in (_LIST, {"type": "float"}) else form
+
+
+def complete_parameters(entry: Entry, given: Mapping[str, Typed], defaults: Mapping[str, Typed]) -> dict[str, Typed]:
+    """Check the given parameters against the constructor's keyword-only ones, and fill in the others.
+
+    Args:
+        entry: The class.
+        given: The parameters that were given.
+        defaults: Defaults of an earlier time, which replace the constructor's.
+
+    Raises:
+        BadParameter: A parameter is unknown, missing, or of the wrong type.
+    """
+    accepted = read_parameters(entry.target)
+    hints = read_type_hints(entry.target)
+    if entry.kind == "environment":  # arrivals are listed only where they are given: other cells keep their keys
+        delay_parameters = {
+            name: p for name, p in read_parameters(Arrivals).items() if name not in accepted and name in given
+        }
+        accepted = accepted | delay_parameters
+        hints = read_type_hints(Arrivals) | hints
+    for name in given:
+        if name not in accepted:
+            raise _describe_unknown(entry, name, list(accepted))
+
+    later = getattr(entry.target, "later_parameters", ())  # omitted at their defaults, so that old keys stay
+    complete = {}
+    for name, parameter in accepted.items():
+        value = given.get(name) or defaults.get(name)
+        if value is None and parameter.default is parameter.empty:
+            message = f"{entry.kind} '{entry.name}' needs the parameter '{name}'"
+            raise BadParameter(message, parameter=name, missing=True)
+        if value is None and name in later:
+            continue
+
+        if value is None:
+            value = _store_default(entry, parameter)
+        elif name not in given and _is_default(entry, parameter, value):
+            value = value if value.form else Typed(to_plain_data(parameter.default))  # a file has "inf" for infinity
+        else:
+            where = f"{entry.kind} '{entry.name}': {name}"
+            value = Typed(coerce_value(value.data, hints.get(name, Any), where, name), value.form)
+        if name not in later or not _is_default(entry, parameter, value):
+            complete[name] = value
+    return complete
+
+
+def _check_writable(entry: Entry, parameters: Mapping[str, Any]) -> None:
+    """Refuse a parameter that JSON cannot hold."""
+    for name, value in parameters.items():
+        try:
+            json.dumps(to_json_data(value))
+        except (TypeError, ValueError) as error:
+            expected = "a number, a string, a boolean, null or a list of them"
+            message = f"{entry.kind} '{entry.name}': {name} must be {expected} ({error})"
+            raise BadParameter(message, parameter=name) from error
+
+
+def _describe_unknown(entry: Entry, name: str, accepted: list[str]) -> BadParameter:
+    known = f"It has: {', '.join(accepted) or 'none'}."
+    if name in inspect.signature(entry.target).parameters.keys() - {"problem", "streams"}:
+        known = f"Write it after a star, as in __init__(self, ..., *, {name}): parameters are keyword-only."
+    message = f"{entry.kind} '{entry.name}' has no parameter '{name}'.{did_you_mean(name, accepted)} {known}"
+    return BadParameter(message, parameter=name)
+
+
+def _store_default(entry: Entry, parameter: inspect.Parameter) -> Typed:
+    if entry.built_in:
+        return Typed(to_plain_data(parameter.default))
+    with _locate_errors(entry, parameter.name):
+        if isinstance(parameter.default, Iterator):
+            raise ValueError("its default is an iterator, which can be read only once: use a tuple")
+        return _mark_outer_list(split_value(parameter.default, _refer_to_default))
+
+
+def _refer_to_default(code: Code) -> Reference:
+    """Name a function or class in a default. The name is never looked up, for the constructor has the default."""
+    return Reference(_OF_DEFAULT, code.__name__)
+
+
+def _is_default(entry: Entry, parameter: inspect.Parameter, value: Typed) -> bool:
+    """Return whether a value is the constructor's present default."""
+    if isinstance(parameter.default, Iterator):
+        return False
+    with suppress(BadParameter, TypeError):  # a default that cannot be stored equals no stored value
+        default = _store_default(entry, parameter) if value.form else Typed(to_plain_data(parameter.default))
+        return value.form == default.form and bool(to_json_data(value.data) == to_json_data(default.data))
+    return False
+
+
+def make_arguments(entry: Entry, parameters: Mapping[str, Typed]) -> dict[str, Any]:
+    """Return the keyword arguments for one call of the constructor. A user's class gets new objects each time."""
+    arguments = {}
+    for name, parameter in read_parameters(entry.target).items():
+        value = parameters.get(name)
+        if value is None:
+            if isinstance(parameter.default, list | dict | set | np.ndarray):
+                arguments[name] = copy_value(parameter.default)
+        elif _refers_to_default_code(value) and _is_default(entry, parameter, value):
+            arguments[name] = copy_value(parameter.default)
+        else:
+            arguments[name] = restore_value(entry, name, value)
+    return arguments
+
+
+def _refers_to_default_code(value: Typed) -> bool:
+    if value.form is None:
+        return False
+    return any(reference.module == _OF_DEFAULT for reference in list_references(value.form))
+
+
+def restore_value(entry: Entry, name: str, value: Typed) -> Any:
+    """Return a stored parameter as its constructor gets it."""
+    restored = value.data
+    if not entry.built_in:
+        with _locate_errors(entry, name):
+            restored = join_value(*value)
+    return tuple(restored) if value.form is None and isinstance(restored, list) else restored
+
+
+def outline_value(value: object) -> Any:
+    """Return the data that a user's class would store for a value; a text if it cannot be stored."""
+    try:
+        return split_value(value).data
+    except ValueError:  # reported when the value is used as a parameter
+        return type(value).__name__
+
+
+@contextmanager
+def _locate_errors(entry: Entry, name: str) -> Iterator[None]:
+    """Prefix errors about a value with the names of the class and the parameter."""
+    try:
+        yield
+    except (ValueError, TypeError, LookupError, OverflowError) as error:
+        raise BadParameter(f"{entry.kind} '{entry.name}': {name}: {error}", parameter=name) from error

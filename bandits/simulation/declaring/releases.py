@@ -1,0 +1,153 @@
+"""Versions of agents and environments: the class that plays a version, and the version that a release had."""
+
+from __future__ import annotations
+
+import re
+import warnings
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import cache
+from typing import Any
+
+from ...errors import BadParameter
+from ...io.tables.revisions import MULTI_HOT, REVISED
+from ...registry import Entry, Kind, entries
+from ...version import RELEASES, __version__, _find_equivalent_release
+from .classes import get_former_versions
+
+# Defaults that have changed: kind and name of the class, the last release with the former values, and these values
+_FORMER_DEFAULTS: list[tuple[Kind, str, str, dict[str, Any]]] = [("agent", "cma", "0.2.0", {"exact": False})]
+_LAST_WITH_FORMER_READERS = "0.4.0"  # see bandits.io.tables.revisions
+_LAST_WITHOUT_MULTI_HOT = "0.5.0"
+_LAST_WITHOUT_PARENTS = "0.5.0"  # up to this release, the key of a subclass said nothing of its parent
+
+
+def check_release(release: object) -> None:
+    """Refuse anything but the number of this release or of an earlier one."""
+    if release not in RELEASES:
+        known = ", ".join(map(repr, RELEASES))
+        raise BadParameter(
+            f"release must be one of {known}, got {release!r}. For a release after {__version__}, upgrade bandits"
+        )
+
+
+def warn_of_corrections(release: str | None) -> None:
+    """Warn of a release whose numbers have changed in more ways than versions record."""
+    if release is not None and _find_equivalent_release(release) != _find_equivalent_release(__version__):
+        advice = "the changelog lists them. Install that release to be sure of its numbers"
+        warnings.warn(f"some results of release {release} were corrected without a new version: {advice}", stacklevel=3)
+
+
+def is_up_to(release: str, last: str) -> bool:
+    """Return whether a release is ``last`` or an earlier one."""
+    return [*map(int, re.findall(r"\d+", release))] <= [*map(int, re.findall(r"\d+", last))]
+
+
+def find_version(entry: Entry, release: str | None) -> int:
+    """Return the version in a release: the first version if the entry is newer, the current version for None."""
+    for version, former in sorted(get_former_versions(entry.target).items()):
+        last = vars(former).get("last_release")
+        if release and last and is_up_to(release, last):
+            return version
+    return entry.version
+
+
+def select_version(entry: Entry, version: object, release: str | None) -> Entry:
+    """Return the entry with the class of ``version``; if that is None, with the class of ``release``.
+
+    A user's subclass of a built-in class gets the parent of that release.
+
+    Raises:
+        BadParameter: There is no such version.
+    """
+    if version is None and release is None:
+        return entry
+    if version is None:
+        version = find_version(entry, release)
+    classes = get_former_versions(entry.target) | {entry.version: entry.target}
+    if type(version) is not int or version not in classes:
+        known = " or ".join(map(str, sorted(classes)))
+        raise BadParameter(f"{entry.kind} '{entry.name}' has no version {version!r}: use {known}", parameter="version")
+
+    entry = replace(entry, target=classes[version], version=version)
+    return entry if release is None else _pin_parent(entry, release)
+
+
+def find_parent(entry: Entry) -> tuple[Entry, int] | None:
+    """Return the nearest built-in agent or environment that a user's class inherits from, and the inherited version."""
+    if entry.built_in or entry.kind == "trial" or not isinstance(entry.target, type):
+        return None
+    known = _list_built_in_classes(entry.kind)
+    return next((known[base] for base in entry.target.__mro__ if base in known), None)
+
+
+@cache
+def _list_built_in_classes(kind: Kind) -> dict[type, tuple[Entry, int]]:
+    return {
+        cls: (entry, version)
+        for entry in entries(kind)
+        if entry.built_in
+        for version, cls in (get_former_versions(entry.target) | {entry.version: entry.target}).items()
+    }
+
+
+def _pin_parent(entry: Entry, release: str) -> Entry:
+    if (ancestry := find_parent(entry)) is None:
+        return entry
+    parent, inherited = ancestry
+    version = find_version(parent, release)
+    if version >= inherited:
+        return entry
+
+    former = get_former_versions(parent.target)[version]
+    if not issubclass(former, parent.target):
+        raise BadParameter(
+            f"{entry.kind} '{entry.name}' inherits version {inherited} of {parent.name}, and release {release} had "
+            f"version {version}: derive it from {parent.target.__name__}.former_versions[{version}]"
+        )
+    return replace(entry, target=_insert_parent(entry.target, former))
+
+
+@cache
+def _insert_parent(cls: type, former: type) -> type:
+    """Return a class whose methods are looked up in the user's class, in the former version, and then in the parent."""
+    return type(cls.__name__, (cls, former), {"__module__": cls.__module__, "__doc__": cls.__doc__})
+
+
+def versions_differ(entry: Entry, parameters: Mapping[str, Any]) -> bool:
+    """Return whether the version matters for these parameters. If not, every version counts as version 1."""
+    differs = getattr(entry.target, "differs_between_versions", None)
+    return differs is None or bool(differs(parameters))
+
+
+def list_versions(entry: Entry, parameters: Mapping[str, Any]) -> dict[str, int]:
+    """Return the version of a class, and that of its built-in parent, by name."""
+    versions = {entry.name: entry.version}
+    if ancestry := find_parent(entry):
+        parent, inherited = ancestry
+        versions[parent.name] = inherited
+    return versions if versions_differ(entry, parameters) else dict.fromkeys(versions, 1)
+
+
+def find_parent_version(entry: Entry) -> int | None:
+    """Return the parent's version for the key of a user's subclass; None if old keys imply that version."""
+    if (ancestry := find_parent(entry)) is None:
+        return None
+    parent, inherited = ancestry
+    return None if inherited == find_version(parent, _LAST_WITHOUT_PARENTS) else inherited
+
+
+def find_former_defaults(entry: Entry, release: str) -> dict[str, Any]:
+    """Return the defaults that a built-in class had in a release, where they have changed since."""
+    defaults: dict[str, Any] = {}
+    for kind, name, last, values in _FORMER_DEFAULTS:
+        if entry.built_in and (kind, name) == (entry.kind, entry.name) and is_up_to(release, last):
+            defaults = values | defaults
+    return defaults
+
+
+def pin_digest(digest: str, release: str) -> str:
+    """Convert a table's digest so that the file is read in the same way as in a release."""
+    if is_up_to(release, _LAST_WITHOUT_MULTI_HOT):
+        digest = digest.removesuffix(MULTI_HOT)
+    return digest.removesuffix(REVISED) if is_up_to(release, _LAST_WITH_FORMER_READERS) else digest

@@ -1,0 +1,218 @@
+"""Parameter values as plain data, as JSON, in labels, and read from text such as ``ucb1(c=1.0)``."""
+
+from __future__ import annotations
+
+import ast
+import hashlib
+import json
+import keyword
+import math
+import re
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from functools import singledispatch
+from itertools import chain
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...text.wording import shorten_text
+
+MAX_DEPTH = 32  # lists, tables and calls in each other, in a value or in its text
+
+SCALARS = frozenset({int, float, str, bool, type(None)})
+TOO_DEEP = f"a parameter is nested more than {MAX_DEPTH} levels deep: use a flatter one"
+# a quoted string, which stays as it is, or else all that stands between two delimiters
+_STRING_OR_VALUE = re.compile(r"""'(?:[^'\\]|\\.)*+'|"(?:[^"\\]|\\.)*+"|(?<=[=\[,])[^=,()\[\]{}'"]++(?=[,)\]])""")
+_PATH_OR_LABEL = re.compile(r"[\w.~/](?:[\w.~/\\@ -]|:(?=[/\\]))*+")
+
+
+def to_plain_data(value: Any) -> Any:
+    """Return a JSON-ready copy: arrays, pandas tables and tuples become lists, NumPy scalars become Python's.
+
+    Raises:
+        BadParameter: The value is nested more than `MAX_DEPTH` levels deep, or contains itself.
+    """
+    return _convert_to_plain(value, 0)
+
+
+def _convert_to_plain(value: Any, depth: int) -> Any:
+    if depth > MAX_DEPTH:
+        raise BadParameter(TOO_DEEP)
+    if type(value) in SCALARS:
+        return value
+    if type(value) is list and depth < MAX_DEPTH:  # short cuts for long lists
+        if depth + 1 < MAX_DEPTH and _is_edge_list(value):
+            return list(map(list, value))
+        return [v if type(v) in SCALARS else _convert_to_plain(v, depth + 1) for v in value]
+
+    if hasattr(value, "to_numpy"):
+        value = value.to_numpy()
+    if isinstance(value, np.ndarray):
+        return value.tolist()
+    if isinstance(value, np.generic):
+        return value.item()
+    if isinstance(value, Mapping):
+        return {str(k): _convert_to_plain(v, depth + 1) for k, v in value.items()}
+    if isinstance(value, set | frozenset):
+        return sorted((_convert_to_plain(v, depth + 1) for v in value), key=repr)
+    if isinstance(value, Iterable) and not isinstance(value, str):
+        return [_convert_to_plain(v, depth + 1) for v in value]
+    return value
+
+
+def _is_edge_list(value: Any) -> bool:
+    """Return whether a value is a list of lists of ints, such as a graph's edges, which needs no conversion."""
+    if type(value) is not list or set(map(type, value)) != {list}:
+        return False
+    return set(map(type, chain.from_iterable(value))) <= {int}
+
+
+@singledispatch
+def to_json_data(value: Any) -> Any:
+    """Convert a value like `to_plain_data`, but with the text "inf" for infinity, which JSON lacks."""
+    if isinstance(value, Mapping) and any(map(_is_edge_list, value.values())):
+        return {str(name): to_json_data(item) for name, item in value.items()}
+    return list(value) if _is_edge_list(value) else _convert_to_json(to_plain_data(value))
+
+
+def _convert_to_json(value: Any) -> Any:
+    """Convert plain data to JSON data: see `to_json_data`."""
+    if isinstance(value, list):
+        return [_convert_to_json(v) for v in value]
+    if isinstance(value, dict):
+        return {k: _convert_to_json(v) for k, v in value.items()}
+    if isinstance(value, float):
+        return str(value) if math.isinf(value) else value
+    is_registered = type(value) not in SCALARS and to_json_data.dispatch(type(value)) is not to_json_data.dispatch(
+        object
+    )
+    return to_json_data(value) if is_registered else value
+
+
+def are_equal_declarations(now: Any, then: Any) -> bool:
+    """Return whether two declarations in JSON are equal. Release 0.1.0 stored no defaults, so these may be missing."""
+    if isinstance(now, Mapping) and isinstance(then, Mapping):
+        names = (now.keys() | then.keys()) - ({"defaults"} - then.keys())
+        return all(are_equal_declarations(now.get(name), then.get(name)) for name in names)
+    if isinstance(now, list) and isinstance(then, list):
+        return now == then or (len(now) == len(then) and all(map(are_equal_declarations, now, then)))
+    return bool(now == then)
+
+
+def compute_key(identity: Mapping[str, Any]) -> str:
+    """Hash plain data into a key: a letter comes first, so that no tool parses the key as a number."""
+    text = json.dumps(identity, sort_keys=True, separators=(",", ":"))
+    return "c" + hashlib.sha256(text.encode()).hexdigest()[:15]
+
+
+def format_parameters(parameters: Mapping[str, Any]) -> str:
+    """Format parameters for the brackets of a label."""
+    values = {name: value if _is_edge_list(value) else to_plain_data(value) for name, value in parameters.items()}
+    return ", ".join(f"{name}={format_for_label(value)}" for name, value in values.items())
+
+
+@singledispatch
+def format_for_label(value: Any) -> str:
+    """Format a value for a label: no trailing zeros, the ends of long lists and words, the shape of a matrix."""
+    if isinstance(value, float):
+        return repr(value).removesuffix(".0")
+    if isinstance(value, list):
+        widths = {len(row) if isinstance(row, list) else 0 for row in value}
+        if len(widths) == 1 and max(widths) > 4:
+            return f"[{len(value)} x {max(widths)}]"
+        shown = [*value[:2], "...", value[-1]] if len(value) > 4 else value
+        return "[" + ", ".join(map(format_for_label, shown)) + "]"
+    if isinstance(value, dict) and all(isinstance(value.get(part), list) for part in ("graph_nodes", "graph_edges")):
+        return f"[{len(value['graph_nodes'])} nodes, {len(value['graph_edges'])} edges]"
+    return shorten_text(value, 100) if isinstance(value, str) else str(value)
+
+
+def parse(text: str) -> ast.expr:
+    """Parse the text of an agent, environment or estimator. Whatever walks the tree can rely on its limited depth.
+
+    Raises:
+        SyntaxError: The text is no expression.
+        BadParameter: The text is nested more than `MAX_DEPTH` levels deep.
+    """
+    try:
+        tree = ast.parse(text, mode="eval").body
+    except (RecursionError, MemoryError):  # the parser's own limits
+        raise BadParameter(TOO_DEEP) from None
+    except SyntaxError as error:
+        if "too many nested" in error.msg:
+            raise BadParameter(TOO_DEEP) from None
+        raise
+
+    level: list[ast.AST] = [tree]
+    for _ in range(MAX_DEPTH):
+        children = (child for node in level for child in ast.iter_child_nodes(node))
+        level = [child.value if isinstance(child, ast.keyword) else child for child in children]
+    if level:
+        raise BadParameter(TOO_DEEP)
+    return tree
+
+
+def read_call(text: str) -> tuple[str, dict[str, Any]]:
+    """Read a name and the parameters in brackets behind it. Words, paths and inner calls need no quotes.
+
+    Example:
+        >>> read_call("classification(data=../data/plants-2.csv, label=class)")
+        ('classification', {'data': '../data/plants-2.csv', 'label': 'class'})
+
+    Raises:
+        ValueError: The text has another form; a `BadParameter` if it is nested too deeply.
+    """
+    if "(" not in text:
+        return text, {}
+    call = _parse_call(text) or _parse_call(_STRING_OR_VALUE.sub(_quote_value, text))
+    if call is None:
+        raise ValueError(text)
+    return call
+
+
+def _parse_call(text: str) -> tuple[str, dict[str, Any]] | None:
+    """Return the name and parameters of a call in Python's syntax; None for any other text."""
+    try:
+        match parse(text):
+            case ast.Call(func=ast.Name(id=name), args=[], keywords=keywords) if all(key.arg for key in keywords):
+                return name, {str(key.arg): _read_literal(key.value) for key in keywords}
+    except BadParameter:
+        raise
+    except (SyntaxError, TypeError, ValueError):
+        pass
+    return None
+
+
+def _quote_value(match: re.Match[str]) -> str:
+    """Put quotes around a value that is a path or a label, and that Python would not read as a name or a number."""
+    value = match[0].strip()
+    if not _PATH_OR_LABEL.fullmatch(value) or not any(map(str.isalpha, value)) or value in ("True", "False", "None"):
+        return match[0]
+    if all(word.isidentifier() and not keyword.iskeyword(word) for word in value.split(".")):
+        return match[0]
+    with suppress(ValueError):
+        float(value)
+        return match[0]
+    return repr(value)
+
+
+def _read_literal(value: ast.expr) -> Any:
+    """Return a number, a list and the like. A name or a call is kept as text, for the parameter that takes it."""
+    if isinstance(value, ast.List):
+        return [_read_literal(item) for item in value.elts]
+    if isinstance(value, ast.Dict) and all(value.keys):
+        return {
+            _read_literal(key): _read_literal(item) for key, item in zip(value.keys, value.values, strict=True) if key
+        }
+    if isinstance(value, ast.Name) and value.id in ("true", "false", "null"):  # as in JSON, and in messages
+        return json.loads(value.id)
+    if _is_name(value.func if isinstance(value, ast.Call) else value):
+        return ast.unparse(value)
+    return ast.literal_eval(value)
+
+
+def _is_name(node: ast.expr) -> bool:
+    """Return whether a node is a word, or words with dots such as ``flowers.csv``."""
+    return isinstance(node, ast.Name) or (isinstance(node, ast.Attribute) and _is_name(node.value))

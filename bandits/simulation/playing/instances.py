@@ -1,0 +1,103 @@
+"""Random instances: environments that draw a feedback graph, and so a lower bound, for each replication.
+
+Most agents expect one feedback graph for a whole batch. Where the graph is drawn for each replication, they play one
+replication at a time. Agents that declare ``graph_per_replication``, or never read a graph, play whole batches. A
+replication has the same bits either way.
+"""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Sequence
+from typing import Any, Protocol, cast
+
+import numpy as np
+
+from ...interfaces import supports
+from ...numerics.arrays import FloatArray
+from ...protocol import Environment, Problem
+from ...registry import Entry
+from ..cell import Cell
+from .pairing import find_chooser
+
+BOUND_COLUMN = "bound_constant"
+
+
+class SupportsDrawnGraphs(Protocol):
+    """An environment that may draw a feedback graph for each replication. All lanes start with lane 0's graph."""
+
+    @abstractmethod
+    def draws_graphs(self) -> bool:
+        """Return whether replications have different graphs."""
+
+    @abstractmethod
+    def use_graphs(self, replications: Sequence[int]) -> None:
+        """Play the graphs of these replications, one for all lanes or one for each, and replace ``problem``."""
+
+
+class SupportsInstanceBounds(Protocol):
+    """An environment that may draw an instance for each replication, and knows the lower bound of each."""
+
+    @abstractmethod
+    def bound_constants(self, count: int) -> FloatArray | None:
+        """Return C of ``C ln T`` for the first ``count`` lanes, NaN if unknown; None if all share one instance."""
+
+
+def needs_own_batch(cell: Cell, environment: Environment) -> bool:
+    """Return whether each replication needs a batch of its own, because the agent cannot tell their graphs apart."""
+    problem = environment.problem
+    if not supports(environment, SupportsDrawnGraphs) or not environment.draws_graphs():
+        return False
+    if problem.n_learners is not None:  # copies have a lane per learner, but graphs a lane per replication
+        return True
+    if find_chooser(cell.agent) is not cell.agent:  # the learner inside sees no graph
+        return False
+    return _has_unseen_rewards(problem) or not all(map(_takes_graph_per_replication, cell.agent.entries))
+
+
+def _has_unseen_rewards(problem: Problem) -> bool:
+    """Return whether some arm has no self-loop: which arms can be observed at all then differs between graphs."""
+    return bool(problem.unseen_rewards.size)
+
+
+def _takes_graph_per_replication(entry: Entry) -> bool:
+    """Return whether an agent's own class declares ``graph_per_replication``, or the agent reads no graph."""
+    abilities = entry.abilities
+    if "graph_per_replication" in vars(entry.target):
+        return bool(entry.target.graph_per_replication)
+    return entry.built_in and not abilities.reads_revealed and "observations" not in abilities.learns_from
+
+
+def match_graphs(cell: Cell, environment: Environment, first: int, size: int, lanes: int) -> None:
+    """Give each lane of a batch its feedback graph, before the agent is built.
+
+    Args:
+        cell: The cell.
+        environment: The environment, as built for the batch.
+        first: Replication of the first lane.
+        size: Number of replications. If the agent `needs_own_batch`, a size above 1 means a pilot run, for timing or
+            for the probe. All such batches get the same graph, so that they can be compared.
+        lanes: Number of lanes, with those that only fill the batch up.
+    """
+    if not supports(environment, SupportsDrawnGraphs) or not environment.draws_graphs():
+        return
+    if not needs_own_batch(cell, cast(Environment, environment)):
+        environment.use_graphs(range(first, first + lanes))
+    elif size > 1:
+        environment.use_graphs([0])
+
+
+def add_bound_column(log: dict[str, Any], cell: Cell, environment: Environment) -> dict[str, Any]:
+    """Add the constant of each replication's lower bound to the log of a batch, if the instances differ.
+
+    As for a fixed instance, the constant grows where rewards are missing, and an agent that stops has none.
+    """
+    arrivals = cell.environment.arrivals
+    share = 1.0 if arrivals is None else arrivals.share_seen
+    if not supports(environment, SupportsInstanceBounds) or share is None or cell.agent.gives_answers:
+        return log
+    shape = log["reward"].shape
+    constants = environment.bound_constants(shape[-1])
+    if constants is None:
+        return log
+    return log | {BOUND_COLUMN: np.broadcast_to(constants / share, shape)}

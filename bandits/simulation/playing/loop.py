@@ -1,0 +1,258 @@
+"""The simulation loop: one batch of replications of one cell, from round 1 to the horizon."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Callable, Iterable
+from typing import Any
+
+import numpy as np
+
+from ...errors import PlayError, location_of, with_location
+from ...interfaces import SupportsRejection, supports
+from ...numerics.arrays import FloatArray, IntArray
+from ...protocol import Agent, Environment, Problem, Traits
+from ..checking.observation_checks import guard_step
+from ..checking.unbatched import REMEDY, has_scalar_reward, takes_array_for_number
+from ..checking.validation import RoundValidator
+from ..recording.agent_log import AgentLog
+from ..recording.identification import Answers
+from ..recording.record import Record
+from .compiled_loop import CompiledLoop
+
+# A batch has at least two lanes: NumPy sums a (K, 1) array along its first axis in another order than a (K, B) one,
+# so a lone lane would change the last bits of plain NumPy agents.
+MIN_LANES = 2
+
+_MOST_REFUSALS = 100_000  # per round: a replayed log may have long stretches without the agent's arm
+
+_STATE_BYTES = 600_000  # state that stays in a core's second-level cache
+_SHARED_CACHE_BYTES = 2**23  # and in its share of the third-level cache
+_MOST_STATE_BYTES = 2**29  # where there are very many arms
+
+Act = Callable[[int, Any], IntArray]  # the signature of `Agent.act`
+
+
+def play(
+    environment: Environment,
+    agent: Agent,
+    *,
+    size: int,
+    checkpoints: Iterable[int],
+    extras: Iterable[str] = (),
+    first: int = 0,
+    at_checkpoint: Callable[[int], object] = lambda t: None,
+    stops: Iterable[int] | None = None,
+    compiled: bool = False,
+    agent_log: AgentLog | None = None,
+    warns: bool = True,
+) -> dict[str, Any]:
+    """Play one batch up to the last checkpoint, or until all replications have recommended an arm.
+
+    Args:
+        environment: The environment of the batch.
+        agent: The agent of the batch.
+        size: Number of replications B.
+        checkpoints: Rounds to record, increasing; the last one is the horizon.
+        extras: "pulls" records how often each arm was played; "learners" keeps the learners of a population apart,
+            which are summed otherwise.
+        first: Number of the first replication, for messages.
+        at_checkpoint: Called with the round at each checkpoint.
+        stops: If given, a compiled loop has to call ``at_checkpoint`` only at these checkpoints, which is faster.
+        compiled: Compile the whole loop if agent and environment have kernels. Never changes a result.
+        agent_log: Returns the agent's own columns at a checkpoint.
+        warns: Whether to warn of implausible side observations.
+
+    Returns:
+        The arrays of `Record.log`.
+
+    Raises:
+        PlayError: The agent or the environment raised, or returned something of the wrong shape, type or range; its
+            ``t`` is the round.
+    """
+    checkpoints = tuple(checkpoints)
+    answers = Answers.of(agent, environment, size)
+    record = Record(environment, size, len(checkpoints), extras, answers, agent_log)
+    validator = RoundValidator(environment.problem, size, first)
+
+    observe = environment.observe  # looked up once: a round takes only a few microseconds
+    act = guard_act(agent.act, environment, validator, size, first)
+    step = guard_step(environment, warns=warns)
+    update = agent.update
+    has_context = environment.problem.context is not None
+    all_play = environment.problem.arriving_learner is None
+
+    compiled_loop = CompiledLoop.of(environment, agent, size, record, validator) if compiled else None
+    if stops is None or record.unwritten is None:
+        stops = checkpoints
+    else:
+        stops = (*stops, checkpoints[-1])
+
+    t = 0
+    done = False
+    feedback = None
+    try:
+        for checkpoint in checkpoints:
+            while t < checkpoint and not done:
+                # The Python loop below plays the rounds for which the agent has no kernels, such as the opening.
+                if compiled_loop is not None:
+                    reached = compiled_loop.play(t, stops[bisect_right(stops, t)], checkpoints)
+                    if reached > t:
+                        t = reached
+                        continue
+
+                t += 1
+                context = observe(t)
+                if has_context:
+                    validator.context(context, last=t == checkpoint)
+                action = validator.action(act(t, context))
+                feedback = step(t, action)
+                played = action if all_play else environment.problem.mask_idle(t, action)
+                record.add(played, validator.feedback(feedback))  # before `update`, which may reuse the arrays
+                update(t, action, feedback)
+                done = answers is not None and answers.all_given(t)
+
+            if t <= checkpoint:  # else the compiled loop has already recorded this checkpoint
+                record.checkpoint(t)
+                at_checkpoint(checkpoint)
+    except PlayError as error:
+        if remedy := _suggest_remedy(environment, feedback, record):
+            raise PlayError(f"{error}. {remedy}", t=t) from error
+        if error.t is None:
+            error.t = t
+        raise
+    except (Exception, SystemExit) as error:  # sys.exit() in a user's class must not end the worker
+        if takes_array_for_number(environment, error):
+            where = location_of(error)
+            raise PlayError(
+                f"the environment uses an array as a single number{where}, but actions and draws have an entry for "
+                f"each replication. {REMEDY}",
+                t=t,
+            ) from error
+        raise PlayError(with_location(error), t=t) from error
+    return record.log()
+
+
+def _suggest_remedy(environment: Environment, feedback: object, record: Record) -> str | None:
+    """Return the remedy for a failed play, if the environment's feedback shows a known mistake."""
+    if has_scalar_reward(feedback):
+        return REMEDY
+    if np.isnan(record.totals[1]).any() and not Traits.of(environment).regret_unknown:
+        return "If regret is unknown, set regret_unknown = True on the environment's class"
+    return None
+
+
+def guard_act(act: Act, environment: Environment, validator: RoundValidator, size: int, first: int) -> Act:
+    """Wrap an agent's ``act`` for an environment that has sleeping arms, or rejects actions.
+
+    Args:
+        act: The agent's method.
+        environment: The environment of the batch.
+        validator: Checks actions and contexts.
+        size: Number of replications B.
+        first: Number of the first replication, for messages.
+    """
+    problem = environment.problem
+    if problem.absent is not None:
+        act = _reject_absent_arms(act, problem, validator, size, first)
+    if supports(environment, SupportsRejection):
+        act = _repeat_until_accepted(act, environment.refuse, validator, problem.context is not None)
+    return act
+
+
+def _reject_absent_arms(act: Act, problem: Problem, validator: RoundValidator, size: int, first: int) -> Act:
+    """Wrap ``act`` so that choosing a sleeping arm raises `PlayError`.
+
+    Args:
+        act: The agent's method.
+        problem: A problem with sleeping arms.
+        validator: Checks the action before it is used as an index.
+        size: Number of replications B.
+        first: Number of the first replication, for messages.
+    """
+    absent = problem.absent
+    assert absent is not None
+    shapes = [(problem.n_arms, 1), (problem.n_arms, size), (problem.n_arms, problem.n_learners, size)]
+
+    def ask(t: int, context: Any) -> IntArray:
+        is_absent = absent(t)
+        is_mask = getattr(is_absent, "shape", None) in shapes and is_absent.dtype == np.bool_
+        if not is_mask or is_absent.all(axis=0).any():
+            raise PlayError(
+                f"absent(t) must return bool of shape {shapes[0]} or {shapes[1]}, with at least one arm available"
+            )
+
+        action = validator.action(act(t, context))
+        if is_absent.ndim == 3:  # each learner has its own sleeping arms
+            chose_absent = np.take_along_axis(is_absent, action[None], axis=0)[0]
+        else:
+            chose_absent = is_absent[action, np.arange(size) if is_absent.shape[1] > 1 else 0]
+        chose_absent &= problem.mask_idle(t, action) >= 0  # -1 is also an empty position of a slate
+        if chose_absent.any():
+            arm = action[chose_absent][0]
+            b = int(np.nonzero(chose_absent)[-1][0])
+            raise PlayError(f"the agent chose arm {arm}, which is absent in this round (replication {first + b})")
+        return action
+
+    return ask
+
+
+def _repeat_until_accepted(
+    act: Act, refuse: Callable[[int, IntArray], FloatArray | None], validator: RoundValidator, has_context: bool
+) -> Act:
+    """Wrap ``act`` so that the agent is asked again until the environment accepts the action of every replication.
+
+    Args:
+        act: The agent's method.
+        refuse: The environment's method, which returns new contexts where it rejects actions.
+        validator: Checks actions and contexts.
+        has_context: Whether the problem has contexts, without which asking again is of no use.
+    """
+
+    def ask(t: int, context: Any) -> IntArray:
+        action = validator.action(act(t, context))
+        for _ in range(_MOST_REFUSALS):
+            if (new_context := refuse(t, action)) is None:
+                return action
+            if not has_context:
+                raise PlayError(
+                    "the environment refuses an arm but has no context, so the agent would choose the same arm "
+                    "again: declare sleeping arms with Problem(absent=...)"
+                )
+            action = validator.action(act(t, validator.context(new_context, last=False)))
+        raise PlayError(
+            f"the environment has refused {_MOST_REFUSALS:,} times in one round: declare sleeping arms with "
+            "Problem(absent=...)"
+        )
+
+    return ask
+
+
+def choose_batch_size(problem: Problem, replications: int, more_state: int = 0) -> int:
+    """Return the number of replications in a batch: as many as fit the cache, with 24 bytes per arm and lane.
+
+    A batch usually has 256 to 1024 lanes. With a context or ``more_state``, the minimum is 32 lanes; with both, the
+    minimum shrinks further to fit the third-level cache. In a multi-agent setting, a lane is one learner of one
+    replication, and the minimum is 64 replications.
+
+    Args:
+        problem: The problem.
+        replications: Number of replications that are to be played.
+        more_state: Bytes per lane that the agent declares with ``state_size``; 0 if it does not.
+    """
+    per_lane = 24 * problem.n_arms + more_state
+    least = 32 if more_state or problem.context is not None else 256
+    if problem.context is not None:
+        d = problem.context.n_features
+        matrices = 1 if problem.context.per_arm else problem.n_arms
+        per_lane += problem.context.n_bytes(problem.n_arms)
+        if more_state:  # already includes the agent's matrices
+            least = min(least, _SHARED_CACHE_BYTES // per_lane)
+        elif not problem.context.sparse:  # assume a linear agent, with a d x d matrix for each model
+            per_lane += 8 * d * d * matrices
+
+    lanes = max(least, min(1024, _STATE_BYTES // per_lane))
+    lanes = min(lanes, _MOST_STATE_BYTES // per_lane)
+    if problem.n_learners is not None:
+        lanes = min(max(64, lanes // problem.n_learners), _MOST_STATE_BYTES // (per_lane * problem.n_learners))
+    return max(MIN_LANES, min(replications, lanes))

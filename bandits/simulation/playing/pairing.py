@@ -1,0 +1,401 @@
+"""Pair an agent with an environment: check compatibility, build the agent's `Problem`, and add wrappers.
+
+The loop knows one kind of agent. Slates (`SlateAgent`), delayed feedback (`DelayedAgent`) and shuffled arms
+(`Shuffled`) are wrappers around the agent, innermost first, so they can be combined freely. In a multi-agent
+environment, a single-learner agent plays as independent `Copies`.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter, UnsupportedProblem
+from ...fast_paths import stands_for
+from ...interfaces import (
+    SupportsBestAction,
+    SupportsBestSingleArm,
+    SupportsContextForms,
+    SupportsInformedAction,
+    SupportsMortalArms,
+    SupportsPendingPlays,
+    SupportsPlayInTurn,
+    SupportsRecommendation,
+    SupportsWatch,
+    supports,
+)
+from ...numerics.streams import Streams
+from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
+from ...protocol import Abilities, Agent, Environment, IntArray, Problem, Traits
+from ...registry import entries, lookup
+from ..checking.unbatched import build_batched_agent
+from ..delays.agent import DelayedAgent
+from ..delays.inbox import RewardInbox
+from ..delays.schedule import Arrivals
+from ..specs import Spec
+from ..wrappers.arriving_copies import ArrivingCopies
+from ..wrappers.copies import Copies
+from ..wrappers.observation_updates import ObservationUpdates
+from ..wrappers.shuffled_arms import Shuffled, why_not_shuffled
+from ..wrappers.slate import SlateAgent
+
+# Features that any agent can play, if only by ignoring them. Feedback and graphs have further checks of their own.
+_FOR_ALL_AGENTS = (
+    ONE_ARM_ONE_REWARD
+    | DENSE_CONTEXTS
+    | {Feature.MULTI_AGENT, Feature.EPISODES, Feature.BUDGETS, Feature.SIDE_OBSERVATIONS, Feature.UNCERTAIN_GRAPH}
+    | {Feature.ROUND_INFO}
+)
+_WHY_NOT_PLAYED = {
+    Feature.ARRIVING_LEARNERS: (
+        "needs all learners to play in every round, but one arrives at a time: use dis_linucb, club, centralised or a "
+        "single-learner agent"
+    ),
+    Feature.SLEEPING_ARMS: "does not support sleeping (absent) arms: use ucb1 or linucb",
+    Feature.SLATES: "chooses a single arm and cannot fill a slate: use cucb or ucb1",
+    Feature.FEASIBLE_SLATES: "chooses a single arm, but only certain slates are allowed: use cucb",
+    Feature.POINTS: "needs discrete arms, but the environment has a continuous search space: use cma",
+    Feature.SPARSE_CONTEXTS: (
+        "needs dense contexts, but these are sparse: use hashed_ucb, or a table of a few thousand features at most"
+    ),
+}
+
+_DELAYABLE = (
+    ONE_ARM_ONE_REWARD
+    | DENSE_CONTEXTS
+    | {Feature.SPARSE_CONTEXTS, Feature.SLEEPING_ARMS, Feature.POINTS, Feature.SLATES, Feature.FEASIBLE_SLATES}
+    | {Feature.SIDE_OBSERVATIONS, Feature.UNCERTAIN_GRAPH, Feature.MULTI_AGENT, Feature.ARRIVING_LEARNERS}
+)
+_WHY_NOT_DELAYED = {
+    Feature.EPISODES: "in episodic RL, agents see the next state at once",
+    Feature.BUDGETS: "with knapsacks, agents see their costs at once",
+    Feature.ROUND_INFO: "problem.info tells of the present round only. Put such numbers into the context",
+}
+
+
+def build_player(
+    agent: Spec, spec: Spec, environment: Environment, streams: Streams, *, horizon: int, shuffle_arms: bool
+) -> Agent:
+    """Construct the agent of a batch, inside the wrappers that the environment needs.
+
+    Args:
+        agent: The agent.
+        spec: The declaration of the environment.
+        environment: The environment of the batch.
+        streams: Random streams of the batch.
+        horizon: Number of rounds.
+        shuffle_arms: Whether the agent sees the arms in a new random order in every replication.
+
+    Raises:
+        UnsupportedProblem: The agent cannot play the environment.
+        BadParameter: No agent can play the environment as declared.
+    """
+    abilities = lookup("agent", agent.name).abilities
+    traits = Traits.of(environment)
+    most = traits.most_rounds
+    if most is not None and horizon > most:
+        raise BadParameter(
+            f"the data of {spec.label} hold {most:,} rounds, too few for a horizon of {horizon:,}: shorten the horizon"
+        )
+
+    match_contexts(agent, environment)
+    problem = make_agent_problem(agent, environment.problem, horizon)
+    problem = problem.replace(**_collect_privileged_fields(abilities, environment))
+    if problem.n_learners is not None:
+        problem = problem.replace(inbox=RewardInbox(problem, spec.arrivals, streams, horizon))
+    if shuffle_arms and abilities.knows_neighbours:
+        raise UnsupportedProblem(
+            f"agent {agent.label}: expects neighbouring arms to be similar, but the arms are shuffled"
+        )
+
+    player = build_adapted_agent(agent, problem, streams)
+    # Only the constructor may draw for round 0. A later draw would be a bug: the same numbers in every round.
+    streams.agent.earliest = streams.ties.earliest = 1
+    if traits.regret_unknown and supports(player, SupportsRecommendation):
+        raise UnsupportedProblem(
+            f"agent {agent.label}: does best-arm identification, but the best arm of this environment is unknown"
+        )
+    if supports(environment, SupportsWatch):
+        environment.watch(player)
+
+    renewed = environment.renewed if supports(environment, SupportsMortalArms) else None
+    if shuffle_arms and renewed:
+        raise BadParameter(
+            f"the arms of {spec.label} cannot be shuffled: they are replaced during the run (mortal arms)"
+        )
+    if renewed and spec.arrivals and abilities.reads_revealed and problem.has_side_observations:
+        raise UnsupportedProblem(
+            f"agent {agent.label}: a delayed side observation may be of an arm that was replaced: leave out the delay"
+        )
+
+    # `DelayedAgent` also calls played() and resets replaced arms, so it may be needed even without a delay.
+    if abilities.learns_from and (spec.arrivals or supports(player, SupportsPendingPlays) or renewed):
+        _check_delays(agent, spec, player, problem, horizon)
+        if problem.n_learners is None:  # else the inbox holds the rewards back
+            player = DelayedAgent(player, problem, spec.arrivals or Arrivals(), streams, horizon, renewed)
+
+    if shuffle_arms and not abilities.is_oracle:  # an oracle is told the arms as the environment numbers them
+        if reason := why_not_shuffled(problem):
+            raise BadParameter(f"the arms of {spec.label} cannot be shuffled: {reason}")
+        player = Shuffled(player, problem, streams)
+    return player
+
+
+def match_contexts(agent: Spec, environment: Environment) -> None:
+    """Let an environment show its contexts in the form that the agent reads."""
+    abilities = lookup("agent", find_chooser(agent).name).abilities
+    if supports(environment, SupportsContextForms) and _reads_context(abilities):
+        environment.show_contexts(abilities.context_form)
+
+
+def find_chooser(agent: Spec) -> Spec:
+    """Return the agent that chooses the arms: the learner inside `each_observation`, or else ``agent`` itself."""
+    target = lookup("agent", agent.name).target
+    is_wrapper = isinstance(target, type) and issubclass(target, ObservationUpdates)
+    return agent.parameters.get("learner", agent) if is_wrapper else agent
+
+
+def _reads_context(abilities: Abilities) -> bool:
+    return not (abilities.ignores_context or abilities.is_oracle)
+
+
+def build_adapted_agent(agent: Spec, problem: Problem, streams: Streams) -> Agent:
+    """Construct the agent, wrapped in `Copies` or `SlateAgent` if the problem has learners or slates.
+
+    Args:
+        agent: The agent.
+        problem: The problem as the agent may know it, from `make_agent_problem`.
+        streams: Random streams of the batch.
+    """
+    abilities = lookup("agent", agent.name).abilities
+    if problem.n_learners is not None and not abilities.plays_population:
+        if problem.arriving_learner is not None:
+            return build_arriving_copies(agent, problem, streams, np.arange(problem.n_learners))
+        return build_copies(agent, problem, streams, problem.n_learners)
+
+    if problem.n_places is None or abilities.plays_lists:
+        return build_batched_agent(agent, problem, streams.for_agent())
+
+    slate_agent = SlateAgent(problem, streams.size)
+    player = build_batched_agent(agent, slate_agent.problem, streams.for_agent())
+    if supports(player, SupportsPendingPlays):
+        raise UnsupportedProblem(
+            f"agent {agent.label}: needs a reward for every pull, but unexamined positions of a slate give none: "
+            "use cucb or ucb1"
+        )
+    return slate_agent.fill(player)
+
+
+def build_copies(learner: Spec | str, problem: Problem, streams: Streams, n: int, **options: Any) -> Copies:
+    """Construct n copies of a single-learner agent in each replication.
+
+    Args:
+        learner: The agent, or its name.
+        problem: The multi-agent problem.
+        streams: Random streams of the batch.
+        n: Number of copies.
+        **options: ``active`` and ``family`` of `Copies`.
+
+    Raises:
+        UnsupportedProblem: The agent cannot play as one learner of this problem.
+    """
+    learner = _check_learner(learner)
+    if options.get("active") is not None and not lookup("agent", learner.name).abilities.leaves_out_arms:
+        raise UnsupportedProblem(
+            f"learner {learner.label} cannot be restricted to an active set: use an agent that supports sleeping arms "
+            "(leaves_out_arms), such as imed, kl_ucb or thompson_beta"
+        )
+    return Copies(partial(_build_learner, learner), problem, streams, n, **options)
+
+
+def build_arriving_copies(learner: Spec | str, problem: Problem, streams: Streams, owner: IntArray) -> ArrivingCopies:
+    """Construct copies for learners that arrive one at a time; ``owner`` (N,) is the copy of each learner."""
+    return ArrivingCopies(partial(_build_learner, _check_learner(learner)), problem, streams, owner)
+
+
+def _check_learner(learner: Spec | str) -> Spec:
+    """Return the specification of an agent that can play as one learner."""
+    learner = Spec("agent", learner, {}) if isinstance(learner, str) else learner
+    abilities = lookup("agent", learner.name).abilities
+    if abilities.plays_population:
+        raise UnsupportedProblem(f"learner must be a single-learner agent, such as imed, got {learner.label}")
+    if learner.gives_answers:
+        raise UnsupportedProblem(
+            f"agent {learner.label}: does best-arm identification and stops, but the learners of a multi-agent "
+            "environment play until the horizon: use a regret minimiser, such as imed"
+        )
+    return learner
+
+
+def _build_learner(learner: Spec, problem: Problem, streams: Streams) -> Agent:
+    return build_adapted_agent(learner, make_agent_problem(learner, problem, problem.horizon), streams)
+
+
+def make_agent_problem(agent: Spec, problem: Problem, horizon: int | None) -> Problem:
+    """Return the problem as an agent may know it.
+
+    Args:
+        agent: The agent.
+        problem: The environment's problem.
+        horizon: Number of rounds, which the agent gets only if it declares ``uses_horizon``.
+
+    Raises:
+        UnsupportedProblem: The agent would misread the feedback, or its actions are of another kind.
+    """
+    abilities = lookup("agent", agent.name).abilities
+    reason = _why_feedback_is_misread(problem, abilities.learns_from) or _why_graph_is_misread(problem, abilities)
+    reason = reason or _why_not_played(problem, lookup("agent", find_chooser(agent).name).abilities)
+    if reason:
+        raise UnsupportedProblem(f"agent {agent.label}: {reason}")
+    return problem.replace(horizon=horizon if abilities.uses_horizon else None)
+
+
+def _collect_privileged_fields(abilities: Abilities, environment: Environment) -> dict[str, Any]:
+    """Return the fields of `Problem` that an agent gets only if it declares that it needs them."""
+    fields: dict[str, Any] = {}
+    if abilities.is_oracle:
+        fields |= dict.fromkeys(("best_action", "informed_action", "best_single_arm"))
+        if supports(environment, SupportsBestAction):
+            fields["best_action"] = environment.best_action
+        if supports(environment, SupportsInformedAction):
+            fields["informed_action"] = environment.informed_action
+        if supports(environment, SupportsBestSingleArm):
+            fields["best_single_arm"] = environment.best_single_arm
+    if abilities.plays_in_turn:
+        fields["play_in_turn"] = environment.play_in_turn if supports(environment, SupportsPlayInTurn) else None
+    if abilities.knows_bandits:
+        fields["bandit"] = getattr(environment, "bandit", None)
+    return fields
+
+
+def _why_feedback_is_misread(problem: Problem, learns_from: tuple[str, ...]) -> str | None:
+    """Return the reason why an agent would misread the feedback; None if it would not, or learns nothing."""
+    if learns_from and problem.feedback not in learns_from:
+        if problem.feedback == "reward":
+            suitable = ["ucb1", "thompson_beta"]  # and nearly all others
+        else:
+            suitable = [entry.name for entry in entries("agent") if problem.feedback in entry.abilities.learns_from]
+        others = f"{', '.join(suitable)}, or " if suitable else ""
+        return (
+            f"learns from {' and '.join(learns_from)}, but the feedback here is a {problem.feedback}: "
+            f"use {others}an agent that declares learns_from = ('{problem.feedback}',)"
+        )
+    if learns_from and problem.unseen_rewards.size and "observations" not in learns_from:
+        return (
+            f"learns from rewards, but the reward of arm {problem.unseen_rewards[0]} is not observed when pulled: "
+            "use an agent that learns from side observations, such as pooled_ucb"
+        )
+    return None
+
+
+def _why_graph_is_misread(problem: Problem, abilities: Abilities) -> str | None:
+    """Return the reason why an agent would count on side observations that do not come; None if it would not."""
+    uses_graph = abilities.reads_revealed or "observations" in abilities.learns_from
+    if not uses_graph or problem.why_graph_is_uncertain is None or _plays_uncertain_graph(problem, abilities):
+        return None
+    suitable = [entry.name for entry in entries("agent") if _plays_uncertain_graph(problem, entry.abilities)]
+    others = f"{', '.join(suitable)}, or " if suitable else ""
+    declaration = "reads_revealed" if problem.graph_at is None else "reads_revealed and follows_graph"
+    return (
+        f"expects the same side observations from every play of an arm, but {problem.why_graph_is_uncertain}: use "
+        f"{others}an agent that declares {declaration}"
+    )
+
+
+def _plays_uncertain_graph(problem: Problem, abilities: Abilities) -> bool:
+    return abilities.reads_revealed and (problem.graph_at is None or abilities.follows_graph)
+
+
+def _list_supported_features(abilities: Abilities) -> set[Feature]:
+    """Return the features of problems that an agent with these abilities can play."""
+    played = set(_FOR_ALL_AGENTS)
+    if abilities.leaves_out_arms:  # the agent fills a slate by being asked once for each position
+        played |= {Feature.SLEEPING_ARMS, Feature.SLATES}
+    if abilities.plays_arriving_learners or not abilities.plays_population:
+        played.add(Feature.ARRIVING_LEARNERS)
+    if abilities.plays_lists:
+        played |= {Feature.SLATES, Feature.FEASIBLE_SLATES}
+    if abilities.chooses_points:
+        played.add(Feature.POINTS)
+    if abilities.context_form == "sparse" or not _reads_context(abilities):
+        played.add(Feature.SPARSE_CONTEXTS)
+    return played
+
+
+def _why_not_played(problem: Problem, abilities: Abilities) -> str | None:
+    """Return the reason why the problem has an unsupported feature or lacks a required one; None if it fits."""
+    if reason := problem.why_unsupported(_list_supported_features(abilities), _WHY_NOT_PLAYED):
+        return reason
+    if problem.box is None and abilities.chooses_points:
+        return "needs a continuous search space, but the environment has discrete arms: use ucb1"
+    if problem.n_learners is None and abilities.plays_population:
+        return "needs a multi-agent environment, but this one has a single learner: run it on collaborative"
+    return None
+
+
+def _check_multi_agent_delays(agent: Spec, spec: Spec, player: object) -> None:
+    """Refuse a multi-agent algorithm that would see delayed rewards at once."""
+    if supports(player, SupportsPendingPlays):
+        raise BadParameter(f"agent {agent.label} has a method played, which is for single-agent problems: use update")
+    if supports(lookup("environment", spec.name).target, SupportsMortalArms) or not spec.arrivals:
+        raise BadParameter(f"{spec.label} replaces arms, which multi-agent environments do not support")
+
+    abilities = Abilities.of(player)
+    waits = abilities.takes_delayed_rewards and stands_for(player, "takes_delayed_rewards", ["update"])
+    if abilities.plays_population and not waits:
+        raise UnsupportedProblem(
+            f"agent {agent.label}: needs each reward in the round of its play, but rewards are delayed: use "
+            "clustered_thompson, gossip or an agent that declares takes_delayed_rewards. To delay messages, set "
+            "message_delay"
+        )
+
+
+def _check_delays(agent: Spec, spec: Spec, player: Agent, problem: Problem, horizon: int) -> None:
+    """Refuse delayed feedback where it makes no sense, or where no reward would ever count.
+
+    Args:
+        agent: The declaration of the agent.
+        spec: The declaration of the environment.
+        player: The agent of the batch.
+        problem: The agent's problem.
+        horizon: Number of rounds.
+    """
+    if problem.n_learners is not None:
+        _check_multi_agent_delays(agent, spec, player)
+
+    handled = _DELAYABLE
+    if not spec.arrivals:  # the wrapper only calls played() and resets arms: feedback comes at once
+        handled |= {Feature.EPISODES, Feature.BUDGETS, Feature.ROUND_INFO}
+    if reason := problem.why_unsupported(handled, _WHY_NOT_DELAYED):
+        raise BadParameter(f"rewards of {spec.label} cannot be delayed: {reason}")
+    if Abilities.of(player).needs_each_value:
+        raise UnsupportedProblem(
+            f"agent {agent.label}: needs the value of each point before it chooses the next one, but feedback is "
+            "delayed: use cma or tpe"
+        )
+
+    arrivals = spec.arrivals or Arrivals()
+    lowest, _ = problem.reward_range or (0.0, 1.0)
+    can_be_negative = problem.noise_sd is not None or lowest < 0
+    if arrivals.window is not None and can_be_negative:
+        raise UnsupportedProblem(
+            "a conversion window needs non-negative rewards, but these can be negative: leave out window"
+        )
+    if arrivals.window is not None and find_chooser(agent) is not agent:
+        raise UnsupportedProblem(
+            f"agent {agent.label}: a conversion window censors the reward, but not side observations: leave out window"
+        )
+    if arrivals.window is not None and arrivals.shortest >= arrivals.window + 1:
+        times = f"the shortest delay is {arrivals.shortest:g}, and the window {arrivals.window}. Use a longer window"
+        raise BadParameter(f"no conversion on {spec.label} counts: {times}")
+
+    none_arrives = f"no reward of {spec.label} arrives within {horizon} rounds, the horizon"
+    if arrivals.soonest >= horizon:
+        raise BadParameter(f"{none_arrives}: the shortest delay is {arrivals.soonest:g}")
+    first = arrivals.end_of_batch(int(arrivals.soonest) + 1)
+    if first > horizon:
+        raise BadParameter(
+            f"{none_arrives}: with batch_every = {arrivals.batch_every}, the first comes in round {first}"
+        )

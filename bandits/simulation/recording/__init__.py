@@ -1,0 +1,1 @@
+"""The log of a batch, and the tables that a run stores."""

@@ -1,0 +1,171 @@
+"""Log columns of an agent: the quantities that its method ``log(t)`` returns, such as a confidence width.
+
+The method is found inside the engine's wrappers, and its columns are translated back through them: from the lanes of
+independent copies to learners, and from shuffled arms to those of the environment.
+"""
+
+from __future__ import annotations
+
+import inspect
+import warnings
+from abc import abstractmethod
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any, Protocol, TypeGuard
+
+import numpy as np
+
+from ...errors import PlayError
+from ...interfaces import SupportsLogColumns, supports
+from ...numerics.arrays import FloatArray
+from ...protocol import Agent, Problem, method
+from ..delays.agent import DelayedAgent
+from ..wrappers.arriving_copies import ArrivingCopies
+from ..wrappers.copies import Copies
+from ..wrappers.observation_updates import ObservationUpdates
+from ..wrappers.shuffled_arms import Shuffled
+from ..wrappers.slate import SlateAgent
+
+Columns = dict[str, FloatArray]  # each in the shape of a reward, or with a further first axis, such as the arms
+AgentLog = Callable[[int], Columns]
+
+_WRAPPERS = (ArrivingCopies, Copies, DelayedAgent, ObservationUpdates, Shuffled, SlateAgent)
+
+
+class AgentColumn(str):
+    """The name of a column that an agent logs. Its field in the log is marked, so that readers average learners."""
+
+
+class SupportsPlainObjects(Protocol):
+    """An agent that plays objects of a user's class, one for each replication and learner."""
+
+    @abstractmethod
+    def objects_of(self, lane: int) -> list[Any]:
+        """Return the objects of a lane, one for each learner; none if the lane only fills up the batch."""
+
+
+def unwrap(player: object) -> object:
+    """Return the agent inside the engine's wrappers."""
+    while isinstance(player, _WRAPPERS):
+        player = player.agent
+    return player
+
+
+def find_log(player: Agent, problem: Problem, size: int) -> AgentLog | None:
+    """Return the function that reads an agent's columns in round t; None if it logs nothing.
+
+    Args:
+        player: The agent, inside its wrappers.
+        problem: The environment's problem.
+        size: Number of replications B.
+    """
+    shape = (size,) if problem.n_learners is None else (problem.n_learners, size)
+    return _find_log(player, problem.n_arms, shape)
+
+
+def _find_log(player: Agent, n_arms: int, shape: tuple[int, ...]) -> AgentLog | None:
+    """Implement `find_log` for an agent whose rewards have the given shape."""
+    if isinstance(player, ArrivingCopies):
+        return None
+    if isinstance(player, Copies):
+        inner = _find_log(player.agent, n_arms, (shape[0] * shape[1],))
+        return None if inner is None else partial(_split_copies, inner, shape[0])
+    if isinstance(player, Shuffled):
+        inner = _find_log(player.agent, n_arms, shape)
+        return None if inner is None else partial(_unshuffle_arms, inner, player, n_arms)
+    if isinstance(player, _WRAPPERS):
+        return _find_log(player.agent, n_arms, shape)
+
+    if supports(player, SupportsPlainObjects):
+        return partial(_read_objects, player, shape) if _logs_columns(player.objects_of(0)[0]) else None
+    return partial(_read_columns, player, shape) if _logs_columns(player) else None
+
+
+def _logs_columns(agent: object) -> TypeGuard[SupportsLogColumns]:
+    """Return whether an agent has ``log(t)``. A method such as ``log(message)`` does not count."""
+    log = method(agent, "log")
+    return log is not None and list(inspect.signature(log).parameters) == ["t"]
+
+
+def list_log_warnings(player: Agent) -> list[str]:
+    """Return a warning if an agent has a method ``log`` that the engine does not call."""
+    agent = unwrap(player)
+    if supports(agent, SupportsPlainObjects):
+        agent = agent.objects_of(0)[0]
+
+    if isinstance(player, ArrivingCopies) and _logs_columns(agent):
+        return [f"{type(agent).__name__}.log(t) is ignored: learners that arrive one at a time have no common round"]
+    log = method(agent, "log")
+    if not inspect.ismethod(log) or _logs_columns(agent):
+        return []
+    written = f"{type(agent).__name__}.log({', '.join(inspect.signature(log).parameters)})"
+    return [f"{written} is ignored: to add columns to the log, it must be log(t); else rename it"]
+
+
+def _read_columns(agent: SupportsLogColumns, shape: tuple[int, ...], t: int) -> Columns:
+    """Call ``log(t)``, and return copies of its columns as floats.
+
+    Args:
+        agent: An agent on arrays, or one object of a plain class.
+        shape: Shape of a reward; () for an object of a plain class.
+        t: The round.
+
+    Raises:
+        PlayError: The result is not a dict of numbers, or a column has the wrong shape.
+    """
+    returned: object = agent.log(t)
+    if returned is None:  # earlier releases never called the method, which may serve another purpose
+        name = type(agent).__name__
+        warnings.warn(f"{name}.log(t) returns None, so it adds no columns: return them as a dict", stacklevel=1)
+        return {}
+    if not isinstance(returned, Mapping) or not all(isinstance(name, str) for name in returned):
+        raise PlayError("log(t) of the agent must return its columns by name, such as {'width': self.width}")
+
+    columns = {}
+    for name, value in returned.items():
+        values = np.array(value)
+        fits = values.ndim == 0 or shape in (values.shape, values.shape[1:])
+        if values.dtype.kind not in "biuf" or not fits or not values.size:
+            expected = f"numbers of shape {shape}" if shape else "a number"
+            raise PlayError(
+                f"log(t) of the agent gives '{name}' {values.dtype} of shape {values.shape}: expected {expected}, or "
+                "a vector of these along a further first axis"
+            )
+        columns[name] = np.full(values.shape or shape, values, dtype=np.float64)
+    return columns
+
+
+def _read_objects(player: SupportsPlainObjects, shape: tuple[int, ...], t: int) -> Columns:
+    """Gather the columns of the objects of a plain class."""
+    columns: Columns = {}
+    for lane in range(shape[-1]):
+        for learner, user_object in enumerate(player.objects_of(lane)):
+            logged = _read_columns(user_object, (), t)
+            if lane == learner == 0:
+                columns = {name: np.full((*values.shape, *shape), np.nan) for name, values in logged.items()}
+            if logged.keys() != columns.keys():
+                raise PlayError("log(t) of the agent must name the same columns in every replication and learner")
+
+            position = (lane,) if len(shape) == 1 else (learner, lane)
+            for name, values in logged.items():
+                if columns[name].shape != (*values.shape, *shape):
+                    raise PlayError(f"log(t) of the agent must give '{name}' the same length in every replication")
+                columns[name][..., *position] = values
+    return columns
+
+
+def _split_copies(log: AgentLog, n_learners: int, t: int) -> Columns:
+    """Split the lanes of `Copies`, (.., B N), into learners and replications, (.., N, B)."""
+    return {
+        name: values.reshape(*values.shape[:-1], -1, n_learners).swapaxes(-1, -2) for name, values in log(t).items()
+    }
+
+
+def _unshuffle_arms(log: AgentLog, shuffled: Shuffled, n_arms: int, t: int) -> Columns:
+    """Put columns of shape (K, B) into the environment's order of arms."""
+    columns = log(t)
+    for name, values in columns.items():
+        if values.ndim == 2 and len(values) == n_arms:
+            arms = np.arange(len(values))[:, None]
+            columns[name] = np.take_along_axis(values, shuffled.own(arms), axis=0)
+    return columns

@@ -1,0 +1,267 @@
+"""The rows of cells.parquet for a simulation: parameters, sizes and bounds of each cell."""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+import math
+from collections import Counter
+from collections.abc import Sequence
+from functools import cached_property
+from typing import Any, cast
+
+import numpy as np
+import pyarrow as pa
+
+from ...errors import BadParameter, with_location
+from ...interfaces import (
+    SupportsLowerBound,
+    SupportsMoreBounds,
+    SupportsSampleComplexity,
+    SupportsUpperBoundOf,
+    supports,
+)
+from ...numerics.streams import Streams
+from ...protocol import Bound, Environment, Traits
+from ...registry import lookup
+from ..cell import Cell
+from ..specs import Spec, compute_key
+
+
+def describe(cells: Sequence[Cell]) -> tuple[list[dict[str, Any]], pa.Schema]:
+    """Return the rows of cells.parquet and its schema; the bound is taken from a built environment."""
+    environments = _choose_labels([cell.environment for cell in cells])
+    agents = _choose_labels([cell.agent for cell in cells])
+    rows = []
+    instance = None
+    for cell, environment_label, agent_label in zip(cells, environments, agents, strict=True):
+        if instance is None or not instance.is_played_by(cell):  # a plan has the cells of an environment in a row
+            instance = _Instance(cell, environment_label)
+        rows.append(_build_row(cell, instance, agent_label))
+    return rows, _SCHEMA
+
+
+class _Instance:
+    """An environment, built once for all its cells: its lower bound may need a linear program."""
+
+    def __init__(self, cell: Cell, label: str) -> None:
+        self._cell = cell
+        self.label = label
+        self.environment = cell.build_environment(Streams(cell.seed, 2))
+        self.parameters = json.dumps(cell.environment.declared)
+        arrivals = cell.environment.arrivals
+        self.share_seen = 1.0 if arrivals is None else arrivals.share_seen
+
+    def is_played_by(self, cell: Cell) -> bool:
+        """Return whether a cell builds the same environment."""
+        first = self._cell
+        return cell.environment is first.environment and (cell.seed, cell.horizon) == (first.seed, first.horizon)
+
+    @cached_property
+    def bound_columns(self) -> dict[str, Any]:
+        """The columns that describe the lower bounds."""
+        bounds = _compute_lower_bounds(self.environment, self.label, self.share_seen)
+        return _build_bound_columns(bounds, self.environment)
+
+
+def _build_row(cell: Cell, instance: _Instance, agent_label: str) -> dict[str, Any]:
+    environment = instance.environment
+    traits = Traits.of(environment)
+    n_learners = environment.problem.n_learners
+    if cell.block > 1 and (reason := _why_not_summarised(cell, traits)):
+        raise BadParameter(f"{cell.label} cannot be summarised: {reason}. Use --log full, not --log summary")
+    if "trace" in cell.extras and environment.problem.box is not None:
+        raise BadParameter(f"{cell.label} has no trace: its actions are points, not arms. Leave out --trace")
+
+    row: dict[str, Any] = dict.fromkeys(_SCHEMA.names)  # a column that does not apply stays null
+    if not cell.agent.gives_answers:  # an agent that stops loses nothing more
+        row |= instance.bound_columns
+    row |= {
+        "cell": cell.key,
+        "environment": instance.label,
+        "agent": agent_label,
+        "environment_name": cell.environment.name,
+        "environment_parameters": instance.parameters,
+        "agent_name": cell.agent.name,
+        "agent_parameters": json.dumps(cell.agent.declared),
+        "environment_versions": json.dumps(cell.environment.versions),
+        "agent_versions": json.dumps(cell.agent.versions),
+        "n_arms": environment.problem.n_arms,
+        "horizon": cell.horizon,
+        "replications": cell.replications,
+        "seed": str(cell.seed),  # as text: it may exceed int64
+        "upper_bound": _compute_upper_bound(cell, environment),
+        "checkpoints": list(cell.checkpoints),
+        "fewest_samples": _compute_sample_complexity(cell, environment, instance.share_seen),
+        "regret_unknown": traits.regret_unknown or None,
+        "note": traits.note,
+        "metric": traits.leading_metric,
+    }
+
+    if cell.block > 1:
+        row["block"] = cell.block
+    if n_learners is not None:
+        row["n_learners"] = n_learners
+        row["assignment"] = _read_assignment(environment, n_learners)
+        row["shares_outside_network"] = lookup("agent", cell.agent.name).abilities.shares_outside_network
+        if "learners" in cell.extras:
+            row["learners"] = n_learners
+    elif not cell.agent.gives_answers:
+        row["uniform_regret"] = traits.uniform_regret
+    return row
+
+
+def _build_bound_columns(bounds: Sequence[Bound], environment: Environment) -> dict[str, Any]:
+    """Return the columns that describe a cell's lower bounds, of which the first is the main one."""
+    if not bounds:
+        return {}
+    main, *others = bounds
+    columns = {f"bound_{name}": value for name, value in _serialise_bound(main).items()}
+    if main.allocation is not None:
+        columns["bound_allocation"] = list(main.allocation)
+    if supports(environment, SupportsMoreBounds):
+        columns["more_bounds"] = json.dumps([_serialise_bound(other) for other in others])
+    return columns
+
+
+def _compute_lower_bounds(environment: Environment, label: str, share: float | None) -> list[Bound]:
+    """Return the lower bounds of an environment, the main one first.
+
+    Args:
+        environment: The environment, as built for a batch.
+        label: The environment's label, for messages.
+        share: Share of the rewards that ever reach the agent; None if that depends on the reward.
+    """
+    n_arms = environment.problem.n_arms
+    if not supports(environment, SupportsLowerBound):
+        return []
+
+    try:
+        bound = environment.bound()
+    except Exception as error:
+        raise BadParameter(f"environment {label}: bound() raised {with_location(error)}") from error
+    if not isinstance(bound, Bound | None):
+        raise BadParameter(f"environment {label}: bound() must return a Bound or None, got {bound!r}")
+    if bound and bound.allocation is not None and np.shape(bound.allocation) != (n_arms,):
+        raise BadParameter(
+            f"environment {label}: the bound's allocation has shape {np.shape(bound.allocation)}, "
+            f"expected ({n_arms},): plays per ln t of each arm"
+        )
+
+    if bound is None or share is None or bound.constants.ndim > 1:  # ndim > 1: an instance for each replication
+        return []
+    more = environment.more_bounds() if supports(environment, SupportsMoreBounds) else []
+    return [_scale_for_missing_rewards(unscaled, share) for unscaled in (bound, *more)]
+
+
+def _compute_upper_bound(cell: Cell, environment: Environment) -> float | None:
+    """Return the constant of the agent's guarantee, where the environment evaluates one."""
+    if not supports(environment, SupportsUpperBoundOf):
+        return None
+
+    fresh = cell.build_environment(Streams(cell.seed, 2))  # not the shared environment, which may watch the agent
+    try:
+        agent = cell.build_agent(fresh, Streams(cell.seed, 2))
+    except Exception:  # the cell fails when it is played, with the cause; the others go on
+        return None
+
+    try:
+        constant = cast(SupportsUpperBoundOf, fresh).upper_bound_of(agent)
+        return None if constant is None else float(constant)
+    except Exception as error:
+        raise BadParameter(f"{cell.label}: the upper bound raised {with_location(error)}") from error
+
+
+def _read_assignment(environment: Environment, n_learners: int) -> list[int] | None:
+    """Return the bandit of each learner, if the environment says."""
+    bandit = getattr(environment, "bandit", None)
+    fits = isinstance(bandit, np.ndarray) and bandit.shape == (n_learners,) and bandit.dtype.kind in "iu"
+    return np.asarray(bandit).tolist() if fits else None
+
+
+def _why_not_summarised(cell: Cell, traits: Traits) -> str | None:
+    """Return the reason why a log of block means would not do for this cell; None if it would."""
+    if cell.agent.gives_answers:
+        return "the answers of an agent have no mean"
+    if "learners" in cell.extras:
+        return "it logs each learner"
+    if "trace" in cell.extras:
+        return "the actions of a trace have no mean"
+    if traits.regret_unknown:
+        return "all its replications replay one log"
+    return None
+
+
+def _scale_for_missing_rewards(bound: Bound, share: float) -> Bound:
+    """Scale a bound for missing feedback: if a share of the rewards arrives, it takes 1 / share as many plays."""
+    allocation = None if bound.allocation is None else bound.allocation / share
+    return dataclasses.replace(bound, constants=bound.constants / share, allocation=allocation)
+
+
+def _compute_sample_complexity(cell: Cell, environment: Environment, share: float | None) -> float | None:
+    """Return the lower bound on the sample complexity at the agent's ``delta``, if the environment knows one."""
+    delta, epsilon = (cell.agent.parameters.get(name) for name in ("delta", "epsilon"))
+    if delta is None or epsilon or share is None or not cell.agent.gives_answers:
+        return None
+    if not supports(environment, SupportsSampleComplexity):
+        return None
+
+    fewest = environment.fewest_samples(delta)
+    if fewest is None or fewest == math.inf:
+        return None
+    return float(fewest / share)
+
+
+def _serialise_bound(bound: Bound) -> dict[str, Any]:
+    return {"name": bound.name, "constants": bound.constants.tolist(), "starts": list(bound.starts)}
+
+
+def _choose_labels(specs: Sequence[Spec]) -> list[str]:
+    """Return the short label of each spec, or all full labels if two short labels would be equal."""
+    objects = {id(spec): spec for spec in specs}  # many cells share a spec
+    keys = {address: compute_key({"spec": spec.identity}) for address, spec in objects.items()}
+    distinct = {keys[address]: spec for address, spec in objects.items()}
+    short = len({spec.label for spec in distinct.values()}) == len(distinct)
+    labels = {address: spec.label if short else spec.full_label for address, spec in objects.items()}
+
+    uses = Counter(labels[id(spec)] for spec in distinct.values())
+    for address, label in labels.items():
+        if uses[label] > 1:  # equal data of different types, such as a graph and its directed twin
+            labels[address] = f"{label} [{keys[address][1:7]}]"
+    return [labels[id(spec)] for spec in specs]
+
+
+_SCHEMA = pa.schema(
+    [
+        ("cell", pa.string()),
+        ("environment", pa.string()),
+        ("agent", pa.string()),
+        ("environment_name", pa.string()),
+        ("environment_parameters", pa.string()),
+        ("agent_name", pa.string()),
+        ("agent_parameters", pa.string()),
+        ("n_arms", pa.int64()),
+        ("horizon", pa.int64()),
+        ("replications", pa.int64()),
+        ("seed", pa.string()),
+        ("bound_name", pa.string()),
+        ("bound_constants", pa.list_(pa.float64())),
+        ("bound_starts", pa.list_(pa.int64())),
+        ("more_bounds", pa.string()),
+        ("upper_bound", pa.float64()),
+        ("n_learners", pa.int64()),
+        ("assignment", pa.list_(pa.int64())),
+        ("learners", pa.int64()),
+        ("shares_outside_network", pa.bool_()),
+        ("bound_allocation", pa.list_(pa.float64())),
+        ("checkpoints", pa.list_(pa.int64())),
+        ("block", pa.int64()),
+        ("fewest_samples", pa.float64()),
+        ("regret_unknown", pa.bool_()),
+        ("note", pa.string()),
+        ("metric", pa.string()),
+        ("uniform_regret", pa.float64()),
+        ("environment_versions", pa.string()),
+        ("agent_versions", pa.string()),
+    ]
+)

@@ -1,0 +1,273 @@
+"""The log of a batch: reward and regret, optimal actions, pulls, and the columns that environment and agent add."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from ...errors import PlayError
+from ...interfaces import SupportsLogColumns, supports
+from ...numerics.arrays import FloatArray, IntArray, zeros
+from ...numerics.kernels import kernel, unsigned
+from ...protocol import Environment, Feedback, Traits
+from .agent_log import AgentColumn, AgentLog
+from .identification import Answers
+
+_RESERVED = {  # names that a log or its tables have already
+    "cell", "environment", "agent", "replication", "t", "learner", "regret", "reward", "pulls", "replications", "low",
+    "high", "sd", "median", "bound", "bound_name", "ratio", "ratio_low", "ratio_high", "run_steps_per_s", "failure",
+    "seconds", "efficient", "line", "horizon", "checkpoints", "seed", "n_arms", "n_learners", "learners", "note",
+}  # fmt: skip  # a list of names
+_RESERVED_FOR_AGENTS = _RESERVED | {  # plus optional columns, whose names only environments may use
+    "optimal", "action", "propensity", "samples", "answer", "wrong", "simple_regret", "bound_constant", "unit",
+    "instance",
+}  # fmt: skip  # a list of names
+_ROUNDING = 1e-12  # a smaller regret is none: sums over a slate or over states depend on their order
+
+
+class Rows(NamedTuple):
+    """Rows of the log, each (C, B): cumulative reward and regret at a checkpoint, and the regret of that round."""
+
+    reward: FloatArray
+    regret: FloatArray
+    gap: FloatArray
+
+
+class Record:
+    """Accumulates rounds, and stores the sums at checkpoints.
+
+    Args:
+        environment: The environment; its method ``log``, if it has one, names further columns.
+        size: Number of replications B.
+        checkpoints: Number of checkpoints C.
+        extras: "pulls" counts how often each arm was played; "learners" keeps the learners of a population apart,
+            which are summed otherwise.
+        answers: The recommendations, in best-arm identification: a replication that has answered adds nothing more.
+        agent_log: Returns the agent's own columns.
+
+    Attributes:
+        latest: Regret of the latest round, not a copy. Only checkpoints read it, so the column ``optimal`` adds no work
+            to other rounds.
+    """
+
+    def __init__(
+        self,
+        environment: Environment,
+        size: int,
+        checkpoints: int,
+        extras: Iterable[str] = (),
+        answers: Answers | None = None,
+        agent_log: AgentLog | None = None,
+    ) -> None:
+        n_arms = environment.problem.n_arms
+        n_learners = environment.problem.n_learners
+        self._sum_learners = n_learners is not None and "learners" not in extras
+        self._reward_shape = (size,) if n_learners is None else (n_learners, size)
+        self._shape = (size,) if self._sum_learners else self._reward_shape
+        self._reward = zeros(self._shape)
+        self._regret = zeros(self._shape)
+
+        self._pulls: IntArray | None = None
+        self._counts: IntArray | None = None  # a view of the pulls with three axes, for the kernel
+        if "pulls" in extras:
+            self._pulls = np.zeros((*self._shape[:-1], n_arms, size), dtype=np.int64)
+            self._counts = self._pulls.reshape(-1, n_arms, size)
+
+        self._add = add_round
+        self._totals = (self._reward, self._regret)
+        if n_learners is not None:
+            self._add = _add_learners
+            self._totals = (self._reward.reshape(-1, size), self._regret.reshape(-1, size))
+
+        self._sums = {"regret": self._regret, "reward": self._reward}
+        traits = Traits.of(environment)
+        if traits.regret_unknown:
+            del self._sums["regret"]
+        self.latest = zeros(self._reward_shape)
+        has_gaps = traits.regret_is_gap and not traits.regret_unknown and environment.problem.arriving_learner is None
+        self._gaps = np.empty((checkpoints, *self._reward_shape)) if has_gaps else None
+        self._log: dict[str, Any] = {name: np.empty((checkpoints, *self._shape)) for name in self._sums}
+        if self._pulls is not None:
+            self._log["pulls"] = np.empty((checkpoints, *self._pulls.shape), dtype=np.int32)
+
+        # The environment's columns go on changing after a replication has answered, until the whole batch has. They
+        # would depend on the batch, so best-arm identification leaves them out.
+        self._environment_log = None
+        if answers is None and supports(environment, SupportsLogColumns):
+            self._environment_log = environment.log
+        self._agent_log = agent_log
+        self._environment_columns: dict[str, list[Any]] = {}  # the values of each column at each checkpoint
+        self._agent_columns: dict[str, list[Any]] = {}
+
+        self._network = environment.problem.network
+        if self._network is not None and self._network.messages.shape != self._reward_shape:
+            self._network = None  # the network's nodes are not the learners
+        self._network_columns: dict[str, list[Any]] = {}
+        self._answers = answers
+        self._written = 0  # checkpoints so far
+
+    @property
+    def totals(self) -> tuple[FloatArray, FloatArray, IntArray]:
+        """Reward, regret and pulls so far, for a kernel to add to; pulls are empty if they are not counted."""
+        pulls = np.empty((0, 0), dtype=np.int64) if self._pulls is None else self._pulls
+        return self._reward, self._regret, pulls
+
+    @property
+    def unwritten(self) -> Rows | None:
+        """The rows of future checkpoints, for a kernel to fill; None if the log has further columns."""
+        further_columns = (self._pulls, self._environment_log, self._agent_log, self._answers)
+        if self._gaps is None or any(source is not None for source in further_columns):
+            return None
+        return Rows(*(rows[self._written :] for rows in (self._log["reward"], self._log["regret"], self._gaps)))
+
+    def skip(self, checkpoints: int) -> None:
+        """Pass over rows that a kernel has filled. The next `checkpoint` checks the sums."""
+        self._written += checkpoints
+
+    def add(self, action: IntArray, feedback: Feedback) -> None:
+        """Add one round: action, reward and regret of shape (B,), or (N, B) in a population."""
+        if self._answers is not None:
+            feedback = self._answers.counted(feedback)
+        self._add(feedback.reward, feedback.regret, *self._totals)
+        self.latest = feedback.regret
+        if self._counts is not None:
+            if self._answers is not None:
+                action = np.where(self._answers.playing, action, -1)
+            _count_pulls(action.reshape(-1, action.shape[-1]), self._counts)
+
+    def checkpoint(self, t: int) -> None:
+        """Write the totals after round t into the log."""
+        if not all(map(_is_finite, self._sums.values())):
+            raise PlayError("the environment returned a reward or regret that is NaN or infinite, by this round")
+
+        for name, total in self._sums.items():
+            self._log[name][self._written] = total
+        if self._pulls is not None:
+            if self._pulls.max() > np.iinfo(np.int32).max:
+                raise PlayError("an arm was played more than 2^31 times, too often for the log: leave out 'pulls'")
+            self._log["pulls"][self._written] = self._pulls
+        if self._gaps is not None:
+            self._gaps[self._written] = self.latest
+
+        if self._environment_log is not None:
+            self._keep_environment_columns(self._environment_log(t))
+        elif self._answers is not None:
+            self._keep_environment_columns(self._answers.log(t, self._regret))
+        if self._agent_log is not None:
+            self._keep_agent_columns(self._agent_log(t))
+        if self._network is not None:
+            for name, counts in ("messages", self._network.messages), ("bits", self._network.bits):
+                # A user's own column of that name takes precedence.
+                if name not in self._environment_columns and name not in self._agent_columns:
+                    _append_row(self._network_columns, name, self._arrange_learners(counts.copy()))
+        self._written += 1
+
+    def _keep_environment_columns(self, columns: Any) -> None:
+        """Check and keep the columns that the environment adds at a checkpoint. Learners are summed."""
+        if not isinstance(columns, dict) or not all(isinstance(name, str) for name in columns):
+            raise PlayError("log() of the environment must return its columns by name, such as {'cost': self.cost}")
+        self._check_names("log() of the environment", columns, self._environment_columns, _RESERVED)
+        for name, values in columns.items():
+            values = np.array(values)
+            if self._reward_shape not in (values.shape, values.shape[1:]) or values.dtype.kind not in "biuf":
+                raise PlayError(
+                    f"log() of the environment must give '{name}' numbers in the shape of a reward, "
+                    f"{self._reward_shape}, got {values.dtype} of shape {values.shape}"
+                )
+            _append_row(self._environment_columns, name, self._arrange_learners(values))
+
+    def _keep_agent_columns(self, columns: Mapping[str, FloatArray]) -> None:
+        """Check and keep the columns that the agent adds at a checkpoint. Learners are averaged."""
+        reserved = _RESERVED_FOR_AGENTS | self._environment_columns.keys()
+        self._check_names("log(t) of the agent", columns, self._agent_columns, reserved)
+        for name, values in columns.items():
+            values = self._arrange_learners(values)
+            if self._sum_learners:
+                values = values / self._reward_shape[0]
+            if self._answers is not None:  # the agent plays on until the whole batch has answered
+                values = np.where(self._answers.playing, values, np.nan)
+            _append_row(self._agent_columns, AgentColumn(name), values)
+
+    def _check_names(self, source: str, names: Collection[str], kept: Collection[str], reserved: set[str]) -> None:
+        """Refuse column names that are reserved, or that differ from the names ``kept`` at earlier checkpoints."""
+        if taken := sorted(reserved.intersection(names)):
+            raise PlayError(f"{source} uses the reserved column name '{taken[0]}': rename it")
+        if self._written and set(names) != set(kept):
+            raise PlayError(f"{source} must name the same columns in every round")
+
+    def _arrange_learners(self, values: Any) -> Any:
+        """Sum a column (.., N, B) over the learners, or move the learners to the first axis."""
+        if len(self._reward_shape) == 1:
+            return values
+        return values.sum(axis=-2) if self._sum_learners else np.moveaxis(values, -2, 0)
+
+    def log(self) -> dict[str, Any]:
+        """Return the log of the batch, by column.
+
+        Returns:
+            ``regret``, if it is known, and ``reward``, cumulative, float64 of shape (C, B) for C checkpoints;
+            ``optimal``, int32 (C, B), the number of learners whose action in that round was a best one;
+            ``pulls``, int32 of shape (C, K, B), if asked for; and the columns of environment and agent, each
+            (C, B) or (C, K, B). Where learners are kept apart they are the second axis: (C, N, B) and (C, N, K, B).
+        """
+        added = self._network_columns | self._environment_columns | self._agent_columns
+        log = self._log | {name: np.stack(rows) for name, rows in added.items()}
+        if self._gaps is None or (self._answers is not None and "wrong" not in log):
+            return log
+
+        best = self._gaps <= _ROUNDING
+        if self._answers is not None:  # after a recommendation, judge the recommended arm
+            best = np.where(log["answer"] < 0, best, log["wrong"] == 0)
+        if self._sum_learners:
+            best = best.sum(axis=1)
+        log.setdefault("optimal", best.astype(np.int32))  # an environment's own column of this name takes precedence
+        return log
+
+
+def _append_row(columns: dict[str, list[Any]], name: str, values: FloatArray) -> None:
+    """Add the values of a checkpoint to a column, whose shape must stay the same."""
+    rows = columns.setdefault(name, [])
+    if rows and rows[0].shape != values.shape:
+        raise PlayError(f"the logged column '{name}' has changed its length: keep it fixed, and fill up with NaN")
+    rows.append(values)
+
+
+@kernel
+def _is_finite(values: FloatArray) -> bool:
+    """Return whether no value is NaN or infinite. NumPy takes four times as long for a small batch."""
+    finite = True
+    for value in values.flat:
+        finite &= np.isfinite(value)
+    return finite
+
+
+@kernel
+def add_round(reward: FloatArray, regret: FloatArray, total_reward: FloatArray, total_regret: FloatArray) -> None:
+    """Add reward and regret of a round to their totals, all (B,)."""
+    for b in range(reward.size):
+        total_reward[b] += reward[b]
+        total_regret[b] += regret[b]
+
+
+@kernel
+def _add_learners(reward: FloatArray, regret: FloatArray, total_reward: FloatArray, total_regret: FloatArray) -> None:
+    """Add a round (N, B) to the totals: summed over learners in order, (1, B), or for each learner, (N, B)."""
+    per_learner = total_reward.shape[0] > 1
+    for i in range(reward.shape[0]):
+        j = i if per_learner else 0
+        for b in range(reward.shape[1]):
+            total_reward[j, b] += reward[i, b]
+            total_regret[j, b] += regret[i, b]
+
+
+@kernel
+def _count_pulls(action: IntArray, pulls: IntArray) -> None:
+    """Count the arms (n, B) of a slate or of learners, pooled in (1, K, B) or by row in (n, K, B). Skip -1."""
+    per_row = pulls.shape[0] > 1
+    for i in range(action.shape[0]):
+        j = i if per_row else 0
+        for b in range(action.shape[1]):
+            if action[i, b] >= 0:
+                pulls[j, unsigned(action[i, b]), b] += 1
