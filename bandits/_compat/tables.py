@@ -255,7 +255,7 @@ ATTRIBUTES = {  # by today's module: today's name, or the address of an adapter 
         "Changes.given": "typed",
         "TrialChanges.only": ".commands:only",
     },
-    "cli.runs": {"Moved.given": "paths"},
+    "cli.runs": {"MovedPaths.given": "paths"},
     "neural.methods.language.texts": {"Pieces.letters": ".neural:letters", "RareWord.letters": ".neural:letters"},
     "neural.methods.language.transformer": {"Blocks.places": "positions"},
     "neural.methods.unlearning.deletion": {"Deletion.answers": "readout"},

@@ -34,13 +34,13 @@ def small_parts() -> Iterator[None]:
     from bandits.runs import staleness
     from bandits.scheduler import task_queue
 
-    code = runs.list_code_hashes()
     with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("bandits.runs.provenance.read_versions", lambda: {"bandits": "test"})
+        code = runs.list_code_hashes()
         patch.setattr(task_queue, "MAX_ROWS", 12)
         patch.setattr(runs, "list_code_hashes", lambda facts=None: code)
         patch.setattr(staleness, "is_same_engine", lambda facts: True)
         patch.setattr(runs, "read_commit", lambda: None)
-        patch.setattr("bandits.runs.provenance.read_versions", lambda: {"bandits": "test"})
         yield
 
 

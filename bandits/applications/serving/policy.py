@@ -7,7 +7,7 @@
     policy = Policy.load("policy.npz")
 
 If every reward arrives before the next request, the agent plays bit for bit like replication 0 of a simulation with the
-same seed. A batch has at least two replications (see `bandits.simulation.playing.loop`): the second replication gets the same
+same seed. A batch has at least two replications (`MIN_LANES`): the second replication gets the same
 rewards, and its choices are discarded.
 """
 
