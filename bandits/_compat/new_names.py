@@ -107,17 +107,10 @@ NEW_NAMES = {  # by today's module, without "bandits."
     "cli.tables": {"print_judged": "print_image_scores"},
     "cli.typed_numbers": {"share": "make_fraction_parser", "whole_number": "parse_integer"},
     "cli.watch": {"Look": "Snapshot", "look": "read_snapshot"},
-    "environments": {"river": "build_river", "wins_by_rating": "compute_preference_matrix"},
     "environments.contextual._data": {"with_arrays": "resolve_classification"},
     "environments.contextual._score_table": {"with_scores": "resolve_scored"},
     "environments.dueling.duels": {"wins_by_rating": "compute_preference_matrix"},
     "environments.episodic.river_swim": {"river": "build_river"},
-    "experiments": {
-        "as_published": "declare_published_study",
-        "checked_options": "check_options",
-        "on_photographs": "declare_photograph_trial",
-        "weights_of": "get_loss_weights",
-    },
     "experiments.diffusion.editing_arms": {
         "candidates": "declare_candidates",
         "contenders": "list_methods",
