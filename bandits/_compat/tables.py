@@ -180,9 +180,9 @@ CALLS: dict[
         **_in(".commands", "resume run verify"),
     },
     "cli.tables": {"print_comparisons": {"found": "comparisons"}},
-    "cli.watch": {"look": {"place": "run"}, "watch": {"place": "run"}},
-    "environments.contextual._data": {"with_arrays": _GIVEN},
-    "environments.contextual._score_table": {"with_scores": _GIVEN},
+    "cli.watch": {"read_snapshot": {"place": "run"}, "watch": {"place": "run"}},
+    "environments.contextual._data": {"resolve_classification": _GIVEN},
+    "environments.contextual._score_table": {"resolve_scored": _GIVEN},
     "environments.multi_agent._gossip_matrix": {"resolve": _GIVEN},
     "environments.side_observations._feedback_graph": {"resolve": _GIVEN},
     "neural.methods.attention.controls": {
@@ -191,10 +191,10 @@ CALLS: dict[
     },
     "neural.methods.diffusion.models.own_images": {
         "load_photographs": {"place": "location"},
-        "pictures": {"place": "location"},
+        "open_images": {"place": "location"},
     },
     "neural.methods.language.anchored": {"anchored_loss": ".neural:anchored_loss"},
-    "neural.methods.language.subjects": {"digest_of_text": {"folder": "location"}},
+    "neural.methods.language.subjects": {"hash_text_files": {"folder": "location"}},
     "neural.methods.unlearning.colours": {"fit": {"answers": "readout"}},
     "neural.methods.unlearning.deletion": {"learn": {"answers": "readout"}},
     "neural.methods.unlearning.request": {
@@ -208,21 +208,21 @@ CALLS: dict[
     "neural.pipelines.stable_diffusion": {"load": {"folder": "model"}},
     "io.store.cache": {"expect": {"found": "digest", "weights": "expected"}},
     "analysis.plots.panels": {"Grid.__init__": {"said": "caption"}},
-    "io.plugins.trust": {"load_plugins_of": {"place": "run_path"}},
-    "analysis.report.again": {"commands": _PATH},
+    "io.plugins.trust": {"load_recorded_plugins": {"place": "run_path"}},
+    "analysis.report.again": {"list_reproduction_steps": _PATH},
     "analysis.report.page": {
         "again": _PATH,
         "build_page": (".results:build_page", 1, "dict"),
         "trouble": (".results:trouble", 1, "dict"),
     },
     "analysis.report.trials": {"build_neural_page": _PATH},
-    "analysis.results.trials.variants": {"parameter": {"arm": "variant"}, "references": _ARMS},
+    "analysis.results.trials.variants": {"flatten_parameters": {"arm": "variant"}, "find_references": _ARMS},
     "analysis.results.trials.claims": {
         "answers": {"found": "comparisons"},
-        "by_task": _ARMS,
-        "in_one_sentence": {"found": "outcomes"},
-        "method_of": {"arm": "variant"},
-        "representatives": _ARMS,
+        "group_by_task": _ARMS,
+        "summarise_outcomes": {"found": "outcomes"},
+        "get_method_name": {"arm": "variant"},
+        "choose_representatives": _ARMS,
     },
     "analysis.results.families": {"Families.__init__": {"places": "points"}},
     "analysis.results.identification": {"answer_tables": {"found": "table"}},
@@ -230,7 +230,7 @@ CALLS: dict[
         "Reader.has": (".results:has", 1, "str"),
         "Reader.tables": (".results:tables", 1, "str"),
     },
-    "analysis.results.trials.summaries": {"direction": _ARMS, "ranked": _ARMS},
+    "analysis.results.trials.summaries": {"direction": _ARMS, "rank_metrics": _ARMS},
     "scheduler.backends": {"execute": {"task": "self"}, "run_tasks": {"agenda": "queue"}},
     "simulation.playing.compiled_loop": {
         f"CompiledLoop.{name}": {"referee": "validator"} for name in ("__init__", "of")
@@ -243,7 +243,7 @@ CALLS: dict[
     "simulation.playing.loop": {"play": {"told": "at_checkpoint"}},
     "simulation.wrappers.shuffled_arms": {"Shuffled.__init__": (".playing:shuffled", 3, "ndarray")},
     "io.store.parts": {"Rows.__init__": {"sealed": "checksummed"}},
-    "io.tables.files": {"with_digest": _GIVEN},
+    "io.tables.files": {"add_digest": _GIVEN},
 }
 
 ATTRIBUTES = {  # by today's module: today's name, or the address of an adapter that gets the object and gives the value
