@@ -1,6 +1,6 @@
-"""In a checkout, the folders agents/, environments/ and experiments/ lie beside the package, and import as part of it.
+"""Import hook that makes a checkout's folders agents/, environments/ and experiments/ part of the package.
 
-A wheel has them inside the package, and needs nothing of this.
+In a checkout, the three folders lie beside the package. A wheel has them inside the package, and needs no hook.
 """
 
 from __future__ import annotations

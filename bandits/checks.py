@@ -18,7 +18,7 @@ from .numerics.arrays import FloatArray
 
 T = TypeVar("T")
 
-FLOAT32_MAX = 3.4e38  # for numbers that meet tensors: a larger one is infinite in single precision
+FLOAT32_MAX = 3.4e38  # for numbers used with tensors: a larger number is infinite in single precision
 HUGE = 1e6  # limit of weights and noise for data of size 1: the squares of larger values exceed single precision
 _INT32_MAX = 2**31 - 1
 

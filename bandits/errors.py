@@ -239,7 +239,7 @@ def _cut_middle(text: str, kept: int) -> str:
 def _shorten_lists(message: str) -> str:
     """Cut long lists and arrays, as in ``[0.1, 0.2, ... 998 more]``.
 
-    This is done to the finished text, since many messages come from plug-ins and libraries.
+    The function works on the finished text, since many messages come from plug-ins and libraries.
     """
     levels: list[list[str]] = [[""]]  # for each open bracket: the bracket, then the pieces of text inside
     for piece in re.findall(r"[][(){}]|,\s*|\s+|[^][(){},\s]+", message):
@@ -276,7 +276,7 @@ def _shorten_list(pieces: list[str], opening: str) -> str:
 
 
 def did_you_mean(name: str, known: Iterable[str]) -> str:
-    """Return " Did you mean 'ucb1'?" for the `find_nearest_name` known name, or an empty string."""
+    """Return " Did you mean 'ucb1'?" for the nearest known name, or an empty string."""
     meant = find_nearest_name(name, known)
     return "" if meant is None else f" Did you mean '{meant}'?"
 

@@ -2,8 +2,8 @@
 
 A fast path does the work of other methods without calling them: the compiled loop replaces a whole round,
 ``learn_each`` replaces ``update``, and a fused kernel replaces ``index``. A fast path is valid only for the methods
-that it was written for: no subclass may have overridden them, and they must not have been reassigned on a class or on
-the object. When in doubt, the engine calls the ordinary methods.
+that it was written for: no subclass may have overridden these methods, and none may have been reassigned on a class or
+on the object. When in doubt, the engine calls the ordinary methods.
 """
 
 from __future__ import annotations
@@ -29,7 +29,8 @@ _unpatched: dict[type, tuple[object, ...]] = {}  # the members of built-in class
 def keeps_compiled_loop(cls: C) -> C:
     """Declare that the compiled loop of a base class also holds for the methods that this class overrides.
 
-    The package's tests check the claim. In a user's file, such as an edited copy of an agent, it has no effect.
+    The package's tests check the claim. In a user's file, such as an edited copy of an agent, the decorator has no
+    effect.
     """
     if _is_package(cls.__module__):
         _keep_compiled_loop.add(cls)
@@ -119,7 +120,7 @@ def _has_original_methods(cls: type, methods: Collection[str] | None) -> bool:
 
 
 def _is_unpatched(cls: type) -> bool:
-    """Return whether a class and all its methods are built in. Every batch asks, so True is cached."""
+    """Return whether a class and all its methods are built in. Every batch checks this, so True is cached."""
     members = tuple(vars(cls).values())
     known = _unpatched.get(cls, ())
     if len(known) == len(members) and all(map(is_, known, members)):

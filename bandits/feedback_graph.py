@@ -16,15 +16,15 @@ from .numerics.capture import launch
 from .numerics.kernels import kernel, unsigned
 from .text.wording import file_size
 
-MAX_DENSE_ARMS = 10_000  # a K x K matrix then takes 800 MB, and its users make several
+MAX_DENSE_ARMS = 10_000  # a K x K matrix then takes 800 MB, and the code that uses it makes several
 
 
 @dataclass(frozen=True, eq=False)
 class FeedbackGraph:
     """A weighted feedback graph in compressed sparse rows, with a row for each arm played.
 
-    Playing arm i reveals the arms ``seen[start[i]:start[i + 1]]``. That includes i only if it has a self-loop. Do not
-    change the arrays: the environment and all agents share them.
+    Playing arm i reveals the arms ``seen[start[i]:start[i + 1]]``. Arm i is among these only if it has a self-loop. Do
+    not change the arrays: the environment and all agents share them.
 
     An agent that declares ``graph_per_replication`` may get a stack with a graph for each replication of its batch, all
     with the same self-loops. The row of arm i in replication b is ``b * stride + i``, and `matrices` is the dense form.
@@ -136,7 +136,7 @@ class FeedbackGraph:
         return slice(self.start[arm], self.start[arm + 1])
 
     def probabilities(self, edge_probability: float) -> FloatArray:
-        """Return the probability that each edge fires, (E,): 1 for self-loops, and the given one for the others."""
+        """Return the probability that each edge fires, (E,): 1 for self-loops, and ``edge_probability`` otherwise."""
         return np.where(self.played == self.seen, 1.0, edge_probability)
 
     def matrix(self) -> FloatArray:
@@ -169,8 +169,8 @@ class FeedbackGraph:
 class Revealed(NamedTuple):
     """The side observations of one round, as a list for each replication. D is at least the largest ``count``.
 
-    Replication b has observed the arms ``arms[:count[b], b]``, in increasing order; later rows mean nothing. The arm
-    played is among them if it has a self-loop.
+    Replication b has observed the arms ``arms[:count[b], b]``, in increasing order; later rows are padding. The arm
+    played is listed if it has a self-loop.
 
     Attributes:
         count: Number of arms that were observed, int64 (B,).

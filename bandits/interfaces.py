@@ -75,7 +75,7 @@ _NO_ROUNDS = ("arm", "arms", "action", "actions", "reward", "rewards", "message"
 def supports(holder: object, interface: Callable[..., P]) -> TypeGuard[P]:
     """Return whether an agent or environment, or its class, has the methods of one of the protocols below.
 
-    This is how the engine finds optional methods, so the type checker verifies each of their calls. Unlike with
+    This is how the engine finds optional methods, so the type checker verifies every call of such a method. Unlike with
     ``isinstance``, data under a method's name, such as a counter ``played``, do not count.
 
     Raises:
@@ -110,7 +110,7 @@ def _check_signature(holder: object, interface: object, name: str) -> None:
         )
 
 
-@lru_cache(maxsize=256)  # a served policy asks with every request
+@lru_cache(maxsize=256)  # a served policy runs this check for every request
 def _find_mismatch(
     declared: Callable[..., Any], function: Callable[..., Any], takes_self: bool, code: object
 ) -> tuple[str, str] | None:
@@ -331,8 +331,8 @@ class SupportsStickyArms(Protocol):
     """A multi-agent algorithm whose learners each have a sticky set of arms, which they never drop.
 
     The environment `collaborative` warns if a best arm cannot reach a learner. The environment also reads three
-    attributes, if the agent has them: ``contacts``, bool (N, N), whom each learner asks outside the gossip matrix;
-    ``sticky_share``, (N,), the probability that a random sticky set has a given arm; and ``remarks``, a list of
+    attributes, if the agent has them: ``contacts``, bool (N, N), the partners that each learner asks outside the gossip
+    matrix; ``sticky_share``, (N,), the probability that a random sticky set has a given arm; and ``remarks``, a list of
     warnings for the user.
     """
 

@@ -39,17 +39,17 @@ class Preparation:
     Attributes:
         sources: The origin of each of the n features.
         mean, sd, low, high: Mean, standard deviation, minimum and maximum of the features in the table, each (n,). A
-            feature that is not scaled has 0 and 1 as the first two; the entries of a text's embedding share one ``sd``.
+            feature that is not scaled has ``mean`` 0 and ``sd`` 1; the entries of a text's embedding share one ``sd``.
         intercept: Whether the constant follows.
         lengths: By column, the length of its lists or text embeddings, or its number of hash buckets.
-        encoder: Name of the model that embeds texts; None if there are none.
+        encoder: Name of the model that embeds texts; None if the table has no texts.
         probe: The encoder's embedding of some fixed texts, to detect a different model with the same name.
         fills: The value that is imputed for a missing number, by column: the mean of the table's numbers.
         hashed: For sparse contexts, the columns that are hashed, each as a "category" or a "text". ``sources`` then has
             only the numbers.
         omits_zeros: Whether a column that the table lacks is 0 in every row, as in LIBSVM's files.
         separators: For each multi-label column, such as "comedy|drama", the mark between the labels of a cell.
-        ones: The indicators that are 1 in every row, and so are no features.
+        ones: The indicators that are 1 in every row, and so are left out of the features.
     """
 
     sources: tuple[Source, ...]

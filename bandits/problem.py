@@ -36,10 +36,10 @@ class Context:
         feature_norm: Largest norm L of a feature vector; None if unknown.
         feature_range: Interval that contains every feature; None if unknown.
         parameter_norm: Largest norm S of the parameter of a linear model; None if unknown, or if means are not linear.
-        sparse: Whether a context lists only its non-zeros: it is an array (m, B) with the fields ``arm``, ``index`` and
-            ``value``, in which a replication's entries end at the first value of 0. ``arm`` is -1 for a feature of the
-            round. With ``per_arm``, arms have entries too, and one without any is absent. d is at most 2**32, and that
-            large if features have names, which are hashed.
+        sparse: Whether a context lists only its non-zeros. Such a context is an array (m, B) with the fields ``arm``,
+            ``index`` and ``value``, in which a replication's entries end at the first value of 0. ``arm`` is -1 for a
+            feature of the round. With ``per_arm``, arms have entries too, and an arm without entries is absent. d is at
+            most 2**32, and equals 2**32 if features have names, which are hashed.
         max_nonzeros: The length m of an environment's sparse contexts. The requests of a `Policy` have any length.
         shape: The shape of the array whose entries are the d features, in C order and in the user's units, such as
             (C, H, W) for images. Torch agents get contexts in this shape. None for a plain vector of features.
@@ -114,14 +114,14 @@ class Arms:
         box: Lower and upper bound of each coordinate, (d, 2), if an action is a point. There is then one arm, and the
             agent chooses the point: see ``chooses_points`` of `Abilities`. None if an action is an arm.
         absent: Sleeping arms: ``absent(t)`` marks the arms that are unavailable in round t, as bool (K, B), or (K, 1)
-            if replications do not differ. Only agents with ``leaves_out_arms = True`` can play this. None if all arms
-            are always available.
+            if replications do not differ. Only agents with ``leaves_out_arms = True`` can play such a problem. None if
+            all arms are always available.
         n_options: Number of options N of a dueling bandit, where an arm is a pair: arm ``i N + j`` compares option i
             with option j, and the feedback, a "preference", is 1 if i is preferred, else 0. None if an arm is one
             option.
         n_places: Slate size M, if an action is a slate of different arms, the best first: int64 (M, B), with -1 for an
-            empty position. `Feedback.observations` (M, B) then has the outcome at each position, and NaN where it was
-            not observed; ``reward_range`` is that of one arm. None if an action is one arm.
+            empty position. `Feedback.observations` (M, B) then has the outcome at each position, and NaN at unobserved
+            positions; ``reward_range`` applies to a single arm. None if an action is one arm.
         lists: The feasible slates (super-arms), (S, M), padded with -1; None if any M different arms are feasible.
         looks: Examination probability of each position, (M,), non-increasing; None if it is not known.
         prices: Price of each arm, (K,), in an assortment problem, where at most one arm of a slate is bought; else
@@ -169,19 +169,21 @@ class Rewards:
 
     Attributes:
         feedback: Meaning of `Feedback.reward`. "reward" is the reward of the arm played. Environments may use other
-            words, such as "preference"; then only agents that learn from this play them: see `Abilities`.
+            words, such as "preference"; then an agent that learns must list that word in ``learns_from`` of
+            `Abilities`.
         noise_sd: Standard deviation of each arm's Gaussian reward noise, given the context, shape (K,); None if rewards
             are not Gaussian or the noise is unknown.
         reward_range: Interval that contains every reward; None if rewards are unbounded.
         family: The exponential family of all arms' rewards, if it is "exponential", "gamma", "poisson" or "pareto";
-            else None. Gaussian rewards have ``noise_sd`` instead, and Bernoulli ones ``reward_range``.
-        family_parameter: What the arms of that family share: the shape of gamma rewards, the minimum of Pareto ones.
+            else None. Gaussian rewards have ``noise_sd`` instead, and Bernoulli rewards have ``reward_range``.
+        family_parameter: The parameter that all arms share: the shape of gamma rewards, or the minimum of Pareto
+            rewards.
         observation_sd: Noise matrix of side observations (the weighted feedback graph), shape (K, K). Playing the arm
             of the row reveals the arm of the column with Gaussian noise of this standard deviation; infinity means that
-            it is not observed. Bernoulli observations have 1/2, with which they are sub-Gaussian. None if only rewards
-            are observed. It may be given as a sparse `FeedbackGraph`; the matrix is then made when it is first read.
-            `feedback_graph` is the sparse form of either. Reading the matrix raises `UnsupportedProblem` where it would
-            mislead: with an ``edge_probability`` below 1, or with ``graph_at``.
+            the column's arm is not observed. Bernoulli observations have their sub-Gaussian constant, 1/2. None if only
+            rewards are observed. The field also accepts a sparse `FeedbackGraph`; the matrix is then built on first
+            access. `feedback_graph` is the sparse form of either. Reading the matrix raises `UnsupportedProblem` where
+            it would mislead: with an ``edge_probability`` below 1, or with ``graph_at``.
         edge_probability: Probability that an edge between different arms fires, independently of all others. Self-loops
             always fire. An agent finds out which edges fired after it has played, from `Feedback.revealed`.
         graph_at: A time-varying graph: ``graph_at(t)`` is the `FeedbackGraph` of round t in all replications, which the
@@ -189,8 +191,8 @@ class Rewards:
             same self-loops. None if the graph is fixed.
         noise_is_nominal: Whether the true noise may differ from ``noise_sd`` and ``observation_sd`` by a factor.
         budgets: For bandits with knapsacks, the budget of each resource until the horizon, (D,). A round consumes at
-            most 1 of each, as `Feedback.costs` reports, and the last arm skips the round. None if playing costs
-            nothing.
+            most 1 of each resource, as `Feedback.costs` reports, and the last arm skips the round. None if playing
+            costs nothing.
         n_items: Number of items, such as test questions, on which every arm has a score; None if rewards are not from
             such a set. See ``shares_items`` of `Abilities`.
     """
@@ -271,7 +273,7 @@ class Population:
             ``absent`` and side observations have such an axis, too, where they differ between learners.
         arriving_learner: ``arriving_learner(t)`` is the one learner that plays in round t, int64 (B,). Contexts are
             this learner's. The actions of the others are ignored, and their rewards are 0. None if all learners play.
-        inbox: Lists the rewards that reach the learners in a round. The engine sets it.
+        inbox: Lists the rewards that reach the learners in a round. The engine sets this field.
     """
 
     n_learners: int | None = None
@@ -284,7 +286,7 @@ class Population:
     inbox: Inbox | None = None
 
     def mask_idle(self, t: int, action: IntArray) -> IntArray:
-        """Return the action of round t with -1 for the learners that do not play in it."""
+        """Return the action of round t with -1 for the learners that do not play in that round."""
         if self.arriving_learner is None:
             return action
         return np.where(np.arange(len(action))[:, None] == self.arriving_learner(t), action, -1)
@@ -292,7 +294,7 @@ class Population:
 
 @dataclass(frozen=True, kw_only=True)
 class Truth:
-    """Oracle information, only for agents with ``is_oracle = True``; None if the environment does not know it.
+    """Oracle information, only for agents with ``is_oracle = True``; a field is None where unknown.
 
     Attributes:
         best_action: Returns the best action of a round.
@@ -309,8 +311,9 @@ class Truth:
 class Problem(Truth, Population, Rewards, Arms):
     """The description of a bandit problem that an agent gets before the first round. It does not include the means.
 
-    An environment sets it as its attribute ``problem``. All fields are keyword-only, and only ``n_arms`` is required.
-    Besides those below, it inherits these fields from the classes of `bandits.problem` that describe them:
+    An environment stores the description in its attribute ``problem``. All fields are keyword-only, and only ``n_arms``
+    is required. Besides the attributes below, a problem inherits these fields, which the base classes in
+    `bandits.problem` describe:
 
     - `Arms`: ``arm_names``, ``arm_values``, ``arm_groups``, ``box``, ``absent``, ``n_options``, ``n_places``,
       ``lists``, ``looks``, ``prices``.
@@ -326,14 +329,14 @@ class Problem(Truth, Population, Rewards, Arms):
         noise_sd: Standard deviation of each arm's Gaussian noise, shape (K,); None if it is unknown or not Gaussian.
         context: Shape and bounds of the contexts; None if there are none.
         episode: Episode length of a Markov decision process, in which an action changes the next state. The context is
-            then the state, one of d, as a one-hot vector. If it has a ``shape``, it is a vector of observations
+            then the state, one of d, as a one-hot vector. A context with a ``shape`` is a vector of observations
             instead, whose last entry is 1 once the episode has ended, and else 0. The state is reset in the first round
             of each episode. None if a round does not depend on earlier actions.
         horizon: Number of rounds T. Only for agents with ``uses_horizon = True``, else None.
         preparation: Returns how the contexts were made from the columns of a table; None if there is no table.
         info: Further information for agents, by name; built-in agents ignore it. A value, such as a tree, holds for the
             whole run. A function of the round t, such as a variance, returns an array whose last axis is the
-            replication; agents may call it in ``act`` and ``update`` of that round. None if there is none.
+            replication; agents may call the function in ``act`` and ``update`` of that round. None if there is none.
 
     Example:
         >>> from bandits import Problem
@@ -427,8 +430,9 @@ class Feedback:
 
     Attributes:
         reward: Reward of the action in each replication, shape (B,), or (N, B) for N learners.
-        regret: Pseudo-regret of the action: best mean minus its mean; same shape as ``reward``. NaN if it is unknown,
-            which the environment declares with ``regret_unknown = True``. Only for the log: agents must not read it.
+        regret: Pseudo-regret of the action: the best mean minus the action's mean; same shape as ``reward``. NaN if it
+            is unknown, which the environment declares with ``regret_unknown = True``. Only for the log: agents must not
+            read the regret.
         observations: Side observations of each arm, shape (K, B), with 0 where unobserved. For a slate, the outcome at
             each position, shape (M, B), with NaN where unobserved. None without either.
         costs: Consumption of each resource of `Problem.budgets` in this round, shape (D, B); None without budgets.
@@ -470,7 +474,7 @@ class Feedback:
 
 
 class SparseFeedback(Feedback):
-    """`Feedback` whose side observations are lists of the arms seen. ``observations`` is made from them on demand.
+    """`Feedback` whose side observations are lists of the arms seen. ``observations`` is built on demand.
 
     Args:
         reward, regret, observations, costs: As for `Feedback`.

@@ -9,5 +9,5 @@ _SAME_NUMBERS = {"0.3.0": "0.2.0", "0.4.0": "0.2.0", "0.5.0": "0.2.0", "0.6.0": 
 
 
 def _find_equivalent_release(version: str | None) -> str | None:
-    """Return the earliest release with the same results. Runs can be merged or pooled if they agree in this."""
+    """Return the earliest release with the same results. Runs can be merged or pooled if this release is equal."""
     return _SAME_NUMBERS.get(version or "", version)

@@ -1,8 +1,8 @@
 """Malicious (Byzantine) learners: the false rewards that they learn from, and the false messages that they send.
 
-A malicious learner runs the same algorithm as the others, but on false rewards. So whatever it sends is false, in any
-format. Where the network knows what a message means, it goes further: it recommends only bad arms, and claims a hundred
-times its pulls of the arms that it lies about. It knows the means of its own bandit.
+A malicious learner runs the same algorithm as the others, but on false rewards. So all its messages are false, in any
+format. Where the network knows what a message means, the attack goes further: the learner recommends only bad arms, and
+claims a hundred times its pulls of the arms that it lies about. A malicious learner knows the means of its own bandit.
 
     attack          false rewards                         recommends at random
     hide_best       the best arms pay the least           any arm but the best
@@ -28,7 +28,7 @@ from ..numerics.streams import Stream
 Attack = Literal["hide_best", "invert", "praise_worst", "forge"]
 
 _PRAISED = 5  # arms
-_EXAGGERATION = 100.0  # pulls that are claimed for each true one
+_EXAGGERATION = 100.0  # pulls that are claimed for each true pull
 
 
 class Adversary:
@@ -82,7 +82,7 @@ class Adversary:
             reward[self.learners] = np.where(targeted, self._false_reward, true_reward)
 
     def false_offers(self, t: int, offers: IntArray) -> IntArray:
-        """Return the arms (N, B) that learners recommend, with a bad one for each malicious learner that replies."""
+        """Return the arms (N, B) that learners recommend, with a bad arm for each malicious learner that replies."""
         # Normals, because partners and losses are drawn from the uniforms of this stream.
         n_liars, n_arms, _ = self._recommended.shape
         draws = self._stream.normals(t, n_liars * n_arms).reshape(n_liars, n_arms, -1)
@@ -92,7 +92,7 @@ class Adversary:
         return offers
 
     def false_statistics(self, pulls: FloatArray, sums: FloatArray) -> tuple[FloatArray, FloatArray]:
-        """Return the pulls and sums of rewards, both (N, K, B), with those of the malicious learners exaggerated."""
+        """Return the pulls and sums of rewards, both (N, K, B), exaggerated for the malicious learners."""
         claimed = _EXAGGERATION * (pulls[self.learners] + 1.0)
         pulls = pulls.copy()
         sums = sums.copy()

@@ -9,7 +9,7 @@ from ..numerics.arrays import IntArray
 
 
 class Design:
-    """The assignment of learners to bandits, for setting up arms and peer groups. Learners do not know it.
+    """The assignment of learners to bandits, for setting up arms and peer groups. Hidden from the learners.
 
     Args:
         bandit: The bandit that each learner learns, shape (N,).

@@ -47,7 +47,7 @@ class Edges(NamedTuple):
         return np.where(codes[position] == wanted, np.append(self.weight, 0.0)[position], 0.0)
 
     def row_sums(self) -> FloatArray:
-        """Return the sum of each row, (N,). It is added up in order, so it has the same bits on any machine."""
+        """Return the sum of each row, (N,). Entries are added in order, for the same bits on any machine."""
         return np.bincount(self.asker, self.weight, self.n_learners).astype(np.float64)
 
     def to_dense(self) -> FloatArray:

@@ -39,5 +39,5 @@ class Inbox(Protocol):
     def collect(self, t: int, action: IntArray, reward: FloatArray, context: FloatArray | None = None) -> Plays:
         """Hand in the arms and rewards of round t, both (N, B), and return the plays whose rewards are due.
 
-        Call it once in every round. With the round's dense ``context``, the plays have their features.
+        Call this method once in every round. With the round's dense ``context``, the plays have their features.
         """

@@ -1,7 +1,7 @@
 """The links between learners: which messages get through in a round, and what they cost.
 
-A message is sent, and counted, if its link is up and its receiver has budget left. It arrives unless it is lost at
-random, or its link is down in the round of arrival.
+A message is sent, and counted, if its link is up and its receiver has budget left. The message arrives unless it is
+lost at random, or the link is down in the round of arrival.
 
 Slots of the network stream's uniforms in a round, for N learners: 2 N for questions to partners, 2 N for questions to
 a random peer, N^2 for the loss of arrays on each link, and then 2 N for each peer that all learners ask.
@@ -51,7 +51,7 @@ class Questions(NamedTuple):
 
     Attributes:
         first_slot: Slots ``first_slot + i`` and ``first_slot + N + i`` of the uniforms belong to learner i.
-        partners: Whom each learner may ask, with the `accumulate_weights` of the odds as weights.
+        partners: The partners that each learner may ask. The weights are cumulative odds, from `accumulate_weights`.
         asking: Whether each learner asks, (N, B).
         offers: The arm that each learner replies with, (N, B); -1 for no reply.
         members: Each learner's group, (N, r), to which replies are handed over; r may be 0.
@@ -144,7 +144,7 @@ def exchange(key: Key, t: int, questions: Questions, faults: Faults, messages: I
         t: Round.
         questions: Who asks whom, and the replies.
         faults: The faults of this round.
-        messages: Count of messages to each learner, (N, B); it is updated.
+        messages: Count of messages to each learner, (N, B); updated in place.
 
     Returns:
         Sender, receiver and arm as in `Messages`, and the partner that replied, even if the reply was lost: (4, N, B).
@@ -203,8 +203,8 @@ def transmit(
         sizes: Bits of each message, (E, B); -1 where there is none.
         both_ways: Whether both ends of a link send a message. Then both messages arrive, or neither does.
         faults: The faults of this round.
-        messages: Count of messages to each learner, (N, B); it is updated.
-        bits: Total size of these messages, (N, B); it is updated.
+        messages: Count of messages to each learner, (N, B); updated in place.
+        bits: Total size of these messages, (N, B); updated in place.
     """
     n_learners, size = messages.shape
     arrives = np.zeros((pairs.shape[0], size), dtype=np.bool_)

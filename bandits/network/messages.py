@@ -1,4 +1,4 @@
-"""The two kinds of message as their receivers get them: arms and arrays."""
+"""The two kinds of received message: arms and arrays."""
 
 from __future__ import annotations
 

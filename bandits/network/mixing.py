@@ -4,7 +4,7 @@ One step is ``x[i] += sum over j of W[i, j] (x[j] - x[i])``. Whatever one learne
 the sum over learners stays the same under every fault:
 
 - A link that is cut, beyond a budget, or loses its message fails in both directions, and is left out of this step.
-- With a delay, the differences are those of the round in which they were sent, and the next step begins when they have
+- With a delay, the differences come from the round of sending, and the next step begins when the messages have
   arrived. (Overlapping steps would move the same difference many times, and diverge.)
 - In a time-varying network, each step has the Metropolis weights of the links that work in it. A lone pair averages.
 """
@@ -91,7 +91,7 @@ def compute_varying_flows(pairs: IntArray, arrives: BoolArray, values: FloatArra
 
 
 class Mixer:
-    """Average consensus on one array of every learner. `Network.mixer` makes one.
+    """Average consensus on one array of every learner. Create a mixer with `Network.mixer`.
 
     Attributes:
         size: Number of learners in each learner's connected component, shape (N,). Values tend to their mean over
@@ -119,7 +119,7 @@ class Mixer:
     def mix(self, t: int, values: FloatArray) -> FloatArray:
         """Return ``W values`` for float64 of shape (N, ..., B), as a new array; each link carries two messages.
 
-        With a delay, call this method once in each round of a step. It returns the values unchanged until the step
+        With a delay, call this method once in each round of a step. The values are returned unchanged until the step
         ends; what a learner adds meanwhile is kept, and mixed in the next step.
         """
         if values.dtype != np.float64:
@@ -157,7 +157,7 @@ class Mixer:
 
     @cached_property
     def weights(self) -> FloatArray:
-        """The mixing matrix W, symmetric and doubly stochastic, shape (N, N). Mixing does not need it in this form."""
+        """The mixing matrix W, symmetric and doubly stochastic, shape (N, N). `mix` does not need this dense form."""
         if self._links.schedule is not None:
             raise UnsupportedProblem(
                 "needs a fixed mixing matrix, but the network changes with the round: use consensus_thompson"
@@ -175,7 +175,7 @@ class Mixer:
     def excess_variance(self) -> FloatArray:
         """Explore-exploit centrality of each learner, (N,): 0 on the complete graph, large far from the others.
 
-        It is ``size * sum over steps s >= 1 of (|row i of W^s|^2 - 1 / size)``.
+        The centrality is ``size * sum over steps s >= 1 of (|row i of W^s|^2 - 1 / size)``.
         """
         eigenvalues, vectors = self._spectrum
         total: FloatArray = self.size * (vectors**2 * (eigenvalues**2 / (1.0 - eigenvalues**2))).sum(axis=1)

@@ -29,22 +29,23 @@ class Network:
     Args:
         stream: Network stream of the batch.
         gossip: Probability that the learner of the row asks the learner of the column, shape (N, N), or its
-            `Edges`. Where it is positive, the second is a neighbour of the first. A row of zeros hears no learner.
-            The number N stands for the complete graph, whose N^2 edges are listed only if an agent uses them.
+            `Edges`. A positive entry makes the column's learner a neighbour of the row's. A learner with a row of zeros
+            has no neighbours. The number N stands for the complete graph, whose N^2 edges are listed only if an agent
+            uses them.
         n_arms: Number of arms K. An arm has ``ceil(log2 K)`` bits.
-        delay: Rounds until a message arrives. A reply is from the round of the question. It is lost if an outage or a
-            split has cut its link by then.
+        delay: Rounds until a message arrives. A reply is from the round of the question. The reply is lost if an outage
+            or a split has cut its link by then.
         loss: Probability that a message is lost.
         budget: Largest number of messages to each learner; None for no limit.
         away: Periods (learner, first round, last round) in which a learner neither sends nor receives.
         splits: Periods (first round, last round, n) in which nothing passes between learners below n and the others.
         adversary: The malicious learners, if there are any.
         cuts_in_transit: False lets a message arrive although its link is down by then.
-        relayed: Whether a server relays all messages between learners, each of which then counts twice.
+        relayed: Whether a server relays all messages between learners. Each message then counts twice.
         active_links: The links of each round: see `LinkSchedule`.
 
     Attributes:
-        messages: Number of messages to each learner so far, including lost ones, shape (N, B).
+        messages: Number of messages to each learner so far, including lost messages, shape (N, B).
         bits: Size of these messages in bits, and of the learner's requests for arrays, shape (N, B).
         delay: As given.
         faults: Names of the faults in force, among "loss", "budget", "away", "splits" and "active_links".
@@ -184,9 +185,11 @@ class Network:
         Args:
             t: Round.
             values: The reply of each learner, shape (N, ..., B); each number costs the bits of its type. Or, for
-                replies that depend on the request or vary in length, a function. It gets the partner of each learner,
-                (N, B), with -1 for none. It returns the reply to each learner, (N, ..., B), and its bits, (N, B).
-            request_bits: Size of each learner's request, shape (N, B) or one for all. It is counted with the reply.
+                replies that depend on the request or vary in length, a function. The function gets the partner of each
+                learner, (N, B), with -1 for none, and returns the reply to each learner, (N, ..., B), and the size of
+                each reply in bits, (N, B).
+            request_bits: Size of each learner's request, shape (N, B) or one for all. A request is counted with the
+                reply.
         """
         any_arm = np.zeros_like(self.messages)
         questions = Questions(0, self._partners, self._everyone, any_arm, self._nobody)
@@ -246,7 +249,7 @@ class Network:
         return Mixer(self._links, compute_metropolis_weights(links, self.gossip.look_up(learner, learner) > 0))
 
     def connect_server(self) -> Server:
-        """Return the links between the learners and a server. A complete network can host one, too.
+        """Return the links between the learners and a server. A complete network can host a server, too.
 
         Raises:
             UnsupportedProblem: No node is linked with every learner in every round.
@@ -275,7 +278,7 @@ class Network:
         return arrives
 
     def reported(self, pulls: FloatArray, sums: FloatArray) -> tuple[FloatArray, FloatArray]:
-        """Return pulls and sums of rewards, both (N, K, B), as learners report them: malicious ones exaggerate."""
+        """Return pulls and sums of rewards, both (N, K, B), as reported: malicious learners exaggerate."""
         if self._adversary is None:
             return pulls, sums
         return self._adversary.false_statistics(pulls, sums)
@@ -288,7 +291,7 @@ class Network:
     def _ask(self, t: int, questions: Questions, topic: str = "") -> None:
         """Check the questions, and send the replies on their way."""
         offers = questions.offers
-        shape = self.messages.shape  # compiled code does not check it
+        shape = self.messages.shape  # compiled code does not check shapes
         if offers.shape != shape or offers.dtype != np.int64:
             raise ValueError(f"offers must be int64 of shape {shape}, got {offers.dtype} of shape {offers.shape}")
 

@@ -16,8 +16,8 @@ from .mixing import Mixer
 class Server:
     """Counts uploads and downloads, and says which arrive. The caller keeps their contents meanwhile.
 
-    A message counts for the learner at its one end, also against that learner's budget. During a split, the server
-    stays with the learners of the lowest numbers. `Network.connect_server` makes a server.
+    A message counts for the learner that sends or receives it, also against that learner's budget. During a split, the
+    server stays with the learners of the lowest numbers. `Network.connect_server` makes a server.
 
     Attributes:
         delay: Rounds that an upload or a download takes.

@@ -1,8 +1,8 @@
 """Calls of kernels by the address of their machine code.
 
-A kernel that calls another by name gets a copy of its code, which LLVM optimises again. For the thirty kernels of a
-contextual round that takes twelve seconds, for each pair of agent and environment. A call by address copies nothing.
-`address_code` has the machine code of `run_at`, `holds_at`, `number_at` and `real_at`.
+A kernel that calls another by name gets a copy of the callee's code, which LLVM optimises again. For the thirty kernels
+of a contextual round that takes twelve seconds, for each pair of agent and environment. A call by address copies
+nothing. `address_code` has the machine code of `run_at`, `holds_at`, `number_at` and `real_at`.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Cache-line-aligned arrays, for the state that kernels stream through in every round.
 
-NumPy aligns to 16 bytes. A vector register holds 64, so in an array that begins elsewhere every load and store touches
+NumPy aligns to 16 bytes. A vector register holds 64, so without 64-byte alignment every load and store touches
 two cache lines: that costs UCB1 a tenth of its time. Rows stay aligned where the batch is a multiple of 8.
 """
 
@@ -24,7 +24,7 @@ _LARGE = 2**26  # bytes; from here on, it takes less time to ask whether an arra
 
 
 def empty(shape: int | tuple[int, ...], dtype: DTypeLike = np.float64) -> NDArray[Any]:
-    """Like `np.empty`, but it raises `MemoryError` for an array that could not be filled."""
+    """Like `np.empty`, but raise `MemoryError` if the array would not fit into the remaining memory."""
     dtype = np.dtype(dtype)
     size = math.prod(shape if isinstance(shape, tuple) else (shape,)) * dtype.itemsize
     if size < _SMALL:

@@ -78,7 +78,7 @@ def binomials(uniforms: FloatArray, n: IntArray | int, p: FloatArray | float) ->
 
 @kernel
 def _fill_chance_best(a: FloatArray, b: FloatArray, out: FloatArray, work: FloatArray) -> None:
-    """Integrate over the log odds y of the best arm, from the highest that are plausible downwards.
+    """Integrate over the log odds y of the best arm, downwards from the highest plausible value.
 
     The density of y for Beta(a, b) is ``x^a (1 - x)^b / B(a, b)`` with ``x = 1 / (1 + exp(-y))``. work is (4, K).
     """

@@ -6,16 +6,16 @@ Python code between the kernels takes longer than the kernels themselves. So met
     def score(self, t, x, out):
         launch(inner_products, x, self.models.theta, out)
 
-This is an ordinary call, except inside a `Capture`, which only records it, as the capture of a CUDA graph does. So the
-Python loop and the compiled loop run the same kernels in the same order, and the algorithm is written once.
+This is an ordinary call, except inside a `Capture`, which only records the call, as the capture of a CUDA graph does.
+So the Python loop and the compiled loop run the same kernels in the same order, and the algorithm is written once.
 
-A method that is captured runs once, with `ROUND` in place of t. Therefore:
+A method that is captured runs once, with `ROUND` in place of t. Therefore such a method:
 
-- It writes arrays only through `launch`, unless it writes the same numbers in every round. An array that it creates
-  is kept for all rounds.
-- It branches on the contents of arrays only through `launch_if` and `interpret_if`.
-- It replaces an array, or changes a number that it passes to a kernel, only through `recapture_if`.
-- It only passes on t and the results of `evaluate`. These are placeholders, so arithmetic on them raises.
+- Writes arrays only through `launch`, unless it writes the same numbers in every round. An array that the method
+  creates is kept for all rounds.
+- Branches on the contents of arrays only through `launch_if` and `interpret_if`.
+- Replaces an array, or changes a number that it passes to a kernel, only through `recapture_if`.
+- Only passes on t and the results of `evaluate`. These are placeholders, so arithmetic on them raises.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from .numba_internals import optional
 
 ROUND: Any = object()  # stands for t in a capture
 
-Condition = partial[bool] | partial[int]  # a kernel with all its arguments; it holds unless it returns False or 0
+Condition = partial[bool] | partial[int]  # a kernel with all its arguments; true unless the kernel returns False or 0
 
 
 @dataclass(frozen=True, eq=False)
@@ -117,7 +117,7 @@ def interpret_if(condition: Condition, function: Callable[[], object]) -> None:
 def recapture_if(condition: Condition, function: Callable[[], object]) -> None:
     """Like `interpret_if` for a function that replaces arguments of launches, such as a table that is full.
 
-    It must be the last launch of a round. The next round is captured anew, which takes a few milliseconds.
+    This call must be the last launch of a round. The next round is captured anew, which takes a few milliseconds.
     """
     launches = _recording.get()
     if launches is not None:

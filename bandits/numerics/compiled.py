@@ -1,6 +1,6 @@
 """Lazy compilation: functions that numba compiles when they are first called.
 
-Importing numba takes longer than all the rest of the package. Commands that play nothing do not wait for it.
+Importing numba takes longer than all the rest of the package. Commands that play nothing do not wait for that import.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ class Compiled(partial[Any]):
         return self
 
     def forget(self) -> None:
-        """Drop the machine code: the next call compiles again, or finds it on disk."""
+        """Drop the machine code: the next call compiles again, or loads the code from disk."""
         vars(self).pop("machine_code", None)
         vars(self).pop("_for_kernels", None)
         self._hold(partial(_first_call, self))
@@ -52,7 +52,7 @@ class Compiled(partial[Any]):
 
     @cached_property
     def machine_code(self) -> Any:
-        """The dispatcher of ``numba.njit``: it compiles for each new combination of types, or finds that on disk."""
+        """The dispatcher of ``numba.njit``, which compiles or loads the code for each new combination of types."""
         # With forceinline, the code would be generated a second time, inside the wrapper.
         compiled = self._dispatcher(forceinline=False)
         self._hold(compiled)
@@ -105,7 +105,7 @@ _composed_kernels: WeakSet[Compiled] = WeakSet()  # the package's loops around o
 
 
 def forget_outdated_code() -> None:
-    """Drop the machine code of users' kernels and formulas if a global or a function that one uses has changed.
+    """Drop the machine code of users' kernels and formulas if a global or a function that they use has changed.
 
     numba freezes the values of globals. So in a notebook, a formula would keep the values from its first call.
     """

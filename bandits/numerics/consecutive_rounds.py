@@ -30,11 +30,12 @@ def _fill_uniforms(out: FloatArray, key: Key, t: int) -> None:
 class ConsecutiveRounds(Stream):
     """A stream whose lane b, in round t, has the first replication's numbers of round t + b.
 
-    It has the series, such as ``uniform`` and ``categorical``, and the tables ``uniforms`` and ``normals``.
+    The stream supports the series, such as ``uniform`` and ``categorical``, and the tables ``uniforms`` and
+    ``normals``.
     """
 
     def _series(self, kind: int, t: int, fill: Callable[..., Any]) -> FloatArray:
-        rows = np.empty((self.size + 2 + self.size % 2, 1))  # they are drawn in pairs, from an even round on
+        rows = np.empty((self.size + 2 + self.size % 2, 1))  # rounds are drawn in pairs, from an even round on
         fill(rows, self.key, t - t % 2, kind)
         return rows[t % 2 : t % 2 + self.size, 0]
 

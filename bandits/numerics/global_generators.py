@@ -57,14 +57,14 @@ class GlobalGenerators:
     Attributes:
         numpy: NumPy's bit generator.
         python: The state of Python's generator.
-        torch: The state of torch's generator; None if torch was not imported when they were seeded.
+        torch: The state of torch's generator; None if torch was not imported at the time of seeding.
     """
 
     def __init__(self, seed: int) -> None:
         self.seed(seed)
 
     def seed(self, seed: int) -> None:
-        """Start all generators anew. Call it outside a block."""
+        """Start all generators anew. Call this method outside the ``with`` block."""
         self.numpy = np.random.MT19937(seed)  # the kind that np.random.seed and get_state expect
         # Seed with a text, so that the draws differ from a random.Random(seed) that the same code may use.
         self.python = make_state(f"global {seed}")

@@ -5,8 +5,8 @@ file, old machine code would run for new source. A folder named by a digest of t
 files, but not for plug-ins, notebooks and formulas, and every edit would compile everything again.
 
 Here the key covers the bytecode of every function that a kernel reaches, at any depth and in any file, and the values
-of the globals that they use. What is read back is checked against its hash. A cache that is full, damaged or not
-writable costs time and nothing else, and so does a numba whose private names have changed.
+of the globals that these functions use. Each file that is read back is checked against its hash. A cache that is full,
+damaged or not writable costs time and nothing else, and so does a numba whose private names have changed.
 
 Code that calls a user's own ``numba.njit`` function is not cached. Such a helper may have been compiled earlier, with
 other values of its globals, or come from numba's cache, so its source does not say what its machine code does.
@@ -38,7 +38,7 @@ from .compile_notice import notice
 from .numba_internals import optional
 from .symbols import are_unique, randomise_counter
 
-# numba reads settings from the current folder, which may be anybody's, and one of them says where compiled code lies
+# numba reads settings from the current folder, which may be untrusted, and one setting is the path of cached code
 with optional("ignoring the settings in the current folder"):
     numba.core.config._config_fname = ""
     numba.core.config.reload_config()

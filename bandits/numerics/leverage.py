@@ -1,8 +1,8 @@
 """Leverage score sampling for active linear regression, with pivotal sampling to spread the labels.
 
 Each item gets an inclusion probability proportional to its *leverage*: how far the model would follow its label alone.
-With independent draws, some regions get too many items and others none. Pivotal sampling spreads them: items compete in
-pairs along a tree that halves the pool recursively, and the winner gets the probabilities of both, up to 1.
+With independent draws, some regions get too many items and others none. Pivotal sampling spreads the sample: items
+compete in pairs along a tree that halves the pool recursively, and the winner gets the probabilities of both, up to 1.
 
 References:
     Shimizu, Cheng, Musco and Weare, "Improved Active Learning via Dependent Leverage Score Sampling", ICLR 2024, and

@@ -6,7 +6,7 @@ import numpy as np
 
 from .arrays import FloatArray, IntArray
 
-_ROWS = 256  # whose distances to all others are computed at once
+_ROWS = 256  # points whose distances to all others are computed at once
 
 
 def nearest(points: FloatArray, count: int) -> IntArray:

@@ -10,7 +10,7 @@ slot are independent, and ``attempt`` counts the retries of rejection samplers.
 
 A *series* has one number per round: rounds 2j and 2j + 1 share a block. A *table* has n numbers per round: slots 2j and
 2j + 1 share a block. Functions here are scalar and inlined into kernels; `bandits.numerics.streams` fills arrays with
-them.
+their results.
 
 References:
     [1] Salmon, Moraes, Dror and Shaw, "Parallel random numbers: as easy as 1, 2, 3", SC 2011.

@@ -1,7 +1,7 @@
-"""Memory and CPU quotas of this process: those of its cgroups, version 1 or 2, and of its SLURM job.
+"""Memory and CPU quotas of this process, from its cgroups (version 1 or 2) and its SLURM job.
 
-A limit may be set on any ancestor of the process's cgroup: SLURM sets it on the job, and runs the process in a task of
-a step of that job. Clusters without cgroups only state the allocation in environment variables.
+A limit may be set on any ancestor of the process's cgroup: SLURM sets limits on the job, and runs the process in a task
+of a step of that job. Clusters without cgroups only state the allocation in environment variables.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ def _list_cgroup_folders(controller: str) -> Iterator[Path]:
     """Yield the folders that may hold a controller's limits. A container may see only its own cgroup, as the root."""
     entries = [line.split(":", 2) for line in _read(_MEMBERSHIP).splitlines()]
     paths = {name: entry[2] for entry in entries if len(entry) == 3 for name in entry[1].split(",")}
-    for hierarchy in ("", controller):  # version 2 has one for all controllers, without a name
+    for hierarchy in ("", controller):  # version 2 has one unnamed hierarchy for all controllers
         cgroup = PurePosixPath(paths.get(hierarchy, "").lstrip("/"))
         yield from (_CGROUPS / hierarchy / group for group in (cgroup, *cgroup.parents))
 

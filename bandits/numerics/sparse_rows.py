@@ -1,8 +1,8 @@
 """Sparse rows: the non-zero features of many rounds, and the sparse context of one round.
 
 Both are arrays of `ENTRY`. A sparse context has the shape (m, B): each replication has its entries first, and ends
-with the first value of 0. Like a dense context it is one array whose last axis is the replication, so whatever stores,
-delays or slices contexts takes either kind.
+with the first value of 0. Like a dense context, a sparse context is one array whose last axis is the replication, so
+whatever stores, delays or slices contexts takes either kind.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from numpy.typing import ArrayLike, NDArray
 from .arrays import FloatArray, IntArray
 from .kernels import kernel
 
-# The value of feature ``index`` of an ``arm``, or of the round if that is `SHARED`.
+# The value of feature ``index`` of an ``arm``, or of the round if ``arm`` is `SHARED`.
 ENTRY = np.dtype([("arm", np.int32), ("index", np.uint32), ("value", np.float64)])
 SHARED = -1
 MOST_FEATURES = 2**32
@@ -35,9 +35,9 @@ class SparseRows(Sequence[Entries]):
     """The entries of n rows in compressed sparse row (CSR) form. A row is sorted by arm and index, and has no zeros.
 
     Attributes:
-        starts: Position of each row's first entry, and after them the number of entries, (n + 1,).
+        starts: Position of each row's first entry, followed by the number of entries, (n + 1,).
         entries: The entries of all rows.
-        n_features: Number of features d; all indices are below it.
+        n_features: Number of features d; all indices are below d.
     """
 
     starts: IntArray
@@ -104,7 +104,7 @@ class SparseRows(Sequence[Entries]):
         return int(np.diff(self.starts).max(initial=1))
 
     def dense(self, indices: IntArray | None = None) -> FloatArray:
-        """Convert rows without pools to an array (n, d). Ascending ``indices``, if given, must cover all entries."""
+        """Convert shared-feature rows to an array (n, d). Ascending ``indices``, if given, must cover all entries."""
         if indices is None:
             indices = np.arange(self.n_features)
         array = np.zeros((len(self), len(indices)))

@@ -36,7 +36,7 @@ STREAM_VERSION = 1  # raised whenever a change alters any draw
 STREAM_NUMBERS = {"instance": 1, "context": 2, "reward": 3, "network": 4, "agent": 5, "ties": 6, "delay": 7}
 
 _ROUNDS = 16  # rounds of a series that are drawn at once
-_LONG = 32  # slots from which a table is worth vectorising along them
+_LONG = 32  # slots from which a table is worth vectorising along the slots
 
 
 @kernel
@@ -71,7 +71,7 @@ def fill_exponential_series(out: FloatArray, key: Key, t: int, kind: int) -> Non
 
 @kernel
 def _take_round(pair: FloatArray, t: int, out: FloatArray) -> None:
-    """Copy the numbers of round t from those of an even round and the next, (2, B)."""
+    """Copy the numbers of round t out of the pair for an even round and the next round, (2, B)."""
     for b in range(out.size):
         out[b] = pair[t & 1, b]
 
@@ -180,7 +180,7 @@ def _choose(weights: FloatArray, uniform: FloatArray, out: IntArray) -> None:
         out[b] = choose(weights[:, b], uniform[b])
 
 
-@lru_cache(maxsize=64)  # the small cells of a sweep ask for the same few, dozens of times each
+@lru_cache(maxsize=64)  # the small cells of a sweep ask for the same few keys, dozens of times each
 def _make_key(seed: int, first: int, number: int) -> Key:
     return Key(np.uint64(seed), np.uint64(first), np.uint64(number << 24))
 
@@ -194,7 +194,7 @@ class Stream:
     Attributes:
         key: For kernels: seed, first replication and stream number.
         size: Number of replications B.
-        earliest: First valid round. It becomes 1 once an agent is built, to catch NumPy-style ``integers(0, n)``.
+        earliest: First valid round. Set to 1 once an agent is built, to catch NumPy-style ``integers(0, n)``.
     """
 
     earliest = 0
@@ -206,7 +206,7 @@ class Stream:
         self._substreams: dict[str, Stream] = {}
 
     def substream(self, name: str) -> Stream:
-        """Return a stream that is independent of this one, and of its substreams of other names.
+        """Return a stream that is independent of this stream, and of all substreams with other names.
 
         Example:
             >>> instance = Streams(seed=7, size=4).instance
@@ -409,8 +409,8 @@ class Streams:
         seed: Experiment seed, 0 <= seed < 2^64.
         size: Number of replications B in the batch.
         first: Number of the first replication.
-        used: Number of replications whose results are kept; by default all. The others only fill the batch, so an
-            agent may save the work of learning in them, and play any available arm there.
+        used: Number of replications whose results are kept; by default all. The other lanes only fill the batch, so an
+            agent may skip learning in these lanes, and play any available arm there.
 
     Example:
         >>> from bandits import Streams

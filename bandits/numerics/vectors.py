@@ -1,8 +1,8 @@
 """Explicit SIMD for kernels: eight floats as one value, and the transposition of 8 x 8 blocks.
 
 LLVM vectorises loops over replications by itself, but neither a sum whose order is fixed nor a short row. A kernel can
-`load` a vector, apply + - * / to it with another one or with a float, and `store` it. Each element is rounded as a
-float is, and processors with narrower registers split the vector, so no bit depends on the processor.
+`load` a vector, combine it with another vector or a float by + - * /, and `store` the result. Each element is rounded
+as a float is, and processors with narrower registers split the vector, so no bit depends on the processor.
 
 The functions here say what is computed, and run under ``NUMBA_DISABLE_JIT=1``; `vector_code` has their machine code.
 Arrays are contiguous and have one axis. No index is checked.
@@ -26,7 +26,7 @@ def store(array: FloatArray, at: int, vector: FloatArray) -> None:
 
 
 def prefetch(array: FloatArray, at: int) -> None:
-    """Hint that the 64 numbers from ``at`` on will be read soon. They may lie outside the array."""
+    """Hint that the 64 numbers from ``at`` on will be read soon. The range may lie outside the array."""
 
 
 def read_block(matrix: FloatArray, starts: Starts, j: int, block: FloatArray) -> None:

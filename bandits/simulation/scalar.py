@@ -21,7 +21,7 @@
 
 The functions use the subset of Python that numba compiles. ``p`` has ``n_arms``, ``horizon`` (0 where unknown) and what
 the constructor passed on. Randomness comes from ``uniform(draw, slot)`` and its companions below: the same numbers as
-``streams.agent.uniforms(t, n)[slot]``, so a NumPy agent and a scalar one can be the same to the bit. The logarithm
+``streams.agent.uniforms(t, n)[slot]``, so a NumPy agent and a scalar agent can be the same to the bit. The logarithm
 to use is `bandits.numerics.kernels.log`.
 
 Every index is checked, at no measurable cost. An index out of bounds raises an error that names its line.

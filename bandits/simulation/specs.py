@@ -4,18 +4,19 @@
     environment("bernoulli", means=[0.9, 0.8]).named("easy")
 
 Parameters are the keyword-only arguments of the constructor; their annotations say which values are allowed. A
-declaration is plain data (numbers, words, lists), with the types that restore the values for a user's class. It is
-stored in run.json, hashed into the key of a cell, and sent to workers.
+declaration is plain data (numbers, words, lists), with the types that restore the values for a user's class. The
+declaration is stored in run.json, hashed into the key of a cell, and sent to workers.
 
-A class that also accepts files or objects has a static method ``resolve``, which replaces them by their
-contents when the declaration is made. So the run does not need the file later, and does not notice if it changes.
+A class that also accepts files or objects has a static method ``resolve``, which replaces such values by their
+contents when the declaration is made. So the run does not need the file later, and does not notice later changes to the
+file.
 
-A parameter that is annotated as `Spec` is itself an agent, as in ``agent("gossip", learner=agent("ucb1", c=1))``. It
-can also be given as text, ``"ucb1(c=1)"``. The inner agent's parameters, defaults and version are part of the key.
-In the same way, an environment's parameter ``of`` is an environment: the outer environment is then a *layer*.
+A parameter that is annotated as `Spec` is itself an agent, as in ``agent("gossip", learner=agent("ucb1", c=1))``. The
+inner agent can also be given as text, ``"ucb1(c=1)"``. The inner agent's parameters, defaults and version are part of
+the key. In the same way, an environment's parameter ``of`` is an environment: the outer environment is then a *layer*.
 
-Parameters that a class lists in ``naming_parameters``, such as the names of arms, change no result. They are stored,
-but are no part of keys and labels.
+Parameters that a class lists in ``naming_parameters``, such as the names of arms, change no result. Such parameters are
+stored, but left out of keys and labels.
 """
 
 from __future__ import annotations
@@ -49,8 +50,8 @@ def agent(name: str | type, **parameters: Any) -> Spec:
             ``version=2`` plays a former version, unless the constructor has a parameter of that name.
 
     Returns:
-        A `Spec`, for `simulate`, `Experiment` or `Policy`. It holds no state: the engine builds an agent for each
-        batch. The name and the parameters are checked when the specification is first used.
+        A `Spec`, for `simulate`, `Experiment` or `Policy`. A specification holds no state: the engine builds an agent
+        for each batch. The name and the parameters are checked when the specification is first used.
 
     Example:
         >>> from bandits import agent
@@ -72,8 +73,8 @@ def environment(name: str | type, **parameters: Any) -> Spec:
             ``version`` plays a former version, as for `agent`.
 
     Returns:
-        A `Spec`, for `simulate` or `Experiment`. It holds no state: the engine builds an environment for each batch.
-        The name and the parameters are checked when the specification is first used.
+        A `Spec`, for `simulate` or `Experiment`. A specification holds no state: the engine builds an environment for
+        each batch. The name and the parameters are checked when the specification is first used.
 
     Example:
         >>> from bandits import environment
@@ -86,7 +87,7 @@ def environment(name: str | type, **parameters: Any) -> Spec:
 
 
 def as_spec(kind: SpecKind, given: object) -> Spec:
-    """Convert an agent or environment to a `Spec`. It may be given as a `Spec`, a class or a text.
+    """Convert an agent or environment, given as a `Spec`, a class or a text, to a `Spec`.
 
     Raises:
         BadParameter: The value has another type or kind.

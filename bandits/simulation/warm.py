@@ -1,7 +1,7 @@
 """Preload what every worker needs: the fork server imports this module once.
 
-Preloading saves each worker a second or two. It covers the built-in agents and environments, numba's runtime, which the
-first call of a kernel compiles, and the libraries that write log rows.
+Preloading saves each worker a second or two. The preload covers the built-in agents and environments, numba's runtime,
+which the first call of a kernel compiles, and the libraries that write log rows.
 """
 
 from __future__ import annotations

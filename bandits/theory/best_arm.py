@@ -8,7 +8,7 @@ samples, where the characteristic time T* is the value of a game against the nea
 
     1 / T* = max over w of the min over a of  w[b] kl(means[b], m[a]) + w[a] kl(means[a], m[a])
 
-Here w is a distribution over the arms, b the best one, and m[a] the mean of the two means with weights w[b] and w[a].
+Here w is a distribution over the arms, b the best arm, and m[a] the mean of the two means with weights w[b] and w[a].
 With ``x[a] = w[a] / w[b]``, the arms other than b all reach the same value y at the optimum, and
 
     sum over a of  kl(means[b], m[a]) / kl(means[a], m[a]) = 1
@@ -50,7 +50,7 @@ def divergence(p: float, q: float, sd: float) -> float:
 
 @inline
 def clip_mean(mean: float, sd: float) -> float:
-    """Clip a Bernoulli mean away from 0 and 1, where the optimal shares could be unbounded; keep a Gaussian one."""
+    """Clip a Bernoulli mean away from 0 and 1, where the optimal shares could be unbounded; keep a Gaussian mean."""
     if sd > 0.0 or _EDGE < mean < 1.0 - _EDGE:
         return mean
     return _EDGE if mean < 0.5 else 1.0 - _EDGE

@@ -98,7 +98,8 @@ def solve_sparse(matrix: Any, need: FloatArray, cost: FloatArray) -> tuple[Float
 def solve_rationally(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple[FloatArray, FloatArray]:
     """Solve the covering LP in rationals, where floating point cancels too much: dual simplex with Bland's rule.
 
-    Takes seconds where there are many arms; random tests with tied means need it a few times in a million programs.
+    Takes seconds where there are many arms; random tests with tied means need this solver a few times in a million
+    programs.
     """
     m, n = matrix.shape
     exact = np.vectorize(Fraction, otypes=[object])

@@ -7,10 +7,10 @@ sigma is infinite. With gaps D and best arm i*, every consistent policy has ``li
                                             sum_i P[i, i*] c[i] >= 2 / Dmin^2
 
 and an asymptotically optimal policy plays arm i about c[i] ln T times. Plays of i* cost no regret, so only the arms
-that it does not observe constrain the solution. The dual, ``max sum_j b[j] y[j]`` subject to
+that i* does not observe constrain the solution. The dual, ``max sum_j b[j] y[j]`` subject to
 ``sum_j P[i, j] y[j] <= D[i]``, prices each arm's information and certifies the solution.
 
-Where the best arm sees itself this program is the exact Graves-Lai constant. Where it does not, an alternative may
+Where the best arm sees itself this program is the exact Graves-Lai constant. Otherwise, an alternative may
 lower i* and raise j together, and the exact constraints are ``1 / w[j] + 1 / w[i*] <= D[j]^2 / 2`` with
 ``w[j] = sum_i P[i, j] c[i]`` (1 / w[j] = 0 where i* sees j): between once and twice the program's value. For a fixed
 u = w[i*] that is a program of the first kind, convex in u, and the dual gives its derivative, which we bisect.
@@ -67,8 +67,8 @@ class InformationBound:
         kind: "lp", or "graves_lai" for the exact constant; they differ only if the best arm does not see itself.
         status: "optimal"; "free" if playing the best arm is enough; "infinite" if no policy is consistent with a regret
             of order log T.
-        solver: "simplex" (ours), "highs" for a large program or where ours failed its certificate, "rational"
-            (without rounding) where both did, or "none" where there was nothing to solve.
+        solver: "simplex" (ours), "highs" for a large program or where our simplex failed its certificate, "rational"
+            (without rounding) where both failed, or "none" where there was nothing to solve.
         retries: Programs that failed the certificate of our simplex.
     """
 
@@ -328,7 +328,7 @@ class _Point(NamedTuple):
 
 
 class _Edges(NamedTuple):
-    """The edges of one or several feedback graphs. An action is an arm in one of them: ``graph * n_arms + arm``."""
+    """The edges of one or several feedback graphs. An action is an arm in one graph: ``graph * n_arms + arm``."""
 
     action: IntArray
     seen: IntArray
@@ -356,7 +356,8 @@ class _Edges(NamedTuple):
 class _Exploration:
     """The program of one instance, without the rows that free plays satisfy and the columns of free plays.
 
-    `simplex_batch` bisects, too. This is in Python because any step may need HiGHS, which compiled code cannot call.
+    `simplex_batch` bisects, too. This class is in Python because any step may need HiGHS, which compiled code cannot
+    call.
     """
 
     def __init__(

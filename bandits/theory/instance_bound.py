@@ -30,7 +30,7 @@ class InstanceBound:
             `FeedbackGraph`.
         kind: One of `KINDS`.
         horizon: If given, regret and plays are also reported for this number of rounds.
-        names: Name of each arm; None if they have only numbers.
+        names: Name of each arm; None if arms have only numbers.
 
     Raises:
         BadParameter: An entry is wrong.

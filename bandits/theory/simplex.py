@@ -3,9 +3,10 @@
     minimise  cost . c   subject to   matrix c >= need,  c >= 0,    cost, need >= 0
 
 The variables are c (labels 0 .. n - 1) and the loads w = matrix c (labels n .. n + m - 1), bounded below by 0 and by
-``need``. A *tableau* writes m of them, the basic ones, as linear functions of the n others, which sit at their lower
-bounds; it starts as the matrix itself and depends on neither cost nor need. A new estimate therefore costs two
-products with the part of the tableau that matters, and an exchange of two variables only where the basis changes:
+``need``. A *tableau* writes the m basic variables as linear functions of the n non-basic variables, which sit at their
+lower bounds. The tableau starts as the matrix itself and depends on neither cost nor need. A new estimate therefore
+costs two products with the part of the tableau that matters, and an exchange of two variables only where the basis
+changes:
 
     value of a basic variable     x[i] = sum_q tableau[i, q] * lower[nonbasic[q]]          at least lower[basic[i]]
     price of a non-basic one      d[q] = cost[nonbasic[q]] + sum_i cost[basic[i]] * tableau[i, q]    at least 0
@@ -25,7 +26,7 @@ from numpy.typing import NDArray
 from ..numerics.arrays import FloatArray, IntArray
 from ..numerics.kernels import copy_matrix, copy_vector, inline, kernel
 
-LabelArray = NDArray[np.uint32]  # unsigned: an index that cannot be negative needs no check for it
+LabelArray = NDArray[np.uint32]  # unsigned, so that numba omits the check for negative indices
 
 
 SOLVED = 0
@@ -71,7 +72,7 @@ def new_work(m: int, n: int) -> Work:
 
 @kernel
 def exchange(tableau: FloatArray, p: int, q: int) -> None:
-    """Make the basic variable of row p non-basic and the one of column q basic."""
+    """Make the basic variable of row p non-basic and the variable of column q basic."""
     inverse = 1.0 / tableau[p, q]
     for j in range(tableau.shape[1]):
         tableau[p, j] *= -inverse

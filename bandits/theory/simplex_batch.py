@@ -28,7 +28,7 @@ _BISECTIONS = 60
 class Program(NamedTuple):
     """Data that the LPs of a batch share: matrices (K, K), their scales (powers of 2), and the active constraints.
 
-    ``unseen[i, j]`` is 1 where arm j asks for information while arm i leads.
+    ``unseen[i, j]`` is 1 where arm j has an information constraint while arm i leads.
     """
 
     matrix: FloatArray
@@ -293,7 +293,8 @@ def recheck(program: Program, front: State, number: int, block: Block) -> None:
 def solve_lane(program: Program, state: State, lane: int, block: Block, work: Work) -> int:
     """Solve the program of one lane of a block in ``work``, and keep its tableau.
 
-    Where the leader does not see itself, and the program is to be exact, its information is bisected.
+    Where the leader does not see itself, and the program is to be exact, the information u on the leader is found by
+    bisection.
     """
     number, s = divmod(lane, block.leader.size)
     gap = block.gap[:, s].copy()

@@ -27,7 +27,7 @@ from .simplex import FAILED, RESTARTED, SOLVED, LabelArray
 from .simplex_batch import Block, Program, prepare
 
 _TOLERANCE = 1e-9  # of the certificate, relative
-_ROUNDING = 1e-11  # a violation that is this small beside its bound does not count
+_ROUNDING = 1e-11  # a violation that is this small relative to its bound does not count
 _SMALLEST_PIVOT = 1e-9  # the matrix is scaled so that its entries are about 1
 _CANCELLED = 1e-12  # an entry that a step leaves this much smaller than the step's term is rounding: it becomes 0
 
@@ -126,7 +126,7 @@ def worst_violation(lane: Lane, s: int, k: int) -> tuple[int, int]:
 
 @lean_kernel
 def move(lane: Lane, s: int, k: int, fall: FloatArray, shrink: FloatArray) -> tuple[int, int, float]:
-    """Ratio test: lower the values of side s by ``fall`` and its slacks by ``shrink``, as far as it stays feasible.
+    """Ratio test: lower the values of side s by ``fall`` and its slacks by ``shrink``, while side s stays feasible.
 
     Returns:
         The position of the variable that reaches 0, or the constraint that becomes tight, the other being -1; and the
@@ -237,7 +237,7 @@ def exchange(lane: Lane, s: int, k: int, leaves: int, tightens: int) -> int:
     if grows:
         inverse[o, k, k] = inverse[s, k, k] = 1.0 / pivot
         return k + 1
-    if leaves >= 0 and other_leaves >= 0:  # the last variables take their positions
+    if leaves >= 0 and other_leaves >= 0:  # the last variables fill the vacated positions
         k -= 1
         basic[s, i], basic[o, r], lane.value[o, r] = basic[s, k], basic[o, k], lane.value[o, k]
         for j in range(k + 1):

@@ -2,7 +2,7 @@
 
     maximise  sum of p[k] value[k]   subject to   sum of p[k] cost[j, k] <= rate[j] for each resource j,  sum of p <= 1
 
-Its dual is a covering program of one variable for each resource and one for time, which `simplex` solves.
+The dual of this LP is a covering program of one variable for each resource and one for time, which `simplex` solves.
 """
 
 from __future__ import annotations

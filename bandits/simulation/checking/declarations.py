@@ -88,7 +88,7 @@ def _is_near_miss(name: str, value: object, meant: str) -> bool:
 
 
 def _collect_user_attributes(holder: object) -> dict[str, Any]:
-    """Return the public attributes of an object and of its classes, without those that the package's classes set."""
+    """Return the public attributes of an object and of its classes, skipping the package's classes."""
     attributes: dict[str, Any] = {}
     for cls in reversed(type(holder).__mro__):
         if not cls.__module__.startswith("bandits."):

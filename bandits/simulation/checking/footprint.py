@@ -1,4 +1,4 @@
-"""Memory check: reject a cell that does not fit before the run starts, so that no worker is killed during it."""
+"""Memory check: reject a cell that does not fit before the run starts, so that no worker is killed mid-run."""
 
 from __future__ import annotations
 

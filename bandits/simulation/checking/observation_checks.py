@@ -56,7 +56,7 @@ def guard_step(environment: Environment, *, warns: bool = True) -> Step:
 
     Args:
         environment: The environment of a batch.
-        warns: Whether to warn of implausible observations. One batch of a cell does.
+        warns: Whether to warn of implausible observations. True for only one batch of a cell.
     """
     is_tested = type(environment).__module__.startswith("bandits.") and is_built_in(environment.step)
     if is_tested or not environment.problem.has_side_observations:

@@ -42,7 +42,7 @@ def check_overrides(agent: object) -> None:
 
 def _find_reachable_names(cls: type, overridden: set[str]) -> set[str]:
     """Return the attributes that the engine's calls may reach. When in doubt, a name counts as reached."""
-    waiting = _ENTRY_POINTS - {"round_kernels"}  # which only asks whether methods were overridden
+    waiting = _ENTRY_POINTS - {"round_kernels"}  # round_kernels only checks whether methods were overridden
     for base in cls.__mro__:
         if not base.__module__.startswith("bandits."):
             waiting |= vars(base).keys() - overridden
@@ -55,7 +55,7 @@ def _find_reachable_names(cls: type, overridden: set[str]) -> set[str]:
             if name in vars(base):
                 used = set(_list_names(vars(base)[name], set()))
                 waiting |= used - reached
-                if name not in used:  # else it may call the method of its base class
+                if name not in used:  # else the override may call the method of its base class
                     break
     return reached
 
@@ -79,7 +79,7 @@ def _list_names(member: object, seen: set[int]) -> Iterator[str]:
 
 
 def _list_helpers(function: FunctionType) -> Iterator[object]:
-    """Yield the globals and the closure of a user's function, and what the function takes from modules among them."""
+    """Yield the globals and the closure of a user's function, and the module attributes that it uses."""
     names = list_names(function.__code__)
     for name in names & function.__globals__.keys():
         value = function.__globals__[name]

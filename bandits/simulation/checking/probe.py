@@ -53,7 +53,7 @@ class _Recorder:
         pairs: The first replication of each pair.
         isolated: Give the agent copies of the environment's arrays, and a false regret.
         seconds: Time after which to end the play.
-        rewards: Interval that holds the rewards, as the environment declares it; None if they are unbounded.
+        rewards: Interval that holds the rewards, as the environment declares; None if rewards are unbounded.
     """
 
     first: int
@@ -113,7 +113,7 @@ class _Recorder:
 
         if self.isolated:
             feedback = copy.deepcopy(feedback)
-            feedback.regret = 1.0 - feedback.regret  # not NaN: argmax takes it for the largest, often the best arm's
+            feedback.regret = 1.0 - feedback.regret  # not NaN: argmax would pick NaN, often at the best arm
         self._agent.update(t, action, feedback)
 
     def _note(self, t: int, what: str, value: Any) -> None:
@@ -200,7 +200,7 @@ def _check_columns(play: Play, rounds: int, whole: _Recorder, pairs: Sequence[_R
     def play_batch(first: int, size: int) -> Log:
         recorder = _Recorder(first, size, [])
         recorder.watch(play, rounds)
-        assert recorder.log is not None  # it has no time limit
+        assert recorder.log is not None  # this recorder has no time limit
         return recorder.log
 
     names = [name for name in pairs[0].log or () if name not in _ENGINE_COLUMNS]

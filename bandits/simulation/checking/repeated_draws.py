@@ -1,7 +1,7 @@
 """Detection of two draws from one stream in one round, which return the same numbers.
 
 A draw is a function of its stream, distribution and round, so ``normals(0, 10)`` and then ``normals(0, 200)`` overlap.
-That may be meant, as when the engine calls ``absent(t)`` several times. So a repeat counts only within one call from
+That may be intended, as when the engine calls ``absent(t)`` several times. So a repeat counts only within one call from
 the engine, or from two places in the code; and only if a user's code has made one of the two draws.
 """
 

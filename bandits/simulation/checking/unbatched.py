@@ -1,4 +1,4 @@
-"""Recognise an agent or environment that is written for one replication, but registered as one that plays a batch."""
+"""Recognise an agent or environment that is written for one replication, but registered as playing a batch."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def check_environment(spec: Spec, environment: Environment) -> None:
 
 
 def build_batched_agent(spec: Spec, problem: Problem, streams: Streams) -> Agent:
-    """Construct an agent, and check that a user's class is not one for a single replication.
+    """Construct an agent, and check that a user's class is not written for a single replication.
 
     Raises:
         BadParameter: The class is written for a single replication.

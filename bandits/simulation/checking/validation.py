@@ -12,7 +12,7 @@ from ...numerics.kernels import kernel
 from ...numerics.sparse_rows import ENTRY
 from ...protocol import Feedback, Problem
 
-_INT, _FLOAT = np.dtype(np.int64), np.dtype(np.float64)  # a comparison with these takes a third of the time
+_INT, _FLOAT = np.dtype(np.int64), np.dtype(np.float64)  # a comparison with dtype objects takes a third of the time
 _NOTHING: Any = object()  # not None, which an agent may return by mistake
 
 

@@ -116,7 +116,7 @@ def _find_identifiers(spec: Spec) -> Iterator[str]:
 
 
 def _find_user_class(name: str) -> type | None:
-    """Return the class of this name that a plug-in, one of its modules, or the notebook or script has."""
+    """Return the class of this name from a plug-in, a plug-in's modules, or the notebook or script."""
     modules = [
         module for plugin in plugins() for module in (plugin.module, *(source.module for source in plugin.sources))
     ]

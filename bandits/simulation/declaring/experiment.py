@@ -56,10 +56,10 @@ class Experiment:
     """Declare an experiment: every agent plays every environment that it supports.
 
     All agents face the same random draws of an environment (common random numbers). The declaration is immutable, and
-    its methods return copies. Run it with `bandits.runs.start`, or register it for ``bandits run``.
+    its methods return copies. Run the experiment with `bandits.runs.start`, or register it for ``bandits run``.
 
     Attributes:
-        name: Name of the experiment, in snake case. The run folder is named after it.
+        name: Name of the experiment, in snake case. The run folder gets this name.
         environments: Environments, from `environment`.
         agents: Agents, from `agent`, or their names or classes. `Spec.in_group` gives environments their own agents.
         horizon: Number of rounds T.
@@ -76,7 +76,7 @@ class Experiment:
         smoke: Fields to replace in the small version, such as ``dict(horizon=500, replications=8)``.
         summary: One line that says what the experiment shows.
         figures: A function of the `Log` that yields pairs of a name and a matplotlib figure. ``bandits run`` writes
-            them into the run's folder ``figures``.
+            the figures into the run's folder ``figures``.
         release: Play all built-in agents and environments in the versions of this release, such as "0.5.0", so that a
             later release gives the same numbers. An agent's or environment's own ``version`` takes precedence.
 
@@ -198,8 +198,8 @@ class Experiment:
         """Return a copy with an agent or environment for each value of ``name.parameter``: ``sweep("ucb1.c", [1, 2])``.
 
         You can call this several times: the result has every combination. If the experiment already has several values
-        of the parameter, the new values replace them. Labels show the values. `Log.parameters` returns them as columns,
-        such as ``agent.c`` or ``environment.gap``.
+        of the parameter, the new values replace the old values. Labels show the values, and `Log.parameters` returns
+        them as columns, such as ``agent.c`` or ``environment.gap``.
 
         An environment inside a layer goes by its name, ``linear.n_arms``, or by its path, ``multi_agent.of.n_arms``. A
         nested agent goes by its path, ``gossip.learner.c``.
@@ -284,9 +284,8 @@ class Experiment:
         tasks = len(self.environments) * len(self.agents) * self.replications  # at most
         for env_spec in self.environments:
             try:
-                env = build_batched_environment(
-                    env_spec, Streams(self.seed, 2)
-                )  # the smallest batch will do for a check
+                # The smallest batch is enough for a check.
+                env = build_batched_environment(env_spec, Streams(self.seed, 2))
             except tolerated_errors as error:
                 left_out += [LeftOut(env_spec.label, agent_spec.label, str(error)) for agent_spec in self.agents]
                 continue

@@ -54,7 +54,7 @@ def _convert_value(value: Any, hint: Any) -> Any:
 
     if hint is float:
         too_large = isinstance(value, int) and abs(value) > sys.float_info.max
-        fits = (is_number and not too_large) or value in ("inf", "-inf")  # `written` stores infinity as text
+        fits = (is_number and not too_large) or value in ("inf", "-inf")  # `to_json_data` writes infinity as text
         return float(value) if fits else _MISMATCH
     if hint is int:
         is_whole = is_number and (isinstance(value, int) or value.is_integer())

@@ -32,7 +32,7 @@ _OF_DEFAULT = "a former default"  # in place of a module, in the reference to co
 
 
 class Resolved:
-    """The complete parameters of a specification. Every cell asks for them several times.
+    """The complete parameters of a specification. Cached, because every cell reads them several times.
 
     Attributes:
         values: Data and form of each parameter.
@@ -120,10 +120,10 @@ def _store_value(value: object) -> Typed:
 
 
 def _adapt_sequence(entry: Entry, name: str, value: Any) -> Any:
-    """Turn a list or array into a tuple where the constructor, or that of its built-in parent, asks for one.
+    """Turn a list or array into a tuple where the constructor, or a built-in parent's, expects a tuple.
 
-    Earlier releases promised a tuple for a list, and classes hash it or index arrays with it. So the outermost list
-    stays a list only if the annotation or the default is one.
+    Earlier releases promised a tuple for a list, and classes hash the value or use it as an array index. So the
+    outermost list stays a list only if the annotation or the default is a list.
     """
     is_array = (isinstance(value, np.ndarray) and value.ndim > 0) or hasattr(value, "to_numpy")
     if not is_array and type(value) not in (list, tuple, range):
@@ -154,12 +154,12 @@ def normalise_form_for_key(form: Form) -> Form:
 
 
 def complete_parameters(entry: Entry, given: Mapping[str, Typed], defaults: Mapping[str, Typed]) -> dict[str, Typed]:
-    """Check the given parameters against the constructor's keyword-only ones, and fill in the others.
+    """Check the given parameters against the constructor's keyword-only arguments, and add the defaults.
 
     Args:
         entry: The class.
         given: The parameters that were given.
-        defaults: Defaults of an earlier time, which replace the constructor's.
+        defaults: Defaults from a stored run or an earlier release, which replace the constructor's defaults.
 
     Raises:
         BadParameter: A parameter is unknown, missing, or of the wrong type.
@@ -227,7 +227,7 @@ def _store_default(entry: Entry, parameter: inspect.Parameter) -> Typed:
 
 
 def _refer_to_default(code: Code) -> Reference:
-    """Name a function or class in a default. The name is never looked up, for the constructor has the default."""
+    """Name a function or class in a default. The name is never looked up, because the constructor has the default."""
     return Reference(_OF_DEFAULT, code.__name__)
 
 

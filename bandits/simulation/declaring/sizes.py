@@ -14,11 +14,11 @@ from ...errors import BadParameter
 from ..specs import Spec, SpecKind, as_spec
 
 MAX_HORIZON = 2**32 - 1  # rounds fill one 32-bit word of the random counter
-MAX_REPLICATIONS = 2**31 - 1  # the log numbers them with 32 bits
+MAX_REPLICATIONS = 2**31 - 1  # the log numbers replications with 32 bits
 
 
 def check_common_fields(name: str, replications: Any, seed: Any) -> dict[str, Any]:
-    """Check the fields that bandit and neural experiments share, and return the numbers among them."""
+    """Check the fields that bandit and neural experiments share, and return the numeric fields."""
     if not re.fullmatch(r"[A-Za-z0-9_][A-Za-z0-9_.-]*", name):
         raise BadParameter(f"an experiment's name must consist of letters, digits, _ . and -, got {name!r}")
     return {
@@ -70,7 +70,7 @@ def check_integer(name: str, value: Any, low: int, high: int) -> int:
 
 
 def read_checkpoints(asked: Any) -> int | tuple[int, ...]:
-    """Return the number or the list of checkpoints. `Experiment.recorded_rounds` compares them with the horizon."""
+    """Return the number or the list of checkpoints. `Experiment.recorded_rounds` checks them against the horizon."""
     if isinstance(asked, Iterable) and not isinstance(asked, str):
         return tuple(check_integer("a checkpoint", t, 1, MAX_HORIZON) for t in asked)
     return check_integer("checkpoints", asked, 1, MAX_HORIZON)

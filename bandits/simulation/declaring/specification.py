@@ -34,7 +34,7 @@ from .values import format_for_label, format_parameters, read_call, to_json_data
 SpecKind = Literal["agent", "environment", "trial"]
 
 INNER = "of"  # the parameter in which a layer, such as multi_agent, takes its environment
-MAX_NESTING = 8  # the text of each level in a cell's key doubles the escapes of those inside
+MAX_NESTING = 8  # the text of each level in a cell's key doubles the escapes of the inner levels
 
 
 @dataclass(frozen=True, repr=False)
@@ -119,7 +119,7 @@ class Spec:
         vars(self)["types"] = {**self.types, **{name: value.form for name, value in stored.items()}}
 
     def _store_new_values(self) -> None:
-        """Store the values of a user's class that was registered after the declaration, or raise what is wrong."""
+        """Store the values of a user's class that was registered after the declaration, or raise a deferred error."""
         if self.given.keys() - self.types.keys() and self._is_user_defined:
             self._store_given()
 
@@ -144,7 +144,7 @@ class Spec:
         resolved: Resolved | None = vars(self).get("_last_resolved")
         if resolved is None or not resolved.is_current(entry):
             self._store_new_values()
-            self._store_given()  # which restores each value once, as a check
+            self._store_given()  # this restores each value once, as a check
             resolved = vars(self)["_last_resolved"] = Resolved(entry, self._complete_parameters(entry))
         return resolved
 
@@ -230,7 +230,7 @@ class Spec:
         return inner | releases.list_versions(self._entry, self.parameters)
 
     def _drop_naming_parameters(self, parameters: Mapping[str, Any]) -> dict[str, Any]:
-        """Leave out the ``naming_parameters`` of its class."""
+        """Leave out the ``naming_parameters`` that the registered class lists."""
         naming = self._get_class_attribute("naming_parameters")
         return {name: value for name, value in parameters.items() if name not in naming}
 
@@ -253,12 +253,12 @@ class Spec:
 
     @property
     def _asks_for_version(self) -> bool:
-        """Whether ``version`` was given, and is no parameter of the constructor."""
+        """Whether ``version`` was given, and is not a parameter of the constructor."""
         return "version" in self.given and "version" not in read_parameters(lookup(self.kind, self.name).target)
 
     @property
     def _inner(self) -> dict[str, Spec]:
-        """The agents and environments among its parameters, by parameter."""
+        """The agents and environments among the parameters, by the parameter's name."""
         names = list_parameters_of_type(self._entry.target, Spec)
         return {name: value for name in names if isinstance(value := self.parameters.get(name), Spec)}
 
@@ -356,7 +356,7 @@ class Spec:
         return not set(self.groups).isdisjoint(other.groups)
 
     def with_parameters(self, **changes: Any) -> Spec:
-        """Return a copy with other parameters. The title shows them, as in ``E12(sigma=2)``.
+        """Return a copy with other parameters. The title shows the changes, as in ``E12(sigma=2)``.
 
         A parameter among the ``alternatives`` of the class replaces the other alternatives. A name with a dot, such as
         ``of.n_arms``, is a parameter of a nested environment or agent.
@@ -364,7 +364,7 @@ class Spec:
         alternatives = set(self._get_class_attribute("alternatives"))
         replaced = alternatives if alternatives & changes.keys() else set()
         if self.kind == "environment" and "data" in changes and not self._is_user_defined:
-            replaced.add("digest")  # which belongs to the former table
+            replaced.add("digest")  # the digest belongs to the former table
 
         kept = {name: value for name, value in self.given.items() if name not in replaced}
         types = {name: form for name, form in self.types.items() if name not in {*changes, *replaced}}
@@ -380,7 +380,7 @@ class Spec:
         return copy
 
     def _apply_changes(self, given: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the given parameters with the changes, of which those with a dot go to nested specifications."""
+        """Return the given parameters with the changes applied. A dotted name changes a nested specification."""
         changed = dict(given) | {path: value for path, value in changes.items() if "." not in path}
         for path, value in changes.items():
             name, dot, rest = path.partition(".")
@@ -523,7 +523,7 @@ def _measure_nesting(spec: Spec) -> int:
 
 
 def _pin_specs(value: Any, release: str) -> Any:
-    """Return a value whose specifications, also those in lists, tuples and dicts, are pinned to a release."""
+    """Return a value with every specification pinned to a release, also inside lists, tuples and dicts."""
     if isinstance(value, Spec):
         return dataclasses.replace(value, release=release)
     if type(value) is dict:
@@ -534,7 +534,7 @@ def _pin_specs(value: Any, release: str) -> Any:
 
 
 def _list_nested(entry: Entry, among: Mapping[str, object]) -> list[str]:
-    """Return the names of those parameters that take agents or environments."""
+    """Return the names of the parameters that take agents or environments."""
     return [name for name in list_parameters_of_type(entry.target, Spec) if name in among]
 
 
@@ -561,7 +561,7 @@ def _read_nested_spec(outer: Entry, parameter: str, value: Any) -> Spec | None:
 
         return Spec(kind, name_class(kind, value), {})
     if isinstance(value, Mapping) and {"name", "parameters"} <= value.keys():
-        return Spec.from_json(kind, to_plain_data(value))  # which limits the depth
+        return Spec.from_json(kind, to_plain_data(value))  # to_plain_data limits the depth
     if isinstance(value, str) and (inner := parse_spec(kind, value)):
         return inner
 

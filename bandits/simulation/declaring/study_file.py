@@ -1,4 +1,4 @@
-"""Study files: an `Experiment` in TOML. They are data, and can only name what is registered already.
+"""Study files: an `Experiment` in TOML. A study file is data, and can only use names that are already registered.
 
     horizon = 1000
     environments = ["bernoulli(means=[0.3, 0.6])"]
@@ -33,7 +33,7 @@ _FIELDS = [field.name for field in fields(Experiment) if field.name != "figures"
 _SPEC_KINDS: dict[str, SpecKind] = {"environments": "environment", "agents": "agent"}
 # The keys that every study needs, each with an example for messages
 _REQUIRED = {"environments": '["bernoulli(means=[0.3, 0.6])"]', "agents": '["ucb1", "imed"]', "horizon": "1000"}
-# The types of the fields that are no numbers; `Experiment` checks the numbers
+# The types of the fields that are not numbers; `Experiment` checks the numbers
 _TYPES = {"name": str, "summary": str, "shuffle_arms": bool, "extras": Sequence[str]}
 
 
@@ -193,7 +193,7 @@ class _StudyFile:
             with self._locate_errors(key):
                 study = study.replace(**{key: given[key]})
                 if key in ("checkpoints", "every"):
-                    _ = study.recorded_rounds  # checks them against the horizon
+                    _ = study.recorded_rounds  # checks the checkpoints against the horizon
         return study
 
     def _check_smoke(self, study: Experiment) -> None:
@@ -206,7 +206,7 @@ class _StudyFile:
         copies: dict[str, int] = {}
         for path, values in self._sweeps.items():
             target = ".".join(path)
-            if isinstance(values, list) and "," not in target:  # a joint sweep may repeat values, and counts itself
+            if isinstance(values, list) and "," not in target:  # a joint sweep may repeat values, so is counted later
                 name = target.partition(".")[0]
                 copies[name] = copies.get(name, 1) * len(values)
                 with self._locate_errors("sweep", *path):

@@ -174,7 +174,7 @@ def write_row(row: Mapping[str, Any], specs: Sequence[Spec]) -> dict[str, Any]:
 
 
 def should_play(tied: Sequence[Sequence[Mapping[str, Any]]], environment: Spec, agent: Spec) -> bool:
-    """Return whether a pair plays: its groups allow it, and it matches one row of each joint sweep."""
+    """Return whether a pair plays: the groups must meet, and the pair must match one row of each joint sweep."""
     if not agent.meets(environment):
         return False
     return all(any(_has_values(environment, row) and _has_values(agent, row) for row in rows) for rows in tied)
@@ -187,7 +187,7 @@ def _has_values(spec: Spec, row: Mapping[str, Any]) -> bool:
         if parameter not in owner.given:
             continue
         given = owner.given[parameter]
-        if isinstance(given, Spec):  # the row may have it as text
+        if isinstance(given, Spec):  # the row may have the spec as text
             agrees = owner.with_parameters(**{parameter: row[target]}).given[parameter] == given
         else:
             agrees = to_json_data(given) == row[target]

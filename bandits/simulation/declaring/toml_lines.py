@@ -11,7 +11,7 @@ from typing import Any
 KeyPath = tuple[str | int, ...]  # the address of a value: keys of tables, and positions in lists
 
 _OPEN_STRINGS = ("", '"""', "'''")  # only these strings can span lines
-_MOST_OPEN_BRACKETS = 6  # each further one doubles the endings to try, and no study nests so deep
+_MOST_OPEN_BRACKETS = 6  # each further bracket doubles the endings to try, and no study nests so deep
 
 
 def find_line(path: KeyPath, text: str) -> int:

@@ -1,7 +1,7 @@
 """Lossless storage of parameter values: a value is split into plain data and a form, and joined again.
 
 The data is what JSON can hold, and what labels and tables show. The form has all that the data lacks: that a list was a
-tuple, the dtype of an array, the keys of a dict. A value that JSON holds as it is has the form None.
+tuple, the dtype of an array, the keys of a dict. A value that JSON holds without loss has the form None.
 
     >>> data, form = split_value({101: (0.5, 0.25)})
     >>> data
@@ -42,7 +42,7 @@ class Typed(NamedTuple):
 
 
 def split_value(value: object, refer: Callable[[Code], Reference] = declare_code) -> Typed:
-    """Split a value into plain data and its form; ``refer`` returns the reference to a function or class in it.
+    """Split a value into plain data and its form; ``refer`` turns each function or class into a reference.
 
     Raises:
         ValueError: The value, or a part of it, cannot be stored.
@@ -151,7 +151,7 @@ def _read_items(iterable: Iterable[Any]) -> tuple[Any, ...]:
 
 
 def _name_keys(keys: Sequence[Any]) -> list[str]:
-    """Return a distinct text for each key of a dict, also if it has both 1 and "1"."""
+    """Return a distinct text for each key of a dict, even for a dict with both 1 and "1"."""
     names = [str(key) for key in to_json_data(keys)]
     return names if len(set(names)) == len(names) else [f"{name} ({i})" for i, name in enumerate(names)]
 

@@ -130,7 +130,7 @@ def format_for_label(value: Any) -> str:
 
 
 def parse(text: str) -> ast.expr:
-    """Parse the text of an agent, environment or estimator. Whatever walks the tree can rely on its limited depth.
+    """Parse the text of an agent, environment or estimator. The depth of the tree is limited, so recursion is safe.
 
     Raises:
         SyntaxError: The text is no expression.

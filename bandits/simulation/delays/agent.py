@@ -6,7 +6,7 @@ replication, then for the second, and so on. Replications without a reward stay 
 (`bandits.simulation.delays.masked_update`). If the agent needs state from the round of the play, that state is restored
 first (`bandits.simulation.delays.round_state`).
 
-Repeated calls of `update` work for every agent. But that takes as many calls in a round as
+Repeated calls of `update` work for every agent. But that approach takes as many calls in a round as
 the largest number of rewards that any replication receives, where ``learn_each`` needs one.
 
 When an arm is replaced, the agent forgets the old arm (`bandits.simulation.delays.arm_reset`), and the arm's pending
@@ -146,7 +146,7 @@ class DelayedAgent:
         return notes
 
     def _send(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        """Queue a play with the arrays (``notes``) that its update will need; they are popped again from the end."""
+        """Queue a play with the arrays (``notes``) that its update will need. `_receive` pops notes from the end."""
         notes = self._take_notes(action, feedback)
         if self._arm_reset is not None:
             notes.append(self._arm_reset.times[action, self._lane])

@@ -19,7 +19,7 @@ from ..state import get_member, walk_state
 
 
 class SupportsInnerLearner(Protocol):
-    """A wrapper that knows nothing of the arms itself."""
+    """A wrapper that keeps no statistics of arms itself, so that only the agent inside needs a reset."""
 
     @abstractmethod
     def _get_learner(self) -> Agent:

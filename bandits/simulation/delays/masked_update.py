@@ -1,8 +1,8 @@
 """Masked update: update an agent in some replications, and leave its state in the others unchanged.
 
 Agents keep their state in arrays whose last axis is the replication. The entries of masked replications are saved
-before `update` and restored after it. With ``changes_played_arm_only`` that is one row of each array, not all K. State
-in other objects cannot be restored from outside, so such an agent defines ``update_some`` instead.
+before `update` and restored afterwards. With ``changes_played_arm_only``, only one of the K rows of each array is
+saved. State in other objects cannot be restored from outside, so such an agent defines ``update_some`` instead.
 """
 
 from __future__ import annotations
@@ -114,7 +114,7 @@ class MaskedUpdate:
 
         if self._n_arms:  # such an agent replaces no array
             return
-        for leaf, _ in self._arrays:  # a new array in the place of an old one needs the old entries, too
+        for leaf, _ in self._arrays:  # a new array that has replaced an old array needs the old entries, too
             current = get_member(leaf.holder, leaf.name)
             if current is not leaf.value and isinstance(current, np.ndarray) and current.shape == leaf.value.shape:
                 current[..., lanes] = leaf.value[..., lanes]
@@ -122,7 +122,8 @@ class MaskedUpdate:
     def _check_restorable(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Refuse an agent whose update changes state that cannot be restored: lists, objects, other axes.
 
-        Two copies get the same rewards where ``seen`` is true, and different ones elsewhere. Their states must agree.
+        Two copies of the agent get the same rewards where ``seen`` is true, and different rewards elsewhere. The states
+        of the copies must then agree.
         """
         name = type(self._agent).__name__
         remedy = (
@@ -185,7 +186,7 @@ def _find_own_masked_update(agent: Agent) -> Callable[[int, IntArray, Feedback, 
     if not supports(agent, SupportsFastMaskedUpdate) or not stands_for(agent, "_update_where", ["update"]):
         return None
 
-    # Through super(), a built-in update may reach that of a user's second base class.
+    # Through super(), a built-in update may reach the update of a user's second base class.
     updates = [vars(cls)["update"] for cls in type(agent).__mro__ if "update" in vars(cls)]
     return agent._update_where if all(map(is_built_in, [agent._update_where, *updates])) else None
 

@@ -1,6 +1,7 @@
 """Queues of delayed rewards, for a constant delay and for random delays.
 
-`RandomDelayQueue` alone could do both, but it stores each reward separately, which about doubles a round's time.
+`RandomDelayQueue` alone could handle both cases, but it stores each reward separately, which about doubles a round's
+time.
 """
 
 from __future__ import annotations
@@ -25,8 +26,8 @@ class DelayedRewards(NamedTuple):
 
     Attributes:
         action, reward: The arms played and their rewards, (B,), or (n,) with ``lanes``.
-        notes: Saved state of their rounds, arrays (.., B).
-        arrived: Mask of the replications with a reward, (B,); None for all. The others hold valid dummy values.
+        notes: Saved state of the rounds of these plays, arrays (.., B).
+        arrived: Mask of the replications with a reward, (B,); None for all. Other replications hold valid dummy values.
         lanes: Replication of each play, (n,); None for one play per replication.
     """
 
@@ -61,9 +62,9 @@ class ConstantDelayQueue:
         self._line: DelayLine | None = None  # has the pending rewards while the compiled loop plays
 
     def move_to_line(self, example: Play) -> DelayLine:
-        """Move the pending rewards into a delay line, which knows neither batches nor missing rewards.
+        """Move the pending rewards into a delay line, which supports neither batches nor missing rewards.
 
-        The line is valid until the next `store_plays`, which moves the rewards back.
+        The line is valid until the next `send`, which moves the rewards back.
         """
         if self._line is None:
             self._line = DelayLine(self._delay, self._horizon, example)
@@ -95,8 +96,8 @@ class ConstantDelayQueue:
 class PendingBuffer(NamedTuple):
     """Pending rewards, bucketed by round of arrival, in S blocks of `_BLOCK_SIZE` entries.
 
-    A block holds plays whose rewards arrive in the same round. It is used again after this round, while it is still in
-    the cache. The blocks of a round form a ring: after the last one comes the first.
+    A block holds plays whose rewards arrive in the same round. After that round, the block is reused while still in the
+    CPU cache. The blocks of a round form a ring: after the last block comes the first.
     """
 
     entries: IntArray  # replication, arm, and the bits of the reward and the notes, (S, _BLOCK_SIZE, 2 + n)

@@ -58,7 +58,7 @@ class Arrivals:
 
     @staticmethod
     def of(parameters: Mapping[str, Any]) -> Arrivals | None:
-        """Return the delay model among the parameters of an environment; None if they have none."""
+        """Return the delay model among the parameters of an environment; None if no delay parameter is given."""
         given = {field.name: parameters[field.name] for field in fields(Arrivals) if field.name in parameters}
         return Arrivals(**given) if given else None
 
@@ -101,7 +101,7 @@ class Arrivals:
 
     @property
     def constant(self) -> int:
-        """The delay, where it is one number."""
+        """The delay in rounds, for a model with a constant delay."""
         return int(min(self.shortest, NEVER / 2))
 
     @property

@@ -15,22 +15,22 @@ if TYPE_CHECKING:
 def to_gymnasium(environment: Spec, *, horizon: int | None = None) -> Env[Any, Any]:
     """Export a single-agent environment as a Gymnasium environment; needs the extra ``gymnasium``.
 
-    A Gymnasium episode is one replication. ``reset(seed=s)`` starts replication 0 of seed s, with the random numbers
-    that it has in `simulate`, and each ``reset()`` without a seed starts the next one.
+    A Gymnasium episode is one replication. ``reset(seed=s)`` starts replication 0 of seed s, with the same random
+    numbers as in `simulate`, and each ``reset()`` without a seed starts the next replication.
 
     The observation is the context, the number of the state in an episodic environment, or 0 if there is neither. The
     ``info`` of a step has ``regret``, ``observations`` and ``costs``, where the environment has them.
 
     Args:
         environment: An environment, from `environment`.
-        horizon: Rounds of a Gymnasium episode. None, for an episodic environment only: its episode length.
+        horizon: Rounds of a Gymnasium episode. For an episodic environment only, None means the episode length.
 
     Returns:
         A ``gymnasium.Env``.
 
     Raises:
-        UsageError: Gymnasium is not installed, or its interface cannot express the environment: it has several
-            learners, delays rewards, or rejects actions.
+        UsageError: Gymnasium is not installed, or cannot express an environment that has several learners, delays
+            rewards, or rejects actions.
 
     Example:
         >>> from bandits import environment, to_gymnasium
@@ -48,8 +48,8 @@ def to_gymnasium(environment: Spec, *, horizon: int | None = None) -> Env[Any, A
 def to_pettingzoo(environment: Spec, *, horizon: int) -> ParallelEnv:
     """Export a multi-agent environment as a PettingZoo parallel environment; needs the extra ``gymnasium``.
 
-    Its agents are the learners, "learner_0" and so on. Episodes, seeds and ``info`` are those of `to_gymnasium`; in
-    `channels`, ``info["observations"]`` is 1 after a collision. The gossip network is not exported: there are no
+    PettingZoo's agents are the learners, "learner_0" and so on. Episodes, seeds and ``info`` work as in `to_gymnasium`;
+    in `channels`, ``info["observations"]`` is 1 after a collision. The gossip network is not exported: there are no
     messages.
 
     Args:

@@ -38,11 +38,11 @@ class ParallelBanditEnv(ParallelEnv):  # type: ignore[misc]  # PettingZoo has no
         self.action_spaces = {name: self._play.action_space() for name in self.possible_agents}
 
     def observation_space(self, agent: str) -> Space[Any]:
-        """Return the observations of a learner."""
+        """Return the observation space of a learner."""
         return self.observation_spaces[agent]
 
     def action_space(self, agent: str) -> Space[Any]:
-        """Return the arms of a learner."""
+        """Return the action space of a learner."""
         return self.action_spaces[agent]
 
     def reset(self, seed: int | None = None, options: dict[str, Any] | None = None) -> tuple[ByAgent, ByAgent]:

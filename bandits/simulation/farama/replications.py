@@ -99,7 +99,7 @@ class Replications:
         return spaces.Discrete(problem.n_arms)
 
     def start(self, seed: int | None) -> None:
-        """Start replication 0 of a seed, or without one the next replication."""
+        """Start replication 0 of a seed, or the next replication if the seed is None."""
         if seed is None:
             seed = self._seed
             replication = self._replication + 1
@@ -170,7 +170,7 @@ class Replications:
         return reward, info
 
     def _is_inside_episode(self) -> bool:
-        """Return whether the next round continues an MDP's episode. After a truncation, learners bootstrap from it."""
+        """Return whether the next round continues an MDP's episode. After truncation, bootstrapping needs its state."""
         return self.problem.episode is not None and (self._t - 1) % self.problem.episode != 0
 
     def ends(self) -> tuple[bool, bool]:

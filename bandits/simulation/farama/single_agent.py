@@ -29,7 +29,7 @@ class BanditEnv(Env[Any, Any]):
         """Start replication 0 of a seed, or the next replication."""
         super().reset(seed=seed)
         if seed is None and not self._has_started:
-            seed = self.np_random_seed  # which Gymnasium has drawn: reset(seed=np_random_seed) repeats this episode
+            seed = self.np_random_seed  # drawn by Gymnasium: reset(seed=np_random_seed) repeats this episode
         self._has_started = True
         self._play.start(seed)
         return self._play.observation(), self._play.arms_info()

@@ -48,7 +48,7 @@ def capture_update(agent: Agent, action: IntArray, revealed: Revealed | None) ->
 class DelayedKernels:
     """Round kernels of a built-in agent under a constant delay.
 
-    The agent's kernel ``learn`` may count on a reward of the arm just chosen, as that of KL-UCB does. So only ``act``
+    The agent's kernel ``learn`` may count on a reward of the arm just chosen, as KL-UCB's kernel does. So only ``act``
     is kept, and the delayed ``update`` is captured. Hence every built-in agent with kernels learns through `launch`.
 
     Args:
@@ -120,7 +120,7 @@ class CapturedRound:
         return RoundKernels(act, learn, action)
 
     def finish_act(self, t: int) -> bool:
-        """Finish the choice of round t in Python, if its kernel has stopped; return whether it had."""
+        """Finish the choice of round t in Python, if its kernel has stopped; return True in that case."""
         return self._finish(self._acting, self.stops[:1], t)
 
     def finish_update(self, t: int) -> None:

@@ -131,7 +131,7 @@ class CompiledLoop:
             recorded: All checkpoints. Rows before the last round played are written into `Record.unwritten`.
 
         Returns:
-            The last round played; t if the agent or the environment has no kernel for the next one.
+            The last round played; t if the agent or the environment has no kernel for the next round.
         """
         if self._has_no_step:
             return t
@@ -277,5 +277,5 @@ def _compile_loop(act: Any, step: Any, learn: Any, has_lists: bool) -> Any:
                 return t
         return last
 
-    # Counting references to the arrays takes a quarter of a short round, but numba cannot be given a list without it.
+    # Counting references to the arrays takes a quarter of a short round, but numba needs the counting for typed lists.
     return kernel(play_rounds) if has_lists else inline(play_rounds)

@@ -1,7 +1,7 @@
 """Random instances: environments that draw a feedback graph, and so a lower bound, for each replication.
 
-Most agents expect one feedback graph for a whole batch. Where the graph is drawn for each replication, they play one
-replication at a time. Agents that declare ``graph_per_replication``, or never read a graph, play whole batches. A
+Most agents expect one feedback graph for a whole batch. Where the graph is drawn for each replication, such agents play
+one replication at a time. Agents that declare ``graph_per_replication``, or never read a graph, play whole batches. A
 replication has the same bits either way.
 """
 
@@ -77,7 +77,7 @@ def match_graphs(cell: Cell, environment: Environment, first: int, size: int, la
         first: Replication of the first lane.
         size: Number of replications. If the agent `needs_own_batch`, a size above 1 means a pilot run, for timing or
             for the probe. All such batches get the same graph, so that they can be compared.
-        lanes: Number of lanes, with those that only fill the batch up.
+        lanes: Number of lanes, including the lanes that only pad the batch.
     """
     if not supports(environment, SupportsDrawnGraphs) or not environment.draws_graphs():
         return
@@ -90,7 +90,7 @@ def match_graphs(cell: Cell, environment: Environment, first: int, size: int, la
 def add_bound_column(log: dict[str, Any], cell: Cell, environment: Environment) -> dict[str, Any]:
     """Add the constant of each replication's lower bound to the log of a batch, if the instances differ.
 
-    As for a fixed instance, the constant grows where rewards are missing, and an agent that stops has none.
+    As for a fixed instance, the constant grows where rewards are missing, and an agent that stops gets no bound.
     """
     arrivals = cell.environment.arrivals
     share = 1.0 if arrivals is None else arrivals.share_seen

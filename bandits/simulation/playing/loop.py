@@ -67,8 +67,8 @@ def play(
         The arrays of `Record.log`.
 
     Raises:
-        PlayError: The agent or the environment raised, or returned something of the wrong shape, type or range; its
-            ``t`` is the round.
+        PlayError: The agent or the environment raised, or returned something of the wrong shape, type or range. The
+            error's ``t`` is the round.
     """
     checkpoints = tuple(checkpoints)
     answers = Answers.of(agent, environment, size)
@@ -238,7 +238,7 @@ def choose_batch_size(problem: Problem, replications: int, more_state: int = 0) 
     Args:
         problem: The problem.
         replications: Number of replications that are to be played.
-        more_state: Bytes per lane that the agent declares with ``state_size``; 0 if it does not.
+        more_state: Bytes per lane that the agent declares with ``state_size``; 0 without that method.
     """
     per_lane = 24 * problem.n_arms + more_state
     least = 32 if more_state or problem.context is not None else 256

@@ -18,7 +18,7 @@ Outcomes = Callable[[int], tuple[FloatArray, FloatArray]]
 def why_no_outcomes(environment: object) -> str | None:
     """Return the reason why an environment has no ``outcomes`` that match its ``step``, or None.
 
-    A wrapper passes on the reason of the environment inside it, in an attribute with the name of this function.
+    A wrapper passes on the reason of its inner environment, in an attribute with the name of this function.
     """
     if reason := getattr(environment, "why_no_outcomes", None):
         return str(reason)

@@ -253,7 +253,7 @@ def make_agent_problem(agent: Spec, problem: Problem, horizon: int | None) -> Pr
 
 
 def _collect_privileged_fields(abilities: Abilities, environment: Environment) -> dict[str, Any]:
-    """Return the fields of `Problem` that an agent gets only if it declares that it needs them."""
+    """Return the fields of `Problem` that an agent gets only by declaring the matching ability."""
     fields: dict[str, Any] = {}
     if abilities.is_oracle:
         fields |= dict.fromkeys(("best_action", "informed_action", "best_single_arm"))

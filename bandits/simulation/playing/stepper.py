@@ -33,11 +33,11 @@ class Round:
     Attributes:
         t: The round, from 1.
         context: The context that the agent acted on; None if there is none.
-        action: The arm, an int; an array for a slate, or with one for each learner.
-        reward: The reward of this round, a float; an array with one for each learner.
+        action: The arm, an int; an array for a slate, or with an arm for each learner.
+        reward: The reward of this round, a float; with several learners, an array.
         regret: The regret of this round, likewise.
         observations: The side observations, a dict from each revealed arm to its value; None if there are none.
-        log: The columns that the agent's ``log(t)`` returns; empty if it has none.
+        log: The columns that the agent's ``log(t)`` returns; empty without that method.
         agent: The live agent. For an agent on arrays, entry 0 of the last axis is this replication. For a plain class,
             this is the replication's object, or the list of the learners' objects.
         environment: The live environment.
@@ -63,10 +63,10 @@ def step_through(
     seed: int = 0,
     shuffle_arms: bool = False,
 ) -> Iterator[Round]:
-    """Play one replication round by round in this process, with the numbers that it has in a full run.
+    """Play one replication round by round in this process, with the same numbers as in a full run.
 
-    The agent is built once and plays no trial rounds, so ``print`` and ``breakpoint()`` in it work as in a loop of your
-    own. Its exceptions are raised as they are.
+    The agent is built once and plays no trial rounds, so ``print`` and ``breakpoint()`` in the agent's code work as in
+    a loop of your own. The agent's exceptions propagate unchanged.
 
     Args:
         environment: An environment, as for `simulate`.
@@ -78,7 +78,8 @@ def step_through(
 
     Returns:
         An iterator of `Round`, with ``t``, ``context``, ``action``, ``reward``, ``regret``, ``observations``, ``log``,
-        and the live ``agent`` and ``environment``. It ends at the horizon, or with the agent's recommendation.
+        and the live ``agent`` and ``environment``. The iterator ends at the horizon, or with the agent's
+        recommendation.
 
     Raises:
         UsageError: A name, parameter or size is wrong, or the agent does not support the environment.
@@ -164,7 +165,7 @@ def _find_user_objects(player: Agent, n_learners: int | None) -> object:
 
 
 def _copy_first_lane(values: Any) -> Any:
-    """Return a copy of the first replication's entries: a Python number if there is one. None stays None."""
+    """Return a copy of the first replication's entries: a Python number for a scalar. None stays None."""
     if values is None:
         return None
     entries = np.array(values[..., 0])

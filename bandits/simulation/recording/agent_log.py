@@ -1,7 +1,7 @@
 """Log columns of an agent: the quantities that its method ``log(t)`` returns, such as a confidence width.
 
 The method is found inside the engine's wrappers, and its columns are translated back through them: from the lanes of
-independent copies to learners, and from shuffled arms to those of the environment.
+independent copies to learners, and from shuffled arms to the environment's arms.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _WRAPPERS = (ArrivingCopies, Copies, DelayedAgent, ObservationUpdates, Shuffled,
 
 
 class AgentColumn(str):
-    """The name of a column that an agent logs. Its field in the log is marked, so that readers average learners."""
+    """The name of a column that an agent logs. The log marks such columns, so readers average over learners."""
 
 
 class SupportsPlainObjects(Protocol):
@@ -52,7 +52,7 @@ def unwrap(player: object) -> object:
 
 
 def find_log(player: Agent, problem: Problem, size: int) -> AgentLog | None:
-    """Return the function that reads an agent's columns in round t; None if it logs nothing.
+    """Return the function that reads an agent's columns in round t; None if the agent logs nothing.
 
     Args:
         player: The agent, inside its wrappers.

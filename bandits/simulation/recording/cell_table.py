@@ -180,7 +180,7 @@ def _read_assignment(environment: Environment, n_learners: int) -> list[int] | N
 
 
 def _why_not_summarised(cell: Cell, traits: Traits) -> str | None:
-    """Return the reason why a log of block means would not do for this cell; None if it would."""
+    """Return the reason why a log of block means does not suit this cell, or None."""
     if cell.agent.gives_answers:
         return "the answers of an agent have no mean"
     if "learners" in cell.extras:

@@ -45,7 +45,7 @@ class Answers:
 
     Args:
         agent: An agent with a method ``answer``.
-        environment: The environment. Answers can be judged if it has ``best_single_arm``, or
+        environment: The environment. Answers can be judged if the environment has ``best_single_arm``, or
             ``best_action`` and contexts that do not change. With ``gap_of``, several arms may be best.
         size: Number of replications B.
     """

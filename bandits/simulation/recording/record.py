@@ -48,8 +48,8 @@ class Record:
         agent_log: Returns the agent's own columns.
 
     Attributes:
-        latest: Regret of the latest round, not a copy. Only checkpoints read it, so the column ``optimal`` adds no work
-            to other rounds.
+        latest: Regret of the latest round, not a copy. Only checkpoints read this array, so the column ``optimal`` adds
+            no work to other rounds.
     """
 
     def __init__(
@@ -93,7 +93,7 @@ class Record:
             self._log["pulls"] = np.empty((checkpoints, *self._pulls.shape), dtype=np.int32)
 
         # The environment's columns go on changing after a replication has answered, until the whole batch has. They
-        # would depend on the batch, so best-arm identification leaves them out.
+        # would depend on the batch, so best-arm identification omits these columns.
         self._environment_log = None
         if answers is None and supports(environment, SupportsLogColumns):
             self._environment_log = environment.log
@@ -208,9 +208,10 @@ class Record:
 
         Returns:
             ``regret``, if it is known, and ``reward``, cumulative, float64 of shape (C, B) for C checkpoints;
-            ``optimal``, int32 (C, B), the number of learners whose action in that round was a best one;
+            ``optimal``, int32 (C, B), the number of learners whose action in that round was optimal;
             ``pulls``, int32 of shape (C, K, B), if asked for; and the columns of environment and agent, each
-            (C, B) or (C, K, B). Where learners are kept apart they are the second axis: (C, N, B) and (C, N, K, B).
+            (C, B) or (C, K, B). Where learners are kept apart, the learner is the second axis: (C, N, B) and
+            (C, N, K, B).
         """
         added = self._network_columns | self._environment_columns | self._agent_columns
         log = self._log | {name: np.stack(rows) for name, rows in added.items()}

@@ -1,8 +1,8 @@
 """Copies of a single-learner agent where one learner arrives in each round.
 
-A copy counts only the rounds in which it plays, so it behaves as it does alone. These counts differ between
+A copy counts only the rounds in which it plays, and so behaves like a lone agent. These counts differ between
 replications, and an agent has one round for its whole batch. So each copy of each replication is an object of its own,
-built when it first plays. A round takes one Python call for each replication, however many learners there are.
+built on first use. A round takes one Python call for each replication, however many learners there are.
 """
 
 from __future__ import annotations

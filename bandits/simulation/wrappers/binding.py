@@ -162,7 +162,7 @@ def bind_method(function: Callable[..., Any], order: Sequence[str], others: Sequ
 def _drop_accidental_roles(
     roles: Mapping[str, str], positional: Sequence[Parameter], order: Sequence[str]
 ) -> dict[str, str]:
-    """Return the roles without those that a parameter has only by the accident of its name.
+    """Return the roles except where a parameter's name matches a role only by accident.
 
     In ``update(index, reward, k=1)``, the option ``k`` is not the arm, since ``index`` would then get no value. In
     ``step(k, u)`` of control theory, ``k`` is the round.

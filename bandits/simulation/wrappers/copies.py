@@ -43,7 +43,7 @@ class Copies:
         streams: Random streams of the batch.
         n: Number of copies.
         active: The arms that each copy may play, bool (K, n, B), until `activate` adds more; None for all.
-        family: Sets of copies with different numbers here have independent random numbers.
+        family: Number of this set of copies. Different families have independent random numbers.
 
     Attributes:
         agent: The wrapped agent, with n B lanes.

@@ -2,7 +2,8 @@
 
     external_agent("their_ucb", TheirUCB)
 
-This is a hundred times slower than an agent on arrays, because Python is called for every replication and round.
+An external agent is a hundred times slower than an agent on arrays, because Python is called for every replication and
+round.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ class NeedsSideObservations(UnsupportedProblem):
 
 
 class ForeignPolicy(Protocol):
-    """Interface of an external agent's object. `external_agent` lists what else its methods can take."""
+    """Interface of an external agent's object. `external_agent` lists the further parameters of the methods."""
 
     def select_arm(self) -> int:
         """Choose an arm, 0..K-1."""
@@ -139,7 +140,7 @@ class _ForeignAgent:
         return self._arms.copy()
 
     def _lanes_to_ask(self, t: int, context: Any) -> list[int]:
-        """Return the lanes that choose now: all, or in a repeated round those with another context or other arms.
+        """Return the lanes that choose now: all, or in a repeated round the lanes whose context or arms changed.
 
         A policy may draw random numbers, so asking it again would change its choice.
         """
@@ -149,7 +150,7 @@ class _ForeignAgent:
         if is_repeated and now is not None:
             changed |= (now != self._last).reshape(-1, now.shape[-1]).any(axis=0)
 
-        if self._problem.absent is not None:  # a slate is filled by asking again, without the arms that it has
+        if self._problem.absent is not None:  # a slate is filled by asking again, without the arms chosen so far
             absent = self._problem.absent(t)
             changed |= (absent != self._absent).any(axis=0)
             self._absent[:] = absent
@@ -193,13 +194,13 @@ class _Method:
 
 
 def _split_contexts(context: Any, lanes: Sequence[int]) -> dict[str, Iterable[Any]]:
-    """Return the contexts of some lanes in their forms. They are copies, because the environment reuses its array."""
+    """Return copies of some lanes' contexts, by role. Copies are needed because the environment reuses its array."""
     copies = [context[..., b].copy() for b in lanes]
     return {"context": copies, "features": copies, "arm_features": (lane_context.T for lane_context in copies)}
 
 
 def _offer_info(problem: Problem) -> tuple[str, ...]:
-    """Return the role "info" only where a problem has some: elsewhere, a parameter of that name may mean anything."""
+    """Return the role "info" only if `Problem.info` is set: otherwise, a parameter of that name may mean anything."""
     return () if problem.info is None else ("info",)
 
 
@@ -339,8 +340,8 @@ def _fit_call_to_problem(call: Call, function: Callable[..., Any], problem: Prob
     """Return the call without the roles that the problem does not offer, whose parameters keep their defaults.
 
     Raises:
-        BadParameter: A name does not tell in which form it wants the features of the arms.
-        UnsupportedProblem: Such a parameter has no default.
+        UnsupportedProblem: A parameter without a default has a role that the problem does not offer, or the name of a
+            parameter leaves open which form of the per-arm features is meant.
     """
     reasons = dict(_NOT_OFFERED)
     if problem.has_side_observations:
@@ -393,11 +394,11 @@ def external_agent(name: str, make: Callable[..., Any], *, source: str = "") -> 
 
     Args:
         name: Name to register.
-        make: The class, or a function that returns the object for one replication. It can take ``n_arms``,
-            ``horizon``, ``n_features``, and a ``seed`` below 2^32 or a NumPy generator ``rng``. If it takes neither,
-            ``np.random``, ``random`` and torch are seeded for each replication. Its other parameters become the
-            agent's.
-        source: Paper or package that it comes from.
+        make: The class, or a function that returns the object for one replication. ``make`` can take ``n_arms``,
+            ``horizon``, ``n_features``, and a ``seed`` below 2^32 or a NumPy generator ``rng``. If ``make`` takes
+            neither of the last two, ``np.random``, ``random`` and torch are seeded for each replication. All other
+            parameters of ``make`` become parameters of the agent.
+        source: Paper or package that the algorithm comes from.
 
     Returns:
         The agent class that was registered.

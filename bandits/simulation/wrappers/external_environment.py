@@ -28,7 +28,7 @@ from .plain_graphs import OwnGraphs
 from .plain_hooks import find_common_bound, has_hook, list_ignored_hooks, stack_columns
 
 _NEED_A_BATCH = ("absent", "box", "n_places", "n_learners")  # fields of Problem
-_COMPARED_GRAPHS = 16  # if so many replications have one graph, all others must have it, too
+_COMPARED_GRAPHS = 16  # if so many replications share a graph, all other replications must share that graph
 _COMPARED_BOUNDS = 32  # if so many replications share a bound, it counts for all replications
 
 
@@ -133,7 +133,7 @@ class _ExternalEnvironment:
             reseed_generators(instance, seed)
 
     def _call(self, name: str, t: int, arms: Sequence[int] = ()) -> list[Any]:
-        """Call a method of every object, with the round and its arm if it takes them."""
+        """Call a method of every object, with the round and the object's arm if the method takes these."""
         lanes = range(len(self._objects))
         return self._calls[name].call_on_lanes(name, self._objects, self._switch, lanes, {"t": repeat(t), "arm": arms})
 
@@ -175,7 +175,7 @@ class _ExternalEnvironment:
         return feedback
 
     def _collect_outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
-        """Call ``outcomes`` of every object only once in a round, for a second call would draw other rewards."""
+        """Call ``outcomes`` of every object only once in a round, because a second call would draw other rewards."""
         if t not in self._outcomes:
             both = _stack_replications(
                 self._call("outcomes", t), (2, self.problem.n_arms), "the (means, rewards) from outcomes"
@@ -287,23 +287,24 @@ def _to_numeric_array(value: Any, shape: tuple[int, ...]) -> Any:
 def external_environment(name: str, make: Callable[..., Any], *, source: str = "") -> type:
     """Register an external environment: a plain Python class for one replication, with one object per replication.
 
-    The object has ``n_arms`` and, if rewards are bounded, ``reward_range``; or a `Problem` as its ``problem``. Its
+    The object has ``n_arms`` and, if rewards are bounded, ``reward_range``; or a `Problem` as its ``problem``. The
     method ``step(arm)`` returns ``reward, regret``, or the reward alone if regret is unknown. For side observations or
-    costs, it returns a `Feedback` without the axis of replications. Optional methods are ``observe()``, which returns
-    the context, (d,) or (d, K); ``best_action()``, for oracles; and ``log()``, which returns further columns by name.
-    Each of these may also take the round ``t``. A method ``bound()`` returns the `Bound` that tables show.
-    For the layer ``graph_feedback``, ``outcomes()`` returns the means and the rewards of all arms, both (K,). A class
-    with ``outcomes`` needs no ``step``.
+    costs, ``step`` returns a `Feedback` without the axis of replications. Optional methods are ``observe()``, which
+    returns the context, (d,) or (d, K); ``best_action()``, for oracles; and ``log()``, which returns further columns by
+    name. Each of these methods may also take the round ``t``. A method ``bound()`` returns the `Bound` that tables
+    show. For the layer ``graph_feedback``, ``outcomes()`` returns the means and the rewards of all arms, both (K,). A
+    class with ``outcomes`` needs no ``step``.
 
     Python is called for every replication and round, so this is much slower than an environment on arrays. Each batch
     also makes a spare object, and plays one round on it to see whether regret is known.
 
     Args:
         name: Name to register.
-        make: The class, or a function that returns the object for one replication. It can take a ``seed`` below 2^32
-            or a NumPy generator ``rng``, from the replication's stream. If it takes neither, ``np.random``,
-            ``random`` and torch are seeded for each replication. Its other parameters become the environment's.
-        source: Paper or package that it comes from.
+        make: The class, or a function that returns the object for one replication. ``make`` can take a ``seed`` below
+            2^32 or a NumPy generator ``rng``, from the replication's stream. Without either parameter, ``np.random``,
+            ``random`` and torch are seeded for each replication. All other parameters of ``make`` become parameters of
+            the environment.
+        source: Paper or package that the environment comes from.
 
     Returns:
         The environment class that was registered.
@@ -327,6 +328,6 @@ def external_environment(name: str, make: Callable[..., Any], *, source: str = "
         >>> log.to_pandas(at=20)["regret"].tolist()
         [2.5, 2.5]
     """
-    factory = Factory(make, ("seed",), reserved=read_parameters(Arrivals))  # delay=3 goes on meaning late rewards
+    factory = Factory(make, ("seed",), reserved=read_parameters(Arrivals))  # delay=3 still means delayed rewards
     cls = factory.build_class("environment", name, _ExternalEnvironment, factory=factory)
     return register_environment(name, source=source)(cls)

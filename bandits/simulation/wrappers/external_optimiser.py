@@ -2,9 +2,9 @@
 
     external_optimiser("my_search", lambda box, seed: MySearch(box, seed))
 
-The object has ``ask()``, which returns a point, and ``tell(point, value)``. It may be asked again before earlier points
-have their values, if feedback is delayed. For an optimiser that calls the objective itself, return a function that
-takes the objective and returns the best point:
+The object has ``ask()``, which returns a point, and ``tell(point, value)``. ``ask`` may be called again before earlier
+points have their values, if feedback is delayed. For an optimiser that calls the objective itself, return a function
+that takes the objective and returns the best point:
 
     external_optimiser("powell", lambda box, seed: lambda f: minimize(f, box.mean(axis=1), method="Powell").x)
 
@@ -53,7 +53,7 @@ class OptimiserAgent:
     """Agent that runs one external optimiser per replication, built by ``make(box, seed, **parameters)``.
 
     Args:
-        problem: The problem, whose ``box`` is the search space. Points outside it are clipped.
+        problem: The problem, whose ``box`` is the search space. Points outside the box are clipped.
         streams: Random streams of the batch; optimisers get seeds of their own.
         parameters: The optimiser's parameters.
 
@@ -145,7 +145,7 @@ class _Called:
         ).start()
 
     def ask(self) -> ArrayLike:
-        if self._waits:  # else both would wait for ever
+        if self._waits:  # else both threads would wait for ever
             raise RuntimeError("it needs the value of each point before it chooses the next one")
         self._waits = True
         point: ArrayLike | Exception = self._points.get()
@@ -191,15 +191,16 @@ def external_optimiser(name: str, make: Make, *, source: str = "") -> type:
     """Register an external optimiser: a black-box minimiser from another package, with one object per replication.
 
     The object has an ask-and-tell interface: ``ask()`` returns a point, and ``tell(point, value)`` receives its value.
-    Arguments are bound by name: a parameter ``reward`` gets the negated value, of which more is better. Run it on the
-    environment ``black_box``, or on one from `register_function`.
+    Arguments are bound by name: a parameter ``reward`` gets the negated value, of which more is better. Run the agent
+    on the environment ``black_box``, or on one from `register_function`.
 
     Args:
         name: Name to register.
-        make: Returns the object for one replication, or a function that minimises another one and returns the best
-            point. It can take the ``box``, (d, 2), or its columns ``lower`` and ``upper``; the dimension ``dim``; and a
-            ``seed`` or ``rng``, as in `external_agent`. Its other parameters become the agent's.
-        source: Paper or package that it comes from.
+        make: Returns the object for one replication, or a function that minimises a given objective and returns the
+            best point. ``make`` can take the ``box``, (d, 2), or its columns ``lower`` and ``upper``; the dimension
+            ``dim``; and a ``seed`` or ``rng``, as in `external_agent`. All other parameters of ``make`` become
+            parameters of the agent.
+        source: Paper or package that the optimiser comes from.
 
     Returns:
         The agent class that was registered.

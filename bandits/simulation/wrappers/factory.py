@@ -46,8 +46,8 @@ class Factory:
     Parameters without a role become parameters of the agent or environment, which users set.
 
     The parameter in the seed's position may be the seed under another name, such as ``run_id``. If the user sets that
-    parameter, it is an ordinary parameter. Otherwise it gets the seed if the constructor could not be called without
-    it. If both readings work, an error asks the user to decide.
+    parameter, it is an ordinary parameter. Otherwise the parameter gets the seed if the constructor could not be called
+    in any other way. If both readings work, an error asks the user to decide.
 
     Args:
         make: The class, or a function that returns an object.
@@ -96,7 +96,7 @@ class Factory:
     def make_batch(
         self, facts: Callable[[], Mapping[str, Any]], seeds: Iterable[int], parameters: Mapping[str, Any]
     ) -> tuple[list[Any], GeneratorSwitch]:
-        """Construct an object for each seed, with new ``facts()``; return them and the switch of their generators."""
+        """Return an object for each seed, built with fresh ``facts()``, and the switch of their global generators."""
         objects = []
         generators = []
         is_needed = False
@@ -143,7 +143,7 @@ class Factory:
         before = generators.position()
         with generators:
             instance = self._construct(call.without(missing), {**facts, "seed": seed}, copy_parameters(parameters))
-            # Many classes set up their state in reset(). The documented form never had it called, and keeps its bits.
+            # Many classes set up their state in reset(). The documented form skips reset(), to keep its old results.
             reset = None if is_documented else method(instance, "reset")
             if reset and not list_parameters(reset, ()):
                 reset()
@@ -167,7 +167,7 @@ class Factory:
 
     def _construct(self, call: Call, values: Mapping[str, Any], parameters: Mapping[str, Any]) -> Any:
         if "rng" in call.names:
-            with suppress(TypeError, ValueError):  # it may want a number under this name, as in random.Random(rng)
+            with suppress(TypeError, ValueError):  # make may want a number under this name, as in random.Random(rng)
                 return call(self.make, {**values, "rng": np.random.default_rng(values["seed"])}, **parameters)
         return call(self.make, {**values, "rng": values["seed"]}, **parameters)
 
@@ -191,7 +191,7 @@ class Factory:
         return given
 
     def build_class(self, kind: str, name: str, base: type, **attributes: Any) -> type:
-        """Return the class to register, whose keyword-only parameters are those that users set.
+        """Return the class to register, which takes the user-settable parameters as keyword-only arguments.
 
         Args:
             kind: "agent" or "environment".
@@ -259,7 +259,7 @@ def _list_inherited_parameters(
 
 
 def _has_documented_form(positional: Sequence[Parameter], order: Sequence[str], others: Sequence[str]) -> bool:
-    """Return whether the first parameters are those of the documented form, perhaps under other names."""
+    """Return whether the first parameters match the documented form, perhaps under other names."""
     if len(positional) < len(order):
         return False
     seed = positional[len(order) - 1]
@@ -308,7 +308,7 @@ def _may_be_count(parameter: Parameter) -> bool:
 
 
 def _can_be_set(parameter: Parameter, reserved: Collection[str]) -> bool:
-    """Return whether a parameter without a role can be one of a `Spec`."""
+    """Return whether a parameter without a role can be set through a `Spec`."""
     if parameter.kind is parameter.KEYWORD_ONLY:
         return True
     if parameter.kind is parameter.POSITIONAL_ONLY or parameter.name in ("problem", "streams"):

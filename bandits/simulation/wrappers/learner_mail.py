@@ -14,7 +14,7 @@ from .learner_messages import pack
 
 
 class Node(Protocol):
-    """A learner or a server, as far as it communicates."""
+    """The messaging interface of a learner or a server."""
 
     def send(self, t: int) -> Any:
         """Return None, a message for all neighbours, or a dict with a message for some of them."""

@@ -19,8 +19,9 @@ class Arm(int):
 def pack(message: Any, arm_bits: int) -> tuple[Callable[[], Any], int]:
     """Take a snapshot of a message, so that sender and receivers share no memory.
 
-    A tuple arrives as a tuple, and each of its fields keeps its type. So does a list, unless all its numbers have one
-    type: then it arrives as an array. A number on its own arrives as a Python number, which does not overflow.
+    A tuple arrives as a tuple, and each of its fields keeps its type. A list is kept in the same way, except that a
+    list of numbers of one type arrives as an array. A number on its own arrives as a Python number, which does not
+    overflow.
 
     Args:
         message: What ``send`` has returned for a receiver.

@@ -1,4 +1,4 @@
-"""Feedback graphs that differ between replications, for plain agents and environments, whose objects each have one."""
+"""Feedback graphs that differ between replications, for plain agents and environments, with one graph per object."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class OwnGraphs:
     """The graphs that the objects of a plain environment declare, in ``problem.observation_sd``.
 
     Args:
-        spare: The problem of replication 0, whose graph trial plays ask for.
+        spare: The problem of replication 0, whose graph is used in pilot runs.
         problems: The problem of each lane.
         first: Replication of the first lane.
 
@@ -62,6 +62,6 @@ class OwnGraphs:
         return FeedbackGraph.stack([self._graphs[replication] for replication in replications])
 
     def fill_borrowed_lanes(self, feedback: Feedback) -> None:
-        """Fill valid observations into lanes that use another replication's graph. Their results are discarded."""
+        """Fill valid observations into lanes that use another replication's graph. These lanes are discarded."""
         assert feedback.observations is not None
         feedback.observations[:, self._is_borrowed] = feedback.reward[self._is_borrowed]

@@ -2,7 +2,7 @@
 
 An agent with ``plays_population`` plays all N learners of all B replications, and nothing keeps it from reading a
 neighbour's rewards. The object of a plain learner gets its own rewards and copies of the messages that reach it, and no
-other data. Python is called for every learner, replication and round, so it is slow.
+other data. Python is called for every learner, replication and round, so plain learners are slow.
 """
 
 from __future__ import annotations
@@ -150,7 +150,7 @@ class _Population:
             )
 
     def _connect_servers(self, network: Network, server_class: type, parameters: Mapping[str, Any]) -> None:
-        """Construct the server of each replication, with those parameters that its constructor names."""
+        """Construct the server of each replication, with the parameters that its constructor names."""
         links = network.connect_server()
         number = self._n_learners
         self._mail = Mail(network, [(number, learner) for learner in range(number)], links.upload)
@@ -287,8 +287,8 @@ def register_learner(name: str, *, source: str = "", version: int = 1) -> Callab
     only that learner acts, but all can send. A delayed reward calls ``update`` in the round of its arrival.
 
     A federated algorithm names the class of its server in the class attribute ``server``. The server is constructed
-    like a learner, with the parameters that it names, and has ``receive`` and ``send``. Learners then send only to the
-    server, which can reply in the same round.
+    like a learner, with the parameters that its constructor names, and has ``receive`` and ``send``. Learners then send
+    only to the server, which can reply in the same round.
 
     A message is a number, an array, or a tuple of these, such as ``(arm, count, mean)``, whose fields keep their types.
     Each number costs the bits of its type: 64 for Python's, 8 for ``np.uint8``, and ``ceil(log2 K)`` for
@@ -298,7 +298,7 @@ def register_learner(name: str, *, source: str = "", version: int = 1) -> Callab
 
     Args:
         name: The name of the agent, in snake case.
-        source: The paper that defines it.
+        source: The paper that defines the algorithm.
         version: Increase the version when the learner's choices change: see `register_agent`.
 
     Returns:

@@ -1,8 +1,8 @@
 """Shuffled arms: permute the arms at random in every replication.
 
-An agent that favours low arms, or never leaves the first one, looks good where the best arm happens to be the first.
-Shuffling removes this bias. Agents compared on one environment meet the same order, and the log has the arms as the
-environment counts them.
+An agent that favours low arms, or never leaves the first arm, looks good where the best arm happens to be the first.
+Shuffling removes this bias. Agents compared on one environment meet the same order, and the log uses the environment's
+numbering of the arms.
 """
 
 from __future__ import annotations

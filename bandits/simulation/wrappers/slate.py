@@ -1,6 +1,6 @@
 """Slates from any single-arm agent: ask it once per position, excluding the arms that it has already chosen.
 
-An index policy then plays the arms with the largest indices, and Thompson sampling those with the largest samples:
+An index policy then plays the arms with the largest indices, and Thompson sampling the arms with the largest samples:
 the same call in the same round draws the same numbers. The agent is updated with each observed position in turn,
 from the top.
 """
