@@ -24,7 +24,7 @@ class BaseEnvironment:
 
 
 class FromTable(BaseEnvironment):
-    """An environment whose parameter ``data`` may be a file or a data frame; its ``digest`` is filled in."""
+    """An environment whose parameter ``data`` may be a file or a data frame; ``digest`` is filled in automatically."""
 
     note: str | None = None
     resolve = staticmethod(add_digest)

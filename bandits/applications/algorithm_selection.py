@@ -88,7 +88,7 @@ class Situation:
         )
 
     def ranking(self, log: Log) -> dict[str, Any]:
-        """Rank the algorithms by the log of `experiment`, as ``bandits choose --json`` prints it."""
+        """Rank the algorithms by the log of `experiment`, in the format of ``bandits choose --json``."""
         return {
             "arms": self.arms,
             "rates": list(self.rates),

@@ -58,7 +58,7 @@ class Failures(FromTable):
         neighbours: Number of nearest neighbours of each item, in the graph that links errors.
         digest: Hash of the file's content, filled in when the environment is declared. A file that has changed since is
             refused.
-        decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
     """
 
     examples = ({},)

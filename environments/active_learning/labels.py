@@ -1,13 +1,14 @@
 """Active learning for regression: query a few labels of a pool, so that a model predicts all the others.
 
-An arm is an item of a pool, such as a setting of a simulation, whose numbers the agent knows as ``arm_values``. Playing
-it queries its label. Only the model's error counts, not the rewards. The agent has a method ``estimate()``, which
-predicts the labels of all items, (K, B). The column ``error`` of the log is its relative squared error:
+An arm is an item of a pool, such as a setting of a simulation, whose features the agent knows as ``arm_values``.
+Playing an arm queries the item's label. Only the model's error counts, not the rewards. The agent has a method
+``estimate()``, which predicts the labels of all items, (K, B). The column ``error`` of the log is the relative squared
+error of these predictions:
 
     error = sum (estimate - label)^2 / sum label^2
 
 "spring" is a damped and driven oscillator, ``x'' = cos(w t) / 2 - k x - x' / 2``, with x = 1/2 at rest at the start.
-Its label is the largest x until time 20, and an item is a pair of k in [1, 3] and w in [0, 2].
+The label is the largest x until time 20, and an item is a pair of k in [1, 3] and w in [0, 2].
 
 References:
     Shimizu, Cheng, Musco and Weare, "Improved Active Learning via Dependent Leverage Score Sampling", ICLR 2024.
@@ -80,16 +81,16 @@ class Labels(FromTable):
     Args:
         data: "spring", which is synthetic, or a table with a row for each item.
         label: Column of the table with the label of every item.
-        features: Columns with the numbers that describe an item. Default: all others but identifiers.
+        features: Columns with the numbers that describe an item. Default: all other columns but identifiers.
         side: Number of items along each side of the square, for "spring".
         sd: Standard deviation of the noise of a label.
         digest: Hash of the file's content, filled in when the environment is declared. A file that has changed since is
             refused.
-        decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
     """
 
     examples = ({"side": 8, "sd": 0.1},)
-    regret_unknown = True  # there is nothing to gain by a label itself
+    regret_unknown = True  # a label is information, not a payoff
     leading_metric = "error"
     note = "labels: error is the squared error of the model, as a share of the squared labels."
     resolve = staticmethod(add_identifier_digest)

@@ -4,8 +4,9 @@ Regret after t rounds is measured against the best fixed arm in hindsight (weak,
 
     max over k of (x[1, k] + ... + x[t, k])  -  (x[1, a_1] + ... + x[t, a_t])
 
-It can fall, and be negative. An oblivious adversary is a table; an adaptive one is a function of the arms played.
-There x is what the adversary set in this play, not what it would have set against the fixed arm (policy regret).
+Regret can fall, and be negative. An oblivious adversary is a table; an adaptive adversary is a function of the arms
+played. In the adaptive case, x holds the rewards that were actually set, not the rewards that the adversary would have
+set against the fixed arm (which would define policy regret).
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 def _compute_best_gain(before: FloatArray, rewards: FloatArray) -> FloatArray:
     """Return how much the largest total grows when rewards are added to the totals ``before``: (K, n) to (n,).
 
-    While one arm stays ahead, this is its reward to the last bit, and its regret is exactly 0.
+    While one arm stays ahead, the gain equals that arm's reward to the last bit, so the arm's regret is exactly 0.
     """
     gain: FloatArray = (rewards - (before.max(axis=0) - before)).max(axis=0)
     return gain
@@ -73,10 +74,10 @@ class RewardSequence(_Adversary):
         data: A file, also of ``numpy.save``, or a data frame with one row per round, in order.
         columns: The columns with the rewards of the arms. Default: all.
         repeat: How often the table is played, from top to bottom.
-        interval: The range of rewards that agents are told. Default: [0, 1] if that holds them, else the table's.
+        interval: The range of rewards that agents are told. Default: [0, 1] if all rewards fit, else the table's range.
         bernoulli: The table holds probabilities, from which rewards of 0 or 1 are drawn. Regret uses the probabilities.
         digest: Hash of the file's content, filled in when the environment is declared.
-        decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
     """
 
     examples = ({"rewards": [[0.5, 0.9, 0.4], [0.5, 0.2, 0.7]], "repeat": 1000, "bernoulli": True},)
@@ -181,8 +182,8 @@ def register_adversary(name: str, *, n_arms: int, interval: Sequence[float] = (0
     """Register a function of the history as an adversarial bandit (an adaptive adversary); use as a decorator.
 
     ``function(t, actions)`` gets the round and an array of the t - 1 arms that one replication has played before, and
-    returns the reward of every arm. It must be deterministic: with ``environment(name, bernoulli=True)``, its numbers
-    are the probabilities of a reward of 1. Regret is measured against the best fixed arm in hindsight.
+    returns the reward of every arm. The function must be deterministic. With ``environment(name, bernoulli=True)``, the
+    returned numbers are the probabilities of a reward of 1. Regret is measured against the best fixed arm in hindsight.
 
     Args:
         name: Name of the environment.

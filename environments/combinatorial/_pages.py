@@ -1,6 +1,6 @@
 """Logs of slates: a row for each position of a page, with the arm that was shown there and whether it was clicked.
 
-The propensity of a row is the marginal probability of its arm at its position. The probability of the whole slate is
+A row's propensity is the marginal probability of that arm at that position. The probability of the whole slate is
 not in such a log. So an arm's value can be estimated only on average over the other arms of the slate.
 """
 
@@ -34,12 +34,12 @@ class PageLog:
     """A log of n rows, each for one position (place) of a slate.
 
     Attributes:
-        arms: The log without its places.
-        place: Number of the place of each row, 0..M-1, (n,).
-        position: Name of the column with the places.
-        places: Names of the places, in order.
-        pairs: The log with each pair of place and arm as one arm, numbered ``place * K + arm``. Its propensities
-            include the probability that a row has this place.
+        arms: The log without the positions.
+        place: Number of the position of each row, 0..M-1, (n,).
+        position: Name of the column with the positions.
+        places: Names of the positions, in order.
+        pairs: The log with each pair of position and arm as one arm, numbered ``place * K + arm``. The propensities
+            include the probability that a row has this position.
     """
 
     arms: ClickLog
@@ -50,7 +50,7 @@ class PageLog:
 
     @property
     def rounds(self) -> int:
-        """Pages that any policy can show before it has used up the log; 0 if an arm was never shown at some place."""
+        """Pages that any policy can show before the log is used up; 0 if an arm was never shown at some position."""
         has_all_pairs = len(np.unique(self.pairs.action)) == len(self.arms.arms) * len(self.places)
         return int(self.pairs.rounds) if has_all_pairs else 0
 
@@ -75,12 +75,12 @@ class PageLog:
 def read_page_log(
     data: str, action: str, reward: str, propensity: str | None, position: str, digest: str | None, decimal: str | None
 ) -> PageLog:
-    """Read a log; the arguments are those of `LoggedPages`."""
+    """Read a log; the arguments are as for `LoggedPages`."""
     if data == BUILT_IN:
         return draw_shop_log()
     if not is_file(data):
         raise ValueError(f"data must be a file with a row for each position of a slate, or {BUILT_IN}, got '{data}'")
-    # checks propensities in each place
+    # With the position as a feature, the propensities are checked at each position.
     log = read_click_log(data, action, reward, propensity, (position,), digest, decimal)
     names, place = read_table(data, digest, decimal).choices(position, "place")
     if not 2 <= len(names) <= len(log.arms):

@@ -25,7 +25,7 @@ __all__ = [
 
 
 class Lists(BaseEnvironment):
-    """An environment whose action is a slate of arms. Its constructor sets the best slate and its mean reward."""
+    """An environment whose action is a slate of arms. A subclass sets the best slate and its mean reward."""
 
     _best: IntArray  # (M, B)
     _most: FloatArray  # (B,)

@@ -2,7 +2,7 @@
 
 Each article k has an attraction v[k], and the no-purchase option has attraction 1. A customer who is offered the
 articles S buys article k with probability ``v[k] / (1 + sum of v over S)``, and pays its price. So articles are
-substitutes: a cheap one beside an expensive one can lower the revenue, and the best assortment may leave positions
+substitutes: a cheap article beside an expensive one can lower the revenue, and the best assortment may leave positions
 empty.
 
 References:

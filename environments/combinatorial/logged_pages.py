@@ -1,12 +1,12 @@
 """Offline evaluation of a ranking agent on a log of slates, by replay under the item-position model.
 
-The agent chooses an arm for each position. For every position, the log is read in a random order until it shows that
-arm there, and the agent learns whether it was clicked. Rows are accepted in proportion to 1 / propensity, and no row is
-used twice: see `logged`.
+The agent chooses an arm for each position. For every position, the log is read in a random order until a row has that
+arm there, and the agent gets the row's reward. Rows are accepted in proportion to 1 / propensity, and no row is used
+twice: see `logged`.
 
 The replay matches online play [1] if a click depends on the arm and its position, but not on the rest of the slate. The
-log cannot test this assumption, because it has the probability of an arm at a position and not that of a slate. For the
-same reason there is no context: the positions of a replayed slate come from different visitors.
+log cannot test this assumption, because it has the probability of an arm at a position but not of a whole slate. For
+the same reason there is no context: the positions of a replayed slate come from different visitors.
 
 References:
     [1] Li, Abbasi-Yadkori, Kveton, Muthukrishnan, Vinay and Wen, "Offline Evaluation of Ranking Policies with Click
@@ -45,7 +45,7 @@ class LoggedPages(FromTable):
         propensity: Column with the probability of this arm at this position, or "equal" or "shares" as in `logged`.
         digest: Hash of the file's content, filled in when the environment is declared. A file that has changed since is
             refused.
-        decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
     """
 
     examples = ({"data": "shop_like"},)

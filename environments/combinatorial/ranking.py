@@ -6,8 +6,8 @@
     anywhere   position-based model [1]: examines position i with probability ``looks[i]``, and clicks if
                the article is attractive
 
-The reward is 1 for a satisfied user: a click, or with "several" a click after which the user left. With "anywhere" it
-is the number of clicks.
+The reward is 1 for a satisfied user: a click, or with "several" a click after which the user left. With "anywhere" the
+reward is the number of clicks.
 
 References:
     [1] Craswell, Zoeter, Taylor and Ramsey, "An Experimental Comparison of Click Position-Bias Models", WSDM 2008.
@@ -41,10 +41,10 @@ class Ranking(Lists):
         clicks: Click model. "first": the cascade model. "several": the dependent-click model, with ``stays``.
             "anywhere": the position-based model, with ``looks``.
         n_places: Slate size M: the number of positions.
-        attraction: Attraction probability of each article: that it is clicked if it is examined.
+        attraction: Attraction probability of each article: the probability of a click, given examination.
         n_arms: Number of articles K, with ``prior``.
         prior: Draw the attractions of each replication, as in `bernoulli`.
-        looks: For "anywhere": the examination probability of each position. Agents know it.
+        looks: For "anywhere": the examination probability of each position, known to agents.
         stays: For "several": the probability that the user continues after a click at each position.
     """
 
@@ -119,10 +119,10 @@ class Ranking(Lists):
         return self._feedback(action, self._value(action), np.asarray(satisfied.any(axis=0), np.float64), shown)
 
     def bound(self) -> Bound | None:
-        """Return a bound that compares each other article with the best slate's worst; None for "several" or a prior.
+        """Return a lower bound with a term for each article outside the best slate; None for "several" or a prior.
 
         In the cascade model, an article is explored most cheaply at the last position, which few users reach. In the
-        position-based model, it is explored at the position with the least regret per unit of information.
+        position-based model, the cheapest position has the least regret per unit of information.
 
         Provenance: our reading of the program of Graves and Lai, without a written proof: the bound is conjectured.
         """

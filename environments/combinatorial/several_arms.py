@@ -1,6 +1,6 @@
 """Combinatorial semi-bandits (multiple plays): a slate of M different Bernoulli arms is played in each round.
 
-The reward is the sum over the slate, and the reward of each of its arms is observed (semi-bandit feedback).
+The reward is the sum over the slate, and the reward of each played arm is observed (semi-bandit feedback).
 
 References:
     [1] Anantharam, Varaiya and Walrand, "Asymptotically Efficient Allocation Rules for the Multiarmed Bandit Problem

@@ -1,4 +1,4 @@
-"""Arrays, matrices and dicts as the ``data`` of `classification`: they are kept in the cache, and read as files."""
+"""Arrays, matrices and dicts as the ``data`` of `classification`, stored in the cache and read as files."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ __all__ = ["MOST_CELLS", "MOST_COLUMNS", "convert_arrays"]
 
 # A sparse matrix with up to this many columns becomes a dense table. Linear agents then need 400 MB for each arm.
 MOST_COLUMNS = 5000
-# A wider matrix with up to this many cells also does: its empty columns are dropped, so it may still be playable.
+# So does a wider matrix with up to this many cells, which may be playable once its empty columns are dropped.
 MOST_CELLS = 2**25
 _WIDEST_FRAME = 2**16  # a data frame of more columns takes too long to prepare
 
@@ -114,7 +114,7 @@ def _as_sparse_rows(features: Any, parameters: Mapping[str, Any]) -> SparseRows 
 
 
 def _becomes_table(shape: tuple[int, int], parameters: Mapping[str, Any]) -> bool:
-    """Return whether a sparse matrix is made dense: if its columns are named or few, or it is small."""
+    """Return whether a sparse matrix is made dense: if columns are named, or if the matrix is narrow or small."""
     n_rows, n_columns = shape
     if parameters.get("features") or parameters.get("categories") or n_columns <= MOST_COLUMNS:
         return True

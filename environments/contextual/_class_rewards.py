@@ -31,7 +31,7 @@ class ClassRewards:
     """The reward of K arms on C classes: a number, or one of several that are equally likely.
 
     Args:
-        rewards: A row for each class, in their order or by their names; None for 1 on the diagonal and 0 elsewhere.
+        rewards: A row for each class, in class order or by class name; None for 1 on the diagonal and 0 elsewhere.
         classes: Names of the classes.
 
     Attributes:
@@ -80,7 +80,7 @@ def _order_by_class(rewards: Any, classes: Sequence[str]) -> Sequence[Any]:
 
 def _read_outcomes(name: str, row: Any) -> list[list[float]]:
     """Return the equally likely rewards of each arm on one class."""
-    entries: list[list[Any]] = [[]]  # which is refused below
+    entries: list[list[Any]] = [[]]  # an empty entry is refused below
     if isinstance(row, list):
         entries = [entry if isinstance(entry, list) else [entry] for entry in row]
     if not all(entry and all(isinstance(x, int | float) and abs(x) < 1e300 for x in entry) for entry in entries):

@@ -27,7 +27,7 @@ __all__ = ["describe_imputation", "encode_column", "explain_exclusion", "select_
 
 MOST_WORDS = 20  # distinct values of a categorical feature
 YEAR = 360  # days
-MOST_FEATURES = 10  # limit on default features: the time of linear agents grows with the square
+MOST_FEATURES = 10  # limit on default features: linear agents take time quadratic in the number of features
 
 
 def select_features(
@@ -94,7 +94,7 @@ def make_lazy_preparation(
 def _read_preparation(data: str, digest: str | None, decimal: str | None, used: tuple[str, ...]) -> Preparation:
     log = read_sparse_table(data, digest, decimal)
     numbers: dict[str, dict[Source, FloatArray]] = {}
-    # A feature is a column, or a part of its times, such as "hour of visited_at".
+    # A feature is a column, or a part of a time column, such as "hour of visited_at".
     columns = [feature if feature in log.columns else feature.partition(" of ")[2] for feature in used]
     for name in dict.fromkeys(columns):
         numbers |= encode_column(log, name, log.column(name))
@@ -175,7 +175,7 @@ def explain_exclusion(log: Table, name: str, reward: FloatArray, *, hashing: boo
 
 
 def _leaks_reward(column: pd.Series, reward: FloatArray) -> bool:
-    """Return whether a column, such as the revenue, leaks the reward: it departs from one value only on clicks.
+    """Return whether a column, such as the revenue, leaks the reward by departing from one value only on clicks.
 
     If the column were known beforehand, n departures would all fall on clicks with probability (click rate) ** n.
     """

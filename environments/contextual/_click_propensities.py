@@ -28,7 +28,7 @@ __all__ = ["EQUAL", "FLOOR", "SHARES", "check_propensities", "read_propensities"
 EQUAL, SHARES = "equal", "shares"  # in place of a column of propensities
 FLOOR = 0.01  # the smallest propensity that a bandit should use if its log is to be evaluated
 LEAST_WEALTH = 2000.0  # a log is refused at this wealth
-TOLERATED = 0.05  # share of all visitors that an arm may have too many or too few: it changes little
+TOLERATED = 0.05  # an arm's surplus or deficit, as a share of all visitors, that is too small to matter
 MOST_CHECKED = 100_000  # rows
 MOST_NAMED = 5  # arms in a message
 
@@ -87,7 +87,7 @@ def check_propensities(
         features: What was known of visitors: some columns (n,) for each name.
         arms: Names of the arms.
         path: Name of the log's file, for the message.
-        equal: Whether the propensities are only said to be equal.
+        equal: Whether the propensities are declared as "equal" rather than read from a column.
         changing_pool: Whether arms were absent in some rows. Then an arm cannot be too rare, only too frequent.
     """
     if len(shown) > MOST_CHECKED:  # sample at random, because a site may show its arms in rotation
@@ -152,7 +152,7 @@ def _group_by_quartile(column: FloatArray) -> IntArray:
 def _place_bets(
     name: str | None, group: IntArray, shown: IntArray, propensity: FloatArray, n_arms: int, two_sided: bool = True
 ) -> _Bet:
-    """Bet with many stakes on every arm in every group: that it was shown too often, or also too rarely."""
+    """Bet at many stakes that an arm was shown to a group too often or, if ``two_sided``, too rarely."""
     size = np.bincount(group)
     code = group * n_arms + shown
     n_bets = len(size) * n_arms

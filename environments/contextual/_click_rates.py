@@ -29,7 +29,7 @@ def get_features(log: ClickLog) -> FloatArray:
 
 @lru_cache(maxsize=4)
 def fit_rates(log: ClickLog, first: int = 0, every: int = 1) -> FloatArray:
-    """Fit coefficients (K, d) to fold ``first`` of ``every`` folds. Rounding makes them equal on all machines."""
+    """Fit coefficients (K, d) to fold ``first`` of ``every`` folds. Rounding makes all machines agree."""
     rows = _select_fold(log, first, every)
     x = get_features(log)[rows]
     action = log.action[rows]

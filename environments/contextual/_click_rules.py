@@ -6,7 +6,7 @@ rule's value is estimated on the other half, by inverse propensity scoring (IPS)
 Then the halves are swapped. So a rule that fits noise shows no gain.
 
 A bandit may never show an arm to some group in some period. There the baseline is the mean reward of that group and
-period, so that a trend is no gain, and the variance is at least that of equally noisy rows.
+period, so that a trend does not count as a gain. The variance is floored at the value for equally noisy rows.
 """
 
 from __future__ import annotations
@@ -80,8 +80,9 @@ def find_best_rule(
     """Find the rule with the most significant gain over the best single arm, in plain data; None if there is none.
 
     Returns:
-        ``feature``, and what to ``show``: pairs of an arm and the groups that should see it. ``mean`` is the reward of
-        a visitor, ``error`` its standard error, and ``p`` the p-value of no gain, corrected for the number of features.
+        ``feature``, and what to ``show``: pairs of an arm and the groups that should see the arm. ``mean`` is the
+        reward of a visitor, ``error`` its standard error, and ``p`` the p-value of no gain, corrected for the number of
+        features.
     """
     from scipy.special import ndtr
 

@@ -1,7 +1,7 @@
 """Value of each arm from a log: SNIPS, with adaptive weights where the logging policy changed over time.
 
 Self-normalised inverse propensity scoring (SNIPS) gives a row the weight 1 / propensity. A bandit starves the arm that
-looks worse, so a few of its rows outweigh all others. The estimate is then far from normal, and its variance seems
+looks worse, so a few rows of that arm outweigh all others. The estimate is then far from normal, and its variance seems
 smallest just where these rows happen to have no click. Adaptive weights [1] stabilise the estimate. With the log cut
 into periods t, a row of arm a has the weight
 
@@ -13,8 +13,8 @@ effect plus the mean level of the log.
 
 Differences from [1], whose rewards are stationary and whose logs hold the propensities of all arms: the share in a
 period stands in for the propensity, so the weights do not depend on the context; the levels take up a trend; no
-variance is below that of equally noisy rows; and an arm may be dropped. The theorem of [1] does not cover this. The
-evidence is a simulation, benchmarks/calibration/adaptive_logs.py.
+variance is below the value for equally noisy rows; and an arm may be dropped. The theorem of [1] does not cover this.
+The evidence is a simulation, benchmarks/calibration/adaptive_logs.py.
 
 References:
     [1] Hadad, Hirshberg, Zhan, Wager and Athey, "Confidence intervals for policy evaluation in adaptive experiments",
@@ -193,7 +193,7 @@ def _fit_effects(period: IntArray, shown: IntArray, reward: FloatArray, weight: 
     best = int(mean.argmax())
     best_variance = (cell_weights(best) ** 2 * squares).sum()
     contrasts = [(cell_weights(k) - cell_weights(best)) ** 2 * squares for k in range(len(arms))]
-    # To drop an arm for good is optional stopping. Up to twice the variance pays for it, as Pocock's boundary would.
+    # Dropping an arm for good is optional stopping. Compensate with up to twice the variance, like Pocock's boundary.
     active_share = period_share @ ((rows.cumsum(axis=0) > 0) & (rows[::-1].cumsum(axis=0)[::-1] > 0))
     stopping_factor = 2 - np.minimum(active_share, active_share[best])
     compared = [max(stopping_factor[k] * c.sum() - best_variance, c[:, k].sum()) for k, c in enumerate(contrasts)]
@@ -222,7 +222,8 @@ def _sum_by_period_and_arm(period: IntArray, shown: IntArray, values: FloatArray
 def _find_uneven_arms(shown: IntArray, propensity: FloatArray) -> BoolArray:
     """Return whether each arm's propensities differ by more than the factor `UNEVEN`, (K,).
 
-    Very small propensities leave no rows in a log. They are detected when the sum of the arm's weights is far below n.
+    Very small propensities leave no rows in a log. The sign of such propensities is that the sum of the arm's weights
+    is far below n.
     """
     least = np.ones(shown.max() + 1)
     most = np.zeros(shown.max() + 1)

@@ -56,7 +56,7 @@ class ClickLog:
         columns: Names of the columns with the arms and the rewards.
         rule: The best targeting rule: see `find_best_rule`.
         period: Period of each row, (n,), if the logging policy changed much over time, as a bandit does; else None.
-        propensity_column: Name of the column with the propensities; None if they are not from a column.
+        propensity_column: Name of the column with the propensities; None if no column was used.
     """
 
     name: str
@@ -149,7 +149,7 @@ def read_click_log(
     decimal: str | None = None,
     changing_pool: bool = False,
 ) -> ClickLog:
-    """Read a log; the arguments are those of `Logged`."""
+    """Read a log; the arguments are as for `Logged`."""
     if data == BUILT_IN:
         return draw_news_log()
     if not is_file(data):
@@ -159,7 +159,7 @@ def read_click_log(
 
 
 def find_roles(log: Table, action: str, reward: str, propensity: str | None) -> tuple[str, str, str | None]:
-    """Return the columns of the action, the reward and the propensity: as they were named, or by their usual names."""
+    """Return the columns of the action, the reward and the propensity: as given, or found by their usual names."""
     return (
         _find_role_column(log, action, "action", ARM),
         _find_role_column(log, reward, "reward", OUTCOME | SOLD, EARNED),
@@ -170,7 +170,7 @@ def find_roles(log: Table, action: str, reward: str, propensity: str | None) -> 
 def build_click_log(
     log: Table, action: str, reward: str, propensity: str | None, features: tuple[str, ...] | None, changing_pool: bool
 ) -> ClickLog:
-    """Check a table, and take its columns as a log; the other arguments are those of `Logged`."""
+    """Check a table, and take its columns as a log; the other arguments are as for `Logged`."""
     data = log.name
     asked = action, reward, propensity
     action, reward, propensity = find_roles(log, *asked)
@@ -245,7 +245,7 @@ def _find_role_column(log: Table, name: T, default: T, *usual: set[str]) -> T | 
 
 
 def draw_news_log(n_rows: int = 50_000, seed: int = 0xC11C) -> ClickLog:
-    """Draw the synthetic log of a news site: 5 articles, 4 features of each visitor, 8 % clicks.
+    """Draw the synthetic log of a news site: 5 articles, 4 features of each visitor, about 6 % clicks.
 
     Three articles each appeal to one kind of reader. `compute_click_rates` gives the true rates.
     """

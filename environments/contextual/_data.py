@@ -51,7 +51,7 @@ PROPENSITY = {"propensity", "propensity_score", "pscore", "action_prob", "action
 
 
 def to_snake_case(column: str) -> str:
-    """Return the name of a column as the sets above spell it."""
+    """Normalise a column's name for look-up in `SHOWN`, `OUTCOME` and `PROPENSITY`."""
     return column.strip().lower().replace(" ", "_")
 
 
@@ -96,7 +96,7 @@ def load_labelled_data(
     encoding: Encoding = NUMBERS,
     form: str | None = None,
 ) -> Labelled:
-    """Load a data set as `Classification` declares it, with contexts in ``form``; None means the native form."""
+    """Load a data set for `Classification`, with contexts in ``form``; None means the native form."""
     file = read_labelled(data, digest, label) if is_file(data) else None
     notes: list[str | None] = []
     if data in BUILT_IN:
@@ -175,10 +175,10 @@ def _read_scikit_learn_data(name: str) -> tuple[FloatArray, IntArray]:
 
 
 def draw_covertype_like(n_rows: int = 10_000) -> tuple[FloatArray, IntArray]:
-    """Draw data shaped like UCI's Covertype: 7 classes as unbalanced, 10 numbers, 4 areas and 40 soils.
+    """Draw data shaped like UCI's Covertype: 7 similarly unbalanced classes, 10 numbers, 4 areas and 40 soils.
 
-    Given its class, the numbers of a row are normal around a mean of the class, and its area and soil are drawn with
-    probabilities of the class: a linear rule is right for some three quarters of the rows.
+    Given the class, a row's numbers are normal around the class mean, and the area and soil are drawn with
+    class-specific probabilities. A linear rule is right for about three quarters of the rows.
     """
     shares = np.array([0.365, 0.488, 0.061, 0.005, 0.016, 0.030, 0.035])
     classes = Streams(seed=0xC0DE, size=len(shares)).instance  # a lane per class

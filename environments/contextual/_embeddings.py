@@ -1,4 +1,4 @@
-"""Cache of text embeddings: they are computed where an environment is declared, and workers only read them.
+"""Cache of text embeddings, which are computed when an environment is declared and only read by workers.
 
 A file holds the embeddings of the `PROBES` and then of the texts. The file is named by the digest of its content, which
 is part of a cell's key: equal keys mean equal bits, even if the model has changed.
@@ -27,7 +27,7 @@ __all__ = ["embed_texts", "load_embeddings"]
 
 
 def embed_texts(encoder: Any, texts: Sequence[str]) -> tuple[str, str]:
-    """Embed texts, unless the same model files have done so before; return the encoder's name and the digest."""
+    """Embed texts, unless the result is cached for the same model files; return the encoder's name and the digest."""
     entry = _read_index(str(encoder), texts) if isinstance(encoder, str | Path) else None
     if entry:
         digest, _, warning = entry.decode().partition("\n")

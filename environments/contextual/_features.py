@@ -1,12 +1,12 @@
 """Feature preprocessing of a table: standardised numbers, one-hot categories and text embeddings.
 
-- Numbers, also those in lists, get mean 0 and standard deviation 1. Yes and no count as 1 and 0.
+- Numbers, also within lists, get mean 0 and standard deviation 1. Yes and no count as 1 and 0.
 - A missing number becomes the mean of its column, and gets an indicator.
-- A category is an indicator, 0 or 1. Standardising would turn a rare one into a huge number. More than 1,000 categories
-  are hashed into 256 indicators.
+- A category is an indicator, 0 or 1. Standardising would turn a rare category into a huge number. More than 1,000
+  categories are hashed into 256 indicators.
 - A multi-label column, such as "comedy|drama", has an indicator for each label (multi-hot).
-- An embedding is centred, and divided by one number so that its mean squared length is 1. It keeps its angles, and
-  weighs as much as one column of numbers, whatever its dimension.
+- An embedding is centred, and divided by one number so that its mean squared length is 1. This preserves angles, and
+  the embedding weighs as much as one column of numbers, whatever its dimension.
 
 Features that do not vary are left out.
 """
@@ -81,7 +81,8 @@ NUMBERS = Encoding()
 def add_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Add ``digest``, and with an ``encoder`` also ``embedding``, to the parameters of `classification` or `scored`.
 
-    ``embedding`` has two parts: a hash of the parameters on which it depends, and the digest of the embeddings.
+    ``embedding`` has two parts: a hash of the parameters that determine the embeddings, and the digest of the
+    embeddings.
     """
     resolved = add_digest(parameters)
     known = resolved.pop("embedding") if isinstance(resolved.get("embedding"), str) else None
@@ -207,7 +208,7 @@ def read_label_sets(table: Table, name: str, separator: str) -> list[list[str]]:
 
 
 def read_numeric_features(table: Table, name: str) -> list[tuple[Source, FloatArray]]:
-    """Return the raw features, each (n,), of a column of numbers or of lists of them."""
+    """Return the raw features, each (n,), of a column of numbers or of numeric lists."""
     if is_lists(table.column(name)):
         return [(Source(name, "list", i), column) for i, column in enumerate(table.vectors(name).T)]
     return list(impute_mean(name, _read_quantities(table, name)).items())
@@ -267,7 +268,7 @@ def assemble_contexts(
 
 
 def _read_quantities(table: Table, name: str) -> FloatArray:
-    """Read a column of numbers, with NaN for missing ones. A lone word among them may be a mistake, or a category."""
+    """Read a numeric column, with NaN for missing values. A stray word may be a mistake, or a category."""
     column = table.column(name)
     if is_words(column) and all(map(is_missing, column.unique())):
         return np.full(len(column), np.nan)
@@ -369,7 +370,7 @@ def _mark_labels(name: str, rows: Sequence[Sequence[str]]) -> Iterator[tuple[Sou
 
 
 def find_text_columns(table: Table, names: Sequence[str], encoding: Encoding) -> list[str]:
-    """Return the columns to embed: those in ``encoding.text``, or else the only plausible text column in ``names``."""
+    """Return the columns to embed: ``encoding.text``, or else the only plausible text column in ``names``."""
     named = set(map(table.find, encoding.categories))
     if columns := list(dict.fromkeys(map(table.find, encoding.text))):
         for name in columns:

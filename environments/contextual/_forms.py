@@ -4,8 +4,8 @@ Sparse contexts keep the zeros of a table:
 
 - A category is one hashed feature, however many values its column has. So is each different word of a text, and
   each label of a multi-label column.
-- A column that is mostly 0, or only 0 and 1, is not centred. If its non-zeros have a root mean square above 1, it is
-  divided by that. Other numbers are standardised.
+- A column that is mostly 0, or only 0 and 1, is not centred, but divided by the root mean square of its non-zeros if
+  that exceeds 1. Other numbers are standardised.
 """
 
 from __future__ import annotations
@@ -243,7 +243,7 @@ def _compute_nonzero_scale(nonzeros: FloatArray) -> float:
 
 
 def _choose_shift_and_scale(column: FloatArray) -> tuple[float, float]:
-    """Return the numbers to subtract from a column and to divide it by, so that a sparse column stays sparse."""
+    """Return a column's offset and divisor, chosen so that a sparse column stays sparse."""
     nonzeros = column[column != 0]
     if 2 * len(nonzeros) <= len(column) or (nonzeros == 1).all():
         return 0.0, _compute_nonzero_scale(nonzeros)

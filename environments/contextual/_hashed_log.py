@@ -44,7 +44,7 @@ def read_hashed_log(
     decimal: str | None,
     changing_pool: bool,
 ) -> HashedLog:
-    """Read a log; the arguments are those of `Logged`."""
+    """Read a log; the arguments are as for `Logged`."""
     if not is_file(data):
         raise ValueError(f"encoder='hashing' needs a file or a data frame as data, got '{data}'")
     if (events := read_events(data, digest)) is not None:

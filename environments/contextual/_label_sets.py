@@ -74,7 +74,7 @@ def read_label_table(
 
 @lru_cache(maxsize=4)
 def read_labelled_file(data: str, digest: str | None, encoding: Encoding, form: str | None) -> ScoreTable | None:
-    """Read a file of LIBSVM or Vowpal Wabbit, with the labels or the costs of each row; None for any other."""
+    """Read a file of LIBSVM or Vowpal Wabbit, with the labels or the costs of each row; None for other formats."""
     if (file := read_labelled(data, digest, None)) is None:
         return None
     contexts = make_file_features(data, file, encoding, True, form)

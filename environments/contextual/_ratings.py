@@ -1,7 +1,8 @@
 """A long table of user, item and rating as scores: a row for each user, and an arm for each item.
 
-Features of users alone are the context of all arms. With features of items, each arm has its own: for dense agents the
-products of the user's and the item's features, as in [1]; for sparse agents a pool, which they cross themselves.
+With only user features, all arms share one context. With item features, each arm has its own context. Dense agents get
+the products of the user's and the item's features, as in [1]. Sparse agents get a pool of items, and cross the features
+themselves.
 
 References:
     [1] Li, Chu, Langford and Schapire, "A Contextual-Bandit Approach to Personalized News Article Recommendation",
@@ -111,7 +112,7 @@ def _merge_repeated(pair: IntArray, ratings: FloatArray, rule: Repeated) -> tupl
     elif rule == "max":
         merged = np.maximum.reduceat(ratings, first)
     elif rule in ("sum", "mean"):
-        # in the order of the rows, on any machine
+        # bincount adds in the order of the rows, on any machine
         sums = np.bincount(np.repeat(np.arange(len(first)), counts), ratings)
         merged = sums / (counts if rule == "mean" else 1)
     else:

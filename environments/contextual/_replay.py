@@ -69,7 +69,7 @@ class Replay:
     Args:
         log: The log.
         streams: Random streams of the batch.
-        shown: The arm of each row as agents number it, (n,), if that is not the log's number.
+        shown: The arm of each row in the agents' numbering, (n,), if the log's numbering differs.
 
     Attributes:
         row: The current row of each replication, (B,).
@@ -92,5 +92,5 @@ class Replay:
         return next_rows(self._key, *self._log.copies, self._shown, wanted, skip, self._read, self.row)
 
     def score(self, reward: FloatArray) -> None:
-        """Add the rewards (B,) of the present rows to the halves that contain them."""
+        """Add the rewards (B,) of the current rows to each half of the log that contains the row."""
         score_halves(self._half_key, self.row, reward, self.half_total, self.half_rounds)

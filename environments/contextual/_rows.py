@@ -174,7 +174,7 @@ def write_context(features: Rows, row: IntArray, context: Any) -> None:
 class DrawnRows(FromTable):
     """Each round draws one of n rows uniformly, and shows its features, if there are any.
 
-    Without ``replacement``, each replication passes once over the rows, in a random order of its own.
+    Without ``replacement``, each replication passes once over the rows, in an independent random order.
 
     Attributes:
         row: The row of each lane in the round that was observed last, (B,).

@@ -44,7 +44,7 @@ def search_scores(
 def spread_lists(
     starts: IntArray, arms: IntArray, values: FloatArray | BoolArray, row: IntArray, out: FloatArray | BoolArray
 ) -> None:
-    """Write the listed values of each lane's row into out (K, B), and leave the other arms as they are."""
+    """Write the listed values of each lane's row into out (K, B), and leave the other arms unchanged."""
     for b in range(row.size):
         for i in range(starts[row[b]], starts[row[b] + 1]):
             out[arms[i], b] = values[i]
@@ -92,7 +92,7 @@ class ListedScores:
     """The m scores of the arms that are present, in compressed sparse row form. No row or arm is empty.
 
     Attributes:
-        starts: Position of each row's first score, and after them m, (n + 1,).
+        starts: Position of each row's first score, followed by m, (n + 1,).
         arms, values: The arm of each score, ascending within a row, and the score, both (m,).
         n_arms: Number of arms K.
     """

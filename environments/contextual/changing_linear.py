@@ -42,9 +42,9 @@ class ChangingLinear(Linear):
         features: How each arm's features are drawn in every round: "sphere", "cube" or "gaussian", as in `linear`.
         shared: Use one context vector for all arms, such as a user's features. Each arm then has its own parameter.
         starts: Change points: the first round of each parameter, increasing; the first one is 1.
-        parameters: A list of d numbers for each start. None draws them uniformly from the sphere of radius
+        parameters: A list of d numbers for each start. None draws the parameters uniformly from the sphere of radius
             ``parameter_norm``.
-        drift: Root-mean-square length of the parameter's step in every round, as a share of its own length.
+        drift: Root-mean-square length of the parameter's step in every round, relative to the parameter's length.
         parameter_norm: Length of a parameter that is drawn.
         sd: Standard deviation of the noise, one number or one per arm. Ignored with the logistic link.
         link: "identity", or "logistic" for rewards 0 and 1 whose log odds are linear.
@@ -96,7 +96,7 @@ class ChangingLinear(Linear):
         self._stream = streams.instance
         self._norm = parameter_norm
         self._drift = drift
-        # The parameter from each change point on; None means that it is drawn in that round.
+        # The parameter from each change point on; None means a random draw in that round.
         self._later: dict[int, FloatArray | None] = dict.fromkeys(starts[1:])
         if thetas is not None:
             self._later.update(zip(starts[1:], thetas[1:], strict=True))

@@ -1,13 +1,14 @@
 """Classification as a contextual bandit: the supervised-to-bandit conversion of a labelled data set.
 
-Each round draws a row uniformly, with replacement or in one pass without [2]. The context is its features. By default
-the arms are the classes, and the reward is 1 for the true class and 0 for any other. The true class is not revealed
-after an error (bandit feedback). A matrix of ``rewards`` makes it cost-sensitive, as in the mushroom problem [3].
+Each round draws a row uniformly, with replacement or in one pass without [2]. The context is the row's features. By
+default the arms are the classes, and the reward is 1 for the true class and 0 for any other. The true class is not
+revealed after an error (bandit feedback). A matrix of ``rewards`` makes the problem cost-sensitive, as in the mushroom
+problem [3].
 
 The comparator knows the label, so by default regret is the number of errors. Even the best linear classifier then has
 linear regret, unless it makes no errors. Numbers are standardised over all rows, categories are one-hot encoded, texts
 are embedded, features that do not vary are left out, and a constant 1 is added. An agent that reads sparse contexts,
-such as `hashed_ucb`, gets the same rows with their zeros kept and their words hashed.
+such as `hashed_ucb`, gets the same rows with zeros kept and words hashed.
 
 References:
     [1] Dudik, Langford and Li, "Doubly Robust Policy Evaluation and Learning", ICML 2011, Section 5.
@@ -63,11 +64,11 @@ class Classification(TableRows):
             ``(X, y)``. X may be a matrix of SciPy, or with ``encoder="hashing"`` a list of dicts of named features.
         label: Column of the file with the right class of every row, as numbers or words. Arms are numbered in the order
             of the classes. A log of clicks has no such column and is refused. A LIBSVM file needs none.
-        digest: Hash of the file's content, filled in when the environment is declared. It is part of what identifies a
-            cell: a file that has changed since is refused.
+        digest: Hash of the file's content, filled in when the environment is declared. The hash is part of what
+            identifies a cell: a file that has changed since is refused.
         intercept: Add a feature that is always 1.
-        decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
-        features: Columns with the context; by default all but the label, row numbers and identifiers. They hold
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
+        features: Columns with the context; by default all but the label, row numbers and identifiers. Columns may hold
             numbers, lists of numbers, words or text. Words are one-hot encoded, or hashed if there are over 1,000. A
             missing number becomes its column's mean, and gets an indicator. Indicators stay 0 and 1. Cells such as
             "comedy|drama" give an indicator for each label.
@@ -77,13 +78,13 @@ class Classification(TableRows):
         text: Columns that the encoder embeds; needed only if more than one could be meant.
         embedding: Hash of the embeddings, filled in like ``digest``.
         standardise: The numbers that are centred and scaled: "all", "non_binary" (columns of 0 and 1 stay), or "none".
-        rewards: A row for each class, in their order or by their names, with the reward of each arm. A list in place of
-            a reward holds equally likely ones. Mushrooms, with the arms "leave" and "eat":
-            ``{"e": [0, 5], "p": [0, [5, -35]]}``. By default the arms are the classes, and the right one earns 1.
-        replacement: Draw rows with replacement. If false, each replication passes over them once, in an order of its
-            own, and the horizon is at most their number.
-        shape: The shape of a row as an array, such as (1, 8, 8) for the digits; by default that of ``X[0]``, if it has
-            several axes. Torch agents then get the arrays as they are, and other agents the usual features.
+        rewards: A row for each class, in class order or by class name, with the reward of each arm. A list in place of
+            a reward holds equally likely rewards. Mushrooms, with the arms "leave" and "eat":
+            ``{"e": [0, 5], "p": [0, [5, -35]]}``. By default the arms are the classes, and the true class earns 1.
+        replacement: Draw rows with replacement. If false, each replication makes one pass in an independent random
+            order, and the horizon is at most the number of rows.
+        shape: The shape of a row as an array, such as (1, 8, 8) for the digits; by default the shape of a
+            multi-dimensional ``X[0]``. Torch agents then get the raw arrays, and other agents the usual features.
     """
 
     examples = ({"data": "breast_cancer"},)
@@ -179,6 +180,6 @@ class Classification(TableRows):
         return self._single
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """Return the gap between the best mean over all rows and that of each lane's arm, shape (B,)."""
+        """Return the gap between the best mean over all rows and the mean of each lane's arm, shape (B,)."""
         gap: FloatArray = self._gaps[action]
         return gap

@@ -50,7 +50,7 @@ class ClickModel(DrawnRows):
         propensity: Column with the logging policy's probability of the arm that was shown, or "equal" or "shares".
         features: Columns with the context. Default: all suitable columns.
         digest: Hash of the file's content, filled in when the environment is declared.
-        decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
     """
 
     examples = ({"data": "news_like"},)

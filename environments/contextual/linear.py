@@ -106,7 +106,7 @@ class Linear(Arms):
         n_features: Number of features d, if features are drawn.
         fixed: Draw the features once for each replication, instead of in every round.
         shared: Use one context vector for all arms. Each arm then has its own parameter.
-        parameter: Theta: d numbers, or K lists of d numbers. None draws it for each replication, uniformly from the
+        parameter: Theta: d numbers, or K lists of d numbers. None draws theta for each replication, uniformly from the
             sphere of radius ``parameter_norm``.
         disjoint: Draw one parameter per arm (the disjoint model).
         parameter_norm: Euclidean norm S of a parameter that is drawn.

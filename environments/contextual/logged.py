@@ -67,8 +67,8 @@ class Logged(FromTable):
             takes none.
         digest: Hash of the file's content, filled in when the environment is declared. A file that has changed since is
             refused.
-        decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
-        changing_pool: Whether some arms were absent in some rows. Such a log is for `evaluate_policy`: it cannot be
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
+        changing_pool: Whether some arms were absent in some rows. Such a log is for `evaluate_policy`, and cannot be
             replayed.
         encoder: "hashing" makes sparse contexts, for `hashed_ucb`: words, texts and identifiers are hashed. A log of
             Vowpal Wabbit then keeps all events, each with its own pool and arm features. An arm is then a position in

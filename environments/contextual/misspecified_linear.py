@@ -4,14 +4,14 @@ Arm a has fixed features ``x[a]`` of length at most 1, and the mean
 
     mean[a] = <x[a], theta> + error[a],    |error[a]| <= epsilon,    theta s-sparse and of length 1.
 
-Each replication draws its theta: a support, and a uniform direction on it. The features are shared by all. Three
-adversaries choose the error, all of them for each replication:
+Each replication draws theta: a random support, and a uniform direction on that support. All replications share the
+features. One of three adversaries chooses the errors, separately for each replication:
 
 - "random": epsilon with a random sign;
 - "hide_best": -epsilon for the arms whose linear part is within 2 epsilon of the largest, +epsilon for the others;
 - "least_squares": epsilon sign(<x[a], V^-1 x[b]>), V being the mean of x x' over the arms. With features drawn from the
   sphere, this raises the least-squares estimate of arm b by up to about epsilon sqrt(d). Of the arms b that would then
-  look best, it takes the worst.
+  look best, the adversary takes the worst.
 
 Regret is measured against the largest mean, errors included. No lower bound is known.
 
@@ -49,8 +49,8 @@ class MisspecifiedLinear(Arms):
     """Misspecified sparse linear bandit: fixed features, and means within epsilon of a linear model.
 
     Args:
-        features: K lists of d numbers, with norm at most 1. None draws them uniformly from the unit sphere, the same
-            for all replications of a seed.
+        features: K lists of d numbers, with norm at most 1. None draws the features uniformly from the unit sphere, the
+            same for all replications of a seed.
         n_arms: Number of arms K, if features are drawn.
         n_features: Number of features d, if features are drawn.
         sparsity: Number s of entries of theta that are not 0.

@@ -1,12 +1,12 @@
 """Contextual bandits from a full-information table, such as routing requests between language models.
 
 The table has the score of every arm in every row. Each round draws a row, uniformly, by default with replacement. The
-context is its features, and the reward is the score of the chosen arm minus its cost. Regret is measured against the
+context is the row's features, and the reward is the chosen arm's score minus cost. Regret is measured against the
 best arm of this row. The features do not determine that arm, so every agent has linear regret: compare agents with each
 other, and with the best single arm.
 
-An agent that declares ``shares_items``, such as `correlated_halving`, looks for the best single arm. For it the rows
-are items, drawn without replacement: the j-th pull of every arm is scored on the j-th row of one random order.
+An agent that declares ``shares_items``, such as `correlated_halving`, looks for the best single arm. For such an agent
+the rows are items, drawn without replacement: the j-th pull of every arm is scored on the j-th row of one random order.
 
 A long table of user, item and rating is played with a row for each user and an arm for each item. Items that the user
 has not rated are absent (sleeping arms). Multi-label data have an arm for each label, and any label of a row scores 1.
@@ -128,22 +128,23 @@ class Scored(TableRows):
             correctly. A file of LIBSVM or Vowpal Wabbit with several labels, or with costs, needs no other parameter.
         scores: Columns with the score of each arm, such as 1 for a right answer and 0 for a wrong one.
         features: Columns with the context: numbers, lists of numbers, words (one-hot encoded), labels as in
-            "comedy|drama" (multi-hot) or text. They must be known before an arm is chosen. In a long table they
-            describe the user, and the user column counts as a category. With ``labels`` the default is all columns.
-        costs: Cost of choosing each arm, in the order of ``scores``: a number for each, or the column that has it for
-            every row. Use null if all are free.
+            "comedy|drama" (multi-hot) or text. Features must be known before an arm is chosen. In a long table the
+            features describe the user, and the user column counts as a category. With ``labels`` the default is all
+            columns.
+        costs: Cost of choosing each arm, in the order of ``scores``: for each arm a number, or a column with the cost
+            in every row. Use null if all arms are free.
         cost_weight: Points of score that one unit of cost is worth.
         digest: Hash of the file's content, filled in when the environment is declared. A file that has changed since is
             refused.
-        decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
         categories: Columns to one-hot encode although they hold numbers, or words that seldom repeat.
         encoder: Name or folder of a sentence-transformers model that embeds text. In Python also a function from a list
             of texts to an array. "hashing" needs no model: it hashes words and categories into sparse contexts.
         text: Columns that the encoder embeds; needed only if more than one could be meant.
         embedding: Hash of the embeddings, filled in like ``digest``.
         standardise: The numbers that are centred and scaled: "all", "non_binary" (columns of 0 and 1 stay), or "none".
-        replacement: Draw rows with replacement. If false, each replication passes over them once, in an order of its
-            own, and the horizon is at most their number.
+        replacement: Draw rows with replacement. If false, each replication makes one pass in an independent random
+            order, and the horizon is at most the number of rows.
         user: In place of ``scores``, the column of a long table with the user. Each round draws one user.
         item: The long table's column with the item. Items are the arms, in ascending order; unrated items are absent.
         rating: The long table's column with the score.
@@ -154,7 +155,7 @@ class Scored(TableRows):
         repeated: The rule for several ratings of one item by one user: "refuse" the table, take the "first" or the
             "last" in the order of the rows, or their "mean", "sum" or "max".
         not_rated: The number that stands for no rating in ``rating`` or ``scores``, such as 99 in Jester. The arm is
-            absent there, as it is in an empty cell.
+            absent there, as in an empty cell.
     """
 
     examples = ({"costs": [0.0, 0.02, 0.02, 0.1]},)
@@ -340,6 +341,6 @@ class Scored(TableRows):
         return best
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """Return the gap between the best mean over all rows and that of each lane's arm, shape (B,)."""
+        """Return the gap between the best mean over all rows and the mean of each lane's arm, shape (B,)."""
         gap: FloatArray = self._gaps[action]
         return gap

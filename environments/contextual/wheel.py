@@ -1,13 +1,13 @@
 """The wheel bandit: a contextual bandit in which the need to explore is a parameter.
 
 The context x is uniform on the unit disc. Arm 4 has mean 1.2 and arms 0 to 3 have mean 1, with one exception: on the
-rim, where ``|x| >= delta``, the arm of the quadrant of x has mean 50. These are 0 for the signs (+, +), 1 for (+, -), 2
-for (-, +) and 3 for (-, -). The rim has probability ``1 - delta^2``: the larger delta, the easier it is to miss it and
-to settle for arm 4. The means are not linear in x.
+rim, where ``|x| >= delta``, the arm of the quadrant of x has mean 50. That arm is 0 for the signs (+, +), 1 for (+, -),
+2 for (-, +) and 3 for (-, -). The rim has probability ``1 - delta^2``: the larger delta, the more easily an agent
+misses the rim and settles for arm 4. The means are not linear in x.
 
-The means, the order of the arms and the default of delta are those of the authors' code [2]. Its example has noise 0.01
-for the large reward and 0.05 for the others; here all have the same. Its linear agents add the constant feature
-themselves.
+The means, the order of the arms and the default of delta follow the authors' code [2]. The example in [2] has noise
+0.01 for the large reward and 0.05 for the others; here all rewards have the same noise. In [2], the linear agents add
+the constant feature themselves.
 
 References:
     [1] Riquelme, Tucker and Snoek, "Deep Bayesian Bandits Showdown", ICLR 2018.
@@ -36,7 +36,7 @@ SAFE, LARGE = 4, 50.0
 
 @kernel
 def place_on_disc(normals: FloatArray, uniform: FloatArray, delta: float, context: FloatArray, best: IntArray) -> None:
-    """Write the point of each lane, from two normals (2, B) and a uniform (B,), and its best arm (B,)."""
+    """Write each lane's point and best arm (B,), from two normals (2, B) and a uniform (B,)."""
     for b in range(best.size):
         x = normals[0, b]
         y = normals[1, b]
@@ -64,7 +64,7 @@ class Wheel(BaseEnvironment):
     """Wheel bandit: five arms and contexts on a disc, with large rewards only on its rim.
 
     Args:
-        delta: Inner radius of the rim, from 0 to 1. The larger it is, the more an agent must explore.
+        delta: Inner radius of the rim, from 0 to 1. A larger radius demands more exploration.
         sigma: Standard deviation of the Gaussian noise.
         intercept: Add a third feature that is always 1.
     """
@@ -126,6 +126,6 @@ class Wheel(BaseEnvironment):
         return self._single
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """Return the gap between the best mean over the disc and that of each lane's arm, shape (B,)."""
+        """Return the gap between the best mean over the disc and the mean of each lane's arm, shape (B,)."""
         gap: FloatArray = self._gaps[action]
         return gap

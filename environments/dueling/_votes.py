@@ -23,7 +23,7 @@ TIES = ("tie", "both", "draw", "equal", "neither", "none")
 
 @lru_cache(maxsize=4)
 def fit_ratings(data: str, digest: str | None) -> tuple[list[float], str]:
-    """Fit ratings to a table of ``model_a, model_b, winner``. Return them in alphabetical order, with a note."""
+    """Fit ratings to a table of ``model_a, model_b, winner``. Return the ratings sorted by option name, and a note."""
     table = read_table(data, digest)
     names = {name.casefold(): name for name in table.frame.columns}
     pair = next((pair for pair in PAIRS if set(pair) <= names.keys()), None)
@@ -96,7 +96,7 @@ def fit_bradley_terry(first: IntArray, second: IntArray, share: FloatArray, n_op
 def _read_outcomes(table: Table, pair: Sequence[str], shown: Sequence[Any], names: dict[str, str]) -> FloatArray:
     """Return 1 where the first option was preferred, 0 where the second was, 0.5 for a tie."""
     indicator_columns = [f"winner_{name}" for name in pair]
-    if set(indicator_columns) <= names.keys():  # a column of 0 and 1 for each
+    if set(indicator_columns) <= names.keys():  # a column of 0 and 1 for each side
         first, second = (table.numbers(names[name], "votes") for name in indicator_columns)
         return (1.0 + first - second) / 2.0
 

@@ -1,12 +1,13 @@
 """Dueling bandits: an arm is a pair of options, and the feedback is 1 if the first is preferred, else 0.
 
-Option i is preferred to j with probability ``P[i, j]``. The best option is the Condorcet winner c: it is preferred to
-every other one more often than not. The regret of a comparison says how much worse its two options are, on average:
+Option i is preferred to j with probability ``P[i, j]``. The best option is the Condorcet winner c, which is preferred
+to every other option more often than not. The regret of a comparison is the mean disadvantage of the two options
+against c:
 
     regret(i, j) = (P[c, i] + P[c, j] - 1) / 2
 
-So only comparisons of the best option with itself have no regret. The lower bound is that of [1]. A consistent agent
-must compare each other option i with one that beats it, which costs this regret per log T:
+So only comparisons of the best option with itself have no regret. The lower bound is from [1]. A consistent agent
+must compare each other option i with an option that beats i, which costs this regret per log T:
 
     sum over i != c of   min over j with P[i, j] < 1/2 of   regret(i, j) / kl(P[i, j], 1/2)
 
@@ -42,7 +43,7 @@ def compute_preference_matrix(ratings: FloatArray) -> FloatArray:
         ratings: Shape (K, B).
 
     Returns:
-        Probability that the option of the row is preferred to that of the column, (K, K, B).
+        Probability that the row's option is preferred to the column's, (K, K, B).
     """
     wins: FloatArray = 1.0 / (1.0 + exponentials((ratings[None] - ratings[:, None]) * (np.log(10.0) / 400.0)))
     return wins
@@ -73,10 +74,12 @@ def dueling_bound(wins: FloatArray, winner: int) -> float:
 def fewest_duels(wins: FloatArray, winner: int, delta: float) -> float:
     """Return a lower bound on the number of duels needed to find the best option with error probability delta.
 
-    It holds for agents that are correct on every preference matrix. An agent that assumes Elo's formula may need fewer.
+    The bound holds for agents that are correct on every preference matrix. An agent that assumes Elo's formula may need
+    fewer.
 
-    An option i would be the best if it won half of each duel that it loses. To exclude that, its duels must carry the
-    information ``kl(delta, 1 - delta)``, and a duel of i and j is evidence only against the loser:
+    An option i would be the best if each of its win probabilities below 1/2 were raised to 1/2. To exclude that, the
+    duels of i must carry the information ``kl(delta, 1 - delta)``, and a duel of i and j is evidence only against the
+    loser:
 
         sum over i != c of   kl(delta, 1 - delta) / (max over j of kl(P[i, j], 1/2) where i loses)
     """
@@ -90,12 +93,11 @@ class Duels(Arms):
     """Dueling bandit: pairwise preference feedback on options such as the answers of language models.
 
     Args:
-        ratings: Elo rating of each option: with 100 points more, it is preferred in 64 % of the comparisons.
-        wins: Instead of ratings, the preference matrix: probability that the option of the row is preferred to that of
-            the column.
-        n_options: Instead of both: number of options, with ratings drawn for every replication.
+        ratings: Elo rating of each option. A lead of 100 points wins 64 % of the comparisons.
+        wins: Instead of ratings, the preference matrix: probability that the row's option is preferred to the column's.
+        n_options: Instead of ratings or wins: number of options, with ratings drawn for every replication.
         spread: With ``n_options``: standard deviation of the ratings.
-        data: Instead of all: a table of votes, with the columns model_a, model_b and winner. Ratings come from it.
+        data: Alternatively, a table of votes to fit ratings to, with the columns model_a, model_b and winner.
         digest: Hash of the table's content, filled in when the environment is declared.
     """
 

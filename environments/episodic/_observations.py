@@ -17,7 +17,7 @@ _MOST_FEATURES = 100_000  # states, or numbers of a vector: the context has a ro
 
 
 class FiniteStates:
-    """The states of a discrete space in B replications, with one more for an episode that has ended.
+    """The states of a discrete space in B replications, plus an extra state for an episode that has ended.
 
     Args:
         lowest: The lowest value of each coordinate of an observation.
@@ -40,7 +40,7 @@ class FiniteStates:
         self._shown = np.zeros((self.ended + 1, size))
 
     def read(self, observation: Any) -> int:
-        """Return the number of an observation, from 0; its last coordinate varies fastest."""
+        """Return the number of an observation, from 0; the last coordinate varies fastest."""
         coordinates = [observation] if isinstance(observation, int) else np.ravel(observation).tolist()
         state = 0
         for value, lowest, size in zip(coordinates, self._lowest, self._sizes, strict=True):

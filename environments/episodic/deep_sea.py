@@ -2,14 +2,15 @@
 
 A diver starts at the top left of a sea of N x N cells, and sinks one row in each round, to the left or to the right. A
 step to the left pays 0.01 / N. Swimming right N times finds a treasure worth 1. So an agent that looks at rewards alone
-learns to swim left, and one that plays at random finds the treasure in one of 2^N episodes.
+learns to swim left, and a random agent finds the treasure in one of 2^N episodes.
 
-In bsuite, a step to the right costs 0.01 / N, and one to the left nothing. Rewards here cannot be negative, and paying
-for the left instead adds 0.01 to every plan, which changes no regret. A reward of 0.01 / N is 1 with that probability.
-Which of the two actions leads to the right is drawn for each cell, so that a network cannot win by a constant action.
+In bsuite, a step to the right costs 0.01 / N, and a step to the left is free. Rewards here cannot be negative, and
+paying for the left instead adds 0.01 to every plan, which changes no regret. A reward of 0.01 / N is 1 with that
+probability. Which of the two actions leads to the right is drawn for each cell, so that a network cannot win by a
+constant action.
 
-An episode that misses the treasure is bad. bsuite calls the sea solved in the first episode after which less than 80 %
-of all episodes so far were bad: see ``solved_below``.
+An episode that misses the treasure is called *bad*. bsuite calls the sea solved in the first episode after which less
+than 80 % of all episodes so far were bad: see ``solved_below``.
 
 References:
     Osband et al., "Behaviour Suite for Reinforcement Learning", arXiv:1908.03568 (2019); ``deep_sea.py`` of bsuite,
@@ -36,10 +37,10 @@ class DeepSea(MDP):
 
     Args:
         size: Rows and columns N, and rounds of an episode.
-        shuffled: Draw for each cell which action leads to the right. Else it is always action 1.
+        shuffled: Draw for each cell which action leads to the right. Otherwise action 1 always does.
         per_replication: Draw these actions for each replication. Else all replications of a seed share one sea, which
             may suit an agent that generalises between cells, or not.
-        solved_below: Log the episodes until the share of bad episodes is below this; bsuite has 0.8. None: do not.
+        solved_below: Log the episodes until the share of bad episodes is below this; bsuite has 0.8. None: no log.
     """
 
     examples = ({"size": 3}, {"size": 3, "per_replication": True, "solved_below": 0.8})

@@ -2,7 +2,7 @@
 
 Each replication steps its own ``gymnasium.make(id)``, which is reset at the start of every episode with a seed from the
 replication's stream. So all agents meet the same random numbers in an episode. An environment from outside Gymnasium
-also has ``np.random`` and ``random`` to itself, seeded in the same way.
+also gets private states of ``np.random`` and ``random``, seeded in the same way.
 
 Episodes have a fixed length. An episode that Gymnasium ends early stays in an extra, last state with reward 0 for the
 remaining rounds. The sum of an episode's rewards is therefore Gymnasium's undiscounted return.
@@ -11,7 +11,8 @@ The context is the one-hot state. For a ``Box``, as in CartPole, the context is 
 1 once the episode has ended.
 
 Regret is ``V*(s) - Q*(s, a)`` as in `mdp`, if the environment has a transition table ``P``, as most toy-text
-environments do, and no wrapper that could change it. Every step is checked against the table. Else regret is unknown.
+environments do, and no wrapper that could change the transitions. Every step is checked against the table. Else regret
+is unknown.
 """
 
 from __future__ import annotations
@@ -138,7 +139,7 @@ class FromGymnasium(BaseEnvironment):
         return Feedback(reward, self._gaps[(t - 1) % self._episode, self._shown, action])
 
     def remarks(self, agent: Agent) -> list[str]:
-        """Warn if two copies with the same seeds play differently: the environment has randomness of its own."""
+        """Warn if two copies with the same seeds play differently: the environment has unseeded randomness."""
         if not self._copies[0].is_third_party or self._trial_run() == self._trial_run():
             return []
         return [
@@ -183,7 +184,7 @@ class _Copy:
         layers = [self.env]
         while layers[-1] is not self.env.unwrapped:
             layers.append(layers[-1].env)
-        # Gymnasium's own classes draw from the seed of reset alone, and swapping generators would double their time.
+        # Gymnasium's own classes draw from the seed of reset alone, and swapping generators would double the run time.
         self.is_third_party = any(not type(layer).__module__.startswith("gymnasium.") for layer in layers)
         self._generators = generators if self.is_third_party else None
 

@@ -1,8 +1,8 @@
 """Episodic reinforcement learning in a tabular Markov decision process (MDP).
 
 The context is the state, as a one-hot vector. The regret of a round is the gap ``V*(s) - Q*(s, a)``: the optimal value
-of the state, minus that of the action. Its expected sum over an episode is exactly the agent's loss against the optimal
-policy. Contextual bandit agents can play too, but consider only the immediate reward.
+of the state, minus the optimal value of the action. The expected sum of these gaps over an episode is exactly the
+agent's loss against the optimal policy. Contextual bandit agents can play too, but consider only the immediate reward.
 
 References:
     Bellman, "A Markovian Decision Process", Journal of Mathematics and Mechanics 6 (1957).

@@ -5,8 +5,8 @@ of an episode it may query a preference. The first trajectory is preferred with 
 
     1 / (1 + exp(-sharpness (R1 - R2)))
 
-where R1 and R2 are the sums of mean rewards along them. An action is a pair: arm ``i K + j`` is action i in the first
-trajectory and j in the second. The context is the pair of their states.
+where R1 and R2 are the sums of mean rewards along the two trajectories. An action is a pair: arm ``i K + j`` is action
+i in the first trajectory and j in the second. The context is the pair of current states.
 
 An episode of the `Problem` has one extra round, for the query. In that round, arm 0 does not ask, and any other arm
 does. Without a query, the feedback is 1/2. Regret is the sum over both trajectories, with or without a query. The log

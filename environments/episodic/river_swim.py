@@ -1,9 +1,9 @@
 """RiverSwim: a chain MDP whose large reward lies upstream, against the current (Strehl and Littman, 2008).
 
 States 0 to S - 1 lie along a river. Action 0 goes with the current, one state down, and pays a little in state 0.
-Action 1 swims against it, which often fails, and pays 1 in the last state. A myopic agent stays at state 0.
-Probabilities and mean rewards are those of Osband's code, TabulaRL; it pays these means in every round, and here a
-reward is 1 with that probability, or else 0.
+Action 1 swims upstream, which often fails, and pays 1 in the last state. A myopic agent stays at state 0.
+Probabilities and mean rewards follow Osband's code, TabulaRL. There the rewards are deterministic; here the rewards are
+Bernoulli with the same means.
 
 References:
     Strehl and Littman, "An Analysis of Model-Based Interval Estimation for Markov Decision Processes", Journal of
@@ -25,7 +25,7 @@ __all__ = ["RiverSwim", "build_river"]
 
 
 def build_river(n_states: int) -> tuple[list[list[list[float]]], list[list[float]]]:
-    """Return the transitions and rewards of a river with ``n_states`` states, as `MDP` takes them."""
+    """Return the transitions and rewards of a river with ``n_states`` states, in the format of `MDP`."""
     last = n_states - 1
     transitions = np.zeros((n_states, 2, n_states))
     rewards = np.zeros((n_states, 2))

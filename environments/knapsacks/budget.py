@@ -1,13 +1,13 @@
 """Bandits with knapsacks: every pull earns a reward and consumes resources, whose budgets last until the horizon.
 
-An arm pays with probability ``means[k]``, and spends one unit of a resource with probability ``costs[k]``, or, without
-``costs``, whenever it pays, as where something is sold. One more arm, the last, skips the round. Once less than one
-unit of a resource is left, nothing pays any more.
+An arm pays with probability ``means[k]``, and spends one unit of a resource with probability ``costs[k]``. Without
+``costs``, each payment spends one unit, as when an item is sold from stock. One more arm, the last, skips the round.
+Once less than one unit of a resource is left, no arm pays any more.
 
 Regret is measured against the linear programming (LP) relaxation [1]: the mix of arms with the largest expected reward
-per round, V, if a round may spend ``budget / horizon``. A round has the regret V minus the mean of its arm, which is
-negative where more is spent than the LP allows. No policy that does not know the rewards in advance can expect more
-than ``horizon * V``.
+per round, V, if a round may spend ``budget / horizon``. A round has the regret V minus the mean of the played arm,
+which is negative where more is spent than the LP allows. No policy that does not know the rewards in advance can expect
+more than ``horizon * V``.
 
 References:
     [1] Badanidiyuru, Kleinberg and Slivkins, "Bandits with Knapsacks", FOCS 2013.
@@ -40,10 +40,10 @@ class Budget(BaseEnvironment):
     Args:
         budget: How many units may be spent until the horizon; one number for each resource if there are several.
         means: Probability that each arm pays.
-        costs: Probability that each arm spends a unit; one list for each resource if there are several. Default: it
-            spends one whenever it pays.
+        costs: Probability that each arm spends a unit; one list for each resource if there are several. By default,
+            each payment spends one unit.
         prices: What each arm pays; 1 by default.
-        n_arms: Instead of ``means`` and ``costs``: draw them for so many arms in each replication. Arms that pay more
+        n_arms: Instead of ``means`` and ``costs``: draw both for this many arms in each replication. Arms that pay more
             often cost more, too.
     """
 
@@ -140,7 +140,7 @@ def _validate_arms(
 
 
 def _draw_arms(streams: Streams, n_arms: int) -> tuple[FloatArray, FloatArray]:
-    """Draw means (K, B) and costs (1, K, B). Costs grow with the squared mean, and are highest for the best arm."""
+    """Draw means (K, B) and costs (1, K, B). Costs grow with the squared mean; the best arm's is at least 0.9."""
     first, second = streams.instance.uniforms(0, 2 * n_arms).reshape(2, n_arms, streams.size)
     pays = 0.1 + 0.8 * first
     spends = np.clip(0.03 + pays * pays + 0.3 * (second - 0.5), 0.03, 1.0)

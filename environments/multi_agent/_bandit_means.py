@@ -21,7 +21,7 @@ from ..stochastic._means import build_means
 
 __all__ = ["build_named_means", "check_instance", "check_means", "draw_means", "reference_means"]
 
-_GOLDEN = 0.6180339887498949  # its multiples spread evenly over (0, 1)
+_GOLDEN = 0.6180339887498949  # multiples of the golden ratio, modulo 1, spread evenly over (0, 1)
 _N_BANDITS = 4  # by default
 _N_ARMS = 40
 
@@ -98,9 +98,8 @@ def draw_means(streams: Streams, prior: str, n_bandits: int | None, n_arms: int 
     checks.at_least("n_arms", n_arms, 1)
 
     offered = gaussian.PRIORS if rewards == "gaussian" else bernoulli.PRIORS
-    priors = {
-        name: definition for name, definition in offered.items() if name != "smooth"
-    }  # the bounds need independent arms
+    # The bounds need independent arms.
+    priors = {name: definition for name, definition in offered.items() if name != "smooth"}
     means = build_means(streams, priors, means=None, n_arms=n_bandits * n_arms, prior=prior)
     if rewards == "bernoulli" and ((means < 0) | (means > 1)).any():
         raise ValueError(f"prior '{prior}' draws means outside [0, 1]: use numbers in [0, 1], or rewards='gaussian'")

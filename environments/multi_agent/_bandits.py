@@ -34,7 +34,7 @@ class Bandits(ABC):
 
     @abstractmethod
     def get_means(self, t: int) -> FloatArray:
-        """Return each learner's means in round t, (N, K, B) or (N, K, 1). Call it between `observe` and `step`."""
+        """Return each learner's means in round t, (N, K, B) or (N, K, 1). Call between `observe` and `step`."""
 
     @abstractmethod
     def best_action(self, t: int) -> IntArray:
@@ -42,8 +42,8 @@ class Bandits(ABC):
 
     @abstractmethod
     def mark_best_arms(self, t: int) -> BoolArray | None:
-        """Mark each learner's best arms, (N, K, B) or (N, K, 1); None if they are unknown, or depend on a context."""
+        """Mark each learner's best arms, (N, K, B) or (N, K, 1); None if unknown, or dependent on a context."""
 
     @abstractmethod
     def compute_bound(self, played: IntArray) -> FloatArray | None:
-        """Return the sum of the lower bounds of some bandits, as `Bound.constants`; None if one is unknown."""
+        """Return the sum of the lower bounds of some bandits, as `Bound.constants`; None if any bound is unknown."""

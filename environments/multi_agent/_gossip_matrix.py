@@ -25,10 +25,10 @@ from ._topologies import NETWORKS, build_named_network, draw_random_network
 
 __all__ = ["gossip_matrix", "resolve"]
 
-MAX_LEARNERS = 200_000  # of a given network: a run stores every edge as text
-_MOST_IN_MATRIX = 1_000  # learners; the matrix of more would be megabytes of zeros
+MAX_LEARNERS = 200_000  # limit for a user's network, because a run stores every edge as text
+_MOST_IN_MATRIX = 1_000  # with more learners, a dense matrix would be megabytes of zeros
 _LEARNERS = 24  # the default of collaborative
-_OTHER_NAMES = {"cycle": "ring", "full": "complete"}  # as feedback graphs are called
+_OTHER_NAMES = {"cycle": "ring", "full": "complete"}  # aliases from the names of feedback graphs
 
 
 def gossip_matrix(
@@ -38,10 +38,10 @@ def gossip_matrix(
     seed: int,
     connect_bandits: bool = False,
 ) -> Edges | int:
-    """Return the probabilities with which the row's learner asks the column's, checked; N for the complete graph.
+    """Return the validated probabilities that the row's learner asks the column's; N for the complete graph.
 
     Args:
-        network: One of `NETWORKS`, each uniform over neighbours, N lists of N numbers, or their entries.
+        network: One of `NETWORKS`, each uniform over neighbours, N lists of N numbers, or the sparse entries.
         bandit: The bandit that each learner learns, shape (N,).
         edge_probability: Probability of each edge of "erdos_renyi", 0.3 if None.
         seed: Decides the random graph, the same for all replications.
@@ -71,9 +71,9 @@ def gossip_matrix(
 
 
 def resolve(parameters: Mapping[str, Any], default_size: int | None = _LEARNERS) -> dict[str, Any]:
-    """Replace a file by the means in it and a graph by its gossip matrix, whose size is the default of ``n_learners``.
+    """Replace a file of means by numbers, and a graph by a gossip matrix, whose size is the default of ``n_learners``.
 
-    The names of the nodes go to ``learner_names``, and an ``assignment`` by name becomes a list in their order.
+    The names of the nodes go to ``learner_names``, and an ``assignment`` by name becomes a list in node order.
 
     Raises:
         ValueError: A file holds no table of numbers, or the network is no graph on the learners.
@@ -118,7 +118,7 @@ def resolve(parameters: Mapping[str, Any], default_size: int | None = _LEARNERS)
     resolved.pop("learner_names", None)
     if names is not None:
         resolved["learner_names"] = list(names)
-    if size not in (None, default_size):  # stored declarations that rely on the default stay as they are
+    if size not in (None, default_size):  # stored declarations that rely on the default stay unchanged
         resolved.setdefault("n_learners", size)
     return resolved
 
@@ -188,8 +188,8 @@ def _normalise_edges(edges: Edges) -> Edges:
 def _holds_probabilities(rows: list[list[float]], n: int | None) -> bool:
     """Return whether the rows are meant as a gossip matrix, valid or not, rather than as edges or edge weights.
 
-    Weights are 0 and 1; or they have a zero diagonal, and are whole or symmetric. Other rows that do not sum to 1 are
-    more probably a mistake.
+    A matrix counts as weights if all entries are 0 or 1, or if the diagonal is zero and the matrix is integer or
+    symmetric. Any other matrix whose rows do not sum to 1 is more probably a faulty gossip matrix.
     """
     if len({len(row) for row in rows}) != 1:
         return not all(len(row) in (2, 3) for row in rows)
@@ -214,8 +214,8 @@ def _holds_probabilities(rows: list[list[float]], n: int | None) -> bool:
 def _collect_weights(graph: Graph) -> Edges:
     """Return the weights with which the row's learner asks the column's.
 
-    An edge of a directed graph points from the learner that asks to the one that is asked. Parallel edges add up, but
-    an undirected edge list may name an edge in both directions.
+    An edge of a directed graph points from the learner that asks to the learner that is asked. Parallel edges add up,
+    but an undirected edge list may name an edge in both directions.
     """
     weights: defaultdict[tuple[int, int], float] = defaultdict(float)
     repeats = graph.form == "edges" and not graph.directed
@@ -240,7 +240,7 @@ def _collect_weights(graph: Graph) -> Edges:
 
 
 def _are_one_or_zero(total: FloatArray) -> BoolArray:
-    """Mark the sums of rows that are 1, as closely as float32 can, or 0."""
+    """Mark the row sums that are 0, or 1 within the precision of float32."""
     is_valid: BoolArray = (np.abs(total - 1.0) <= 1e-6) | (total == 0.0)
     return is_valid
 

@@ -167,7 +167,8 @@ class SimultaneousLearners(InnerBandits):
 class ArrivingLearners(InnerBandits):
     """One learner plays in each round, in the environment of its bandit. Contexts are that learner's: (.., B).
 
-    All M environments play every round, so that their time passes, but only the arriving learner's environment counts.
+    All M environments play every round, so that time passes in each, but only the arriving learner's environment
+    counts.
     """
 
     def __init__(

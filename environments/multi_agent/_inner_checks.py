@@ -1,4 +1,4 @@
-"""Check that an environment can be a bandit of `multi_agent`, from its problem and by short plays of spare copies."""
+"""Check that an environment can be a bandit of `multi_agent`, by inspecting the problem and playing spare copies."""
 
 from __future__ import annotations
 
@@ -141,7 +141,7 @@ def _draws_instance_from_own_streams(spec: Spec, seed: int) -> bool:
 
 
 def check_plays_change_nothing(spec: Spec, seed: int) -> None:
-    """Refuse an environment whose means depend on earlier plays, because it would also get other bandits' plays."""
+    """Refuse an environment whose means depend on earlier plays, because each bandit gets all learners' plays."""
     one, other = (_play_spare(spec, _make_streams(seed, 0, 0), shift) for shift in (0, 1))
     same_gaps = np.array_equal(one.regret[-1], other.regret[-1])
     if not same_gaps and not np.array_equal(one.reward[-1], other.reward[-1]):

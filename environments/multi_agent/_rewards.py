@@ -18,7 +18,7 @@ class Instance(NamedTuple):
         means: Shape (M, K, L).
         best_mean: The largest mean of each bandit, (M, L).
         bandit: The bandit of each learner, (N,).
-        sd: Standard deviation of Gaussian rewards; negative for Bernoulli ones.
+        sd: Standard deviation of Gaussian rewards; negative for Bernoulli rewards.
     """
 
     means: FloatArray
@@ -39,7 +39,7 @@ class Outcome(NamedTuple):
 def draw_noise(key: Key, t: int, gaussian: bool, out: FloatArray) -> None:
     """Draw one number per learner and replication, (N, B): standard normal or uniform, keyed by (round, learner).
 
-    The numbers equal those of `Stream.normals` and `uniforms`, whose checks would take a tenth of the time of a round
+    The numbers match `Stream.normals` and `uniforms`, whose checks would take a tenth of the time of a round
     with few replications.
     """
     n_learners, size = out.shape
@@ -92,7 +92,7 @@ def play_round(
     reward: FloatArray,
     regret: FloatArray,
 ) -> None:
-    """Draw the noise of round t, and `pay_learners` all learners.
+    """Draw the noise of round t, and call `pay_learners` for all learners.
 
     The fields of `Instance` and `Outcome` are passed one by one: numba is slow to find the type of a named tuple.
     """

@@ -1,7 +1,7 @@
 """Check before a run whether gossip of arms can bring each learner a best arm of its bandit.
 
-An arm spreads from the learners that have it in their sticky sets, and only through honest learners for which it is a
-best arm: others do not go on recommending it.
+An arm spreads from the learners whose sticky sets contain the arm, and only through honest learners for which the arm
+is optimal. Other learners stop recommending it.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _MOST_NAMED = 24  # learners of one bandit in a warning
 
 
 class Unreached(NamedTuple):
-    """The learners of one bandit that none of its best arms reaches, and the cause in words."""
+    """The learners of one bandit that no best arm reaches, and the cause in words."""
 
     bandit: int
     learners: IntArray
@@ -39,7 +39,7 @@ def find_unreached(agent: object, network: Network, bandit: IntArray, wanted: Bo
         agent: The agent.
         network: The agent's network.
         bandit: The bandit of each learner, (N,).
-        wanted: Whether a learner goes on recommending an arm once it knows it, (N, K).
+        wanted: Whether a learner keeps recommending a known arm, (N, K).
     """
     if not supports(agent, SupportsStickyArms):
         return []
@@ -91,7 +91,7 @@ def _list_names(learners: IntArray, names: Sequence[str]) -> str:
 
 
 def _collect_gossip_edges(agent: object, network: Network, bandit: IntArray) -> Edges:
-    """Return an edge from each learner to every learner that can send it an arm."""
+    """Return an edge from each learner to every learner that can answer with an arm."""
     edges = network.neighbours
     contacts = getattr(agent, "contacts", None)
     if isinstance(contacts, np.ndarray) and contacts.shape == (bandit.size, bandit.size):
@@ -108,7 +108,7 @@ def _collect_gossip_edges(agent: object, network: Network, bandit: IntArray) -> 
 
 
 def _mark_likely_served(paths: Edges, wants_arm: BoolArray, share: FloatArray) -> BoolArray:
-    """Mark the learners (N,) that an arm is likely to reach, if it is sticky for each with probability ``share``.
+    """Mark the learners (N,) that an arm is likely to reach, given each learner's sticky probability ``share``.
 
     A component with all learners that want the arm counts as served: the agent itself warns of the risk that no learner
     keeps the arm.

@@ -36,14 +36,14 @@ class Team(BaseEnvironment):
         network: Communication graph: "complete", "ring", "star", "grid", "erdos_renyi" (one graph for all replications)
             or "same_bandit"; a learner asks a uniformly random neighbour. "server" links every learner with a server,
             which relays and aggregates, but does not play. Or an N x N gossip matrix, whose row i has
-            the probabilities with which learner i asks each learner, or zeros if it never asks. Or a graph,
+            the probabilities with which learner i asks each learner, or zeros if i never asks. Or a graph,
             which also gives ``n_learners``: an adjacency or weight matrix, an edge list, a networkx graph,
             or a file (CSV, SNAP, KONECT, GML, GraphML, GEXF, Pajek, Matrix Market). In a directed graph, an edge from i
-            to j means that i asks j: messages run against the arrows. Pass ``G.reverse()`` to turn them.
+            to j means that i asks j: messages run against the arrows. Pass ``G.reverse()`` to flip the arrows.
         edge_probability: Probability of an edge between two learners, for "erdos_renyi" only. None means 0.3.
         connect_bandits: Draw "erdos_renyi" anew until the learners of each bandit are connected among themselves, as
             gossip of arms needs. Edges are then more frequent within a bandit than between bandits.
-        active_links: A time-varying network: its links that exist in a round. "all"; "random_pair", for one link; the
+        active_links: A time-varying network: the links that exist in a round. "all"; "random_pair", for one link; the
             probability of each link; or lists of pairs that take turns, such as [[[0, 1]], [[1, 2], [0, 3]]].
         peers: Largest group of learners of one bandit that may know each other. None means no limit.
         message_delay: Rounds until a message arrives.
@@ -213,8 +213,8 @@ class Team(BaseEnvironment):
     def log(self, t: int) -> dict[str, Any]:
         """Return each learner's messages and bits so far, and whether the learner holds a best arm, each (N, B).
 
-        ``worst_regret`` has the regret of the worst honest learner, and 0 for all other learners, so that its sum over
-        learners is their maximum.
+        ``worst_regret`` has the regret of the worst honest learner, and 0 for all other learners, so that summing the
+        column over learners gives the maximum regret.
         """
         regret = self._total_regret
         is_worst = np.arange(len(regret))[:, None] == regret.argmax(axis=0)
@@ -250,7 +250,7 @@ class Team(BaseEnvironment):
     def bound(self) -> Bound | None:
         """Return a lower bound on any policy's group regret, even with pooled rewards and known bandits.
 
-        The bound is the sum of the bandits' own bounds, such as that of Lai and Robbins: the learners of a bandit
+        The bound is the sum of the bandits' own bounds, such as the Lai-Robbins bound: the learners of a bandit
         together act as one policy.
         """
         constants = self._bandits.compute_bound(np.unique(self.bandit[self.honest]))
@@ -292,7 +292,7 @@ class Team(BaseEnvironment):
 
 
 def _describe_network(gossip: Edges) -> str:
-    """Return the line in which a run says which network it plays."""
+    """Return the description of the network for a run's note."""
     described = describe_edges(gossip.n_learners, gossip.asker, gossip.partner)
     if (gossip.look_up(gossip.partner, gossip.asker) > 0).all():
         return f"Network: {described}."

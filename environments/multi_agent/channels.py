@@ -1,11 +1,11 @@
 """Multi-player bandits with collisions: players choose among the same arms, as radios choose among channels.
 
 N players choose at the same time, and cannot communicate. A player that is alone on arm k gets reward 1 with
-probability ``means[k]``. Two or more on one arm collide: they get 0 and observe the collision, as a 1 in
+probability ``means[k]``. Two or more players on one arm collide: all get 0 and observe the collision, as a 1 in
 ``observations`` (N, B).
 
-Regret is measured against the N best arms with one player on each. Each player is compared with 1 / N of their total
-mean, so the regret of one player can be negative, but the sum cannot.
+Regret is measured against the N best arms with one player on each. Each player is compared with 1 / N of these arms'
+total mean, so the regret of one player can be negative, but the sum cannot.
 
 A single-learner agent plays as N independent copies, which see a collision only as a reward of 0 ("selfish" in [1]).
 Copies of a deterministic agent choose alike and collide in every round: give an index policy ``tie="random"``.
@@ -38,7 +38,7 @@ class Channels(BaseEnvironment):
 
     Args:
         n_players: Number of players N.
-        means: Success probability of each arm, for a player that is alone on it.
+        means: Success probability of each arm, without a collision.
         n_arms: Number of arms K, with ``prior``.
         prior: Draw the means of each replication, as in `bernoulli`.
     """

@@ -1,17 +1,17 @@
 """Decentralised multi-agent bandits: N learners on M heterogeneous bandits exchange messages over a graph.
 
-All bandits have the same K arms. Learner i plays bandit m(i), and does not know which other learners share it. Its
-reward from arm k is Bernoulli or Gaussian with mean ``means[m(i)][k]``. Rewards are independent over learners and
+All bandits have the same K arms. Learner i plays bandit m(i), and does not know which other learners share that bandit.
+The reward from arm k is Bernoulli or Gaussian with mean ``means[m(i)][k]``. Rewards are independent over learners and
 rounds, even for two learners that play the same arm of the same bandit. Regret is measured against the best arm of the
-learner's own bandit. The log sums it over learners (group regret), unless it is kept per learner.
+learner's own bandit. The log has the sum over learners (group regret), unless per-learner values are kept.
 
 Messages go through `problem.network`: an arm from a partner that is drawn from the gossip matrix, or arrays from all
 neighbours. By gossip, a bandit's best arm reaches all its learners only under two conditions. One learner must always
 hold the arm (coverage). And the learners must be connected among themselves, because learners of other bandits do not
 keep recommending the arm.
 
-Malicious learners get false rewards, which the log has, too, and send false messages: see `bandits.network.adversary`.
-Their regret counts as 0, so that group regret is that of the honest learners.
+Malicious learners get false rewards, which are also logged, and send false messages: see `bandits.network.adversary`.
+Their regret counts as 0, so that group regret covers only the honest learners.
 
 With a ``prior``, each replication draws its own means, and has its own bounds. All replications share the network.
 
@@ -50,15 +50,15 @@ class Collaborative(Team):
         n_learners: Number of learners N, the agents of the multi-agent system.
         n_bandits: Number of bandits M. Leave it out if ``means`` are given.
         n_arms: Number of arms K of a named instance. Leave it out if ``means`` are given.
-        means: M lists of K means instead of a named instance, or the name of a file with them.
+        means: M lists of K means instead of a named instance, or the name of a file of means.
         rewards: "bernoulli" or "gaussian".
         sd: Standard deviation of Gaussian rewards.
         delay: Message delay: rounds until a message arrives. To delay rewards, use `multi_agent`.
-        instance: The means, unless they are given: "reference", with very different bandits, or "similar", with
-            bandits that all deviate a little from the same means.
+        instance: The named instance, if ``means`` is not given: "reference", with very different bandits, or "similar",
+            with bandits that all deviate a little from the same means.
         spread: Largest deviation of a mean, for "similar" only; at most 0.1 for Bernoulli rewards. None means 0.05.
         prior: Draw all means independently for each replication: from "uniform" (on (0, 1)) or "uniform:0.1,0.9"; for
-            Bernoulli rewards also "beta:2,5" or "jeffreys", and for Gaussian ones "normal" or "normal:5,2".
+            Bernoulli rewards also "beta:2,5" or "jeffreys", and for Gaussian rewards "normal" or "normal:5,2".
 
     Attributes:
         means: Shape (M, K); with a prior, (M, K, B).

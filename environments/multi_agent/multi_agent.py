@@ -2,8 +2,8 @@
 
 The learners of a bandit share its *instance*: all that the environment draws from ``streams.instance``, such as means,
 a parameter vector or a drift. With a plain class, the learners share the constructor's draws. Contexts, noise and any
-state that plays change are each learner's own. Either all learners play in every round, or one arrives, as in federated
-and recommender systems.
+state that plays change are each learner's own. Either all learners play in every round, or one learner arrives per
+round, as in federated and recommender systems.
 
 On `bernoulli` and `gaussian` with given means, the layer gives bit for bit the results of `collaborative`.
 
@@ -68,14 +68,14 @@ class MultiAgent(Team):
 
     Args:
         of: The environment of one learner, with one arm and one reward a round.
-        n_learners: Number of learners N. A given network, an assignment or ``arrival="users"`` implies it.
+        n_learners: Number of learners N, unless implied by a given network, an assignment or ``arrival="users"``.
         n_bandits: Number of bandits M, each with an instance that ``of`` draws. Default: as many as ``per_bandit`` or
             ``assignment`` has, else 1.
         per_bandit: Parameters of ``of`` with one value for each bandit, such as {"means": [[0.1, 0.9], [0.8, 0.2]]}.
         arrival: The learners that play in a round: "all"; or one, who is "random" (uniform), "cyclic" (in turn), or
             the user that a table of ratings has drawn ("users").
-        own_share: Personalisation: regret is measured in this share of a learner's own means, plus the rest of all
-            learners' average means. Rewards stay the learner's own.
+        own_share: Personalisation: regret is measured on a mix of means, with this weight on a learner's own means and
+            the rest on the average over all learners. Rewards stay the learner's own.
     """
 
     examples = (
@@ -189,7 +189,7 @@ class MultiAgent(Team):
     def watch(self, agent: Agent) -> None:
         super().watch(agent)
         if self._specs[0].inner_environment and supports(self._first, SupportsWatch):
-            self._first.watch(unwrap(agent))  # an inner layer refuses agents there
+            self._first.watch(unwrap(agent))  # lets an inner layer refuse the agent
 
     def remarks(self, agent: Agent) -> list[str]:
         lines = [*self._sharing_warnings, *super().remarks(agent)]
@@ -205,7 +205,7 @@ class MultiAgent(Team):
 
     @cached_property
     def _sharing_warnings(self) -> list[str]:
-        """Check once before a run, on spare environments, that learners and bandits share what they should."""
+        """Check once before a run, on spare environments, that learners and bandits share the right random draws."""
         spec, *others = self._specs
         all_play = self.problem.arriving_learner is None
         lines = [] if spec.built_in else list_ignored_traits(self._first)
@@ -292,7 +292,7 @@ def _specify_bandits(
 def _count_learners(
     first: Environment, n_learners: int | None, n_bandits: int, assignment: Sequence[int] | None, arrival: Arrival
 ) -> int:
-    """Return the number of learners, as it is given or implied."""
+    """Return the number of learners, given or implied."""
     if arrival == "users":
         if not supports(first, SupportsUsers):
             raise ValueError(
@@ -308,7 +308,7 @@ def _count_learners(
 
 
 def _check_means_are_known(of: Spec, first: Environment, own_share: float, malicious: Sequence[int]) -> None:
-    """Refuse mixed regret and malicious learners where the means that they need are unknown, or mean something else."""
+    """Refuse mixed regret and malicious learners where the arms' means are unknown, or mean something else."""
     problem = first.problem
     if own_share == 1 and not malicious:
         return
@@ -343,7 +343,7 @@ def _build_bandits(
 
 
 def _build_stationary(streams: Streams, by_bandit: Sequence[Any], bandit: IntArray) -> StationaryBandits | None:
-    """Return the bandits of `collaborative`, which are faster and have more bounds; None if they do not apply."""
+    """Return the bandits of `collaborative`, which are faster and have more bounds; None if not applicable."""
     first = by_bandit[0]
     if type(first) not in (Bernoulli, Gaussian) or has_user_methods(type(first)):
         return None

@@ -1,10 +1,10 @@
 """Black-box optimisation: minimise a function over a box with few evaluations, as in Bayesian optimisation.
 
-In each round the agent chooses a point of the function's ``box``. The reward is minus its value, with noise if ``sd``
-is above 0. Regret is the value minus the global minimum. The main metric is the column ``simple_regret`` of the log:
-the regret of the point with the lowest observed value so far. ``lowest`` is that observed value.
+In each round the agent chooses a point of the function's ``box``. The reward is minus the function's value, with noise
+if ``sd`` is above 0. Regret is the value minus the global minimum. The main metric is the column ``simple_regret`` of
+the log: the regret of the point with the lowest observed value so far. ``lowest`` is that observed value.
 
-Branin's function has two dimensions and three global minima; Hartmann's has six dimensions and one.
+Branin's function has two dimensions and three global minima; Hartmann's has six dimensions and one global minimum.
 ``register_function`` adds your own functions.
 
 References:
@@ -155,7 +155,7 @@ def register_function(name: str, **box: tuple[float, float]) -> Callable[[Callab
 
     The function must be deterministic. For noise, give the environment a standard deviation:
     ``environment("oven", sd=0.1)``. The reward is minus the function's value, and regret is unknown. The log has the
-    lowest value observed so far in the column ``lowest``, and its point in one column per argument.
+    lowest value observed so far in the column ``lowest``, and the corresponding point in one column per argument.
 
     Args:
         name: Name of the environment.

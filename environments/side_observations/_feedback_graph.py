@@ -31,8 +31,8 @@ Sigma = float | Sequence[float] | Sequence[Sequence[Entry]]
 Graph = BuiltIn | Sequence[Sequence[int]]
 Weights = Literal["sigma", "precision", "ignore"]
 
-_SEED = 15101508  # of the numbered draws, whatever the seed of the run
-_MEANS = 0  # the round of the random stream that draws the means; each graph has two after it
+_SEED = 15101508  # the seed of the numbered draws, whatever the seed of the run
+_MEANS = 0  # the round of the random stream that draws the means; each graph uses two later rounds
 _MOST_WARNINGS = 10
 
 
@@ -41,7 +41,7 @@ class Graphs(NamedTuple):
 
     Attributes:
         first: The feedback graph, or the graphs that take turns; if replications differ, the first replication's.
-        of_replication: Returns the graphs of a replication, by its number; None if all have the same.
+        of_replication: Returns the graphs of a replication, by its number; None if replications share the graphs.
     """
 
     first: list[FeedbackGraph]
@@ -49,7 +49,7 @@ class Graphs(NamedTuple):
 
 
 class Instance(NamedTuple):
-    """A batch's feedback graphs and means. The means are (K,), or (K, B) if they are drawn for each replication."""
+    """A batch's feedback graphs and means. The means are (K,), or (K, B) if drawn for each replication."""
 
     means: FloatArray
     graphs: Graphs
@@ -81,7 +81,7 @@ def build_instance(
         ValueError: Parameters contradict each other, one is missing, or an entry is wrong.
     """
     given = {"means": means, "sigma": sigma, "graph": graph, "n_arms": n_arms, "self_loops": self_loops}
-    # A declaration is resolved already, but a direct call of the constructor is not. None leaves it to the graph.
+    # A declaration is resolved already, but a direct call of the constructor is not. None lets the graph decide.
     resolved = resolve(given | {"weights": weights, "directed": directed or None, "graphs": graphs, "edge_sd": edge_sd})
     means = resolved["means"]
     _check_draw(draw, prior, has_means=means is not None, has_random_graph=has_random_graph(resolved))
@@ -181,7 +181,7 @@ def _check_draw(draw: Draw, prior: str | None, *, has_means: bool, has_random_gr
 
 @dataclass(frozen=True)
 class _GraphBuilder:
-    """Builds a feedback graph from the value of ``graph``. Its fields are the environment's other parameters."""
+    """Builds a feedback graph from the value of ``graph``. The fields are the environment's other parameters."""
 
     n_arms: int
     sigma: Sigma
@@ -211,11 +211,10 @@ class _GraphBuilder:
         return replace(self, key=get_key(replication)).build_all(graphs)
 
     def build(self, graph: Graph, table: int) -> FeedbackGraph:
-        """Return the graph; a random one is drawn from the rounds ``table`` and ``table + 1`` of the stream."""
+        """Return the graph; a random graph is drawn from the rounds ``table`` and ``table + 1`` of the stream."""
         low, high = _read_noise_interval(self.sigma, graph)
-        loop_sd = (
-            low if low == high else low * math.sqrt(high / low)
-        )  # the geometric mean; low may be 0 if they are equal
+        # The geometric mean. Equal levels are a special case, because both may be 0.
+        loop_sd = low if low == high else low * math.sqrt(high / low)
         if graph == "random":
             (played, seen), share = draw_erdos_renyi(self.key, table, self.n_arms, self.density)
             levels = low + (high - low) * share
@@ -254,9 +253,9 @@ def _check_random(graphs: Sequence[Graph | None], density: float | None, attachm
 
 
 def describe_graph(graph: object, problem: Problem, graphs: Graphs, noise_factor: float = 1.0) -> str | None:
-    """Return a run's note on its graph, unless the label names the graph, and on failing edges or misstated noise."""
+    """Return a run's note on the graph, unless the label names the graph, and on failing edges or misstated noise."""
     union = problem.feedback_graph
-    assert union is not None  # these environments have one
+    assert union is not None  # these environments always have a graph
     size = describe_edges(union.n_arms, union.played, union.seen)
 
     sentences = []

@@ -23,10 +23,11 @@ from bandits.io.tables.matrices import is_matrix_file, make_square_matrix, read_
 __all__ = ["MAX_ARMS", "BuiltIn", "resolve"]
 
 MAX_ARMS = 200_000  # a run stores every edge as text
-_MOST_ARMS_AS_MATRIX = 1000  # up to here a weighted graph is stored as a noise matrix, from which its cells' keys come
+# Up to this size, a weighted graph is stored as a noise matrix. The keys of cells depend on that form.
+_MOST_ARMS_AS_MATRIX = 1000
 
 _MEANINGS = {"sigma": "'sigma' (standard deviations)", "precision": "'precision' (1 / variance)", "ignore": "'ignore'"}
-_OTHER_NAMES = {"ring": "cycle", "complete": "full"}  # as the networks of the multi-agent setting are called
+_OTHER_NAMES = {"ring": "cycle", "complete": "full"}  # aliases from the names of multi-agent networks
 
 BuiltIn = Literal["standard", "full", "cycle", "star", "revealing", "random", "barabasi_albert"]
 Names = tuple[str, ...] | None
@@ -36,18 +37,18 @@ Levels = dict[tuple[int, int], float]
 def resolve(
     parameters: Mapping[str, Any], meanings: Collection[str] = tuple(_MEANINGS), *, for_layer: bool = False
 ) -> dict[str, Any]:
-    """Replace a file or frame for sigma by its matrix, and a graph by its edges and their noise levels.
+    """Replace a file or frame for sigma by a matrix, and a graph by edges with noise levels.
 
-    The names of the nodes go to ``arm_names``, and ``means`` by name become a list in their order.
+    The names of the nodes go to ``arm_names``, and ``means`` by name become a list in node order.
 
     Args:
-        parameters: The parameters as the user gave them, or as this function returned them.
+        parameters: The user's parameters, or an earlier result of this function.
         meanings: The values that the environment allows for ``weights``.
-        for_layer: Whether another environment has the arms, with their order and their own noise. Then even a small
+        for_layer: Whether an inner environment defines the arms' order and reward noise. Then even a small
             weighted graph becomes pairs with ``edge_sd``, and not a noise matrix.
 
     Raises:
-        ValueError: The file holds no square matrix, the graph's nodes are not the arms, or the meaning of its weights
+        ValueError: The file holds no square matrix, the graph's nodes are not the arms, or the meaning of weights
             or self-loops is not given.
     """
     plain = dict(parameters)
@@ -204,7 +205,7 @@ def _is_whole(value: Any) -> bool:
 
 
 def _store_edges(parameters: dict[str, Any], graph: Graph, meanings: Collection[str], as_edges: bool) -> dict[str, Any]:
-    """Return the parameters with the graph as sorted pairs, and with their noise levels if its weights count."""
+    """Return the parameters with the graph as sorted pairs, and with noise levels unless weights are ignored."""
     directed = _is_directed(graph, parameters.get("directed"))
     edges = graph.edges()
     if directed and graph.form == "matrix" and not graph.directed:  # a symmetric matrix lists each edge once

@@ -20,7 +20,7 @@ from ._feedback_graph import Instance
 from ._kernels import DenseRound, Law, draw_along_edges, draw_reward, pick_played, play_round, reveal
 from ._on_graph import OnGraph
 
-# Share of all pairs from which a graph is dense: agents then get a table of all arms, which they absorb vectorised.
+# Share of all pairs from which a graph is dense: agents then get a table of all arms, for a vectorised update.
 _DENSE_SHARE = 1 / 8
 # Observations in a round of a batch up to which a dense graph is faster in the compiled loop, which passes lists.
 _MOST_COMPILED_OBSERVATIONS = 512
@@ -34,7 +34,7 @@ class GraphBandit(OnGraph):
         instance: The means, and the feedback graph or several that take turns from round to round.
         edge_probability: Probability that an edge between different arms fires.
         arm_names: Name of each arm.
-        noise_factor: True Gaussian noise as a multiple of that in the graphs; None for Bernoulli observations.
+        noise_factor: True Gaussian noise as a multiple of the edges' noise levels; None for Bernoulli observations.
 
     Attributes:
         means: (K,), or (K, B) if each replication draws its own.
@@ -131,7 +131,7 @@ class GraphBandit(OnGraph):
         return self._best
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
-        """Return the gap of each replication's arm, the best mean minus its own: (B,)."""
+        """Return the best mean minus the mean of each replication's arm: (B,)."""
         gap: FloatArray = self._gaps[action, self._lanes]
         return gap
 

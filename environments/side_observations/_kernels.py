@@ -83,7 +83,7 @@ def _make_observation(law: Law, arm: int, b: int, sd: float, number: float) -> f
 
 @inline
 def _list_revealed(key: Key, edges: Edges, draws: Draws, out: Revealed, t: int, action: IntArray) -> int:
-    """List the arms that the plays reveal, and return their number. The uniform in slot K + j fires the edge to j."""
+    """List the arms that the plays reveal, and return the count. The uniform in slot K + j fires the edge to j."""
     total = 0
     for b in range(action.size):
         row = b * edges.stride + action[b]
@@ -171,7 +171,7 @@ def draw_reward(
 def draw_pair(key: Key, t: int, pair: int, x: FloatArray, y: FloatArray) -> None:
     """Draw the normals of the arms ``2 pair`` and ``2 pair + 1`` in round t: x and y are (B,).
 
-    The numbers equal those of `Stream.normals`. Calling that from Python would take a tenth of a small batch's round.
+    The numbers match `Stream.normals`. Calling that method from Python would take a tenth of a small batch's round.
     """
     for b in range(x.size):
         x[b], y[b] = normal_pair(key, b, t, pair)

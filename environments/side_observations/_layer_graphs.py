@@ -1,4 +1,4 @@
-"""The graphs of the layer `graph_feedback`: given, drawn or computed, on the arms of the environment inside it."""
+"""The graphs of the layer `graph_feedback`: given, drawn or computed, on the arms of the inner environment."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ def is_computed(parameters: Mapping[str, Any]) -> bool:
 
 
 def has_edge_levels(parameters: Mapping[str, Any]) -> bool:
-    """Return whether the parameters give edges noise levels of their own."""
+    """Return whether the parameters give the edges separate noise levels."""
     has_weights = parameters["edge_sd"] is not None or parameters["weights"] in ("sigma", "precision")
     return has_weights or parameters["sigma"] is not None
 
@@ -149,7 +149,7 @@ class LayerGraphs:
         return result
 
     def _find_lane(self, replication: int) -> tuple[Streams, int]:
-        """Return streams that hold a replication, and its lane. A trial play may ask for one outside the batch."""
+        """Return streams that contain a replication, and its lane. In a trial play, it may be outside the batch."""
         lane = replication - self._streams.first
         if 0 <= lane < self._streams.size:
             return self._streams, lane

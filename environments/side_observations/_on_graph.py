@@ -33,7 +33,7 @@ class OnGraph(BaseEnvironment):
         draws_means: Whether the bound's means differ between replications.
 
     Attributes:
-        graphs: The feedback graphs that take turns. If they are random, all lanes have the first replication's,
+        graphs: The feedback graphs that take turns. With random graphs, all lanes have the first replication's graphs
             until the job calls `use_graphs`.
     """
 
@@ -79,7 +79,7 @@ class OnGraph(BaseEnvironment):
         return self._source.of_replication is not None
 
     def use_graphs(self, replications: Sequence[int]) -> None:
-        """Play the graphs of these replications, one for all lanes or one for each."""
+        """Play the graphs of these replications, one replication for all lanes or one per lane."""
         by_replication = [self._find_graphs(replication) for replication in replications]
         stacks = [FeedbackGraph.stack(same_turn) for same_turn in zip(*by_replication, strict=True)]
         self._set_graphs(stacks, FeedbackGraph.stack([_unite_graphs(graphs) for graphs in by_replication]))
@@ -93,7 +93,7 @@ class OnGraph(BaseEnvironment):
         return self.graphs[(t - 1) % len(self.graphs)]
 
     def _get_edges(self, t: int) -> Edges:
-        return self._edges[(t - 1) % len(self._edges) if len(self._edges) > 1 else 0]  # a capture has no number t
+        return self._edges[(t - 1) % len(self._edges) if len(self._edges) > 1 else 0]  # t is not a number in a capture
 
     def bound(self) -> Bound | None:
         """Return the Graves-Lai lower bound: the least asymptotic regret per log T of a consistent policy.
@@ -108,7 +108,7 @@ class OnGraph(BaseEnvironment):
         return Bound("Graves-Lai bound", constants[None])
 
     def bound_constants(self, count: int) -> FloatArray | None:
-        """Return the constant of `bound` in each of the first lanes, (count,); None if all have one instance."""
+        """Return the constant of `bound` in each of the first lanes, (count,); None if lanes share one instance."""
         if not self._is_drawn:
             return None
         bounds = [self._bound_of(b, self._find_graphs(self._first + b)) for b in range(count)]

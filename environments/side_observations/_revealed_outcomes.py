@@ -1,4 +1,4 @@
-"""Side observations of any environment: a play reveals the round's ``outcomes`` that its edges lead to."""
+"""Side observations of any environment: a play reveals the round's ``outcomes`` of the arm's out-neighbours."""
 
 from __future__ import annotations
 
@@ -28,8 +28,8 @@ from ._feedback_graph import Graphs
 from ._kernels import pick_along_edges
 from ._on_graph import OnGraph
 
-_CHECKED_ROUNDS = 64  # first rounds, in which a user's means are compared with the regret of its step
-_ROUNDING = 1e-6  # float32 will do
+_CHECKED_ROUNDS = 64  # first rounds, in which a user's means are compared with the regret from `step`
+_ROUNDING = 1e-6  # tolerance that admits float32
 
 
 class RevealedOutcomes(OnGraph):
@@ -41,7 +41,7 @@ class RevealedOutcomes(OnGraph):
         outcomes: The environment's method ``outcomes``.
         graphs: The feedback graphs.
         edge_probability: Probability that an edge between different arms fires.
-        scales_noise: Whether edges have other noise levels than the Gaussian rewards of the arms that they reveal.
+        scales_noise: Whether the edges' noise levels differ from the revealed arms' Gaussian reward noise.
     """
 
     def __init__(
@@ -99,7 +99,7 @@ class RevealedOutcomes(OnGraph):
         np.copyto(values, mean + sd / reward_sd[arms] * (values - mean), where=differs)
 
     def _advance(self, t: int, action: IntArray, means: FloatArray, absent: BoolArray | None) -> FloatArray:
-        """Let the environment play the round, and return its regret."""
+        """Let the environment play the round, and return the regret."""
         if self._inner_step is None:
             return play_outcomes(means, means, action, absent).regret
 

@@ -17,7 +17,7 @@ Ends = tuple[IntArray, IntArray]  # of each directed edge: the arm played, and t
 
 
 def build_named_edges(name: str, n_arms: int) -> Ends:
-    """Return the edges of a built-in graph. Only "revealing" has a self-loop of its own, at the arm that shows all."""
+    """Return the edges of a built-in graph. Only "revealing" has an explicit self-loop, at the revealing arm."""
     arms = np.arange(n_arms)
     hub = np.zeros(n_arms, dtype=np.int64)
     if name == "full":
@@ -34,7 +34,7 @@ def build_named_edges(name: str, n_arms: int) -> Ends:
 
 
 def build_listed_edges(groups: Sequence[Sequence[int]], directed: bool, n_arms: int) -> Ends:
-    """Return the edges of pairs and cliques: the pairs first, in their order, and then their reverses.
+    """Return the edges of pairs and cliques: the pairs first, in the given order, and then the reversed pairs.
 
     Raises:
         ValueError: A number is no arm, or a directed graph has a clique.
@@ -66,7 +66,7 @@ def _build_clique_edges(clique: Sequence[int]) -> Ends:
 
 
 def add_reverse_edges(one: IntArray, other: IntArray) -> Ends:
-    """Return undirected edges as directed ones."""
+    """Return each undirected edge as two directed edges."""
     return np.concatenate([one, other]), np.concatenate([other, one])
 
 
@@ -96,7 +96,7 @@ def draw_erdos_renyi(key: Key, table: int, n_arms: int, density: float) -> tuple
 
     Args:
         key: Key of the instance's random stream.
-        table: Round of that stream for the edges; the next one is for the levels.
+        table: Round of that stream for the edges; the next round is for the noise levels.
         n_arms: Number of arms.
         density: Probability of each directed edge.
     """
@@ -120,7 +120,7 @@ def draw_erdos_renyi(key: Key, table: int, n_arms: int, density: float) -> tuple
 
 @kernel
 def _attach(key: Key, table: int, links: int, ends: IntArray) -> None:
-    """Fill the edges (E, 2) after a star of ``links`` edges. A uniform end of an edge is an arm drawn by its degree."""
+    """Fill the edges (E, 2) after a star of ``links`` edges. Drawing a uniform endpoint picks an arm by degree."""
     slot = 0
     for edge in range(links):
         ends[edge, 0] = edge + 1

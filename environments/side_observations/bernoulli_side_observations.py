@@ -5,7 +5,7 @@ Playing arm i earns X[t, i], and reveals X[t, j] for every edge from i to j. Wit
 observed: it is 0 in the feedback and in the log.
 
 Rewards in [0, 1] are sub-Gaussian with 1/2. So agents get a noise matrix with 1/2 on every edge, and agents for
-Gaussian side observations can play, too. They are not asymptotically optimal here.
+Gaussian side observations can play, too. Such agents are not asymptotically optimal here.
 
 With gaps D and the best mean m, every consistent policy has ``liminf regret(T) / ln T >= C``, where
 
@@ -40,7 +40,7 @@ from ._graph_bandit import GraphBandit
 
 __all__ = ["BernoulliSideObservations"]
 
-PRIORS = {name: bernoulli.PRIORS[name] for name in ("beta", "jeffreys", "uniform")}  # the bound's arms share nothing
+PRIORS = {name: bernoulli.PRIORS[name] for name in ("beta", "jeffreys", "uniform")}  # the bound needs independence
 
 
 @register_environment("bernoulli_side_observations", source="Caron et al. (2012)")
@@ -53,17 +53,17 @@ class BernoulliSideObservations(GraphBandit):
             cliques, an adjacency matrix, a file, or a networkx graph.
         means: Success probability of each arm, as a list or by name. Default: drawn uniformly from [0, 1].
         directed: Whether a pair [i, j] in ``graph`` is a directed edge: playing i observes j, but not the reverse.
-        n_arms: Number of arms K, if neither ``means`` nor the graph gives it.
+        n_arms: Number of arms K, if neither ``means`` nor the graph implies K.
         density: Probability of each directed edge, for the graph "random".
-        draw: Index 0, 1, 2, ... of the random instance, if the means or the graph are drawn. "each" draws them anew for
-            each replication, from the seed of the run.
+        draw: Index 0, 1, 2, ... of the random instance, if the means or the graph are drawn. "each" draws an instance
+            for each replication, from the seed of the run.
         self_loops: True: every arm observes itself. False: only the arms for which ``graph`` has a self-loop. Default:
-            true, but it must be given for an adjacency matrix in which only some arms have one.
+            true. Required for an adjacency matrix in which only some arms have a self-loop.
         weights: "ignore", to accept a graph with edge weights, which have no meaning here.
         arm_names: Name of each arm, in order. Default: the names of the graph's nodes.
         attachments: Edges that each new arm brings, for the graph "barabasi_albert". Default: 3.
         edge_probability: Probability that an edge between different arms fires, independently of all others. Agents
-            know it, and find out which edges fired after they have played. Self-loops always fire.
+            know the probability, and see after playing which edges fired. Self-loops always fire.
         graphs: A time-varying feedback graph, instead of ``graph``: a list of graphs on the same arms, which take turns
             round by round. Agents know the graph of a round before they play.
         prior: Draw the means, and a random graph too, for each replication: "uniform", "uniform:0.1,0.9", "beta:2,5" or

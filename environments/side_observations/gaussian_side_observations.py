@@ -7,7 +7,7 @@ finite. Playing arm i in round t reveals, for every such arm j,
 
 and nothing about the other arms. The reward is the arm's own observation X[t, i].
 
-An arm with an infinite ``sigma[i][i]`` has no self-loop. Playing it incurs regret as usual, but its reward is not
+An arm with an infinite ``sigma[i][i]`` has no self-loop. Such an arm incurs regret as usual, but the reward is not
 observed: it is 0 in the feedback and in the log. Agents that learn from rewards alone decline such a problem.
 
 z[t, j] does not depend on the arm played, so agents that observe the same arm in the same round get the same z (common
@@ -42,7 +42,7 @@ from ._graph_bandit import GraphBandit
 
 __all__ = ["GaussianSideObservations"]
 
-PRIORS = {name: gaussian.PRIORS[name] for name in ("normal", "uniform")}  # the bound is for arms that share nothing
+PRIORS = {name: gaussian.PRIORS[name] for name in ("normal", "uniform")}  # the bound needs independent arms
 
 
 @register_environment("gaussian_side_observations", source="Wu, Gyorgy and Szepesvari (2015), Sect. 1")
@@ -54,9 +54,9 @@ class GaussianSideObservations(GraphBandit):
     unchanged.
 
     Files are read, and graph objects are converted to edges, when the environment is declared. A run stores the matrix
-    and the graph themselves, so it can be resumed, verified and played on other machines without the file. Two files
-    with the same numbers give the same environment. A numbered random instance depends on ``draw`` alone, not on the
-    seed of the run or on the replication.
+    and the graph themselves, so the run can be resumed, verified and played on other machines without the file. Two
+    files with the same numbers give the same environment. A numbered random instance depends on ``draw`` alone, not on
+    the seed of the run or on the replication.
 
     Args:
         means: Mean of each arm: a list, a dict or Series by the names of the nodes, or a file with either. Default:
@@ -67,7 +67,7 @@ class GaussianSideObservations(GraphBandit):
             inf. (3) One number, for every edge of ``graph``. (4) For the graph "random", [low, high]: levels between
             arms are uniform on this interval, and each arm observes itself at the geometric mean of low and high.
         graph: Feedback graph: the arms that an arm observes besides itself. "standard" (none: bandit feedback), "full"
-            (all: full information), "cycle" (both neighbours), "star" (arm 0 observes all, and all observe it),
+            (all: full information), "cycle" (both neighbours), "star" (arm 0 observes all, and all observe arm 0),
             "revealing" (arm 0 observes all), "random" (each other arm with probability ``density``) or
             "barabasi_albert" (random, by preferential attachment). Or lists of arms that observe each other: pairs are
             the edges of an undirected graph, and disjoint lists are cliques. Or a K x K adjacency matrix, whose row is
@@ -76,16 +76,17 @@ class GaussianSideObservations(GraphBandit):
         directed: Whether a pair [i, j] in ``graph`` is a directed edge: playing i observes j, but not the reverse.
         n_arms: Number of arms K, if neither ``means`` nor a matrix is given.
         density: Probability of each directed edge, for the graph "random".
-        draw: Index 0, 1, 2, ... of the random instance, if the means or the graph are drawn. "each" draws them anew for
-            each replication, from the seed of the run.
+        draw: Index 0, 1, 2, ... of the random instance, if the means or the graph are drawn. "each" draws an instance
+            for each replication, from the seed of the run.
         self_loops: True: every arm observes itself. False: only the arms for which ``graph`` has a self-loop. Default:
-            true, but it must be given for an adjacency matrix in which only some arms have one.
-        weights: Meaning of the edge weights, required if ``graph`` has some: "sigma" (standard deviations), "precision"
-            (1 / variance) or "ignore". An arm without a self-loop of its own observes itself at the level ``sigma``.
+            true. Required for an adjacency matrix in which only some arms have a self-loop.
+        weights: Meaning of the edge weights, required if ``graph`` is weighted: "sigma" (standard deviations),
+            "precision" (1 / variance) or "ignore". An arm without an explicit self-loop observes itself at the level
+            ``sigma``.
         arm_names: Name of each arm, in order. Default: the names of the graph's nodes.
         attachments: Edges that each new arm brings, for the graph "barabasi_albert". Default: 3.
         edge_probability: Probability that an edge between different arms fires, independently of all others. Agents
-            know it, and find out which edges fired after they have played. Self-loops always fire.
+            know the probability, and see after playing which edges fired. Self-loops always fire.
         graphs: A time-varying feedback graph, instead of ``graph``: a list of graphs on the same arms, which take turns
             round by round. Agents know the graph of a round before they play.
         noise_factor: The true standard deviations as a multiple of ``sigma``. Agents are told only ``sigma``.

@@ -1,7 +1,7 @@
 """Graph feedback as a layer: in any environment, playing an arm also reveals the rewards of its out-neighbours.
 
 The inner environment states the rewards of all arms in ``outcomes(t)``. Playing arm i reveals the reward of every arm j
-with an edge from i to j, unless j is absent. Contexts, regret, oracles and log columns are those of the inner
+with an edge from i to j, unless j is absent. Contexts, regret, oracles and log columns come from the inner
 environment.
 
 The Graves-Lai bound needs independent, stationary arms of a known family, and a graph that says nothing of their means.
@@ -81,26 +81,27 @@ class GraphFeedback:
     """Feedback graph on any environment: an arm also reveals the rewards of its out-neighbours.
 
     Args:
-        of: An environment with one arm and one reward a round. Your own needs a method ``outcomes``.
+        of: An environment with one arm and one reward a round. A custom environment needs a method ``outcomes``.
         graph: Feedback graph, in any form that ``gaussian_side_observations`` takes: a name such as "cycle", edges or
             cliques, an adjacency matrix, a file, or a networkx graph. "similar" joins arms whose means at the start
             differ by less than ``radius``. Default: the result of the environment's method ``adjacency``.
         graphs: A time-varying feedback graph, instead of ``graph``: a list of graphs that take turns round by round.
         directed: Whether a pair [i, j] in ``graph`` is a directed edge: playing i observes j, but not the reverse.
         self_loops: True: every arm observes itself. False: only the arms for which the graph has a self-loop. Default:
-            true, but it must be given for an adjacency matrix as ``graph`` in which only some arms have one.
+            true. Required if ``graph`` is an adjacency matrix in which only some arms have a self-loop.
         edge_probability: Probability that an edge between different arms fires, independently of all others.
         density: Probability of each directed edge, for the graph "random".
         attachments: Edges that each new arm brings, for the graph "barabasi_albert". Default: 3.
         draw: Index 0, 1, 2, ... of a random graph. "each" draws one for each replication, from the seed of the run.
         radius: Distance of means below which arms are neighbours, for the graph "similar".
         sigma: For Gaussian rewards, the noise level of the edges between different arms: one number, a K x K noise
-            matrix in place of ``graph``, or [low, high] for the graph "random". Default: that of the arm observed.
-        weights: Meaning of the edge weights, required if ``graph`` has some: "ignore", or for Gaussian rewards "sigma"
-            (standard deviations) or "precision" (1 / variance).
+            matrix in place of ``graph``, or [low, high] for the graph "random". Default: the reward noise of the
+            observed arm.
+        weights: Meaning of the edge weights, required if ``graph`` is weighted: "ignore", or for Gaussian rewards
+            "sigma" (standard deviations) or "precision" (1 / variance).
         edge_sd: Noise level of each pair in ``graph``; a run stores a weighted graph in this form.
-        scale: For other than Gaussian rewards, the noise level that agents are told. It changes no observation.
-            Default: half the width of the rewards' range, or 1 if they are unbounded.
+        scale: For non-Gaussian rewards, the noise level that agents are told. Observations are not affected.
+            Default: half the width of the rewards' range, or 1 for unbounded rewards.
         arm_names: Name of each arm, in order, for a graph whose nodes have names. Default: the environment's.
     """
 
@@ -169,11 +170,11 @@ class GraphFeedback:
 
     @property
     def means(self) -> FloatArray | None:
-        """The means of the inner environment, if it shows them to figures."""
+        """The means of the inner environment, for figures; None if there is no such attribute."""
         return getattr(self._inner, "means", None)
 
     def _follow_problem(self) -> None:
-        """Add the graph to the inner problem. A round reveals one row of a table, so arms have no items in turn."""
+        """Add the graph to the inner problem. A round reveals one row of a table, so ``n_items`` is dropped."""
         problem = self._inner.problem
         self._rounds.set_problem(problem.replace(n_items=None, arm_names=problem.arm_names or self._arm_names))
 
@@ -256,7 +257,7 @@ def _check_inner(inner: Environment) -> None:
 
 
 def _find_reward_sd(problem: Problem, scale: float | None) -> FloatArray:
-    """Return the noise level of each arm's reward, as agents are told it, (K,)."""
+    """Return the noise level that agents are told for each arm's reward, (K,)."""
     checks.positive("scale", scale, optional=True)
     if problem.noise_sd is not None:
         if scale is not None:

@@ -2,12 +2,12 @@
 
 Fields on the n x n interior points of the unit square are stored *skewed*: point (i, j) stands in row i + j + 1 and
 column i + 1 of a (2 n + 1, n + 2) array, zero elsewhere. A row is an anti-diagonal, whose points do not depend on
-each other in a forward or backward sweep in natural order, so a sweep is vectorised along it without changing a bit
-of the result.
+each other in a forward or backward sweep in natural order, so a sweep is vectorised along the row without changing a
+bit of the result.
 
 With ``s = dt kappa / (2 h^2)`` a time step solves ``(I + s A_0) u = (I - s' A_0) u' + dt (f + f') / 2``, A_0 the
-five-point Laplacian (4, -1) and primes for the step before. The preconditioner is, up to a factor that conjugate
-gradients do not see, ``M = (D + omega L) D^-1 (D + omega L)'``; omega = 0 leaves plain conjugate gradients.
+five-point Laplacian (4, -1) and primes for the step before. Up to a factor that does not affect conjugate gradients,
+the preconditioner is ``M = (D + omega L) D^-1 (D + omega L)'``; omega = 0 leaves plain conjugate gradients.
 """
 
 from __future__ import annotations
@@ -155,12 +155,12 @@ class HeatCosts:
     """The iteration counts of every omega in every time step, computed on demand.
 
     The equation always advances with the solution for omega = 1, whichever arm is played. The solutions for other
-    omegas agree with it within the tolerance, and so costs depend on the time step alone.
+    omegas agree with that solution within the tolerance, and so costs depend on the time step alone.
 
     Attributes:
         field: The temperature after the last step known so far, skewed.
         context: Diffusion at the end of each step known so far, (T,).
-        costs: Iterations of each omega, (T, K); above the cap where it was met.
+        costs: Iterations of each omega, (T, K); cap + 1 for an unsolved system.
         others: Iterations of plain conjugate gradients, and the least that a golden-section search finds, (T, 2).
     """
 

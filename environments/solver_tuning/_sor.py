@@ -1,11 +1,11 @@
 """Iteration counts of successive over-relaxation (SOR) on the five-point Laplacian, for many systems at once.
 
 The matrix is ``A = A_0 + c I`` with ``A_0`` the five-point Laplacian of an n x n interior grid, 4 on the diagonal and
--1 for neighbours, unknowns row by row. With D its diagonal and L its strictly lower part, one iteration is
+-1 for neighbours, unknowns row by row. With D the diagonal and L the strictly lower part of A, one iteration is
 
     x <- x + (D / omega + L)^-1 r,    r = b - A x,    until |r| < tolerance |r_0|.
 
-Here x is never formed: the step ``delta`` of one iteration gives the residual after it, ``r = kappa delta + delta_right
+Here x is never formed: the step ``delta`` of one iteration gives the next residual, ``r = kappa delta + delta_right
 + delta_below`` with ``kappa = (4 + c) (1 / omega - 1)``, and so the next step in the same sweep,
 
     delta <- (r + delta_above + delta_left) omega / (4 + c),
@@ -125,9 +125,9 @@ def count_iterations(
     """Count the iterations from x = 0 for each omega (K, B), with rhs (n n, B) and diagonal ``4 + c`` (B,).
 
     Returns the ``cost`` and ``solved``, (K, B), and the least cost of each lane, (B,). A system that is not solved by
-    the cap costs the cap, and ``solved`` 0. With ``best_only``, a system may be given up once it has taken more
-    iterations than another of its lane: its cost is then some number above the least. Scratch: delta as in `sweep`,
-    four rows of n SLOTS numbers, and two of SLOTS.
+    the cap costs the cap, and has ``solved`` 0. With ``best_only``, a system may be abandoned after more iterations
+    than another system of the same lane needed; the cost is then some number above the least. ``scratch`` holds delta
+    as in `sweep`, four rows of n SLOTS numbers, and two rows of SLOTS numbers.
     """
     n_omegas, size = omega.shape
     delta, row, slot = scratch
@@ -230,6 +230,6 @@ class SorBatch:
         return cost, solved
 
     def best(self, rhs: FloatArray, diagonal: FloatArray, omega: FloatArray) -> tuple[IntArray, IntArray]:
-        """Return each lane's fewest iterations, and the lowest row of omega that attains them: both int64 (B,)."""
+        """Return each lane's fewest iterations, and the lowest row of omega with that count: both int64 (B,)."""
         cost, _, least = count_iterations(rhs, diagonal, omega, self.tolerance, self.cap, True, self._scratch)
         return least, cost.argmin(axis=0)

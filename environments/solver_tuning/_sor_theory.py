@@ -32,7 +32,8 @@ def best_omega(beta: FloatArray) -> FloatArray:
 def sor_radius(omega: FloatArray | float, beta: FloatArray | float) -> FloatArray:
     """Return the spectral radius of SOR from Young's theory [1].
 
-    It is omega - 1 from `best_omega` on, and ``((omega beta + sqrt(omega^2 beta^2 - 4 (omega - 1))) / 2)^2`` below.
+    The radius is omega - 1 from `best_omega` on, and ``((omega beta + sqrt(omega^2 beta^2 - 4 (omega - 1))) / 2)^2``
+    below.
     """
     omega = np.asarray(omega, dtype=np.float64)
     beta = np.asarray(beta, dtype=np.float64)

@@ -8,15 +8,16 @@ The heat equation on the unit square, with boundary values 0, by Crank-Nicolson 
 
 where a bump is ``exp(1 - 1 / (1 - |.|^2 / radius^2))``. Each step is a linear system, solved by conjugate gradients
 with the SSOR preconditioner of the arm's omega (0 for none), from the solution of the step before, until the residual
-is ``tolerance`` times the first one. The context is kappa at the end of the step, the reward minus the number of
-iterations.
+is ``tolerance`` times the initial residual. The context is kappa at the end of the step, and the reward is minus the
+number of iterations.
 
-Nothing here is random, and costs depend on the round alone (the state goes on with the solution of omega = 1, with
-which the others agree to the tolerance): replications differ by their agents, and, if ``offset`` says so, by the round
-in which they begin. Regret is the cost of the arm minus the least on the grid of omegas. The log has two more
-comparators: ``plain_iterations`` of conjugate gradients without preconditioner, and ``golden_iterations``, the least
-that a golden-section search over omega in (0, 2) meets in each round, which on plateaus of equal counts may miss the
-least of the grid. ``unsolved`` counts systems that met the cap.
+The systems are deterministic, and costs depend on the round alone: the state advances with the solution for omega = 1,
+with which the other solutions agree within the tolerance. Replications differ only by the agent's randomness and, with
+``offset``, by the starting round. Regret is the cost of the arm minus the least cost on the grid of omegas.
+
+The log has two more comparators. ``plain_iterations`` is the cost of conjugate gradients without a preconditioner.
+``golden_iterations`` is the least cost that a golden-section search over omega in (0, 2) finds in each round; on
+plateaus of equal counts, the search may miss the minimum of the grid. ``unsolved`` counts systems that hit the cap.
 
 Provenance: details that [1] does not state, or that could not be read, are chosen here: n interior points on a side,
 kappa and source at both ends of a step (the trapezoidal rule), and kappa as the context.
@@ -53,7 +54,7 @@ class HeatEquation(BaseEnvironment):
         omegas: The arms, each in [0, 2). 0 means no preconditioner. Default: 20 from 1 to 1.95.
         dt: Length of a time step.
         offset: Each replication begins in one of the first 1 + offset rounds, drawn at random.
-        tolerance: Stop when the norm of the residual is below this share of the first one.
+        tolerance: Stop when the norm of the residual is below this share of the initial norm.
         cap: Largest number of iterations. A system that needs more costs ``cap`` and is recorded as unsolved.
     """
 

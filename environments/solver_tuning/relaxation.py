@@ -1,25 +1,27 @@
 """Online tuning of successive over-relaxation (SOR): a round is a linear system, and an arm is an omega.
 
 In round t a replication draws c and b, and solves ``(A_0 + c I) x = b`` from x = 0 by successive over-relaxation with
-the arm's omega, where A_0 is the five-point Laplacian of a 10 x 10 grid [1]. The context is c, the reward minus the
-number of iterations that it took.
+the arm's omega, where A_0 is the five-point Laplacian of a 10 x 10 grid [1]. The context is c, and the reward is minus
+the number of iterations.
 
     high variance   c = -0.15 + 0.6 Beta(1/2, 3/2)
     low variance    c = -0.15 + 0.6 Beta(2, 6)
-    b               standard normal, given that its norm is at most n, the root of its size
+    b               standard normal, conditioned on |b| <= n, where b has n^2 entries
 
 Where c is often negative and often positive, linear agents hardly learn: they have no intercept, and the cost of an
 omega does not change its sign with c. `chebcb` is made for this context.
 
-No noise is left once c and b are known, so the best arm of a round is the one that solves this very system soonest, and
-regret is the cost of the arm minus the least cost on the grid of omegas: never negative, and 0 for one arm of every
-round. The comparator of [1] is another one, Young's omega*(c), which knows c alone but is not bound to the grid: on the
-default grid it takes 56 iterations on average at high variance and 42 at low, the best arm in hindsight 59 and 43. The
-log column ``optimal_iterations`` has its total cost. The column ``unsolved`` counts the systems that the agent's omega
-did not solve within ``cap`` iterations; the cap is their cost.
+No noise is left once c and b are known, so the best arm of a round is the omega that solves this very system fastest.
+Regret is the cost of the arm minus the least cost on the grid of omegas: never negative, and 0 for some arm in every
+round.
 
-The number of iterations does not depend on the length of b, so the condition on its norm changes no result; it is
-there because [1] has it.
+The comparator of [1] is instead Young's omega*(c), which depends on c alone but is not restricted to the grid. On
+average, omega*(c) takes 56 iterations at high variance and 42 at low variance; the best arm in hindsight on the default
+grid takes 59 and 43. The log column ``optimal_iterations`` has the total cost of omega*(c). The column ``unsolved``
+counts the systems that the agent's omega did not solve within ``cap`` iterations; each of these costs ``cap``.
+
+The number of iterations does not depend on the length of b, so the condition on the norm changes no result, and is kept
+only to follow [1].
 
 References:
     [1] Khodak, Chow, Balcan and Talwalkar, "Learning to Relax: Setting Solver Parameters Across a Sequence of Linear
@@ -91,8 +93,8 @@ class Relaxation(BaseEnvironment):
         points: Points on a side of the grid; a system has points^2 unknowns.
         lowest: Smallest shift. The matrix must be positive definite there.
         spread: Length of the interval of shifts.
-        interval: The interval of shifts that learners are told. It contains the true one.
-        tolerance: Stop when the norm of the residual is below this share of the first one.
+        interval: The interval of shifts that agents are told, which must contain the true interval.
+        tolerance: Stop when the norm of the residual is below this share of the initial norm.
         cap: Largest number of iterations. A system that needs more is recorded as unsolved.
     """
 

@@ -77,7 +77,7 @@ def draw_and_play(
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Play a round of Gaussian arms, or of Bernoulli arms if ``sd`` is empty.
 
-    ``noise`` holds the random numbers of several rounds, from round ``since[0]`` on, and is refilled when they run out.
+    ``noise`` holds the random numbers of several rounds, from round ``since[0]`` on, and is refilled when used up.
     """
     if not since[0] <= t < since[0] + len(noise):
         since[0] = t - t % 2  # two rounds share a block of the generator
@@ -94,7 +94,7 @@ def draw_and_play(
 class Arms:
     """Base class of environments with K independent arms: draws Gaussian or Bernoulli rewards, returns pseudo-regret.
 
-    A subclass sets ``problem``. If its means change over time, it calls `set_means` in `observe`.
+    A subclass sets ``problem``, and calls `set_means` in `observe` if the means change over time.
 
     The noise of round t is one number per replication, whichever arm is played: agents that play the same arm in the
     same round get the same reward (common random numbers), and Bernoulli rewards are monotone in the mean.
@@ -182,7 +182,8 @@ class SteadyArms(Arms):
     def fewest_samples(self, delta: float) -> float | None:
         """Return the lower bound on the sample complexity of best-arm identification, where it is known.
 
-        That needs one instance for all replications, two or more arms, and one positive noise level for Gaussian arms.
+        The bound needs one instance for all replications, two or more arms, and one positive noise level for Gaussian
+        arms.
         """
         n_arms, n_instances = self.means.shape
         if n_instances > 1 or n_arms < 2:

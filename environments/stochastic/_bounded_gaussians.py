@@ -1,6 +1,6 @@
-"""Gaussian distributions on an interval: truncated (conditioned on it) or clipped (moved to its ends).
+"""Gaussian distributions on an interval: truncated (conditioned on the interval) or clipped (to the endpoints).
 
-Their means are integrals by Simpson's rule, because the C library's ``erf`` has other last bits on some machines.
+The means are integrated by Simpson's rule, because the last bits of the C library's ``erf`` differ between machines.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ def _integrate_normal(a: float, b: float) -> tuple[float, float]:
 
 
 class _Bounded(Distributions):
-    """Gaussians with the means ``centres`` (K,) and one sd, before they are confined to the interval."""
+    """Gaussians with the means ``centres`` (K,) and one sd, before restriction to the interval."""
 
     def __init__(self, centres: FloatArray, sd: float, interval: tuple[float, float]) -> None:
         self._centres = centres
@@ -87,7 +87,7 @@ class Truncated(_Bounded):
 
 
 class Clipped(_Bounded):
-    """Gaussians whose values outside the interval count as its ends."""
+    """Gaussians whose values outside the interval are moved to the nearest endpoint."""
 
     def __init__(self, centres: FloatArray, sd: float, interval: tuple[float, float]) -> None:
         super().__init__(centres, sd, interval)

@@ -1,4 +1,4 @@
-"""Reward distributions of K arms: the named families, samples of a table, and those of `scipy.stats`.
+"""Reward distributions of K arms: the named families, samples of a table, and distributions of `scipy.stats`.
 
 All but the last use the arithmetic of `bandits.numerics` alone, so rewards and means have the same bits everywhere.
 """
@@ -127,7 +127,7 @@ class Samples(_Finite):
 
 
 class Poisson(_Finite):
-    """Poisson distributions, without tails whose probability, below 1e-18, no uniform number reaches."""
+    """Poisson distributions, cut off at tail probabilities below 1e-18, which no uniform draw can reach."""
 
     family = "poisson"
 
@@ -154,7 +154,7 @@ _TAILS = np.array([0.5, 1e-2, 1e-4])  # probabilities; further out, numerical qu
 def _obeys_markov(mean: float, quantile: Any, low: float, high: float) -> bool:
     """Return whether a stated mean agrees with Markov's inequality, ``mean - low >= p (quantile(1 - p) - low)``.
 
-    Some formulas of SciPy return a number where the mean is infinite, such as that of the Frechet distribution.
+    Some formulas of SciPy return a number where the mean is infinite, as for the Frechet distribution.
     """
     if math.isfinite(low) == math.isfinite(high):  # bounded, so the mean exists; or without an end to measure from
         return True
@@ -170,7 +170,7 @@ def _obeys_markov(mean: float, quantile: Any, low: float, high: float) -> bool:
 
 
 class Quantiles(Distributions):
-    """Distributions of `scipy.stats`, drawn by their quantile functions. The last bits are SciPy's."""
+    """Distributions of `scipy.stats`, drawn by their quantile functions. The last bits depend on SciPy."""
 
     def __init__(self, distributions: Sequence[Any]) -> None:
         if not len(distributions):
@@ -182,7 +182,7 @@ class Quantiles(Distributions):
         for k, distribution in enumerate(distributions):
             try:
                 mean = distribution.mean() if self._quantiles[k] else None
-            except TypeError:  # it lacks its parameters
+            except TypeError:  # the distribution is not frozen, so parameters are missing
                 mean = None
             if mean is None or np.ndim(mean):
                 raise ValueError(f"distributions[{k}] must be one univariate distribution, such as stats.gamma(a=2)")

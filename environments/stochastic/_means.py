@@ -56,7 +56,7 @@ def build_means(
         Shape (K, 1) where all replications play the same instance, (K, B) where each draws its own.
 
     Raises:
-        ValueError: Not exactly one way was used, or it is incomplete.
+        ValueError: Not exactly one way was used, or a parameter is missing.
     """
     ways_used = [means is not None, best is not None or gap is not None, prior is not None]
     if ways_used.count(True) != 1:

@@ -38,7 +38,7 @@ def build_family(
     sd: float | None,
     interval: tuple[float, ...] | None,
 ) -> Distributions:
-    """Build the arms of a family. The parameters are those of the environment ``arms``.
+    """Build the arms of a family. The parameters are as for the environment ``arms``.
 
     Raises:
         ValueError: A parameter is missing, or outside its range.

@@ -14,7 +14,7 @@ __all__ = ["format_distribution", "parse_distribution"]
 
 
 def format_distribution(frozen: Any) -> str:
-    """Write a frozen distribution as text for `parse_distribution`. A text is returned as it is.
+    """Write a frozen distribution as text for `parse_distribution`. A text is returned unchanged.
 
     Raises:
         ValueError: The object is not one of the named distributions of `scipy.stats`.
@@ -50,7 +50,7 @@ def parse_distribution(text: str) -> Any:
         raise ValueError(f"scipy.stats has no distribution '{name}'.{did_you_mean(name, families)}")
 
     try:
-        # Indexing by () turns an array without axes into a number, and leaves other arrays as they are.
+        # Indexing by () turns an array without axes into a number, and leaves other arrays unchanged.
         numbers = {key: np.asarray(value, dtype=np.float64)[()] for key, value in parameters.items()}
         return families[name](**numbers)
     except (TypeError, ValueError):
@@ -77,7 +77,7 @@ def _list_parameters(family: Any) -> list[str]:
 
 
 def _format_number(value: Any) -> str:
-    """Write a number as a literal. Python has none for infinity, but reads 1e999 as that."""
+    """Write a number as a literal. Python has no literal for infinity, but 1e999 overflows to infinity."""
     if value == math.inf:
         return "1e999"
     if value == -math.inf:

@@ -43,7 +43,7 @@ class _Stationary(BaseEnvironment):
     Args:
         streams: Streams of the batch; rewards come from ``streams.reward``.
         arms: The distribution of each arm.
-        interval: The range of rewards that agents are told; by default it follows from the distributions.
+        interval: The range of rewards that agents are told; by default derived from the distributions.
     """
 
     def __init__(self, streams: Streams, arms: Distributions, interval: Sequence[float] | None = None) -> None:
@@ -92,21 +92,22 @@ class AnyArms(_Stationary):
     """Stochastic multi-armed bandit with any rewards: a named family, scipy.stats distributions, or samples.
 
     Args:
-        family: The family of all arms. Agents are told it if it is exponential, gamma, Poisson, or Pareto without
-            ``shape``. A truncated Gaussian is conditioned on ``interval``; a clipped one is moved to its ends.
-        means: Mean of each arm of a family; for the Gaussians, before they are truncated or clipped.
+        family: The family of all arms. Agents are told the families exponential, gamma, Poisson, and Pareto without
+            ``shape``. A truncated Gaussian is conditioned on ``interval``; a clipped Gaussian is clipped to the
+            endpoints.
+        means: Mean of each arm of a family; for the Gaussians, before truncation or clipping.
         shape: Shape of all gamma arms. Or the tail index of all Pareto arms, which then differ in their minimum.
         minimum: Smallest reward of all Pareto arms, which differ in their tail index. Default: 1.
-        sd: Standard deviation of the Gaussians, before they are truncated or clipped. Default: 1.
+        sd: Standard deviation of the Gaussians, before truncation or clipping. Default: 1.
         distributions: One distribution of `scipy.stats` per arm, frozen or as text: "lognorm(s=0.5, scale=2)". For
             other objects, such as a histogram, see `register_arms`.
         data: A file or data frame with one column of samples per arm, which are drawn with replacement. Empty cells
             are left out.
         columns: The columns with the samples. Default: all.
-        interval: The range of rewards that agents are told. Default: [0, 1] for the Gaussians and wherever that holds
-            the rewards, else their own range.
+        interval: The range of rewards that agents are told. Default: [0, 1] for the Gaussians and whenever all rewards
+            fit, else the range of the distributions.
         digest: Hash of the file's content, filled in when the environment is declared.
-        decimal: The decimal mark, "," or ".", where a number such as 1,250 does not show it.
+        decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
     """
 
     examples = ({"family": "gamma", "means": [1.5, 1.0, 0.5], "shape": 2.0},)

@@ -60,7 +60,7 @@ class Bernoulli(SteadyArms):
         gap: How far the other arms lie below ``best``.
         prior: Draw the means of each replication from "uniform" (on (0, 1)), "uniform:0.01,0.05", "beta:2,50",
             "jeffreys" (Beta(1/2, 1/2)), or "smooth:0.01,0.05,0.2": between 1 and 5 %, and neighbouring arms are similar
-            over a fifth of the row.
+            over a fifth of the arms.
     """
 
     examples = ({"means": [0.9, 0.8, 0.5]}, {"prior": "uniform", "n_arms": 4})
@@ -107,7 +107,7 @@ def bernoulli_lai_robbins(means: FloatArray) -> FloatArray:
         means: Probabilities, shape (K, 1) or (K, B).
 
     Returns:
-        Shape of ``means``, 0 for the best arm; their sum over the arms is the constant.
+        Shape of ``means``, 0 for the best arm; the sum over the arms is the Lai-Robbins constant.
     """
     best = means.max(axis=0)
     gaps = np.where(best - means > 4 * np.spacing(best), best - means, 0.0)  # smaller gaps are rounding errors

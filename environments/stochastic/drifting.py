@@ -22,7 +22,7 @@ __all__ = ["Drifting"]
 
 @kernel
 def drift(means: FloatArray, steps: FloatArray, volatility: float) -> None:
-    """Add the steps to the means, and reflect them at 0 and 1: both (K, B)."""
+    """Add the steps to the means, and reflect the results at 0 and 1: both (K, B)."""
     for k in range(means.shape[0]):
         for b in range(means.shape[1]):
             moved = abs(means[k, b] + volatility * steps[k, b]) % 2.0

@@ -34,7 +34,7 @@ class Gaussian(SteadyArms):
         best: Mean of arm 0.
         gap: How far the other arms lie below ``best``.
         prior: Draw the means of each replication from "normal" (mean 0, sd 1), "normal:5,2", "uniform" (on (0, 1)),
-            "uniform:2,3", or "smooth:0.2": as "normal", but neighbouring arms are similar over a fifth of the row.
+            "uniform:2,3", or "smooth:0.2": as "normal", but neighbouring arms are similar over a fifth of the arms.
     """
 
     examples = ({"means": [0.5, 0.2, 0.1], "sd": [1.0, 0.5, 2.0]}, {"prior": "normal", "n_arms": 4})
@@ -85,7 +85,7 @@ def gaussian_lai_robbins(means: FloatArray, sd: FloatArray) -> FloatArray:
         sd: Shape (K,).
 
     Returns:
-        Shape of ``means``, 0 for the best arm; their sum over the arms is the constant.
+        Shape of ``means``, 0 for the best arm; the sum over the arms is the Lai-Robbins constant.
     """
     gaps = means.max(axis=0) - means
     terms: FloatArray = np.divide(2.0 * sd[:, None] ** 2, gaps, out=np.zeros_like(gaps), where=gaps > 0)

@@ -1,8 +1,8 @@
 """Mortal bandits: arms expire and are replaced, like the articles of a news page (Chapelle and Li, 2011, Table 1).
 
-There are always K Bernoulli arms. With a certain probability per round, one of them retires, and a new arm takes its
-place. Means are drawn from a Beta distribution. Agents are told which arm is new, and forget what they knew of the old
-one: see `bandits.simulation.delays.arm_reset`. Regret is measured against the best arm of each round.
+There are always K Bernoulli arms. With a certain probability per round, one arm retires and is replaced by a new arm.
+Means are drawn from a Beta distribution. Agents are told which arm is new, and forget the retired arm's statistics: see
+`bandits.simulation.delays.arm_reset`. Regret is measured against the best arm of each round.
 
 References:
     Chapelle and Li, "An Empirical Evaluation of Thompson Sampling", NeurIPS 2011, Section 3.

@@ -10,7 +10,7 @@ from ..design.design import Design
 from ..design.estimates import Sample
 from ..design.totals import list_key_columns
 
-LEAST_VISITORS = 30  # that a variant needs before one visitor can count as an outlier
+LEAST_VISITORS = 30  # visitors that a variant needs before one visitor can count as an outlier
 REVERSAL_Z = 3.5  # standard errors by which the leader is behind in a segment
 
 

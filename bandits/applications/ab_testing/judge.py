@@ -5,7 +5,7 @@ For example:
     verdict = abtest("results.csv")
     print(verdict)         # in words
     verdict.winner         # "B", or None if nothing is decided
-    verdict.variants       # the numbers of each
+    verdict.variants       # the numbers of each variant
 """
 
 from __future__ import annotations
@@ -56,19 +56,20 @@ def abtest(
 
     Args:
         data: A file or a data frame, with a row for each variant, for each day and variant, or for each visitor. Or
-            one for each variant: a list of files, a dict by name, or the sheets of a workbook.
+            a table for each variant: a list of files, a dict by name, or the sheets of a workbook.
         columns: Names of columns that are not recognised, such as ``{"variant": "page", "conversions": "bought"}``.
         split: Planned shares of the visitors, in the order of the table, such as "90:10"; equal by default.
         days: How long the test has run, if the table has no dates.
         alpha: Significance level: the accepted probability that a winner is named though variants are equal.
         decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
         goal: Whether less or more of the outcome is better. None takes more, and asks where the name suggests less.
-        missing: Whether an empty outcome counts as 0, or its row is left out. None asks where that decides.
-        cumulative: Whether rows are running totals. None asks where they look so.
+        missing: Whether an empty outcome counts as 0, or its row is left out. None asks if the winner depends on the
+            answer.
+        cumulative: Whether rows are running totals. None asks if the totals keep rising.
 
     Returns:
-        A `Verdict`. Its ``winner`` is None unless one variant is significantly better than all others, and
-        ``variants`` has the statistics of each. ``print`` it for the result in words.
+        A `Verdict`. ``winner`` is None unless one variant is significantly better than all others, and
+        ``variants`` has the statistics of each variant. ``print`` the verdict to read it in words.
 
     Raises:
         BadParameter: The table cannot be read, or is ambiguous.
@@ -106,7 +107,7 @@ def abtest(
 
 
 def _ask_for_sheets(workbook: Table, reading: Reading, first_sheet: Verdict, alpha: float) -> None:
-    """Refuse a workbook whose sheets together have another winner than the first alone."""
+    """Refuse a workbook whose sheets together have another winner than the first sheet alone."""
     try:
         winner = judge(summarise_outcomes(find_design(workbook, reading)), alpha=alpha).winner
     except BadParameter:  # the sheets are not one test, and a remark names the sheets that were left out
@@ -206,7 +207,7 @@ def _get_planned_split(outcomes: Outcomes, assigned: Sequence[int], split: str |
         shares = _parse_split(split)
     elif outcomes.doubt is None:
         shares = [1] * n_variants
-    else:  # the split changed, so there is no single plan to test it against
+    else:  # the split changed, so there is no single plan to test against
         shares = assigned
 
     planned = np.asarray(shares, dtype=np.float64)

@@ -1,4 +1,4 @@
-"""Summary statistics of each variant of an A/B test, and of each pair, from the design of its table."""
+"""Summary statistics of each variant of an A/B test, and of each pair, from the design of the table."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Simulated traffic of an A/B test, as one batch of visitors a day.
 
-Within a day nothing is learnt, so the visitors of each variant are a multinomial number and its conversions a binomial
-one. That is exact, and ten thousand replications take a few array operations for each day.
+Within a day nothing is learnt, so the variants' visitor counts are multinomial and their conversions binomial. The
+simulation is exact, and ten thousand replications take a few array operations for each day.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ class Plan:
     """Design of an A/B test, and the assumed conversion rates.
 
     Args:
-        rates: Conversion rate of each variant; the first is the page as it is now.
+        rates: Conversion rate of each variant; the first is the control.
         visitors: Visitors a day.
         days: Days of the test.
         late: Days that a conversion takes on average, after the visit. 0: the same day.
-        weekend: Conversions on Saturdays and Sundays, as a share of those on other days. Day 1 is a Monday.
+        weekend: Conversion rate on Saturdays and Sundays, relative to the rate on other days. Day 1 is a Monday.
         alpha: Significance level of the tests: the accepted probability of a type I error.
 
     Raises:
@@ -110,7 +110,7 @@ def equal_split(conversions: IntArray, visitors: IntArray) -> tuple[FloatArray, 
 def thompson(conversions: IntArray, visitors: IntArray) -> tuple[FloatArray, IntArray]:
     """Thompson sampling (1933): a variant's share is the probability that it is the best."""
     chance = chance_best(1 + conversions, 1 + visitors - conversions)
-    return chance, chance.argmax(axis=0) * conversions.any(axis=0)  # without a conversion, the page stays as it is
+    return chance, chance.argmax(axis=0) * conversions.any(axis=0)  # without a conversion, the control stays
 
 
 def top_two(conversions: IntArray, visitors: IntArray) -> tuple[FloatArray, IntArray]:
@@ -130,8 +130,8 @@ def top_two(conversions: IntArray, visitors: IntArray) -> tuple[FloatArray, IntA
 def play(plan: Plan, split: Split, replications: int, seed: int = 0) -> History:
     """Send the visitors of each day to the variants, and let ``split`` learn every night.
 
-    Conversions that are late arrive each night with the same probability, so that they take ``plan.late`` days on
-    average. Until then a visitor counts as one who did not convert, as in most dashboards.
+    A delayed conversion has the same probability of arriving each night, with a mean delay of ``plan.late`` days. Until
+    then the visitor counts as not converted, as in most dashboards.
     """
     streams = Streams(seed, replications)
     rates = np.array(plan.rates)[:, None]

@@ -100,7 +100,7 @@ class Verdict:
         return fields | {"split_as_planned": self.split_as_planned}
 
     def parts(self) -> Parts:
-        """Return the design, the verdict in words, the numbers behind it, and how the table was read."""
+        """Return the design, the verdict in words, a table of the variants, and remarks on how the table was read."""
         remarks = [f"{line[0].upper()}{line[1:]}." for line in self.remarks]
         lines = _describe_verdict(self)
         if self.design:

@@ -1,7 +1,7 @@
 """Two-proportion z test, with sample sizes, group-sequential boundaries and always-valid boundaries.
 
-A test that is read every day until it is significant is wrong far more often than it says. Two remedies are here, both
-as the value that ``|z|`` must reach on each day:
+Checking a test every day until it is significant raises the type I error far above alpha. This module has two remedies,
+each given as the value that ``|z|`` must reach on each day:
 
     group_sequential   a few looks, O'Brien and Fleming [1]:  c / sqrt(share of the visitors seen), where c is such that
                        a Brownian motion stays within [-c, c] at all looks with probability 1 - alpha
@@ -23,7 +23,7 @@ from scipy.special import ndtri
 from ...errors import BadParameter
 from ...numerics.arrays import FloatArray, IntArray
 
-POWER = 0.8  # for which sample sizes are planned
+POWER = 0.8  # the power for which sample sizes are planned
 
 
 def check_alpha(alpha: float) -> None:
@@ -97,6 +97,6 @@ def always_valid(seen: FloatArray, alpha: float = 0.05) -> FloatArray:
         alpha: Significance level.
     """
     evidence = 2 * math.log(1 / alpha)
-    u = seen * (evidence + math.log(1 + evidence))  # variance of the mixture over that of the estimate
+    u = seen * (evidence + math.log(1 + evidence))  # variance of the mixture divided by the variance of the estimate
     limits = np.sqrt((1 + 1 / u) * (np.log1p(u) + evidence))
     return np.asarray(np.round(limits, 5), dtype=np.float64)

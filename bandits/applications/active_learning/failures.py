@@ -1,6 +1,6 @@
 """Error discovery by active learning: clusters of a classifier's errors, and the predictions to check next.
 
-A group counts if it is larger than those that errors form by chance: see `most_by_chance`.
+A cluster counts only if randomly placed errors would rarely form one as large: see `most_by_chance`.
 """
 
 from __future__ import annotations
@@ -125,7 +125,7 @@ def failures(
     """Find the failure patterns of a classifier, and choose the predictions to check next (active learning).
 
     A pattern is a cluster of errors among nearest neighbours that is significantly larger than by chance. The rows to
-    check next are neighbours of known errors, and others at random.
+    check next are neighbours of known errors, and other rows at random.
 
     Args:
         data: A file or a data frame, with a row for each prediction.

@@ -21,7 +21,7 @@ class Guesses:
 
     Attributes:
         features: Embedding of the input, (K, n).
-        wrong: 1 for an error, 0 for a right guess, NaN for one that nobody has checked, (K,).
+        wrong: 1 for an error, 0 for a right guess, NaN for an unchecked guess, (K,).
         mistakes: What was guessed, and what is right, such as "9 instead of 3", (K,); None if the table has neither.
         guesses: The class that was guessed, as a number, int64 (K,); None if the table has none.
         texts: A readable description of each input, (K,); None if there is no such column.

@@ -1,7 +1,7 @@
 """Failure patterns: connected components of errors in a mutual nearest-neighbour graph.
 
-Two items are linked if each is among the nearest of the other. Linked errors are a group, as in Nguyen and Nguyen,
-"Efficient Failure Pattern Identification of Predictive Algorithms", UAI 2023.
+Two items are linked if each is among the other's nearest neighbours. Linked errors form a group, as in Nguyen and
+Nguyen, "Efficient Failure Pattern Identification of Predictive Algorithms", UAI 2023.
 """
 
 from __future__ import annotations

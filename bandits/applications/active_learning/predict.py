@@ -25,7 +25,7 @@ from ...text.wording import join_names
 from .features import extract_features
 
 LABELS_PER_TERM = 1.5  # labels for each term of the polynomial
-MAX_DEFAULT_DEGREE = 10  # degree that is chosen by default
+MAX_DEFAULT_DEGREE = 10  # highest degree that is chosen by default
 
 
 @dataclass(frozen=True, eq=False)
@@ -94,8 +94,8 @@ def predict(
 ) -> Prediction:
     """Choose the rows of a table to label, and predict all others by polynomial regression (active learning).
 
-    Rows are chosen by pivotal sampling with leverage scores. Call it once to get the rows to measure, and again with
-    their labels to get predictions.
+    Rows are chosen by pivotal sampling with leverage scores. Call `predict` once to get the rows to measure, and again
+    with their labels to get predictions.
 
     Args:
         data: A file or a data frame, with a row for each candidate point.

@@ -17,7 +17,7 @@ from .questions import Reading
 OUTCOMES = ("conversions", "rate", "mean", "revenue")  # of several, the first is judged
 MOST_VARIANTS = 50
 MOST_CODES = 4  # different numbers in a column that may number the variants
-MOST_VISITS = 20  # of a visitor, on average
+MOST_VISITS = 20  # largest mean number of rows per visitor
 MIN_AGREEMENT = 0.95  # share of the rows in which two equivalent columns must agree
 YES_NO = {"yes", "no", "y", "n", "true", "false", "t", "f", "1", "0", "1.0", "0.0"}
 # Scores for a column's name: the name always, usually or sometimes denotes the variant.
@@ -45,7 +45,7 @@ def find_columns(table: Table, named: Mapping[str, str | None]) -> dict[str, str
     columns = {role: table.find(name) for role, name in given.items() if name}
     closed_roles = {"variant", *named}  # roles that no usual name may fill
     if columns.keys() & set(OUTCOMES):
-        closed_roles.update(OUTCOMES[:3])  # they would be judged in place of the outcome that was named
+        closed_roles.update(OUTCOMES[:3])  # these roles would be judged in place of the outcome that was named
     by_key = _index_by_key(list_unused_columns(table, columns))
     for role in USUAL.keys() - closed_roles:
         usual = next((by_key[key] for key in USUAL[role].split() if key in by_key), None)

@@ -91,7 +91,7 @@ class Design:
 
     @property
     def drift(self) -> str | None:
-        """The warning that the split differs between strata; None if there are none."""
+        """The warning that the split differs between strata; None if there are no strata."""
         if self.unit is not None and self.unit.is_stratum:
             return (
                 f"Some variants lack some entries of '{self.unit.column}'. They are compared on those that they share"

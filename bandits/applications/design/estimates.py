@@ -1,12 +1,12 @@
 """Means of variants and their standard errors, within strata and with units that have several rows.
 
-Two variants are compared in the strata s that both have, each with the weight w[s] of its visitors:
+Two variants are compared in the strata s that both have, weighted by each stratum's share w[s] of the visitors:
 
     mean[k] = sum over s of  w[s] * total[k, s] / visitors[k, s]
 
-Where rows belong to units, the error is the cluster-robust one (the delta method for a ratio): the residuals of a unit
-are summed before they are squared, and divided by 1 - the unit's share of the weight, as in CR2. If a unit has rows of
-both variants, their difference is squared, which makes the test a paired one.
+Where rows belong to units, the standard error is cluster-robust (the delta method for a ratio): the residuals of a unit
+are summed, squared, and divided by 1 - the unit's share of the weight, as in CR2. If a unit has rows of both variants,
+the difference of the two sums is squared, which gives a paired test.
 
 Results are `Group`s whose n and sd give Welch's t test the right error and degrees of freedom.
 """
@@ -26,7 +26,7 @@ from .rows import cross_tabulate
 Pair = tuple[Group, Group]
 
 UNEQUAL_RATIO = 1.4  # ratio of two groups' sizes from which they count as unequal
-MOST_SKEW = 0.05  # of the difference of two means, for Welch's test to keep its level
+MOST_SKEW = 0.05  # largest skewness of a difference of means at which Welch's test keeps its level
 
 
 @dataclass(frozen=True, eq=False)
@@ -53,7 +53,7 @@ class Sample:
 
     @cached_property
     def strata(self) -> IntArray:
-        """The stratum of each row, all 0 if there are none."""
+        """The stratum of each row, all 0 if there are no strata."""
         return np.zeros_like(self.variant) if self.stratum is None else self.stratum
 
     @cached_property
@@ -63,7 +63,7 @@ class Sample:
 
     @cached_property
     def means(self) -> FloatArray:
-        """Mean outcome of each variant in each stratum, (K, S); 0 where it has no visitors."""
+        """Mean outcome of each variant in each stratum, (K, S); 0 where there are no visitors."""
         return cross_tabulate(self.strata, self.variant, self.total) / np.maximum(self.seen, 1)
 
     def scatter(self, mean: FloatArray) -> FloatArray:
@@ -228,7 +228,7 @@ def _adjust_for_skewness(pair: Pair, skew: float) -> Pair:
     """Give the smaller group at least the pooled variance, if amounts are skewed and the groups differ in size.
 
     A small group that happens to lack the rare large amounts has a low mean and a low variance, and Welch's test then
-    calls it worse far too often.
+    calls that group worse far too often.
     """
     small, large = sorted(pair, key=lambda group: group.n)
     skew_of_difference = skew * (small.n**-2 - large.n**-2) / (1 / small.n + 1 / large.n) ** 1.5

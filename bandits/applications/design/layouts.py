@@ -20,7 +20,7 @@ from .names import guess_role, normalise_heading, split_name
 from .rows import replace_frame
 
 UNNAMED_OUTCOME = "outcome"  # has the role of conversions, but does not say that more is better
-MOST_NUMBERS = 100  # rows of a table whose first column names what is counted
+MOST_NUMBERS = 100  # limit on the rows of a transposed table, whose first column names the measures
 
 
 def to_long_format(table: Table) -> Table:

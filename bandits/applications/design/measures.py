@@ -18,7 +18,7 @@ from .rows import Rows
 from .totals import list_key_columns
 
 FEW_ROWS = 20
-MANY_SUCCESSES = 5  # in a row, on average
+MANY_SUCCESSES = 5  # mean number of successes per row from which rows may be totals
 
 
 def find_goal(rows: Rows) -> Goal:

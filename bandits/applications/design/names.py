@@ -1,4 +1,4 @@
-"""Usual names of columns and of variants. They suggest a role; units, periods and strata are found by their values."""
+"""Usual names of columns and of variants. Names suggest a role; units, periods and strata are found from the values."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ GOALS = (
 FILLERS = {"total", "number", "of", "unique", "the", "num", "no", "distinct", "all"}
 GAINS = {*f"{GOALS} {USUAL['conversions']} {USUAL['revenue']} reward correct retained retention".split()}
 VAGUE = {"value", "outcome", "sum", "rate", "amount"}  # these may measure anything
-# Words that leave the direction of a gain as it is: has_purchased, revenue_per_user_usd
+# Words that do not change the direction of a gain: has_purchased, revenue_per_user_usd
 NEUTRAL = FILLERS | {
     "is", "has", "did", "made", "flag", "count", "mean", "avg", "average", "per", "user", "visitor", "day",
     "usd", "eur", "gbp",
@@ -47,7 +47,7 @@ NEUTRAL = FILLERS | {
 
 
 def _compile_words(pattern: str) -> re.Pattern[str]:
-    """Compile a pattern for whole words of a `normalise_heading`."""
+    """Compile a pattern for whole words in the output of `normalise_heading`."""
     return re.compile(rf"\b(?:{pattern})\b")
 
 

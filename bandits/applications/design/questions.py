@@ -52,7 +52,7 @@ class Reading:
 
 @dataclass(frozen=True)
 class Doubt:
-    """A second way to read a table. It becomes a question only if it gives another verdict.
+    """A second way to read a table. The user is asked only if this reading gives another verdict.
 
     Attributes:
         what: The ambiguity, worded as the beginning of the question.

@@ -1,4 +1,4 @@
-"""Rows of a table of results, with access to columns by their role, and what was noted while they were read."""
+"""Rows of a table of results, with access to columns by their role, and notes on how the table was read."""
 
 from __future__ import annotations
 

@@ -72,7 +72,7 @@ def stack_all_sheets(data: Any, decimal: str | None, variant: str | None) -> Tab
 
 
 def _has_variants(table: Table, variant: str | None) -> bool:
-    """Whether a table compares variants by itself."""
+    """Whether a table has its own column with several variants."""
     frame = table.frame
     if variant is not None:
         return variant != "sheet" and table.column(variant).nunique() > 1

@@ -1,6 +1,6 @@
 """Periods and segments along which the split changes.
 
-Visitors of a Sunday differ from those of a Monday. If a variant had a tenth of the visitors on one day and half of them
+Sunday's visitors differ from Monday's. If a variant had a tenth of the visitors on one day and half
 on the next, then totals compare days rather than variants (Simpson's paradox). The same holds for any other column.
 
 If each row is a visitor, a column may also be an effect of the variant, such as the pages seen. Stratifying by that
@@ -26,9 +26,9 @@ from .rows import Rows, combine_levels, cross_tabulate
 from .totals import list_key_columns, named_strata
 from .units import BY_CHANCE, Unit
 
-MOST_DRIFT = 0.05  # of a variant's share of the visitors from stratum to stratum
+MOST_DRIFT = 0.05  # tolerated change in a variant's share of the visitors from stratum to stratum
 MOST_SHIFT = 0.25  # standard errors by which a smaller drift may move a difference
-MOST_LEVELS = 100  # of numbers that name periods or segments
+MOST_LEVELS = 100  # most distinct numbers in a column of periods or segments
 CLOCK_OFFSET = 20  # numbers that lie this many times their range above 0 are clock readings rather than amounts
 BINS = 20  # quantile bins for a column with many distinct numbers
 
@@ -40,7 +40,7 @@ class Period:
     Attributes:
         column: Name of the column with the periods.
         number: For each row, the number of its period, in the order of time as far as that is known, (n,).
-        days: Days from the first to the last, both included; None if the column does not tell.
+        days: Days from the first period to the last, both included; None if the column does not tell.
     """
 
     column: str
@@ -74,7 +74,7 @@ def _assign_periods(rows: Rows, name: str) -> tuple[IntArray, int | None]:
     import pandas as pd
 
     column = rows.table.frame[name]
-    if name == rows.reading.columns.get("date"):  # then it may hold serial numbers, whatever it is called
+    if name == rows.reading.columns.get("date"):  # a column given as the date may hold serial numbers
         readings = rows.table.time_readings(name, dated=True)
     else:
         readings = time_readings(rows.table, name)
@@ -98,7 +98,7 @@ def _assign_periods(rows: Rows, name: str) -> tuple[IntArray, int | None]:
     if len(days) < 2:
         return _factorise(times.dt.hour, sort=True), None
     step = days.diff().min()  # with weekly rows, the last week counts in full
-    if other_readings and step > np.timedelta64(7, "D"):  # 01/02 may be in January: --days then says how long it ran
+    if other_readings and step > np.timedelta64(7, "D"):  # 01/02 may be in January: the length must come from --days
         return _factorise(times.dt.normalize(), sort=True), None
     length = math.ceil((days.iloc[-1] - days.iloc[0] + step) / np.timedelta64(1, "D"))
     return _factorise(times.dt.normalize(), sort=True), length
@@ -125,7 +125,7 @@ def find_strata(
         sample: The outcomes of the rows.
         period: The periods of the rows, if any.
         assigned: How many units of randomisation each row stands for, (n,).
-        unit: What was randomised, or pairs the rows; only ranges of its numbers can be strata.
+        unit: What was randomised, or pairs the rows; only ranges of unit numbers can be strata.
     """
     strata = {name: _assign_strata(rows, name) for name in named_strata(rows)}
     unit_column = unit.column if unit else None
@@ -136,9 +136,9 @@ def find_strata(
 
     candidates = list_key_columns(rows) if rows.are_totals else rows.others()
     if not rows.are_totals and "user" in rows.columns and _is_clock(rows.column("user")):
-        candidates.append(rows.columns["user"])  # users may be numbered as they came
+        candidates.append(rows.columns["user"])  # users may be numbered in order of arrival
     if unit and unit.is_nested and unit_column and not rows.are_totals and _is_clock(rows.table.frame[unit_column]):
-        unit_column = None  # units may be numbered as they came
+        unit_column = None  # units may be numbered in order of arrival
 
     for name in candidates:
         if name in (unit_column, period and period.column):
@@ -199,7 +199,7 @@ def _propose_strata(rows: Rows, sample: Sample, name: str) -> IntArray | None:
 
 
 def _is_clock(column: Any) -> bool:
-    """Whether numbers may count time, whatever they are called: they are in order, or far from 0 like Unix times."""
+    """Whether a column of any name may count time: the numbers are sorted, or far from 0 like Unix times."""
     if not is_number(column) or column.nunique() <= MOST_CODES:
         return False
     is_ordered = column.is_monotonic_increasing or column.is_monotonic_decreasing
@@ -207,7 +207,7 @@ def _is_clock(column: Any) -> bool:
 
 
 def _was_numbered_after_sorting(column: Any, entries: IntArray, variant: IntArray) -> bool:
-    """Whether rows were numbered after they were sorted: variants then take turns far more rarely than by chance."""
+    """Whether rows were numbered after sorting: variants then take turns far more rarely than by chance."""
     # The first row of each number, in ascending order.
     first = np.unique(column.to_numpy(dtype=float), return_index=True)[1]
     seen = cross_tabulate(entries[first], variant[first])
@@ -232,7 +232,7 @@ def _decides_outcome(sample: Sample, levels: IntArray) -> bool:
 
 
 def _tells_variant(sample: Sample, levels: IntArray) -> bool:
-    """Whether a column describes the variants: it nearly determines them, or is binary and constant in one variant."""
+    """Whether a column nearly determines the variant, or is binary and constant within one variant."""
     seen = cross_tabulate(levels, sample.variant, sample.size)
     tells = seen.max(axis=0).sum() >= MIN_AGREEMENT * seen.sum() > seen.sum(axis=1).max()
     return bool(tells or (seen.shape == (2, 2) and (seen == 0).any() and (sample.size == 1).all()))

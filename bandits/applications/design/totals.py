@@ -15,7 +15,7 @@ from .columns import holds_times, is_yes_no, time_readings
 from .names import normalise_heading
 from .rows import Rows, cross_tabulate
 
-LEAST_PERIODS = 3  # in which totals must rise to look like running ones
+LEAST_PERIODS = 3  # periods over which totals must rise to look like running totals
 ROUND_NUMBER = 50  # visitors in multiples of this may be equal by plan
 
 
@@ -52,7 +52,7 @@ def named_strata(rows: Rows) -> list[str]:
 def keep_variants(rows: Rows) -> None:
     """Drop rows that belong to no variant: grand totals, and visitors whom a tool could not assign."""
     variant = rows.column("variant")
-    if rows.are_totals and variant.isna().any():  # as merged cells leave them
+    if rows.are_totals and variant.isna().any():  # merged cells of a spreadsheet leave such gaps
         raise BadParameter(
             f"{rows.table.name}: row {int(variant.isna().argmax()) + 1} has no entry in '{rows.columns['variant']}'. "
             "Fill in the variant in every row"
@@ -111,7 +111,7 @@ def remove_double_counting(rows: Rows) -> None:
 
 
 def _drop_copies(rows: Rows) -> None:
-    """Leave out copies of rows, as overlapping exports have them, if each variant then has one row in each part."""
+    """Drop duplicate rows, as from overlapping exports, if each variant then has one row in each part."""
     copies = rows.table.frame.duplicated([*rows.columns.values(), *rows.others()]).to_numpy()
     if not copies.any():
         return
@@ -145,9 +145,8 @@ def _find_total_rows(rows: Rows, name: str, within: IntArray) -> BoolArray | Non
     label = normalise_heading(labels[largest])
     multiple = round(visitors.sum() / max(visitors[largest], 1))  # more than 2 if there are several breakdowns
     is_near_multiple = multiple > 1 and abs(visitors.sum() / visitors[largest] - multiple) < 0.05
-    if names.TOTAL_LABEL.fullmatch(label) or (
-        is_near_multiple and names.TOTAL_LABEL.match(label) and " " in label
-    ):  # "all users"
+    # The second condition finds labels such as "all users".
+    if names.TOTAL_LABEL.fullmatch(label) or (is_near_multiple and names.TOTAL_LABEL.match(label) and " " in label):
         return np.asarray(levels == largest)
 
     adds_up = np.allclose(sums.sum(axis=1), multiple * sums[:, largest], rtol=1e-9, atol=0.05)

@@ -27,8 +27,8 @@ BY_CHANCE = 1e-3  # p-value below which a pattern is attributed to the design
 OVERDISPERSED = 0.1  # p-value below which rows vary more than their visitors explain
 LEAST_ROWS = 3  # rows that a variant needs to estimate the variance between rows
 LEAST_UNITS = 5  # units needed to estimate a standard error
-MOST_SEGMENTS = 100  # such as countries, between which an effect may well differ
-MANY_UNITS = 20  # with fewer, a column may as well describe the variants
+MOST_SEGMENTS = 100  # most values of a column of segments, such as countries, between which an effect may well differ
+MANY_UNITS = 20  # with fewer values, a column may as well describe the variants
 
 
 @dataclass(frozen=True)

@@ -1,9 +1,10 @@
 """Off-policy comparison of arms: SNIPS estimates with confidence intervals and significance tests.
 
-Self-normalised inverse propensity scoring (SNIPS) estimates an arm's mean reward if every visitor saw it. As in inverse
-propensity scoring (IPS), a row has the weight 1 / propensity; the sum is then divided by that of the weights. Intervals
-and tests use the effective sample size, ``counts_as``. No policy has to be replayed for this. Where a bandit collected
-the log, the estimates are adaptively weighted, and tests have their own effective sample size, ``compared_as``.
+Self-normalised inverse propensity scoring (SNIPS) estimates an arm's mean reward if every visitor saw that arm. As in
+inverse propensity scoring (IPS), a row has the weight 1 / propensity; the weighted sum is then divided by the sum of
+the weights. Intervals and tests use the effective sample size, ``counts_as``. No policy has to be replayed. Where a
+bandit collected the log, the estimates are adaptively weighted, and tests use a separate effective sample size,
+``compared_as``.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from .phrases import Unit, advise_on_log_size
 
 Row = Mapping[str, Any]
 
-LEVEL = 0.95  # of the intervals, and of calling an arm better
+LEVEL = 0.95  # confidence level of the intervals and tests
 
 
 @dataclass(frozen=True)
@@ -102,7 +103,7 @@ def is_adaptive(about: Mapping[str, Any]) -> bool:
 
 
 def format_arm_name(arm: str, column: str) -> str:
-    """Name an arm for people. A number gets the name of its column, "ad 3", or "arm 3" if that is a number, too."""
+    """Format an arm's name. A number gets the column's name, as in "ad 3", or "arm 3" if the column is numbered."""
     if not arm.replace(".", "", 1).isdigit():
         return arm
     return f"arm {arm}" if column.isdigit() else f"{column} {arm}"

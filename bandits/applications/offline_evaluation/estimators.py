@@ -1,15 +1,15 @@
 """Off-policy estimators of a fixed policy's value, with confidence intervals.
 
-Row i of the log has the reward r, the importance weight w = policy(a | x) / propensity of its arm a, a model's
-prediction q of its reward, and the model's prediction m for the policy, the sum over arms of policy * prediction:
+Row i of the log has the reward r, the importance weight w = policy(a | x) / propensity of the logged arm a, a model's
+prediction q of the reward, and the model's prediction m for the policy, the sum over arms of policy * prediction:
 
     IPS = mean(w r)        SNIPS = mean(w r) / mean(w)        DM = mean(m)        DR = mean(m + w (r - q))    [1]
 
-Each is a mean of terms ``offset + slope * r``; for SNIPS these are its linearisation. Normal intervals are too narrow
-where few rows decide the mean, as with heavy weights or rare rewards: a log that lacks such a row also shows a small
-variance. So each end of an interval is a quantile of the Bayesian bootstrap with one more row, the most extreme that
-the log's weights and rewards allow. This is Gaffke's bound [2], which for clicks without weights is the interval of
-Clopper and Pearson, and which becomes the normal one in long logs.
+Each estimator is a mean of terms ``offset + slope * r``; SNIPS is linearised to get this form. Normal intervals are too
+narrow where few rows decide the mean, as with heavy weights or rare rewards: a log that lacks such a row also shows a
+small variance. So each end of an interval is a quantile of the Bayesian bootstrap with one more row, the most extreme
+that the log's weights and rewards allow. This is Gaffke's bound [2], which for clicks without weights is the interval
+of Clopper and Pearson, and which becomes the normal interval in long logs.
 
 Differences from [2]: the extreme is taken from the log, not known beforehand, so the level is not guaranteed; and the
 quantile is approximated from three moments. The evidence is a simulation, benchmarks/calibration/off_policy.py.
@@ -31,7 +31,7 @@ import numpy as np
 from ...numerics.arrays import FloatArray, IntArray
 
 WEIGHT_LEVEL = 0.999  # level of the interval of the mean weight
-WEIGHT_TOLERANCE = 0.025  # by which the mean weight may be off, for propensities are often rounded
+WEIGHT_TOLERANCE = 0.025  # tolerated error of the mean weight, because propensities are often rounded
 
 
 class Estimate(NamedTuple):
@@ -108,7 +108,7 @@ def estimate(
     }
 
     mean_weight = estimate_mean(Terms(0.0, 1.0), weight, unit, WEIGHT_LEVEL)
-    supported = float(policy.sum(axis=1).mean().round(9))  # which is what the mean weight should be
+    supported = float(policy.sum(axis=1).mean().round(9))  # the expected mean weight
     unsupported = 1 - (mean_weight.value if mean_weight.high < supported - WEIGHT_TOLERANCE else supported)
     support_margin = unsupported * float(max(reward.max(), 0) - min(reward.min(), 0))  # these choices may earn anything
 

@@ -70,7 +70,7 @@ class FixedLog:
         return np.unique(self.select_kept(self.design.unit.number), return_inverse=True)[1]
 
     def with_features(self, defaults: Mapping[str, float | str]) -> Any:
-        """Return `rows` with these columns, which a log of events may keep sparse, or omit if all are default."""
+        """Return `rows` plus the columns in ``defaults``, which an event log may store as sparse columns or omit."""
         import pandas as pd
 
         table = self.table

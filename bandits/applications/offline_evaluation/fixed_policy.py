@@ -42,27 +42,27 @@ def evaluate_policy(
 ) -> PolicyValue:
     """Off-policy evaluation of a fixed policy on a log: IPS, SNIPS, the direct method and doubly robust.
 
-    The policy must not have been trained or chosen on this log. For a policy that learns as it goes, see `clicks`.
+    The policy must not have been trained or chosen on this log. For a policy that learns online, see `clicks`.
 
     Args:
-        policy: A `Policy`, which stays as it is; a rule, which takes a row as a dict and returns an arm or a dict of
-            the arms' probabilities; one such answer for all rows, or a list with one for each; or probabilities (n, K),
-            as an array or as a data frame whose columns are the arms. A pandas Series or frame is matched to the
-            rows of the log by index.
+        policy: A `Policy`, which is not changed; a rule, which takes a row as a dict and returns an arm or a dict of
+            the arms' probabilities; one such answer for all rows, or a list with an answer for each row; or
+            probabilities (n, K), as an array or as a data frame whose columns are the arms. A pandas Series or frame is
+            matched to the rows of the log by index.
         log: A file or data frame, as for `clicks`; ``environment("logged", ...)``; or ``bandit_feedback`` of ``obp``.
-        action: Column with the arm that was shown, if it has no usual name.
-        reward: Column with its reward, likewise.
+        action: Column with the arm that was shown, if the column has no usual name.
+        reward: Column with the reward, likewise.
         propensity: Column with the logging policy's probability of that arm, or "equal" or "shares".
-        features: Columns for the reward model. None takes up to 10 suitable ones, or all of ``obp``'s context.
+        features: Columns for the reward model. None takes up to 10 suitable columns, or all of ``obp``'s context.
         model: Reward model: a regressor or classifier of scikit-learn, of which a copy is fitted to each arm, on
             one core. Default: logistic or ridge regressions.
         folds: Number of folds for cross-fitting.
         arms: Names in the log of the policy's arms 0..K-1. Default: the names that a `Policy` has from its table;
-            else the log's in ascending order, if they are numbers or the log is an environment.
-        contexts: For a `Policy` that takes arrays or sparse contexts, its context in each row. Default: the rows,
+            else the log's arms in ascending order, if their names are numbers or the log is an environment.
+        contexts: For a `Policy` that takes arrays or sparse contexts, the context in each row. Default: the rows,
             ``obp``'s context, or the features and pools in a log of Vowpal Wabbit.
-        absent: For a `Policy` on the log of a changing pool, its arms that were unavailable in each row, as for
-            `Policy.act_many`. For other policies, declare the log as ``environment("logged", changing_pool=True)``.
+        absent: For a `Policy` on the log of a changing pool, the policy's arms that were unavailable in each row, as
+            for `Policy.act_many`. For other policies, declare the log as ``environment("logged", changing_pool=True)``.
         draws: Simulated choices for each row, if a `Policy` has no exact probabilities. Default: 3 to 100, by the
             length of the log.
         level: Two-sided confidence level.
@@ -73,7 +73,8 @@ def evaluate_policy(
     Returns:
         A `PolicyValue`; ``print`` it. ``value`` is the doubly robust estimate, ``logging`` the log's mean reward, and
         ``difference`` their paired difference, each as ``(value, low, high)``. ``values`` and ``differences`` have all
-        estimators, by "dr", "snips", "ips" and "dm". It also has ``effective_n``, ``remarks`` and ``as_json()``.
+        estimators, by "dr", "snips", "ips" and "dm". The result also has ``effective_n``, ``remarks`` and
+        ``as_json()``.
 
     Raises:
         BadParameter: The log cannot be read or contradicts its propensities, or the policy does not fit it.

@@ -25,7 +25,7 @@ from ..design.questions import Reading
 from ..design.rows import cross_tabulate
 from ..design.totals import refuse_several_tests
 
-ROLES = ("unit", "date", "stratum", "visitors")  # the others have their own options
+ROLES = ("unit", "date", "stratum", "visitors")  # the other roles have their own options
 MOST_ARMS = 10  # the most frequent arms stay distinct while the design is found; the rest are pooled
 MOST_EFFECT = 1.2  # largest design effect at which tests may treat visitors as independent
 PROPENSITY = "propensity within strata"
@@ -125,7 +125,7 @@ def list_parameter_changes(design: Design, about: Mapping[str, Any]) -> dict[str
 
 
 def design_effect(design: Design, about: Mapping[str, Any]) -> float:
-    """Return the design effect: the variance of a difference of arms over that for independent rows; at least 1.
+    """Return the design effect: the factor, at least 1, by which units raise the variance of a difference of arms.
 
     The effect includes the wider quantiles of Student's t for few units.
     """

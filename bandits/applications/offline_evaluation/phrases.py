@@ -37,7 +37,7 @@ class Unit:
 
 
 def advise_on_log_size(factor: float, name: str) -> str:
-    """Say how much longer a log must be to confirm an estimated gain; nothing beyond `MOST_TIMES` its length."""
+    """Say how much longer a log must be to confirm an estimated gain; nothing for a factor above `MOST_TIMES`."""
     if not 0 < factor <= MOST_TIMES:
         return ""
     if factor < 3:

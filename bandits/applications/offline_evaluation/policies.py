@@ -47,7 +47,7 @@ def rate_policies(log: Log, about: Mapping[str, Any]) -> list[dict[str, Any]]:
 
         if (SIMULATOR, cell.agent) in summary.index:
             clicks, fitted = (log.values(cell, name, cell.horizon)[1].mean() for name in ("reward", "fitted"))
-            missed = scale * float(clicks - fitted)  # clicks beyond those that held-out rates predict for these rounds
+            missed = scale * float(clicks - fitted)  # actual clicks minus the prediction of the held-out rates
             row |= {"simulator": scale * summary.loc[(SIMULATOR, cell.agent)]["reward"], "missed": missed}
             half_width = scale * (replay["high"] - replay["low"]) / 2
             row["rates_are_off"] = bool(abs(missed) > half_width > 0)

@@ -1,4 +1,4 @@
-"""Result of the off-policy evaluation of a fixed policy: estimates, a conclusion, and what limits them."""
+"""Result of the off-policy evaluation of a fixed policy: estimates, a conclusion, and caveats."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ FEW_UNITS = 30
 
 @dataclass(frozen=True)
 class PolicyValue(Estimates):
-    """Result of `evaluate_policy`: the fields of `Estimates`, and these. ``print`` it for a conclusion and a table.
+    """Result of `evaluate_policy`, which extends `Estimates`. ``print`` it for a conclusion and a table.
 
     Attributes:
         reward: Name of the reward.

@@ -14,10 +14,10 @@ from .arms import ArmComparison, format_arm_name, is_adaptive
 from .phrases import Unit
 from .policies import conclusions, doubts
 
-MOST_ARMS = 12  # that a table shows
-MOST_NAMED = 5  # of the columns that were left out
-PLACE = ("position", "place", "slot", "rank")  # usual names of a column with places on a page
-LEAST_ROUNDS = 50  # with fewer, no policy is played
+MOST_ARMS = 12  # most arms that a table shows
+MOST_NAMED = 5  # most omitted columns that a remark names
+PLACE = ("position", "place", "slot", "rank")  # usual names of a column with positions on a page
+LEAST_ROUNDS = 50  # with fewer rounds, no policy is played
 
 
 @dataclass(frozen=True, eq=False)

@@ -1,7 +1,8 @@
 """Cross-fitted reward model of the direct method and the doubly robust estimator.
 
-The default is a regression for each arm, logistic for rewards of 0 and 1 and else linear, shrunk towards one that all
-arms share. Each of the d standardised features has a prior variance of 1 / d, so that many features do not overfit.
+The default is a regression for each arm, logistic for rewards of 0 and 1 and else linear, shrunk towards a regression
+that all arms share. Each of the d standardised features has a prior variance of 1 / d, so that many features do not
+overfit.
 """
 
 from __future__ import annotations
@@ -62,7 +63,7 @@ def _predict_by_default_model(
         of_arm = action == k
         theta[k] = fit(x[of_arm], y[of_arm], ones[of_arm], shared, np.append(np.full(d - 1, d), 1.0))
 
-    linear = x_test @ theta.round(6).T  # rounded, so that every machine has the same
+    linear = x_test @ theta.round(6).T  # rounded, so that every machine gets the same result
     if binary:
         return logistic(linear)
     return np.asarray(np.clip(mean + sd * linear, reward.min(), reward.max()))

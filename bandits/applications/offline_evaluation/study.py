@@ -41,7 +41,7 @@ FOR_VISITORS = (
 )
 FOR_ARMS = (agent("thompson_beta"), agent("kl_ucb"), agent("epsilon_greedy", epsilon=0.1), agent("uniform"))
 FOR_PAGES = (agent("thompson_beta"), agent("kl_ucb"), agent("uniform"))
-MOST_VISITORS = 1000  # that policies serve unless asked for more
+MOST_VISITORS = 1000  # default limit on the visitors that a policy serves
 
 
 def _choose_policies_for_amounts(sd: float, knows_visitors: bool) -> tuple[Spec, ...]:
@@ -85,18 +85,18 @@ def clicks(
         data: A table with a row for each visitor: a data frame or a file; a log of Vowpal Wabbit or Yahoo; what ``obp``
             calls ``bandit_feedback``; or "news_like", which is synthetic.
         action: Column with the arm that the visitor was shown.
-        reward: Column with its reward, such as 1 for a click and 0 for none.
+        reward: Column with the reward, such as 1 for a click and 0 for none.
         propensity: Column with the probability with which the logging policy showed that arm. If arms were drawn at
             random: "equal" if all were equally likely, else "shares".
         position: For slates, where the table has a row for each arm shown: the column with their positions.
         features: Columns with the visitor's context. None takes all suitable columns; an empty list takes none.
-        agents: Policies to evaluate. None takes some that suit the log; an empty list takes none, which is quick.
+        agents: Policies to evaluate. None takes policies that suit the log; an empty list takes none, which is quick.
         visitors: Horizon of a replay: how many visitors each policy serves. None takes up to 1,000.
         replications: How often to replay the log.
         seed: Seed of all randomness.
         decimal: The decimal mark, "," or ".", where a number such as 1,250 is ambiguous.
         goal: Whether less or more of the reward is better. None takes more, and asks where the name suggests less.
-        columns: The "unit" of randomisation, the "date" or a "stratum", where their values leave a doubt.
+        columns: The "unit" of randomisation, the "date" or a "stratum", where the table leaves these columns in doubt.
 
     Returns:
         A `ClickResult`, with the estimates for arms in ``arms`` and for policies in ``policies``. ``print`` it for the
@@ -133,9 +133,9 @@ def clicks(
 class ClickStudy:
     """An offline evaluation in steps: the log, the comparison of its arms, and the replay experiment.
 
-    Arguments and errors are those of `clicks`. ``columns`` says which is the action, the reward and the propensity, and
-    holds other parameters of `Logged`; with a "position", those of `LoggedPages`. ``reading`` has the goal, and
-    the roles of other columns.
+    Arguments and errors are as for `clicks`. ``columns`` names the columns of the action, the reward and the
+    propensity, and holds other parameters of `Logged`, or of `LoggedPages` if a "position" is given. ``reading`` has
+    the goal, and the roles of other columns.
     """
 
     def __init__(
@@ -153,7 +153,7 @@ class ClickStudy:
         parameters: dict[str, Any] = {name: column for name, column in columns.items() if column is not None}
         if isinstance(data, Mapping):
             data = tabulate_feedback(data)
-            if "position" in data.columns and not features:  # its propensities are those at a position
+            if "position" in data.columns and not features:  # obp's propensities are per position
                 parameters.setdefault("position", "position")
         if isinstance(data, str) and data == "shop_like":
             parameters.setdefault("position", "place")
@@ -190,7 +190,7 @@ class ClickStudy:
         self._visitors = visitors or min(MOST_VISITORS, rounds)
 
     def _open(self, parameters: Mapping[str, Any]) -> tuple[Spec, dict[str, Any]]:
-        """Return the environment that replays a log, and its summary."""
+        """Return the environment that replays a log, and the log's summary."""
         replay = environment("logged_pages" if "position" in parameters else "logged", **parameters)
         try:
             return replay, replay.build(Streams(self.seed, 2)).about()

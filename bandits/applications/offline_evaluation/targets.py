@@ -1,4 +1,4 @@
-"""The target policy of an off-policy evaluation, as its probabilities of the log's arms in every row."""
+"""The target policy of an off-policy evaluation, as probabilities of the log's arms in every row."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ from ..serving.policy import Policy
 from .fixed_log import FixedLog
 
 ALL_DRAWS = 300_000  # simulated choices for all rows together, by default
-DRAWS = 3, 100  # the least and the most for a row
+DRAWS = 3, 100  # default minimum and maximum of simulated choices per row
 MOST_OTHERS = 100  # arms that a rule may choose and the log lacks
-TOLERANCE = 1e-3  # of a row's sum, as for rounded probabilities
-# Features with which a policy chooses one arm for a row, whatever it has chosen for the others.
+TOLERANCE = 1e-3  # tolerated error in the sum of a row's probabilities, which may be rounded
+# Problem features under which a policy chooses one arm per row, independently of the other rows.
 _SUPPORTED_FEATURES = ONE_ARM_ONE_REWARD | DENSE_CONTEXTS | {Feature.SPARSE_CONTEXTS, Feature.SIDE_OBSERVATIONS}
 
 
@@ -234,7 +234,7 @@ def _query_policy(
 
 
 def _count_rows(contexts: Any) -> int:
-    if is_scipy(contexts):  # which has no length
+    if is_scipy(contexts):  # a SciPy sparse matrix has no length
         return int(contexts.shape[0])
     return len(contexts) if isinstance(contexts, Sized) else 1
 
@@ -295,7 +295,7 @@ def _resolve_arm_names(
         return policy_names
     if not policy_names and n_arms == len(log.arms) and log.numbered:
         return log.arms
-    if not policy_names and n_arms == len(log.arms) and None not in numbers:  # as words, they are sorted 1, 10, 2
+    if not policy_names and n_arms == len(log.arms) and None not in numbers:  # as texts, the order is 1, 10, 2
         return sorted(log.arms, key=lambda arm: _parse_number(arm) or 0.0)
     if 0 in numbers and {*numbers} <= {*range(n_arms)}:
         return range(n_arms)

@@ -58,7 +58,7 @@ class Bulk:
     def probabilities(
         self, problem: Problem, t: int, contexts: FloatArray, absent: BoolArray | None, draws: int
     ) -> FloatArray:
-        """Return the probabilities (n, K) in round t, like `Chances`. ``draws`` is 1 for exact probabilities."""
+        """Return the probabilities (n, K) in round t, like `PropensityEstimator`. ``draws`` is 1 if exact."""
         weights = np.zeros((len(contexts), problem.n_arms))
         drawn_from = Abilities.of(self._agent).drawn_from
         streams = Streams(self._seed, self._agent.lanes_for(len(contexts) * draws))

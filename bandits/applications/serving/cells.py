@@ -69,7 +69,7 @@ class Cells:
                 _mark_words(name, cells[name], positions, values, warn)
             elif kind == "bucket":
                 _mark_buckets(cells[name], self._table.lengths[name], positions, values)
-            elif kind == "missing":  # the column's numbers were all the same, so its indicator is its only feature
+            elif kind == "missing":  # a constant column's only feature is the missing indicator
                 self._impute_numbers(name, cells[name], values, warn)
             elif kind == "token":
                 values[:, list(positions.values())] = self._tokenise_texts(name, cells[name], warn)

@@ -74,7 +74,7 @@ class ItemRows(Rows):
         return Rows(Problem(n_arms=1, context=context, preparation=table))
 
     def context(self, given: Request) -> FloatArray | None:
-        """Return the context of one request, as the agent gets it."""
+        """Return the context of one request, in the form that the agent takes."""
         if _is_pair(given):
             paired = PairedContexts(self._prepare_users([given[0]]), self._prepare_items(given[1]))
         elif _is_row(given):
@@ -148,7 +148,7 @@ class ItemRows(Rows):
     def _add_names(self, items: SparseRows, names: Sequence[str | None]) -> Prepared:
         """Add the feature for each item's name. The table's own items, in their order, are known without names."""
         catalogue = self._pairs.catalogue
-        assert isinstance(catalogue, SparseRows)  # as the items are
+        assert isinstance(catalogue, SparseRows)  # sparse items imply a sparse catalogue
         if (
             not any(names)
             and np.array_equal(items.starts, catalogue.starts)

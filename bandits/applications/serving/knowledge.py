@@ -29,7 +29,7 @@ from ...simulation.state import Leaf, walk_state
 from .ownership import Owner, Ownership, join_path
 
 FORMER_NAMES: dict[str, str] = {}  # maps the new name of a renamed attribute to the old name
-FORMER_DEFAULTS: dict[str, dict[str, Any]] = {"glr_kl_ucb": {"budget": "code"}}  # of version 0.1.0, which saved none
+FORMER_DEFAULTS: dict[str, dict[str, Any]] = {"glr_kl_ucb": {"budget": "code"}}  # 0.1.0 saved no defaults
 # Files up to 0.3.0 do not store the agent's version. All agents not listed here had version 1.
 FORMER_VERSIONS = {"glr_kl_ucb": 2}
 
@@ -37,7 +37,7 @@ FORMER_VERSIONS = {"glr_kl_ucb": 2}
 def read_agent_spec(metadata: Mapping[str, Any]) -> Spec:
     """Return the agent of a policy file, with the file's defaults and, if still available, the file's version.
 
-    A user's subclass gets the version of its parent that the file's release had.
+    For a user's subclass, the parent class gets the version that was current when the file was saved.
     """
     name = metadata["agent"]["name"]
     declared = {"defaults": FORMER_DEFAULTS.get(name), **metadata["agent"]}
@@ -109,7 +109,7 @@ def import_state(known: Mapping[str, Any], agent: Agent) -> None:
 
 
 def zero_uninitialised(agent: Agent, twin: Agent) -> None:
-    """Zero the uninitialised memory in a new agent's arrays, so that no file gets its contents.
+    """Zero the uninitialised memory in a new agent's arrays, so that stray memory never reaches a file.
 
     Scratch arrays start uninitialised. Nothing else can differ between the agent and ``twin``, another new agent.
     """
@@ -127,7 +127,7 @@ def zero_uninitialised(agent: Agent, twin: Agent) -> None:
 
 
 def list_changes(state: Mapping[str, Any], initial: Mapping[str, Any]) -> list[str]:
-    """Return the paths of the arrays, numbers and texts that differ from those of a new agent."""
+    """Return the paths of the arrays, numbers and texts that differ from a new agent's state."""
     return [path for path, value in state.items() if _can_copy(value) and not _are_identical(value, initial.get(path))]
 
 
@@ -143,7 +143,7 @@ def is_array(value: object) -> bool:
 
 
 def is_plain(value: object) -> bool:
-    """Return whether a value can be written as text, and read back as it was."""
+    """Return whether a value can be written as text, and read back unchanged."""
     return isinstance(value, int | float | str | None) and not isinstance(value, np.generic)
 
 

@@ -65,7 +65,7 @@ class ArmNames:
         return self._numbers[name]
 
     def warn_of_ids(self, arms: Any) -> None:
-        """Warn if all numbers in a log are also names of arms, such as item ids, and as names mean other arms."""
+        """Warn if all logged numbers are also arm names, such as item ids, and would mean other arms as names."""
         if not self._numbers:
             return
         logged = np.asarray(arms)

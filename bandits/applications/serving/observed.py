@@ -47,7 +47,8 @@ def _convert_to_floats(values: Any, expected: str) -> FloatArray:
 def validate_context(problem: Problem, context: ArrayLike | None) -> FloatArray | None:
     """Validate a context of shape (d, K) or (d,), and add the replication axis.
 
-    A problem with fixed features supplies these if ``context`` is None. A problem without contexts gives None.
+    A problem with fixed features supplies its own context if ``context`` is None. A problem without contexts gives
+    None.
     """
     declared = problem.context
     if declared is None:

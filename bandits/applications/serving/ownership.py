@@ -1,7 +1,7 @@
 """Ownership of an agent's state: which attributes are the package's, and which the user's.
 
-One object can hold both, as a user's subclass of LinUCB does. An attribute belongs to the code that names it. A base
-class that keeps the user's numbers in private attributes lists these in ``_user_state``.
+One object can hold both kinds, as a user's subclass of LinUCB does. An attribute belongs to the code that mentions its
+name. A base class lists in ``_user_state`` the private attributes that hold the user's numbers.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ class Owner(Enum):
 
     Attributes:
         USER: Always saved. A file must have exactly these parts.
-        PACKAGE: A public attribute of the package. It is saved, and migrated between releases.
-        BORROWED: A private attribute of the package that the user's code may change. It is saved; a file may lack it.
-        SCRATCH: Any other private attribute of the package. It follows from the public attributes, and is never saved.
+        PACKAGE: A public attribute of the package: saved, and migrated between releases.
+        BORROWED: A private attribute of the package that the user's code may change: saved, but optional on loading.
+        SCRATCH: Any other private attribute of the package: derived from the public attributes, and never saved.
     """
 
     USER = auto()
@@ -47,10 +47,10 @@ class Ownership:
                 self._holders[join_path(leaf.path[:depth])] = leaf.holders[: depth + 1]
 
     def find_owner(self, path: str) -> Owner:
-        """Return the owner of a path. The agent need not have the path: it may be from a file."""
+        """Return the owner of a path, which may come from a file and be missing from the agent."""
         if (leaf := self._leaves.get(path)) is None:
             return self._find_owner_of_missing(path.split("/"))
-        if isinstance(leaf.value, GlobalGenerators):  # the wrapper of a plain class keeps them for that class
+        if isinstance(leaf.value, GlobalGenerators):  # kept by the wrapper on behalf of a plain class
             return Owner.USER
         if isinstance(leaf.value, LaterArray) and any(map(_has_user_code, leaf.holders)):
             return Owner.PACKAGE
@@ -109,7 +109,7 @@ class _ClassCode(NamedTuple):
     Attributes:
         package, user: The names in the code of the package, and in all other code.
         restarts: Whether the user's code calls a constructor again, as the doubling trick does, which sets every name.
-        is_own: Whether the user wrote the class. Its instances are state even in a private attribute of a base class.
+        is_own: Whether the user wrote the class, whose instances are state even in a private attribute of a base class.
     """
 
     package: set[str]

@@ -82,7 +82,7 @@ class Policy(ServedAgent):
     Args:
         agent: The agent, as for a simulation: ``agent("thompson_beta")``, its name, or a class.
         problem: A `Problem`: what the agent may know. An environment supplies only its `Problem`, not its means.
-        horizon: Expected number of requests; some agents choose their parameters by it.
+        horizon: Expected number of requests, from which some agents derive their parameters.
         seed: Seed of the agent's randomness.
         most_waiting: How many requests can wait for their reward; the oldest are dropped.
 
@@ -137,7 +137,7 @@ class Policy(ServedAgent):
         super().__init__(agent, stated, horizon, int(seed), int(most_waiting))
 
     def act(self, context: Request = None, *, arm: Any = None, absent: Iterable[int | str] = ()) -> Choice:
-        """Choose an arm for the next request. Once a budget has no unit left, choose the last arm, which skips.
+        """Choose an arm for the next request. Once a budget is below 1, choose the last arm, which skips the round.
 
         Args:
             context: Features of the round: shape (d, K), or (d,) if shared by all arms. None if the problem has no
@@ -233,7 +233,7 @@ class Policy(ServedAgent):
         """Learn from the rewards of n rounds, like n calls of `update`. If any round is invalid, learn nothing.
 
         Each argument has an entry for each round, in the form for `update`. Linear agents learn all rounds in one step.
-        That changes the last bits of their estimates, and for `linucb_auto` which rounds count as price exploration.
+        That changes the last bits of the estimates and, for `linucb_auto`, which rounds count as price exploration.
         """
         t, rewards, observations, costs = align_by_index(t=t, rewards=rewards, observations=observations, costs=costs)
         rounds = validate_rounds(t)
@@ -253,7 +253,7 @@ class Policy(ServedAgent):
         If any round is invalid, nothing is learnt. Pandas objects are matched by their index, as in `update_many`.
 
         Args:
-            contexts: As for `act_many`; None if there are none.
+            contexts: As for `act_many`; None if the problem has no contexts.
             arms: The arms that were shown, by number or name: (n,), or (n, M) for slates.
             rewards: The rewards, (n,).
             observations: As for `update_many`.
@@ -387,7 +387,7 @@ class Policy(ServedAgent):
 
     @property
     def exact(self) -> bool:
-        """Whether `probabilities` are exact: the agent computes them to draw an arm, or it draws no random numbers."""
+        """Whether `probabilities` are exact: the agent samples from an explicit distribution, or is deterministic."""
         return PropensityEstimator(self._agent, Streams(self.seed, MIN_LANES)).exact
 
     def probabilities(
@@ -464,8 +464,8 @@ class Policy(ServedAgent):
 
         Args:
             path: The file.
-            encoder: The text encoder of the policy's table, if it is a function or its folder has moved. It must give
-                the same embeddings.
+            encoder: The text encoder of the policy's table; needed for a function, or a model whose folder has moved.
+                The embeddings must be the same as before.
 
         Raises:
             PolicyFileError: The file cannot be read, is damaged, or was saved by a version that is too different.

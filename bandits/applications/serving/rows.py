@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
 Row = Mapping[str, Any]
-Request = Any  # the context of a request: None, an array, a `Row`, or a sparse one in any form
+Request = Any  # the context of a request: None, an array, a `Row`, or a sparse context in any form
 
 # A row counts as raw if a prepared row would look so raw with a log-probability below this.
 _RAW_LOG_PROBABILITY = math.log(1e-6)
@@ -82,7 +82,7 @@ class Rows:
 
     def _convert_sparse_request(self, given: Any) -> Entries:
         """Return the entries of one request."""
-        if isinstance(given, np.ndarray) and given.dtype == ENTRY and given.ndim == 1:  # as an environment shows it
+        if isinstance(given, np.ndarray) and given.dtype == ENTRY and given.ndim == 1:  # an environment's format
             entries: Entries = given[given["value"] != 0]
             return entries
         if self._table is not None and (is_scipy(given) or isinstance(given, np.ndarray)):
@@ -172,7 +172,7 @@ class Rows:
             import pandas as pd
 
             return pd.DataFrame(columns)
-        assert self._problem.context is not None  # `contexts` has checked it
+        assert self._problem.context is not None  # checked by `contexts`
         if matrix.ndim != 2 or matrix.shape[1] != self._problem.context.n_features:  # check before allocating
             d = self._problem.context.n_features
             raise BadParameter(f"contexts must have the shape (n, {d}) for n requests, got {matrix.shape}")
@@ -185,7 +185,7 @@ class Rows:
     def _as_row(self, table: Preparation, given: Any) -> dict[str, Any] | None:
         """Return a row's cells under the policy's column names; None for an array.
 
-        A pandas Series or a named tuple could be either. It counts as an array if it lacks a column or looks prepared.
+        A pandas Series or a named tuple could be either, and counts as an array if it lacks a column or looks prepared.
         """
         named = given._asdict() if hasattr(given, "_asdict") else given
         if not hasattr(named, "keys") or getattr(named, "ndim", 1) != 1:

@@ -81,7 +81,7 @@ def make_rescaler(
 
 
 def _find_split_mismatch(policy_table: Preparation, other_table: Preparation) -> str | None:
-    """Return a column that one table splits into labels, and whose cells with several labels the other may keep."""
+    """Return a column that one table splits into labels, while the other table may keep such cells whole."""
     for split, whole in ((policy_table, other_table), (other_table, policy_table)):
         for name in sorted(split.separators.keys() - whole.separators.keys()):
             words = (str(source.key) for source in (*whole.sources, *whole.ones) if source.column == name)
@@ -98,7 +98,7 @@ def _find_constant(table: Preparation, source: Source, encoded: Collection[tuple
     """
     if (source.column, source.kind) in encoded:
         return float(source in table.ones)
-    if source.kind == "number":  # a column that does not vary is no feature, but has its mean
+    if source.kind == "number":  # a constant column is not a feature, but its mean is recorded
         return table.fills.get(source.column, 0.0 if table.omits_zeros else None)
     return None
 

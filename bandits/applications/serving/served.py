@@ -150,7 +150,7 @@ class ServedAgent:
         """Learn from a pending round."""
         arm, notes = self._waiting.pop(t)
         # Each update gets a new round number, because rewards that arrive together need different random numbers.
-        # The number is never below that of the latest request, because agents that forget count rounds.
+        # The number is never below the round of the latest request, because agents that forget count rounds.
         self._learnt = max(self._learnt + 1, self.t)
         if t != self.t or self._reminded:
             self._round_state.remind(self._learnt, [repeat_for_lanes(note) for note in notes])

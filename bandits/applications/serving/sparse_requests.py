@@ -103,11 +103,11 @@ def select_arm_entries(entries: Entries, arm: int) -> Entries:
 
 
 def _split_request(declared: Context, request: Any) -> tuple[NamedFeatures, list[NamedFeatures]]:
-    """Split a request into the features of the round and those of each arm."""
+    """Split a request into the features of the round and the features of each arm."""
     if isinstance(request, str) and "|" in request:
         return parse_wabbit_request(request, declared.per_arm)
     if declared.per_arm and isinstance(request, list) and request and all(isinstance(x, str) for x in request):
-        return parse_wabbit_request("\n".join(request), per_arm=True)  # as Vowpal Wabbit's own predict takes them
+        return parse_wabbit_request("\n".join(request), per_arm=True)  # the format of Vowpal Wabbit's predict
     if not declared.per_arm:
         return _read_features(declared, request), []
 

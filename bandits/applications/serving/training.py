@@ -1,4 +1,4 @@
-"""Training of a policy in a simulation: an environment's arms and contexts, converted to those of the policy."""
+"""Training of a policy in a simulation: an environment's arms and contexts are converted for the policy."""
 
 from __future__ import annotations
 
@@ -177,7 +177,7 @@ def _can_reorder(problem: Problem) -> bool:
 
 
 def reads_whole_cells(problem: Problem, environment: Spec, other: Problem) -> bool:
-    """Return whether a policy was trained on an environment's columns as `LAST_WITH_WHOLE_CELLS` encoded them."""
+    """Return whether a policy was trained on an environment's columns in the encoding of `LAST_WITH_WHOLE_CELLS`."""
     policy_table = _get_table(problem)
     other_table = _get_table(other)
     if policy_table is None or other_table is None:
