@@ -22,7 +22,7 @@ def read_agents(lists: Sequence[str], option: str = "--agents") -> list[Spec]:
 
 
 def choose_agents(experiment: Experiment, lists: Sequence[str]) -> Experiment:
-    """Return the experiment with the listed agents, which it declares or which are registered.
+    """Return the experiment with the listed agents, taken from the experiment or else from the registry.
 
     A list that begins with + adds agents: to the other lists if there are any, otherwise to the experiment's agents.
     """

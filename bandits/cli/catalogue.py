@@ -11,7 +11,7 @@ from ..text.terminal import say
 
 # The core settings lead every list. In experiments/, side_observations is called side_information.
 _LEADING_FOLDERS = ("side_observations", "side_information", "multi_agent", "contextual", "stochastic")
-_COLUMN_WIDTH = 40  # of a list of names, so that the overview fits 100 columns
+_COLUMN_WIDTH = 40  # characters in a list of names, so that the overview fits 100 columns
 
 
 def get_setting(entry: Entry) -> str:
@@ -56,7 +56,7 @@ def print_overview(groups: Mapping[str, Sequence[Entry]]) -> None:
 
 
 def _abridge(names: Sequence[str]) -> str:
-    """Return as many names as fit a column, and the number of the others."""
+    """Join as many names as fit a column, followed by the number of omitted names."""
     shown = list(names[:1])
     while len(shown) < len(names) and len(", ".join(names[: len(shown) + 1])) <= _COLUMN_WIDTH:
         shown.append(names[len(shown)])

@@ -23,7 +23,7 @@ def post_mortem(wanted: bool) -> Iterator[None]:
 
 
 def _debug(error: BaseException) -> None:
-    """Open the debugger for the first cause of an error that passed through a user's code, or say that none did."""
+    """Open the debugger at the earliest cause of an error that passed through user code; else print a note."""
     import pdb
 
     causes = [error]

@@ -96,7 +96,7 @@ def _change_simulation(declared: Experiment, changes: Changes, settings: Setting
 
 
 def _check_gpu_options(declared: Experiment, settings: Settings) -> None:
-    """Refuse options for GPUs if no agent would use one."""
+    """Reject GPU options if no agent would use a GPU."""
     given = {
         "device cuda": settings.device == "cuda",
         "gpus-per-job": settings.gpus_per_job is not None,
@@ -239,7 +239,7 @@ def read_tuning(text: str) -> Tuning:
 
 
 def list_study_files(name: str | None) -> list[Path]:
-    """Return the file that `find_experiment` has read, unless it is a plug-in."""
+    """Return the TOML file that `find_experiment` reads, in a list; empty for a registered name or a plug-in."""
     return [Path(name)] if name and name.lower().endswith(".toml") else []
 
 

@@ -102,7 +102,7 @@ def write_table(
 
 
 def describe_releases(log: Log | NeuralLog) -> list[str]:
-    """Return a line for each release that has played the runs, with the setting that gives its numbers again."""
+    """Return a line for each release used in the runs, with the setting that reproduces that release's numbers."""
     releases = sorted({release for folder in log.folders for release in list_releases(folder.facts())})
     return [f'To get these numbers with a later bandits, pin the study: release="{release}"' for release in releases]
 

@@ -1,4 +1,4 @@
-"""Grouped help: commands by purpose, and the options of the commands that have many."""
+"""Grouped help: commands by purpose, and long lists of options by topic."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class GroupedProgram(TyperGroup):
 
 
 class GroupedCommand(Command):
-    """A command whose help lists its options by `OPTION_GROUPS`, if it has many."""
+    """A command whose help lists options by `OPTION_GROUPS`, if the command is in `_GROUPED`."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Parse the options, and suggest the nearest flag for an unknown flag. Typer's suggestions are too loose."""

@@ -216,7 +216,7 @@ def doctor(as_json: AsJson = False) -> None:
 
 
 def _refuse_options(mode: str, options: dict[str, object]) -> None:
-    """Raise `BadParameter` if any of these options was given: this mode of ``bench`` does not support them."""
+    """Raise `BadParameter` if the user gave any of these options, which this mode of ``bench`` does not support."""
     for option, given in options.items():
         if given:
             raise BadParameter(f"{option} does not work with {mode}")

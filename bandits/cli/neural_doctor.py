@@ -87,7 +87,7 @@ def _check_weights() -> dict[str, Any]:
     sizes = [
         path.stat().st_size
         for path in (cache_folder() / "weights").glob("*.safetensors")
-        if path.with_suffix(".json").is_file()  # else it is a checkpoint, or a tensor
+        if path.with_suffix(".json").is_file()  # files without JSON metadata are checkpoints or tensors
     ]
     stored = f"{len(sizes)} stored in {cache_folder()}, {sum(sizes) / 2**20:.1f} MiB"
     return make_record("trained models", stored, True, required=False)

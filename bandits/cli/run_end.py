@@ -1,4 +1,4 @@
-"""Output at the end of a run: its table, its path, and the cells that failed or were left out."""
+"""Output at the end of a run: the table, the run's path, and the cells that failed or were left out."""
 
 from __future__ import annotations
 
@@ -97,7 +97,7 @@ def conclude_run(
 
 
 def _print_results(run: Run, *, is_search: bool) -> None:
-    """Print the tables of a run or a search, and its path."""
+    """Print the tables of a run or a search, and the run folder's path."""
     if is_search:
         _print_search(run.place)
     else:
@@ -110,7 +110,7 @@ def _print_results(run: Run, *, is_search: bool) -> None:
 
 
 def _note_outdated_figures(run_path: str) -> None:
-    """Say which of the run's report and figures are older than its results."""
+    """Warn of a report or figures that are older than the run's log."""
     folder = Path(run_path)
     figure_files = [file for file in (folder / "report.html", *sorted(folder.glob("figures/*"))) if file.is_file()]
     if not figure_files:

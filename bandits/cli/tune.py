@@ -39,7 +39,8 @@ def tune(
         int | None,
         Option(
             min=1,
-            default_factory=lambda: None,  # a default in the signature would move it from its released position
+            # A default in the signature would force `budget` out of its released position.
+            default_factory=lambda: None,
             show_default=False,
             help="Number of evaluations, or of replications of all trials or settings together. Only agents need none.",
         ),
@@ -215,7 +216,7 @@ def _run_search(
             if reformatted:
                 remark(f"warning: version 0.2.0 began this search, so the command still gets {reformatted[0]}")
 
-    goal: Any  # one direction, or one for each metric; the result's type follows it
+    goal: Any  # one direction, or one for each metric; this determines the result's type
     if pareto_metrics:
         goal = dict(zip(pareto_metrics, goals or map(_infer_goal, pareto_metrics), strict=True))
     else:

@@ -26,7 +26,7 @@ def tune_agents(
     out: str | None,
     batch: int | None,
 ) -> None:
-    """Choose each agent's best setting, play these on fresh replications, and print the result."""
+    """Choose each agent's best setting, play the chosen settings on fresh replications, and print the result."""
     settings = execution.settings()
     study, _ = apply_changes(experiment, Changes(**vars(changes)), settings)
     tuning = Tuning(metric=metric)

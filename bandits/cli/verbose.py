@@ -32,7 +32,7 @@ def _enable_logging(context: Context, verbose: bool) -> bool:
     return verbose
 
 
-Verbose = Annotated[  # eager, so that it covers the plug-ins that another option loads
+Verbose = Annotated[  # eager, so that logging starts before --plugin loads any files
     bool, Option("--verbose", callback=_enable_logging, is_eager=True, help="Log the engine's steps on stderr.")
 ]
 
@@ -41,7 +41,8 @@ def add_verbose_option(command: Callable[..., None]) -> Callable[..., None]:
     """Add --verbose to a command that is already adapted for typer."""
 
     def call(verbose: bool, **values: Any) -> None:
-        with notice.only_if(sys.stderr.isatty() and not values.get("quiet")):  # programs may read a pipe
+        # No notices in a pipe, which a program may read.
+        with notice.only_if(sys.stderr.isatty() and not values.get("quiet")):
             command(**values)
 
     original = signature(command)

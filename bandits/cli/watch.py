@@ -1,6 +1,6 @@
 """``bandits watch``: mean regret in the terminal while a run goes on, plain lines where there is no terminal.
 
-Watching reads the run folder and nothing else, so it may begin, end and be repeated at will, on any machine that sees
+The command only reads the run folder, and so can be started and stopped at any time, on any machine that sees
 the folder.
 """
 

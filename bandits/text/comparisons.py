@@ -85,7 +85,7 @@ def sequential_note(alpha: float, fewest: int) -> str:
 
 
 def claim_line(about: str, other: str, metric: str, gain: Mapping[str, Any]) -> str:
-    """Return the sentence that compares the variant of a neural run's claim with its reference.
+    """Return a sentence that compares the subject of a neural run's claim with the reference variant.
 
     Args:
         about: Label of the variant.

@@ -21,7 +21,7 @@ class Html(str):
 
 
 def html(template: str, **values: Any) -> Html:
-    """Fill in a template: values that are `Html` as they are, all others as text."""
+    """Fill in a template. `Html` values are inserted unchanged, and all other values are escaped."""
     return Html(template.format_map({name: _as_html(value) for name, value in values.items()}))
 
 

@@ -9,13 +9,13 @@ from typing import Any
 
 from ..errors import UsageError
 
-DISTRIBUTION = "bandits-engine"  # what pip calls us; "bandits" on the package index is somebody else's
+DISTRIBUTION = "bandits-engine"  # the name for pip; "bandits" on the package index is another project
 
 
 def install_command(extra: str) -> str:
     """Return the command that installs an extra of ours, such as ``pip install 'bandits-engine[neural]'``.
 
-    In a checkout the command names the checkout's folder, so that it works wherever it is pasted.
+    In a checkout the command names the checkout's folder, and so works from any directory.
     """
     root = Path(__file__).resolve().parents[2]
     if (root / "pyproject.toml").is_file():

@@ -1,4 +1,4 @@
-"""Labels such as ``ucb1(c=0.5)``, and the values in them, shortened to what tells them apart."""
+"""Shortening of labels such as ``ucb1(c=0.5)`` and of parameter values, keeping different labels distinct."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def _round_values(label: str, digits: int) -> str:
 
 
 def format_values(values: Iterable[object]) -> list[str]:
-    """Format the values of one parameter, with as many digits and letters as tell them apart."""
+    """Format the values of one parameter, with enough digits and letters to keep different values distinct."""
     texts = [value if isinstance(value, str) else json.dumps(value) for value in values]
     rounded = round_labels(texts)
     cut = {
@@ -144,7 +144,7 @@ def wrap_label(label: str, width: int) -> str:
 
 
 def read_label(label: str) -> tuple[str, list[str]]:
-    """Return the name and the settings of a label; a nested one gives ``of=bernoulli`` and ``of.n_arms=5``."""
+    """Return a label's name and settings. A nested call gives settings like ``of=bernoulli`` and ``of.n_arms=5``."""
     call = re.fullmatch(r"([^()=]+)\((.*)\)", label, re.DOTALL)
     if call is None:
         return label, []

@@ -38,7 +38,7 @@ _LETTERS_OF_WIDTH = {
 }
 _WIDTHS = {letter: width for width, letters in _LETTERS_OF_WIDTH.items() for letter in letters}
 _OTHER_WIDTH = 0.79  # width of capitals and signs
-BOLD = 1.15  # width of a bold digit over that of a plain one
+BOLD = 1.15  # width of a bold digit relative to a plain digit
 TEXT_WIDTH = 31.3  # text width of article at 11 points (the narrowest in em), minus a paragraph indent
 _LONGEST_WORD = 7.5  # a longer word may be broken anywhere
 _WIDE_HEAD = 7.5  # a wider head is wrapped, if its numbers are narrower
@@ -51,7 +51,7 @@ Titled = tuple[str, Sequence[Sequence[str]]]
 
 
 class _Size(NamedTuple):
-    """A font size: its commands, the room on a line, and the space around a column, both in its own em."""
+    """A font size: the LaTeX commands, then the line width and the padding of a column, both in em of this size."""
 
     commands: str
     room: float
@@ -88,7 +88,7 @@ def _escape_character(c: str) -> str:
     if len(words) == 4 and words[0] == "GREEK":
         if words[1] == "SMALL" and words[3] != "OMICRON":
             return f"$\\{words[3].lower()}$"
-        if words[3] in _GREEK_CAPITALS:  # the others look like Latin letters
+        if words[3] in _GREEK_CAPITALS:  # other Greek capitals look like Latin letters
             return f"$\\{words[3].capitalize()}$"
 
     base = "".join(part for part in unicodedata.normalize("NFKD", c) if not unicodedata.combining(part))

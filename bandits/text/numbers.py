@@ -67,7 +67,7 @@ def format_with_interval(value: float, low: float, high: float) -> tuple[str, st
     half = (high - low) / 2
     if not 0 < half < math.inf:
         return f"{value:.4g}", f"{low:.4g}", f"{high:.4g}"
-    decimals = max(0, -math.floor(math.log10(half / 2)))  # half a width of 2 or more shows its first digit
+    decimals = max(0, -math.floor(math.log10(half / 2)))  # no decimals for a half-width of 2 or more
     return f"{value:z,.{decimals}f}", f"{low:z,.{decimals}f}", f"{high:z,.{decimals}f}"
 
 

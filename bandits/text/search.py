@@ -12,7 +12,7 @@ _MOST_SUGGESTIONS = 3
 
 
 def search(query: str, descriptions: Mapping[str, str]) -> list[str]:
-    """Return the names that have every word of the query in themselves or in their description."""
+    """Return the names for which every word of the query occurs in the name or the description."""
     words = _normalise_text(query.replace("_", " ")).split()
     texts = {name: _normalise_text(f"{name} {description}") for name, description in descriptions.items()}
     return [name for name, text in texts.items() if words and all(word in text for word in words)]
@@ -51,7 +51,7 @@ def _find_candidates(unknown: str, descriptions: Mapping[str, str]) -> list[str]
 
 
 def _sort_by_match(names: list[str], words: list[str]) -> list[str]:
-    """Sort names by how many of the words they have, and then by whether they begin with the first."""
+    """Sort names by the number of matching words. In a tie, a name that begins with the first word wins."""
     return sorted(names, key=lambda name: (-_count_words(words, name), not name.startswith(words[0])))
 
 

@@ -58,7 +58,7 @@ def print_table(
     Args:
         title: Printed above the table, unless empty.
         columns: Heads, which may have several lines.
-        rows: Cells; only those that are `Text` may have several lines.
+        rows: Cells of each row; only `Text` cells may have several lines.
         right: Columns of numbers, which are aligned to the right; by default all but the first.
     """
     from rich import box

@@ -28,7 +28,7 @@ def remark(text: object) -> None:
 
 
 def print_raw(text: str) -> None:
-    """Print machine-readable text, such as CSV or LaTeX, to stdout unchanged: the caller has escaped it."""
+    """Print machine-readable text, such as CSV or LaTeX, to stdout unchanged. The caller does any escaping."""
     print(text.removesuffix("\n"))
 
 

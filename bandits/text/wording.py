@@ -55,7 +55,7 @@ def escape_controls(text: str) -> str:
 
 
 def shorten_text(text: str, most: int = MOST_LETTERS) -> str:
-    """Shorten text to about ``most`` characters, keeping both ends and stating the full length between them."""
+    """Shorten text to about ``most`` characters, keeping both ends and stating the full length in the middle."""
     if len(text) <= most:
         return text
     return f"{text[: most // 2]} ... ({len(text):,} characters) ... {text[-(most // 2) :]}"

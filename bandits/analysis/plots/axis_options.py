@@ -113,7 +113,7 @@ def _share_axis(panels: Sequence[Any], name: str) -> None:
 
 
 def _hide_inner_labels(panels: Sequence[Any], name: str) -> None:
-    """Keep the label and numbers of a shared axis at the edge of the figure, unless they differ between panels."""
+    """Keep the label and numbers of a shared axis at the edge of the figure, if all panels have the same."""
     axes = [_get_axis(panel, name) for panel in panels]
     texts = {(axis.get_label_text(), *(tick.get_text() for tick in axis.get_ticklabels())) for axis in axes}
     if len(texts) > 1:

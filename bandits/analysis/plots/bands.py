@@ -78,7 +78,7 @@ def compute_band(opened: LogView, facts: CellInfo, kind: str, column: str | None
         return Band(facts.checkpoints, *summarise_values(curves, kind), "t", 0.95, len(curves))
     if kind not in ("t", "none"):
         return opened.band(facts, kind, column)  # type: ignore[arg-type]  # a kind with an interval
-    curve = opened.curve(facts, column)  # one pass over the parts, without holding them
+    curve = opened.curve(facts, column)  # one pass over the log parts, without keeping them in memory
     half = curve.half_width if kind == "t" else np.full_like(curve.mean, np.nan)
     return Band(curve.t, curve.mean, curve.mean - half, curve.mean + half, "t", 0.95, curve.replications)
 
@@ -130,7 +130,7 @@ def draw_level(panel: Axes, values: FloatArray | Margins, kind: str, i: int, lab
 
 
 def draw_bands(panel: Axes, bands: Mapping[str, Band], labels: Sequence[str]) -> dict[str, FloatArray]:
-    """Draw the bands of the agents that have replications, and return their middle lines.
+    """Draw the band of each agent that has replications, and return the central lines by agent.
 
     Args:
         panel: Axes.

@@ -17,9 +17,9 @@ from ...numerics.arrays import FloatArray
 _TO_CONES = np.array([[0.4122, 0.5363, 0.0514], [0.2119, 0.6807, 0.1074], [0.0883, 0.2817, 0.6300]])
 _TO_OKLAB = np.array([[0.2105, 0.7936, -0.0041], [1.9780, -2.4286, 0.4506], [0.0259, 0.7828, -0.8087]])
 _TO_LUMINANCE = np.array([0.2126, 0.7152, 0.0722])
-_SAME_GREY = 0.4  # a difference of CIE L* that no eye sees
-_CHROMA = (0.05, 0.19)  # less looks like the black of the bounds or like grey, and more glares beside the palette
-_MOST_COLOURS = 256  # no legend tells more apart
+_SAME_GREY = 0.4  # an invisible difference in CIE L*
+_CHROMA = (0.05, 0.19)  # duller colours look grey, or black like the bounds; stronger colours clash with the palette
+_MOST_COLOURS = 256  # a reader could not distinguish more colours in a legend
 
 
 def choose_colour(palette: tuple[str, ...], i: int) -> str:
@@ -31,7 +31,7 @@ def choose_colour(palette: tuple[str, ...], i: int) -> str:
 
 @cache
 def _extend_palette(palette: tuple[str, ...]) -> list[str]:
-    """Extend the palette greedily: of the colours with the next grey level, add the farthest from all so far."""
+    """Extend the palette greedily: at each grey level in turn, add the colour farthest from all earlier colours."""
     palette_rgb = np.array([list(bytes.fromhex(name[1:])) for name in palette])
     levels = np.arange(0, 256, 6)
     rgb = np.stack(np.meshgrid(levels, levels, levels), axis=-1).reshape(-1, 3)

@@ -47,7 +47,8 @@ KINDS: dict[str, Callable[..., Figure]] = {
     "cost": draw_cost,
 }
 _MULTI_AGENT = ("messages", "bits", "spreading")
-SINGLE_INSTANCE_KINDS = ("allocation", "graph", "learners", "learner_curves")  # their arms and learners have no mean
+# Arms and learners cannot be averaged over instances.
+SINGLE_INSTANCE_KINDS = ("allocation", "graph", "learners", "learner_curves")
 
 
 def draw(
@@ -85,17 +86,17 @@ def draw(
             multi-agent settings also "messages", "bits", "spreading", "learners" and "learner_curves".
         agents: Labels or registered names of the agents to draw; by default all.
         environments: The same for environments.
-        log: Logarithmic axes: "auto", "x", "y", "xy" or "none". Not every kind can have all of them.
+        log: Logarithmic axes: "auto", "x", "y", "xy" or "none". Some kinds support only some of these.
         band: What the bands show: an interval for the mean ("t", the default, "normal" or "bootstrap"), "median",
             "quantiles", or "none".
         at: Round, for figures of a single round: constant, distribution, allocation, graph, messages, bits, learners,
-            and all with ``against``.
+            and any figure with ``against``.
         reference: For kind "difference": the agent to compare with.
         against: For kinds "regret" and "ratio": a parameter that a sweep varied, such as ``environment.gap``.
         column: For kinds "regret", "distribution" and "difference": another log column or metric, such as "optimal".
         style: "default" or "publication": for print, with TrueType fonts, no title, and every agent in view.
         width: For style "publication": "one-column", "two-column" or a length such as "120mm".
-        ax: Axes of your own figure to draw into, or one for each environment. They get a legend, and no title.
+        ax: Axes of your own figure to draw into, or one for each environment. A legend is added, but no title.
         labels: Other labels of agents and environments, as for `Log.relabel`.
         math: Typeset text between dollar signs in labels as mathematics.
         bound: Whether to draw the bounds on regret.
@@ -108,8 +109,8 @@ def draw(
         share: Axes that all panels share: "x", "y" or "xy".
 
     Returns:
-        A matplotlib figure, which a notebook shows. Its ``savefig`` writes it to a file, and its ``get_label()`` is
-        the caption.
+        A matplotlib figure, which a notebook shows. ``savefig`` writes the figure to a file, and ``get_label()``
+        returns the caption.
 
     Raises:
         BadParameter: There is no such kind, agent, environment or parameter, or the kind does not have this option.

@@ -1,4 +1,4 @@
-"""A matplotlib figure that keeps its style when it is saved, and shows itself in a notebook."""
+"""A matplotlib figure that is saved in its original style and displayed automatically in notebooks."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ from .style import TRUE_TYPE, get_style
 
 def save_with(settings: Any, figure: _Figure, fname: Any, **options: Any) -> None:
     """Write a figure while some settings of matplotlib are in force."""
-    if hasattr(fname, "get_pagecount"):  # PdfPages embeds its fonts when it closes, and pages must agree with that
+    # PdfPages embeds fonts on closing, so each page must keep the caller's font type.
+    if hasattr(fname, "get_pagecount"):
         settings = {name: value for name, value in settings.items() if name not in TRUE_TYPE}
     with rc_context(settings):
         _Figure.savefig(figure, fname, **options)

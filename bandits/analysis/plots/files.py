@@ -35,7 +35,7 @@ def as_svg(figure: Figure, dpi: int = 150) -> str:
     from matplotlib import rc_context
     from matplotlib.backends.backend_svg import FigureCanvasSVG
 
-    FigureCanvasSVG(figure)  # measures text as it is in the file, and not in pixels: labels would be cut off
+    FigureCanvasSVG(figure)  # measure text as in the SVG file: measuring in pixels would cut off labels
     _lay_out(figure, 72)
     text = io.StringIO()
     metadata = {"Date": None, "Creator": "bandits", "Title": str(figure.get_label())}
@@ -63,7 +63,7 @@ def save(
     width: str | None = None,
     **choices: Any,
 ) -> Path:
-    """Draw a figure of a run into a file and return its path.
+    """Draw a figure of a run into a file and return the file's path.
 
     Args:
         place: Run folder.
@@ -130,7 +130,7 @@ def save_kinds(
 
 
 def save_declared(place: str, figures: Callable[[Log], Iterable[tuple[str, Figure]]]) -> list[str]:
-    """Write the figures that an experiment declares into the folder of its run, and return their paths.
+    """Save an experiment's own figures in the run folder, and return the file paths.
 
     Raises:
         UsageError: The function that draws the figures failed.
@@ -157,16 +157,16 @@ def _sanitise_file_name(text: str) -> str:
 def save_regret(
     place: str | Path, out: Path | None = None, *, agents: Sequence[str] | None = None, log: str = "auto"
 ) -> Path:
-    """Draw a run's regret into a file and return its path: `save` for the kind "regret"."""
+    """Draw a run's regret into a file and return the file's path: `save` for the kind "regret"."""
     return save(place, "regret", out, agents=agents, log=log)
 
 
 def save_overview(
     opened: Log | NeuralLog, place: str | Path, out: Path | None = None, *, name: str = "answer", style: str = "default"
 ) -> Path:
-    """Draw the overview of a neural run into a file (`bandits.analysis.plots.trials.overview`), and return its path.
+    """Draw the overview of a neural run into a file (`bandits.analysis.plots.trials.overview`), and return the path.
 
-    With the name "pictures", draw only the grid of the images that its trials kept.
+    With the name "pictures", draw only the grid of the images that the trials saved.
 
     Raises:
         NotLogged: The run is not neural, compares nothing, or kept no images.
@@ -238,7 +238,7 @@ def _resolve_figure_path(
     against: str | None,
     column: str | None,
 ) -> Path:
-    """Return the path of a figure: ``out``, a file in that folder, or one in the run's folder ``figures``."""
+    """Return the path of a figure: ``out``, a file in that folder, or a file in the run's ``figures`` folder."""
     sweep_suffix = "" if against is None else f"-against-{_sanitise_file_name(against)}"
     if isinstance(opened, NeuralLog) and kind == "regret":
         kind = _sanitise_file_name(column or "metrics")

@@ -26,7 +26,7 @@ def limit_height(
     wide: float = 1.0,
     upper: Mapping[str, float] | None = None,
 ) -> None:
-    """Limit the y axis by `choose_axis_top`, and annotate the curves that leave it or coincide.
+    """Limit the y axis by `choose_axis_top`, and annotate the curves that are cut off or coincide.
 
     If the style's ``cuts`` is false, every agent's curve stays in view, and the notes go into the caption.
 
@@ -96,7 +96,7 @@ def _find_coinciding_curves(curves: Mapping[str, FloatArray]) -> list[list[str]]
 
 
 def _annotate(panel: Axes, notes: Sequence[str], wide: float, below: bool) -> None:
-    """Write notes into the upper left corner, where curves of regret are low, or into the lower one."""
+    """Write notes in the upper left corner, where regret curves are low; with ``below``, in the lower left corner."""
     if not notes:
         return
     size = get_style().sizes["note"]

@@ -17,14 +17,14 @@ if TYPE_CHECKING:
     from ...simulation.specs import Spec
 
 
-MOST = 12  # arms whose lines can be told apart
+MOST = 12  # the lines of more arms cannot be told apart
 
 
 def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: int = 0) -> Figure:
     """Play once, and draw the mean and the index of every arm against the round.
 
-    The band of an arm reaches from the mean of its rewards to its index, the upper bound that the agent compares. The
-    band shrinks where the arm is played, and grows where it is not. A dotted line is the true mean, if that is
+    The band of an arm reaches from the arm's mean reward to its index, the upper bound that the agent compares. The
+    band shrinks while the arm is played, and grows otherwise. A dotted line is the true mean, if that is
     constant.
 
     Args:
@@ -37,7 +37,8 @@ def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: i
         BadParameter: The environment has more than 12 arms.
         UnsupportedProblem: The agent has no index.
     """
-    from ...numerics.streams import Streams  # these import numba, which figures of logs do not need
+    # Imported here because these modules load numba, which figures of logs do not need.
+    from ...numerics.streams import Streams
     from ...simulation.cell import Cell
     from ...simulation.delays.agent import DelayedAgent
 
@@ -47,7 +48,7 @@ def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: i
     player = cell.build_agent(world, Streams(seed, 2))
 
     policy: Any = player.agent if isinstance(player, DelayedAgent) else player
-    state: Any = policy  # its arrays are no part of the protocol
+    state: Any = policy  # the arrays `mean` and `pulls` are not part of the protocol
     has_state = all(isinstance(getattr(state, name, None), np.ndarray) for name in ("mean", "pulls"))
     n_arms = world.problem.n_arms
     if not (has_state and supports(policy, SupportsArmIndex)):

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 _MOST_VERTICES = 40_000  # bands with more vertices are rasterised, which makes SVG and PDF files smaller
-_MOST_DECADES = 8  # up to this many decades each have a tick
+_MOST_DECADES = 8  # with more decades, only some decades get a tick
 
 
 def require_replications(finished: object) -> None:
@@ -31,7 +31,7 @@ def require_replications(finished: object) -> None:
 
 
 def format_omissions(reasons: Mapping[str, str]) -> str:
-    """Format environments, each with the reason why it is left out."""
+    """Format the omitted environments, each followed by the reason in parentheses."""
     return "; ".join(f"{environment} ({reason})" for environment, reason in reasons.items())
 
 
@@ -144,7 +144,7 @@ class Grid:
         self.panels[environment].set_title(text, fontsize=size, linespacing=get_style().spacing)
 
     def finish(self, title: str, notes: Sequence[str] = (), missing: Mapping[str, str] | None = None) -> Figure:
-        """Add the legend and the title, with notes below it, and return the figure.
+        """Add the legend and the title, with notes under the title, and return the figure.
 
         The title and notes also become the figure's label, which serves as the caption. In print, there is only the
         caption. ``missing`` maps each omitted environment to the reason. In the user's own figure, the first axes get
@@ -159,7 +159,8 @@ class Grid:
         handles = {h.get_label(): h for panel in self.panels.values() for h in panel.get_legend_handles_labels()[0]}
         entries = [plain_text(name) for name in self.names if plain_text(name) in handles]
         if style.axes is not None:
-            entries += [label for label in handles if label not in entries]  # what the axes had before
+            # Keep the entries that the user's axes already had.
+            entries += [label for label in handles if label not in entries]
             style.axes[0].legend([handles[e] for e in entries], entries, frameon=False, fontsize=style.sizes["legend"])
             return self.figure
 
@@ -197,7 +198,7 @@ class Grid:
         bands = [band for panel in self.panels.values() for band in panel.collections]
         if sum(len(path.vertices) for band in bands for path in band.get_paths()) > _MOST_VERTICES:
             for panel in self.panels.values():
-                panel.set_rasterization_zorder(1.5)  # bands have 1, lines 2
+                panel.set_rasterization_zorder(1.5)  # the zorder of bands is 1, and of lines 2
 
 
 def _wrap_title(text: str, width: int) -> list[str]:
@@ -222,7 +223,7 @@ def _measure_legend(names: Sequence[str], columns: int) -> int:
 
 
 def axis_name(column: str, facts: CellInfo, *, by_agent: bool = False) -> str:
-    """Return the axis label for a log column; ``by_agent`` says that the agent has logged it."""
+    """Return the axis label for a log column; ``by_agent`` says that the agent logged the column."""
     if column == "optimal":
         return "share of optimal actions"
     if column == "worst_regret":
@@ -281,7 +282,7 @@ def set_symlog_scale(panel: Axes, name: str, low: float, high: float) -> None:
 
 
 def label_2_and_5(tick: float, _position: float) -> str:
-    """Format the minor ticks of a logarithmic axis: only those at 2 and 5 times a power of ten get a label."""
+    """Label a minor tick of a logarithmic axis only if the tick is at 2 or 5 times a power of ten."""
     leading_digit = f"{tick:.0e}"[0]
     return f"{tick:,g}" if leading_digit in "25" else ""
 

@@ -30,7 +30,7 @@ _COLOURS += ("#882255", "#332288", "#999933", "#6B3E1E")
 # by lightness alone.
 _GREY_SAFE = ("#332288", "#E69F00", "#0072B2", "#8E2C5C", "#009E73")
 _DASHES: tuple[Any, ...] = ("-", (0, (5, 2)), (0, (1, 1.2)), (0, (4, 1.5, 1, 1.5)))
-_HATCHES = ("", "////", "----", "xxxx", "\\\\\\\\")  # no dots: a hundred times as long in SVG
+_HATCHES = ("", "////", "----", "xxxx", "\\\\\\\\")  # no dots, which take a hundred times the space in SVG
 _MARKERS = ("o", "s", "^", "D", "v", "P", "X")
 # The number of greys is coprime to the numbers of dashes and hatches, so 44 agents look different without colour.
 # The publication style has 20 distinct lines, or 140 with markers.
@@ -78,8 +78,9 @@ class Style:
         return 12 * size / self.sizes[what] * self.narrow
 
 
-_FIXED = {"svg.hashsalt": "bandits"}  # without it, names inside an SVG file are drawn at random
-_FONTS = ["STIXGeneral", "DejaVu Sans"]  # like Times; both come with matplotlib, the second has what the first lacks
+_FIXED = {"svg.hashsalt": "bandits"}  # without a fixed salt, the IDs in an SVG file are random
+# A Times-like font, and a fallback for missing glyphs. Both come with matplotlib.
+_FONTS = ["STIXGeneral", "DejaVu Sans"]
 TRUE_TYPE = {"pdf.fonttype": 42, "ps.fonttype": 42}  # embedded: journals refuse Type 3
 STYLES = {
     "default": Style(

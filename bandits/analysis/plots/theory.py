@@ -46,8 +46,8 @@ def bound_line(label: str, k: int = 0) -> dict[str, Any]:
 def bound_name(bound: Bound, k: int = 0, t: str = "t") -> str:
     """Return the legend entry of an environment's k-th bound. The constants are called C, C′, and so on.
 
-    The entry says that the bound is asymptotic: at a short horizon every good agent can lie below it. Figures of a
-    single round pass ``t="T"``.
+    The entry says that the bound is asymptotic: at a short horizon every good agent can lie below the bound. Figures of
+    a single round pass ``t="T"``.
     """
     name = _FORMER_NAMES.get(bound.name, bound.name)
     if is_stationary(bound):
@@ -61,7 +61,7 @@ def label_upper_bound(agent: str) -> str:
 
 
 def style_upper_bound(agent: str, i: int) -> dict[str, Any]:
-    """Return the line style of the i-th agent's upper bound: thin, in its colour, with dashes that no agent has."""
+    """Return the style of the i-th agent's upper bound: a thin line in the agent's colour, with reserved dashes."""
     options = {"linestyle": (0, (10, 2, 1, 2, 1, 2)), "linewidth": 0.55 * get_style().line}
     return line_style(i) | options | {"label": plain_text(label_upper_bound(agent))}
 
@@ -70,14 +70,14 @@ def format_constants(bounds: Sequence[Bound]) -> str:
     """Format the constants of the bounds, such as "C = 25, C′ = 40"."""
     known = {f"C{'′' * k}": bound.constant for k, bound in enumerate(bounds) if not np.isnan(bound.constant)}
     text = ", ".join(f"{letter} = {constant:.4g}" for letter, constant in known.items())
-    # A lower bound of 0 does not imply that any agent attains it, and is uninformative beside a positive bound.
+    # A lower bound of 0 need not be attained by any agent, and is uninformative beside a positive bound.
     if known and len(known) == len(bounds) and not any(known.values()):
         return f"{text}: the bound allows o(ln t)"
     return text
 
 
 def explain_missing_ratio(facts: CellInfo) -> str:
-    """Return the reason why regret has no ratio to the bound; empty if it has one."""
+    """Return the reason why regret has no ratio to the bound; empty if the ratio exists."""
     if facts.bound is None:
         return "no bound is known"
     late = facts.checkpoints[facts.checkpoints >= min(10, facts.horizon)]

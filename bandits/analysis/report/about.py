@@ -43,7 +43,7 @@ def describe_runs(folders: Sequence[RunFolder]) -> list[Html]:
 
 
 def describe_environment(facts: CellInfo) -> Html:
-    """Describe the environment of a cell; empty for one from a plug-in that is not loaded."""
+    """Describe the environment of a cell; empty if the environment's plug-in is not loaded."""
     summary = _get_summary("environment", facts.environment_name)
     if not summary:
         return Html()

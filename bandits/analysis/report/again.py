@@ -128,7 +128,7 @@ def _format_space_arguments(tuned: Mapping[str, Any]) -> str:
 
 
 def _build_script(plugins: list[str], tuned: Mapping[str, Any] | None) -> str:
-    """Return Python code that runs a saved declaration, or repeats the search over it."""
+    """Return Python code that runs a saved declaration, or repeats the search over that declaration."""
     lines = ["import json", "from pathlib import Path", "from bandits.runs import read_declaration, start"]
     play = "start(declared, 'again')"
     if tuned:

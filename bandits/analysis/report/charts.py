@@ -1,4 +1,4 @@
-"""Data of the report's interactive curves, as plain values for its script."""
+"""Data of the report's interactive curves, as plain values for the page's script."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """HTML skeleton of all reports: head, sections, figures, and embedded styles, scripts and data.
 
-A page makes no network requests, and its Content Security Policy forbids them. The policy lists the hashes of the
+A page makes no network requests, which the Content Security Policy also forbids. The policy lists the hashes of the
 allowed scripts, so a user's text could not run even if `html` had not escaped it.
 """
 
@@ -66,7 +66,7 @@ def _hash_script(script: str) -> str:
 
 
 def header(facts: Mapping[str, Any], outcome: str, size: str, *more: Html) -> Html:
-    """Return the header of a report: the experiment's name, its outcome, and its size.
+    """Return the header of a report: the experiment's name, outcome and size.
 
     Args:
         facts: The contents of run.json.

@@ -38,7 +38,7 @@ EXPLAINED = (
 def build_page(
     opened: Log, summary: pd.DataFrame, drawn: Log, figures: Mapping[str, str], lacking: Sequence[str]
 ) -> Html:
-    """Build the page of a run, or of several that are read as one.
+    """Build the page of a run, or of several runs that are read as one.
 
     Args:
         opened: The log.
@@ -57,9 +57,8 @@ def build_page(
 
     data = chart_data(drawn)
     summary = _extend_summary(opened, summary)
-    stopped = summary["cell"].isin(
-        [cell.cell for cell in select_best_arm_cells(opened)]
-    )  # best-arm agents have their own table
+    # Best-arm agents have their own table.
+    stopped = summary["cell"].isin([cell.cell for cell in select_best_arm_cells(opened)])
     results = _render_best_arm_tables(opened) if stopped.any() else []
     results += _render_environments(opened, data, summary, stopped)
     remarks = [
@@ -73,7 +72,7 @@ def build_page(
     figure_parts = render_figures(figures, lacking)
     body = [
         _render_header(opened, facts, [environment["name"] for environment in data["environments"]], summary[~stopped]),
-        *render_failures(facts, opened.damaged),  # after the log was read: only then is it known what is damaged
+        *render_failures(facts, opened.damaged),  # damaged files are known only after the log has been read
         *describe_runs(opened.folders),
         render_primer(opened),
         *results,
@@ -151,7 +150,7 @@ def _render_environments(
         name = environment["name"]
         in_environment = summary["environment"] == name
         rows = summary[in_environment & ~stopped]
-        if rows.empty:  # all its agents stop early
+        if rows.empty:  # all agents of this environment stop early
             rows = summary[in_environment]
 
         first = rows.iloc[0]
@@ -180,7 +179,7 @@ def _render_environments(
 
 
 def _render_comparisons(pairs: Sequence[Comparison], order: Sequence[str]) -> Html:
-    """Return the paired comparisons of an environment: a sentence for a single pair, and otherwise their matrix."""
+    """Return the paired comparisons of an environment: a sentence for a single pair, and otherwise a matrix."""
     if not pairs:
         return Html()
     if pairs[0].family == 1:
@@ -212,7 +211,7 @@ def _compare_agents(opened: Log) -> list[Comparison]:
 def _render_sequential_test(opened: Log) -> list[Html]:
     try:
         verdicts = opened.verdicts()
-    except NotLogged:  # a damaged part was skipped, and the page names it
+    except NotLogged:  # a damaged part was skipped, which the page reports elsewhere
         return []
     if verdicts is None:
         return []

@@ -58,7 +58,7 @@ def render_front_result(opened: NeuralLog, facts: Mapping[str, Any], size: str, 
 
 
 def _render_best_trial(opened: NeuralLog, best: Ranked) -> Html:
-    """Return the section on the best trial: its parameters, its metrics and the path of its files."""
+    """Return the section on the best trial: parameters, metrics and the path of the saved files."""
     facts = best.facts
     metrics = {name: number(float(opened.values(facts, name)[2].mean())) for name in opened.metrics(facts)}
     lines = [*best.settings.items(), *metrics.items()]

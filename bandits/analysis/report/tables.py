@@ -134,7 +134,7 @@ def _render_matrix_rows(pairs: Sequence[Comparison], order: Sequence[str]) -> It
 
 
 def _get_signs(pair: Comparison) -> tuple[str, str]:
-    """Return the signs of a difference for a row whose agent is better, and for one whose agent is worse."""
+    """Return the signs of a difference in the matrix: if the row's agent is better, and if it is worse."""
     if pair.column in LARGER_IS_BETTER:
         return "+", "−"
     return "−", "+"

@@ -42,7 +42,7 @@ def _take_first_texts(saved: Mapping[str, Mapping[int, Text]]) -> list[Text]:
 
 
 def _render_text(text: Text) -> Html:
-    """Return a text with each word shaded by the step that generated it, which its tooltip shows."""
+    """Render a text with each word shaded by its generation step. A tooltip shows the step."""
     steps = [step for _, step in text]
     first = min(steps, default=0.0)
     last = max(steps, default=0.0)

@@ -42,7 +42,7 @@ NO_ANSWER = (
     "This run has no answer. No two trials of a task have a metric of which it is known whether more or less is "
     "better: name it in the class of the trial, in larger_is_better or smaller_is_better."
 )
-OPEN = ("front", "curves", "settings", "quality", "trade-off", "pictures")  # the others are folded
+OPEN = ("front", "curves", "settings", "quality", "trade-off", "pictures")  # other figures are collapsed
 
 
 def neural_figures(opened: NeuralLog) -> dict[str, str]:

@@ -21,10 +21,10 @@ MOST_PANELS = 36  # per figure: each panel takes a tenth of a second, and more c
 
 
 def write_report(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False) -> str:
-    """Write ``report.html`` into a run folder, with a drawing of each figure that its script does not draw.
+    """Write ``report.html`` into a run folder, and return the page's path.
 
-    The drawings lie in ``figures/<kind>.svg``, and on the page. Returns the page's path. Several runs are read as
-    one, as by `bandits.load`; their report lies in the folder ``together`` of the first.
+    Non-interactive figures are embedded in the page, and also saved as ``figures/<kind>.svg``. Several runs are read as
+    one, as by `bandits.load`; the joint report goes into the first run's subfolder ``together``.
 
     Raises:
         UsageError: Several runs were given, and they are neural or were recorded at different rounds.

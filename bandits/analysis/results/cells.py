@@ -26,7 +26,7 @@ __all__ = ["CellInfo", "Source", "by_environment", "choose", "contradictions", "
 
 
 class Source(NamedTuple):
-    """One seed's part of a pooled cell: its key, its seed, and the offset of its replication numbers."""
+    """One seed's part of a pooled cell: the source cell's key and seed, and an offset for replication numbers."""
 
     cell: str
     seed: str
@@ -49,7 +49,7 @@ class CellInfo:
         n_learners: Number of learners in a population; None for a single learner.
         learners: Log rows for each (replication, t): the number of learners if each was logged separately, else 1.
         seconds: Core seconds per replication; NaN if unknown.
-        seed, streams: Seed of all randomness, as text (it has 64 bits), and version of the random streams.
+        seed, streams: Seed of all randomness, as text (seeds have 64 bits), and version of the random streams.
         environment_parameters, agent_parameters: Every parameter, as plain data.
         run: Run folder; empty for a log in memory.
         shares_outside_network: Whether learners share data outside the network, uncounted; None for a single learner,
@@ -64,13 +64,13 @@ class CellInfo:
         upper_bound: Constant of the agent's asymptotic guarantee, ``regret <= upper_bound * ln t``; None if unknown.
         assignment: The bandit of each learner of a population; empty if the run does not say.
         metric: The column that leads the environment's tables; None for regret, or if the run does not say.
-        declared_as: Labels of its "agent" and "environment" in the run, where `Log.relabel` has replaced them.
+        declared_as: The original labels, under "agent" and "environment", that `Log.relabel` has replaced.
         uniform_regret: Expected regret of uniform play in one round; None if unknown, or if the agent stops early.
-        own_bounds: Whether each replication has an instance of its own, with its bound in the log.
+        own_bounds: Whether each replication has its own instance, whose bound is in the log.
         n_arms: Number of arms K.
-        instances: The cells that `Log.over` has averaged into this one, by the number of their instance. Their means
+        instances: The cells that `Log.over` has averaged into this cell, by instance number. The instance means
             take the place of replications.
-        environment_versions, agent_versions: Versions of the class, of its built-in parent and of the agents in it, by
+        environment_versions, agent_versions: Versions of the class, its built-in parent and any nested agents, by
             name; empty if the run does not say.
     """
 
@@ -190,7 +190,7 @@ class CellInfo:
         """Return the given round, by default the horizon.
 
         Raises:
-            BadParameter: The round was not recorded, or it is no number.
+            BadParameter: The round was not recorded, or ``at`` is not a single number.
         """
         if isinstance(at, Sequence | np.ndarray):
             raise BadParameter(f"at must be one round, got {at!r:.60}: leave it out for all")
@@ -201,7 +201,7 @@ class CellInfo:
         return t
 
     def bound_at(self, at: int | None, bound: Bound | None = None) -> float:
-        """Return the lower bound, or the given bound, at a recorded round; NaN if it is unknown."""
+        """Return the lower bound, or the given bound, at a recorded round; NaN if the bound is unknown."""
         bound = bound or self.bound
         if bound is None:
             return float("nan")
@@ -216,7 +216,7 @@ def _flatten(parameters: Mapping[str, Any], whole: str, prefix: str = "") -> dic
     flat = {prefix + name: value for name, value in parameters.items()}
     for path, value in list(flat.items()):
         if isinstance(value, str) and value.endswith(")") and path != whole:
-            with suppress(ValueError):  # other text
+            with suppress(ValueError):  # the text is not a call
                 flat[path], nested = _read_nested(value)
                 flat |= _flatten(nested, whole, f"{path}.")
     return flat
@@ -281,7 +281,7 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
 
 
 def _show_versions(cells: list[CellInfo], kind: str) -> list[CellInfo]:
-    """Add ``version`` to the parameters of each agent or environment that plays one setting in several versions."""
+    """Add ``version`` to the parameters of each agent or environment run in several versions, all else equal."""
     by_name = group_by(cells, lambda cell: cell.name_of(kind))
     compared = {name for name, group in by_name.items() if _compares_versions(group, kind)}
 
@@ -400,7 +400,7 @@ def name_units(cells: Iterable[CellInfo], n: int | None = None) -> str:
 
 
 def name_kind(cells: Iterable[CellInfo], kind: str) -> str:
-    """Return "agent" or "environment", or what takes its place in a neural run."""
+    """Return "agent" or "environment", or the counterpart in a neural run: "trial" or "metric"."""
     return {"agent": "trial", "environment": "metric"}[kind] if any(facts.is_trial for facts in cells) else kind
 
 
@@ -430,8 +430,8 @@ def expand_instances(cells: Iterable[CellInfo]) -> list[CellInfo]:
 def varied(cells: Sequence[CellInfo], *, nested: bool = False) -> dict[str, list[Any]]:
     """Return each cell's value of the parameters that differ between cells, such as ``environment.gap``.
 
-    The value is None if a cell lacks the parameter. All differences count, whether or not ``Experiment.sweep`` made
-    them. With ``nested``, paths such as ``environment.of.n_arms`` are included.
+    The value is None if a cell lacks the parameter. All differences count, not only the sweeps of ``Experiment.sweep``.
+    With ``nested``, paths such as ``environment.of.n_arms`` are included.
     """
     values: dict[str, list[Any]] = {}
     for kind in ("environment", "agent"):

@@ -27,7 +27,7 @@ Rows = dict[tuple[str, str], dict[Any, CellInfo]]
 
 @dataclass(frozen=True)
 class Point:
-    """Position of a cell in a sweep: its panel, its curve, and its parameter's value; None if that does not vary."""
+    """Position of a cell in a sweep: panel, curve and parameter value. The value is None if the cell was not swept."""
 
     panel: str
     curve: str
@@ -69,7 +69,7 @@ def families(cells: Sequence[CellInfo], target: str) -> Families:
     Args:
         cells: The cells.
         target: ``environment.gap`` or ``agent.c``, or with a registered name in front, as for ``Experiment.sweep``.
-            The name alone is enough if only one swept parameter has it.
+            The name alone is enough if only one swept parameter has that name.
 
     Raises:
         BadParameter: There is no such parameter, or it takes one value only.
@@ -105,8 +105,8 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
     Args:
         log: The log of the run.
         against: The parameter, such as ``environment.gap``, ``agent.c`` or ``ucb1.c``.
-        at: Round; by default the horizon. It must be a checkpoint.
-        column: Log column; by default that of `Log.column`.
+        at: Round, which must be a checkpoint; by default the horizon.
+        column: Log column; the default comes from `Log.column`.
 
     Raises:
         BadParameter: There is no such parameter, or it does not vary.
@@ -168,7 +168,7 @@ def format_value(value: Any) -> str:
 
 
 def _merge_joint_sweeps(points: Sequence[Point]) -> list[Point]:
-    """Put an agent whose parameters change with the environment's value, as in a joint sweep, on one curve."""
+    """Merge into one curve the cells of an agent whose parameters were swept jointly with the environment's."""
     groups = group_by(points, lambda point: (point.panel, point.facts.agent_name))
     curve_labels = {}
     for (panel, agent), members in groups.items():
@@ -186,7 +186,7 @@ def _collect_family_values(points: Sequence[Point], kind: str) -> dict[str, set[
 
 
 def _list_swept_parameters(cells: Sequence[CellInfo]) -> list[str]:
-    """Return the swept parameters, such as ``agent.c``; one that only differs between agents is not swept."""
+    """Return the swept parameters, such as ``agent.c``. A difference between two agents does not count as a sweep."""
     axes = []
     for target in varied(cells, nested=True):
         kind, _, parameter = target.partition(".")
@@ -201,7 +201,7 @@ def _get_labels(facts: CellInfo) -> tuple[str, str]:
 
 
 def _resolve_parameter(cells: Sequence[CellInfo], target: str) -> tuple[str, str, str]:
-    """Resolve a target to its kind, its owner's registered name (or ""), and the parameter's name.
+    """Resolve a target to a kind, the owner's registered name (or ""), and the parameter's name.
 
     Raises:
         BadParameter: No parameter matches the target.
@@ -235,7 +235,7 @@ def _resolve_parameter(cells: Sequence[CellInfo], target: str) -> tuple[str, str
 
 
 def _build_points(cells: Sequence[CellInfo], kind: str, owner: str, parameter: str) -> list[Point]:
-    """Assign each cell its panel, its curve and its value of the parameter."""
+    """Assign each cell a panel, a curve and a value of the parameter."""
     labels: dict[str, str] = {}
     for name, namesakes in group_by(cells, lambda facts: facts.name_of(kind)).items():
         if owner in ("", name):
@@ -256,7 +256,7 @@ def _build_points(cells: Sequence[CellInfo], kind: str, owner: str, parameter: s
 def _label_families(namesakes: Sequence[CellInfo], kind: str, parameter: str) -> dict[str, str]:
     """Label the family of each cell of one registered name: by its title, and by the other parameters that differ.
 
-    A parameter that changes in step with the swept one, as in a joint sweep, shows all its values.
+    A parameter that changes in step with the swept parameter, as in a joint sweep, shows all its values.
     """
     settings = {facts.cell: _list_settings(facts, kind, parameter) for facts in namesakes}
     differences: dict[str, list[str]] = {cell: [] for cell in settings}

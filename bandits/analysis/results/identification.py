@@ -30,7 +30,7 @@ def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.Data
 
     Args:
         log: The log of the run.
-        at: Round to look at; by default the horizon. It must be a checkpoint.
+        at: Round to look at, which must be a checkpoint; by default the horizon.
         level: Confidence level of the interval for the mean number of samples.
 
     Returns:
@@ -97,7 +97,7 @@ def answer_tables(table: pd.DataFrame) -> list[TextTable]:
             "undecided": [_format_percentage(share) for share in rows["undecided"]],
         }
 
-        if len(set(bounds)) == 1:  # say it once, in the title
+        if len(set(bounds)) == 1:  # state a common bound once, in the title
             del columns["lower bound"]
             if bounds[0] != "-":
                 title += f"; lower bound: {bounds[0]} samples"

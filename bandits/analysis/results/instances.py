@@ -1,8 +1,8 @@
 """Families of instances: environments that differ only in some parameters, such as the draw, averaged into one.
 
-An averaged cell keeps the cells of its instances, and the reader gives their means in place of replications. So every
-summary, test and figure of a log works on it unchanged, with agents paired by instance. `Records.margins` adds the
-noise that the instances share.
+An averaged cell keeps the cells of its instances, and the reader gives the instance means in place of replications. So
+every summary, test and figure of a log works unchanged on averaged cells, with agents paired by instance.
+`Records.margins` adds the noise that the instances share.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ Value = TypeVar("Value")
 
 INDEX_NAMES = ("draw", "seed", "instance")  # last words of parameters whose whole numbers select a random instance
 MANY_DRAWS = 5  # fewer tables than this fit on a screen
-MANY_LISTS = 10  # fewer lists of means are, as a rule, chosen one by one
+MANY_LISTS = 10  # fewer lists of means were usually chosen by hand, not drawn at random
 
 
 def average_instances(cells: Sequence[CellInfo], parameters: Sequence[str]) -> list[CellInfo] | None:
@@ -62,7 +62,7 @@ def is_instance_axis(cells: Sequence[CellInfo], against: str | None) -> bool:
 
 
 def _find_paths(environments: Sequence[CellInfo], target: str) -> set[str]:
-    """Return the paths of the varying parameters that a target names. "of" includes all parameters nested in it."""
+    """Return the paths of the varying parameters that a target names. "of" includes all parameters under ``of``."""
     return {
         path
         for path in _list_differing(environments)
@@ -77,7 +77,7 @@ def _list_environments(cells: Sequence[CellInfo]) -> list[CellInfo]:
 
 
 def _group_families(environments: Iterable[CellInfo], parameters: Collection[str]) -> list[list[CellInfo]]:
-    """Group the environments that differ in nothing but the parameters; a family has two or more."""
+    """Group the environments that differ only in these parameters. A family has at least two environments."""
 
     def make_key(facts: CellInfo) -> tuple[str, str]:
         others = {name: value for name, value in facts.settings_of("environment").items() if name not in parameters}
@@ -215,7 +215,8 @@ def _find_shared_label(family: Sequence[CellInfo]) -> str:
         if facts.environment.endswith(")"):
             labels.add(drop_settings(facts.environment, differing))
         else:
-            labels.add(facts.environment.rstrip("0123456789 ") or facts.environment)  # "random 7" is one of "random"
+            # "random 7" belongs to the family "random".
+            labels.add(facts.environment.rstrip("0123456789 ") or facts.environment)
     return labels.pop() if len(labels) == 1 else family[0].environment_name
 
 
@@ -227,7 +228,7 @@ def _average_family(label: str, family: Sequence[Sequence[CellInfo]]) -> list[Ce
     draws = group_by(
         family, lambda group: json.dumps([group[0].settings_of("environment").get(name) for name in indices])
     )
-    if 1 < len(draws) < len(family):  # one draw under several settings is one instance, not several independent ones
+    if 1 < len(draws) < len(family):  # one draw under several settings counts as a single instance
         family = [_average_family(label, settings) for settings in draws.values()]
 
     by_agent: dict[str, dict[int, CellInfo]] = {}
@@ -269,7 +270,7 @@ def _average_cells(label: str, instances: dict[int, CellInfo], differing: Collec
 
 
 def _average_bounds(bounds: Sequence[Bound | None]) -> Bound | None:
-    """Return the mean of bounds of one kind; None unless every instance has one."""
+    """Return the mean of bounds of one kind; None unless every instance has such a bound."""
     known = [bound for bound in bounds if bound is not None]
     if len(known) < len(bounds) or len({(bound.name, bound.starts) for bound in known}) > 1:
         return None

@@ -11,7 +11,7 @@
     log.answers()                 # samples and errors of agents that look for the best arm
     log.allocation()              # mean plays of each arm, next to the optimal number
 
-Data is read only when you ask for it. The log of a run in progress contains the finished part.
+Data is read only on demand. The log of a run in progress contains the finished part.
 """
 
 from __future__ import annotations
@@ -55,13 +55,13 @@ MOST_TABLES = 6  # shown by `repr`
 
 
 class Log(LogView):
-    """The regret log of one run, of several runs, or of `simulate`. A notebook shows it as tables and curves.
+    """The regret log of one run, of several runs, or of `simulate`. A notebook shows a log as tables and curves.
 
-    Get one from `load` or `simulate`, rather than from the constructor.
+    Get a log from `load` or `simulate`, rather than from the constructor.
 
     Args:
         cells: Metadata of the cells. A cell is one agent on one environment.
-        reader: Source of their rows: run folders, or tables in memory.
+        reader: Source of the cells' rows: run folders, or tables in memory.
         whole: All cells of the run, if ``cells`` is a subset.
 
     Attributes:
@@ -80,7 +80,7 @@ class Log(LogView):
 
     @classmethod
     def in_memory(cls, cells: pa.Table, tables: dict[str, pa.Table]) -> Log:
-        """Wrap the rows that jobs returned: cells as in cells.parquet, and the rows of each, by its key."""
+        """Build a log from the results of jobs: a table like cells.parquet, and each cell's rows by cell key."""
         reader = Reader(tables=tables)
         return cls(with_mean_bounds(read_facts(cells, {}), reader), reader)
 
@@ -136,16 +136,16 @@ class Log(LogView):
 
         An instance counts once, with the mean of its replications. Instances then take the place of replications in
         every summary, test and figure: agents are paired by instance, and the bound is
-        the mean of the instances' bounds. Environments without the parameters stay as they are. One draw under several
+        the mean of the instances' bounds. Environments without the parameters are unchanged. One draw under several
         settings, as in ``over("draw", "density")``, is one instance.
 
-        Instances of one seed share the noise of their replications, so intervals and tests count both as samples. With
-        one replication there are no intervals or tests, and a `UserWarning` says so.
+        Instances of one seed share the noise of each replication, so intervals and tests treat both instances and
+        replications as samples. With one replication there are no intervals or tests, and a `UserWarning` says so.
 
         Args:
             parameters: Parameters of environments, such as "draw" or ``environment.draw``. "auto" averages where there
                 are many instances, as tables in the terminal, figures and reports do: five or more values of a ``draw``
-                or ``seed``, or ten or more lists of one length, such as ``means``, unless these are a sweep of one
+                or ``seed``, or ten or more lists of one length, such as ``means``, unless the lists are a sweep of one
                 number, such as the gap. "none" averages nothing.
 
         Raises:
@@ -180,11 +180,11 @@ class Log(LogView):
         """Return log rows, with the labels of their agent and environment.
 
         Where seeds are pooled, replications are numbered consecutively across seeds, and there is a column ``seed``.
-        Rows of single learners have the column ``bandit``, the one that the learner plays. After `over`, these are
-        still the rows of single instances.
+        Rows of single learners have a column ``bandit`` for the learner's bandit. After `over`, the rows still belong
+        to single instances.
 
         Args:
-            at: Only this round; it must be a checkpoint.
+            at: Only this round, which must be a checkpoint.
             columns: Log columns or derived metrics to read; by default all columns.
         """
         import pandas as pd
@@ -217,8 +217,8 @@ class Log(LogView):
     def dataset(self) -> Any:
         """Return the log files as a `pyarrow.dataset.Dataset`, with the column ``cell``, for your own queries.
 
-        The dataset contains the replications finished so far. If two runs share replications, it contains both copies.
-        A column that only some files have, such as ``answer`` of a best-arm agent, is null in the rows of the others.
+        The dataset contains the replications finished so far. If two runs share replications, both copies are included.
+        A column that only some files have, such as ``answer`` of a best-arm agent, is null in the rows of other files.
 
         Raises:
             RunFolderError: The log is in memory, or nothing is finished.
@@ -230,7 +230,7 @@ class Log(LogView):
         if not datasets:
             raise RunFolderError(self.why_empty())
 
-        # Left alone, pyarrow takes the columns of the first file, and silently drops those of the others.
+        # By default, pyarrow takes the schema of the first file, and silently drops any other columns.
         file_schemas = [file.physical_schema for rows in datasets for file in rows.get_fragments()]
         schema = unify_schemas([*file_schemas, datasets[0].schema]).remove_metadata()
         datasets = [rows.replace_schema(schema) for rows in datasets]
@@ -267,15 +267,15 @@ Runs: TypeAlias = str | Path | HasPlace | Records | Sequence[str | Path | HasPla
 def load(place: Runs, *, skip_damaged: bool = False) -> Any:
     """Open the log of one run, or of several runs as one log.
 
-    If several runs share a cell, or play it with different seeds, its replications are combined (not those of neural
+    If several runs play the same cell, with equal or different seeds, the replications are combined (except in neural
     runs). The runs may differ in agents, environments or horizon. If cells failed, a `bandits.errors.FailureWarning`
-    says which and why, and tables contain NaN for them.
+    says which and why, and tables contain NaN for the failed cells.
 
     Args:
         place: Path or URI of a run folder, a pattern such as ``results/quickstart-*``, the `Run` that
-            `bandits.runs.start` returns, or a list of these. A `Log` is returned as it is; in a list it stands for
-            its run folders.
-        skip_damaged: Skip damaged log files, and list them in `Log.damaged`. By default, they are an error.
+            `bandits.runs.start` returns, or a list of these. A `Log` is returned unchanged; in a list, a `Log` stands
+            for its run folders.
+        skip_damaged: Skip damaged log files, and list them in `Log.damaged`. By default, damage is an error.
 
     Returns:
         A `Log`; for neural runs, a `bandits.analysis.results.trial_log.NeuralLog`.
@@ -327,7 +327,7 @@ def load_quietly(place: Runs, skip_damaged: bool) -> Any:
 
 
 def load_regret(place: Runs, *, skip_damaged: bool = False) -> Log:
-    """Open a run as `load` does, but refuse a neural one, and do not warn about failed cells.
+    """Open a run as `load` does, but refuse a neural run, and do not warn about failed cells.
 
     Raises:
         NotLogged: The run is neural, and has no regret.
@@ -365,7 +365,7 @@ def _expand_run_paths(place: Runs) -> list[str]:
             return [text]
         root = Path(Path(text).anchor)
         runs = sorted(str(path) for path in root.glob(text[len(root.anchor) :]) if (path / "run.json").is_file())
-    except (OSError, ValueError):  # longer than a name can be, or no pattern, such as a**
+    except (OSError, ValueError):  # too long for a file name, or an invalid pattern such as a**
         runs = []
     if not runs:
         raise RunFolderError(f"no run folder matches {text}")

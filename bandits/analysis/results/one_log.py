@@ -1,7 +1,7 @@
 """Standard errors for offline evaluation, where all replications replay a single click log.
 
-Replications of `logged` all replay one log. The mean over them differs from the truth for two reasons that more
-replications do not remove: the clicks in the log are a sample, and agents that learn from it learn from that sample.
+Replications of `logged` all replay one log. The mean over replications differs from the truth for two reasons that more
+replications do not remove: the clicks in the log are a sample, and all replications learn from that same sample.
 
 - Clicks: each replay was also scored on random halves of the log. A mean over replications differs from half to half as
   it would from log to log [1].
@@ -11,7 +11,7 @@ replications do not remove: the clicks in the log are a sample, and agents that 
   between logs. The shortfall is the variance of the mean across halves, beyond that of independent replays.
 
 The share f is an upper bound [3]: the variance between logs is smaller if learning depends on many visitors together,
-or on the agent's own random numbers. So errors are too large rather than too small, most of all those of differences
+or on the agent's own random numbers. So errors are too large rather than too small, especially for differences
 between two agents that learn: by a factor of 2.5 to 3.3 in logs of 500 and 5000 visitors without contexts.
 
 Both sources of error are combined into pseudo-values, as in Tukey's jackknife [2]. Each half has one pseudo-value. The
@@ -43,7 +43,7 @@ def pseudo_values(values: FloatArray, halves: FloatArray, share: FloatArray) -> 
     Returns:
         The values themselves if there are fewer than two replications.
     """
-    from scipy.special import stdtrit  # a quarter of the time to import scipy.stats
+    from scipy.special import stdtrit  # imports in a quarter of the time of scipy.stats
 
     n, m = halves.shape[:2]
     if n < 2:
@@ -69,7 +69,7 @@ def pseudo_values(values: FloatArray, halves: FloatArray, share: FloatArray) -> 
 def _compute_group_means(values: FloatArray, m: int) -> FloatArray:
     """Return the centred means of m groups of replications, (m, C). With fewer than m, replications repeat."""
     n = len(values)
-    means = values[np.arange(m) % n]  # with fewer replications than halves, they repeat
+    means = values[np.arange(m) % n]  # with fewer replications than halves, replications repeat
     if n >= m:
         means = np.stack([values[k::m].mean(axis=0) for k in range(m)])
     centred: FloatArray = means - means.mean(axis=0)

@@ -44,10 +44,10 @@ def compare(
 
     Args:
         log: The log of the run.
-        at: Round to compare at; by default the horizon. It must be a checkpoint.
-        column: Log column to compare; by default that of `Log.column`. More is better for "reward", "optimal" and
-            "holders", less for "regret", "messages" and other costs. For columns that your environment adds, this is
-            unknown: the agent with the lower mean comes first, and the line says "lower", not "better".
+        at: Round to compare at, which must be a checkpoint; by default the horizon.
+        column: Log column to compare; the default comes from `Log.column`. More is better for "reward", "optimal" and
+            "holders", less for "regret", "messages" and other costs. For columns that your environment adds, the
+            direction is unknown: the agent with the lower mean comes first, and the line says "lower", not "better".
         alpha: Largest probability of separating any equal pair of an environment.
         level: Confidence level of each pair's interval.
 
@@ -112,9 +112,9 @@ def best(log: Records, at: int | None = None, column: str | None = None) -> pd.D
 
     Returns:
         Columns environment, agent, t, replications (finished by all agents), mean, share_best (share of the
-        replications in which the agent was the best; ties are divided) and chance_best_mean (probability that its
-        mean is the best). chance_best_mean is above 90 % only if the agent is separated from every other one, as
-        `compare` or `verdicts` says.
+        replications in which the agent was the best; ties are divided) and chance_best_mean (probability that the
+        agent's mean is the best). chance_best_mean is above 90 % only if the agent is separated from every other agent,
+        as `compare` or `verdicts` says.
     """
     rows = []
     column = log.column(column)
@@ -129,7 +129,8 @@ def best(log: Records, at: int | None = None, column: str | None = None) -> pd.D
     for environment, cells in by_environment(log.cells).items():
         t = _find_common_round(cells, at)
         cells = _select_comparable(log, cells, column)
-        cells = [facts for facts in cells if log.values(facts, column, t)[0].size] or cells  # one may have failed
+        # Skip cells without results, such as failed cells.
+        cells = [facts for facts in cells if log.values(facts, column, t)[0].size] or cells
         units, values = common_values(log, cells, column, t)
         margins = Margins(values)
         if len(values) > 1 and all(log.replays_log(facts, column) for facts in cells):
@@ -249,7 +250,7 @@ def pair_differences(log: Records, column: str, most: int) -> tuple[list[tuple[C
 
 
 def _select_comparable(log: Records, cells: list[CellInfo], column: str) -> list[CellInfo]:
-    """Return the cells whose totals of a column can be compared; all cells if there is none.
+    """Return the cells whose totals of a column can be compared; all cells if no cell qualifies.
 
     Regret and reward exclude agents that stop early, whose totals stop growing. Communication costs exclude agents that
     share rewards outside the network, which need no messages.
@@ -291,7 +292,7 @@ def common_values(log: Records, cells: Sequence[CellInfo], column: str, t: int) 
 
 
 def _find_common_round(cells: Sequence[CellInfo], at: int | None) -> int:
-    """Return the round asked for, by default the horizon that all share.
+    """Return the round asked for, by default the horizon that all cells share.
 
     Raises:
         BadParameter: Agents of one environment were played for different horizons, or the round was not recorded.

@@ -30,10 +30,10 @@ class Reader:
     Args:
         folders: Run folders. A replication that several folders hold is read from the first.
         tables: Rows in memory, by cell key.
-        skip_damaged: Go on without damaged files; they are listed in ``damaged``.
+        skip_damaged: Skip damaged files, and list them in ``damaged``.
 
     Attributes:
-        damaged: Damaged files met so far, when they are skipped.
+        damaged: Damaged files skipped so far.
     """
 
     def __init__(
@@ -67,7 +67,7 @@ class Reader:
     def arrays(self, facts: CellInfo, column: str) -> Iterator[tuple[IntArray, Any]]:
         """Yield a column piece by piece: replications (r,) and values (r, C), or (r, C, K) for a column of lists.
 
-        Rows of the learners of a population are summed, or averaged if the agent logged them. The column may be
+        Rows of the learners of a population are summed, or averaged if the agent logged the column. The column may be
         a derived metric.
         """
         source, compute = self._derivation(facts, column) or (column, np.asarray)
@@ -120,7 +120,7 @@ class Reader:
             return numbers, Outline.of(facts.checkpoints, means)
 
     def has(self, facts: CellInfo, column: str) -> bool:
-        """Return whether the log of a cell has a column, or can derive it; a cell without replications has all."""
+        """Return whether a cell's log stores or can derive a column; always true for a cell without replications."""
         if facts.instances:
             return all(self.has(instance, column) for instance in facts.instances.values())
         derived = self._derivation(facts, column)
@@ -134,7 +134,7 @@ class Reader:
         return {}
 
     def _schema(self, facts: CellInfo) -> pa.Schema | None:
-        """Return the columns of a cell's first part, without reading any rows; None if it has no part that opens."""
+        """Return the columns of a cell's first part, without reading any rows; None if no part can be opened."""
         if (table := self._tables.get(facts.cell)) is not None:
             return table.schema
         for folder in self.folders:
@@ -170,7 +170,7 @@ class Reader:
         return self._has[key]
 
     def _cached(self, facts: CellInfo, what: Any, read: Callable[[], tuple[IntArray, Any]]) -> tuple[IntArray, Any]:
-        """Read values through a cache, since tables and figures ask for them repeatedly. New parts invalidate it."""
+        """Read values through a cache, since tables and figures repeat their requests. A new log part forces a read."""
         parts = (tuple(folder.unopened_parts(source.cell)) for source in facts.sources for folder in self.folders)
         key = (what, facts.cell, *parts)
         if key in self._cache:
@@ -193,9 +193,8 @@ class Reader:
         values = [np.zeros((0, facts.checkpoints.size))[:, j]]
         for numbers, array in self.arrays(facts, column):
             replications.append(numbers)
-            values.append(
-                np.array(_require_scalar_column(array, column)[:, j])
-            )  # a view would keep all checkpoints in memory
+            # Copy, since a view would keep all checkpoints in memory.
+            values.append(np.array(_require_scalar_column(array, column)[:, j]))
         return _sort_by_replication(np.concatenate(replications), np.concatenate(values))
 
     def _outline(self, facts: CellInfo, column: str) -> tuple[IntArray, Outline]:
@@ -353,7 +352,7 @@ def _require_scalar_column(values: Any, column: str) -> FloatArray:
 
 
 def _sort_by_replication(replications: IntArray, values: FloatArray) -> tuple[IntArray, FloatArray]:
-    """Sort replications and their values by replication; they can be out of order only if several runs are read."""
+    """Sort numbers and values by replication. The input is out of order only if several runs are read."""
     if (replications[1:] > replications[:-1]).all():
         return replications, values
     order = np.argsort(replications, kind="stable")

@@ -59,7 +59,7 @@ BandKind = Literal["t", "normal", "bootstrap", "median", "quantiles"]
 
 @dataclass(frozen=True)
 class Band:
-    """A curve with an interval around it.
+    """A curve with a pointwise interval.
 
     Attributes:
         t: Rounds, (C,).
@@ -98,7 +98,7 @@ class Records:
 
     @property
     def colour_order(self) -> list[str]:
-        """Labels of all agents of the run, also those that `Log.select` left out: positions choose the colours."""
+        """Labels of all agents of the run, even after `Log.select`. An agent's position determines its colour."""
         return list(dict.fromkeys(facts.agent for facts in self._whole))
 
     @property
@@ -162,11 +162,11 @@ class Records:
 
         Values have shape (R, C) for C checkpoints, or (R,) at one round. The arrays are empty if only other cells log
         the column. A summarised log gives one quantile of each block. The quantiles are distributed like single
-        replications, but their mean is imprecise and they are not paired across agents. Use `evidence` for means and
+        replications, but give an imprecise mean and are not paired across agents. Use `evidence` for means and
         paired tests.
 
         Raises:
-            NotLogged: No cell has such a column, or it does not have one value per round.
+            NotLogged: No cell has such a column, or the column does not have one value per round.
         """
         if facts.block > 1:
             column = f"{column}_quantile"
@@ -206,7 +206,7 @@ class Records:
         if not (len(values) and self.replays_log(facts, column)):
             return numbers, values
 
-        if derived := find_derivation(facts, column, lambda name: False):  # it is linear in the reward
+        if derived := find_derivation(facts, column, lambda name: False):  # derived metrics are linear in the reward
             numbers, values = self.evidence(facts, derived.source)
             values = derived.compute(values)
             if at is not None:
@@ -229,7 +229,8 @@ class Records:
             numbers, values = numbers[chosen], values[chosen]
 
         total = Margins(values[:0])
-        for number in numbers.tolist() if facts.shares_noise else ():  # one by one: all may not fit into memory
+        # Read one instance at a time, since all instances together may not fit into memory.
+        for number in numbers.tolist() if facts.shares_noise else ():
             settings = [self.evidence(instance, column, at) for instance in expand_instances([facts.instances[number]])]
             settings = [(replications, sample) for replications, sample in settings if len(sample)]
             for replications, sample in settings:
@@ -289,7 +290,7 @@ class Records:
 
         values = Margins(self.singles(facts, column)[1]) if kind == "quantiles" else self.margins(facts, column)
         played = len(values)
-        if self.replays_log(facts, column):  # its rows are pseudo-values, not replications
+        if self.replays_log(facts, column):  # the rows of `values` are pseudo-values, not replications
             played = len(self.values(facts, column)[0])
         return replace(band_of(facts.checkpoints, values, kind, level), replications=facts.block * played)
 
@@ -315,7 +316,7 @@ class Records:
         return Curve(t, *scaled, curve.replications)
 
     def bounds(self, facts: CellInfo, numbers: IntArray) -> FloatArray:
-        """Return the lower bound of the units of `evidence` with these numbers, (R, C); NaN where it is unknown."""
+        """Return the lower bound of the units of `evidence` with these numbers, (R, C); NaN where unknown."""
         t = facts.checkpoints
         if facts.bound is None:
             return np.full((numbers.size, t.size), np.nan)
@@ -330,14 +331,15 @@ class Records:
 
     def own_constants(self, facts: CellInfo, numbers: IntArray) -> FloatArray:
         """Return the bound's constant for replications that drew their own instance, (R,); NaN if not logged."""
-        logged, values = self.evidence(facts, BOUND_COLUMN, facts.horizon)  # in a run in progress, there may be more
+        # In a run in progress, more replications may have finished since `numbers` was read.
+        logged, values = self.evidence(facts, BOUND_COLUMN, facts.horizon)
         in_numbers, in_logged = find_common_indices(numbers, logged)
         constants = np.full(numbers.size, np.nan)
         constants[in_numbers] = values[in_logged]
         return constants
 
     def ratios(self, facts: CellInfo, at: int | None = None) -> FloatArray:
-        """Return a value for each unit whose mean is mean regret over the mean bound: (R, C), or (R,) at one round.
+        """Return per-unit values that average to mean regret / mean bound: (R, C), or (R,) at one round.
 
         If instances differ, the mean bound is also an estimate, and is correlated with the regret. The spread of the
         returned values accounts for both effects.
@@ -347,7 +349,7 @@ class Records:
     def ratio_margins(
         self, facts: CellInfo, linear: Callable[[FloatArray], FloatArray] = np.asarray, at: int | None = None
     ) -> Margins:
-        """Return the `margins` of `ratios`, after a linear function of regret and bound, such as their slope."""
+        """Return the `margins` of `ratios`, after applying a linear function, such as a slope, to regret and bound."""
         numbers, _ = self.evidence(facts, "regret", at)
         regret = self.margins(facts, "regret", at, numbers).apply(linear)
         bounds = self.bounds(facts, numbers)
@@ -380,7 +382,7 @@ class Records:
         return np.concatenate(plays)
 
     def _outline(self, facts: CellInfo, column: str) -> Outline:
-        """Return the outline of a column from the reader; an empty one if only other cells have the column."""
+        """Return the outline of a column from the reader; an empty outline if only other cells have the column."""
         try:
             return self._reader.outline(facts, column)[1]
         except NotLogged as error:
@@ -388,7 +390,7 @@ class Records:
             return Outline.joined((), facts.checkpoints.size)
 
     def _refuse_unless_others_log(self, facts: CellInfo, column: str, error: NotLogged) -> None:
-        """Raise the error of a missing column, with the metrics that can be derived."""
+        """Raise the error for a missing column, listing the derived metrics, unless only other cells log the column."""
         if not self._only_others_log(facts, column):
             derived = ", ".join(name for name in DERIVED if self.logs(facts, name))
             raise NotLogged(f"{error}; derived metrics: {derived}") from None

@@ -26,7 +26,7 @@ def relabel_cells(cells: Sequence[CellInfo], labels: Mapping[str, str]) -> list[
 
 
 def round_cell_labels(cells: Sequence[CellInfo]) -> list[CellInfo]:
-    """Return the cells with `round_labels`."""
+    """Return the cells with the numbers in their labels shortened by `round_labels`."""
     for kind in ("agent", "environment"):
         cells = _apply_labels(cells, kind, round_labels({getattr(facts, kind) for facts in cells}))
     return list(cells)

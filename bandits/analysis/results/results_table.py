@@ -42,11 +42,11 @@ class Result:
 
 @dataclass(frozen=True)
 class ResultsTable:
-    """A table of agents by instances or by a swept parameter, from `Log.table`. It prints as text or HTML.
+    """A table of agents by instances or by a swept parameter, from `Log.table`, which prints as text or HTML.
 
     Attributes:
         columns: Heads of the columns.
-        rows: The results of each row, by its group and its agent. The group is empty if there is only one.
+        rows: The results of each row, by (group, agent). If there is only one group, its name is empty.
         heading: What the columns are: "environment", or the name of the swept parameter.
         caption: What the numbers and the bold type mean, for the caption in a paper.
         kinds: What groups and rows are; of a neural run, "metric" and "trial".
@@ -76,7 +76,7 @@ class ResultsTable:
     def to_latex(self, *, math: bool = False) -> str:
         r"""Return a ``tabular`` for ``\usepackage{booktabs}`` that fits the text width of the class ``article``.
 
-        A wide table gets a smaller font and wrapped labels. If that is not enough, agents become its columns, or it
+        A wide table gets a smaller font and wrapped labels. If that is not enough, the table is transposed, or
         continues in a second block. The caption stands in a comment.
 
         Args:
@@ -127,7 +127,7 @@ class ResultsTable:
 
     @property
     def _heads(self) -> list[str]:
-        """The heads as they are printed: a value stands with the name of its parameter."""
+        """The printed column headings. In a sweep, each has the form "parameter = value"."""
         if self.heading == self.kinds[0]:
             return self.columns
         return [f"{self.heading} = {value}" for value in self.columns]
@@ -167,8 +167,8 @@ def table(
         log: The log of the run.
         against: A swept parameter whose values are the columns, such as ``environment.gap`` or ``agent.c``; by default
             the columns are the environments. An agent without the parameter has the same entry in every column.
-        at: Round; by default the horizon. It must be a checkpoint.
-        column: Log column; by default that of `Log.column`.
+        at: Round, which must be a checkpoint; by default the horizon.
+        column: Log column; the default comes from `Log.column`.
         level: Confidence level of the intervals (Student's t).
         label: Another name for the swept parameter in the heads, such as "$N$". `relabel` renames all else.
 

@@ -1,8 +1,8 @@
 """Several runs read as one log: they may differ in agents, environments, replications and seed.
 
-Cells with the same key are one cell, and so are cells that differ in nothing but the seed: their replications are
-independent draws of the same thing. Other cells with equal labels get a distinguishing suffix.
-`bandits merge` writes the same cells into one folder.
+Cells with the same key become one cell. Cells that differ only in the seed are also pooled, since their replications
+are independent draws from one distribution. Other cells with equal labels get a distinguishing suffix. `bandits merge`
+writes the same cells into one folder.
 """
 
 from __future__ import annotations
@@ -106,7 +106,7 @@ def find_equivalent_release(run: Mapping[str, Any]) -> str | None:
 
 
 def plugin_hashes(run: Mapping[str, Any]) -> set[str]:
-    """Return the hashes of the plug-ins that a run began with, and of what they import."""
+    """Return the hashes of the plug-ins that a run began with, and of the files that the plug-ins import."""
     return {str(file.get("sha256")) for plugin in run["plugins"] for file in (plugin, *plugin.get("imports", ()))}
 
 
@@ -141,7 +141,7 @@ def _pool_seeds(cells: Sequence[CellInfo], setup: Callable[[CellInfo], str]) -> 
 
 
 def _pool_cells(by_seed: Mapping[str, CellInfo], offsets: Mapping[str, int], shared_seed: str) -> CellInfo:
-    """Pool cells that differ only in their seed. The result has a bound if all seeds have the same."""
+    """Pool cells that differ only in their seed. The result has a bound if all seeds have the same bound."""
     first, *others = cells = list(by_seed.values())
     sources = tuple(Source(by_seed[seed].cell, seed, offset) for seed, offset in offsets.items() if seed in by_seed)
     bounds = {None if facts.bound is None else facts.bound.constants.tobytes() for facts in cells}
@@ -161,7 +161,7 @@ def _pool_cells(by_seed: Mapping[str, CellInfo], offsets: Mapping[str, int], sha
 
 
 def _label_environments(cells: Sequence[CellInfo]) -> list[CellInfo]:
-    """Give equal environments the first run's label, and append the run's name where different ones share a label."""
+    """Give equal environments the first run's label. If different environments share a label, append the run's name."""
     firsts = {key: group[0] for key, group in group_by(cells, lambda facts: facts.environment_identity).items()}
     uses = Counter(facts.environment for facts in firsts.values())
     labels = {}

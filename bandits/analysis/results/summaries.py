@@ -59,7 +59,7 @@ def summary(
 
     Args:
         log: The log of the run.
-        at: Round to summarise; by default the horizon. It must be a checkpoint.
+        at: Round to summarise, which must be a checkpoint; by default the horizon.
         level: Confidence level of the interval for the mean.
         method: "t", "normal" or "bootstrap"; see `bandits.analysis.statistics.intervals.mean_interval`.
         column: Log column or metric to summarise, such as "reward", "optimal", "reward_per_round" or "simple_regret";
@@ -67,18 +67,18 @@ def summary(
 
     Returns:
         Columns cell, environment, agent, t, replications, regret, low, high, sd, median, bound, bound_name, ratio,
-        ratio_low, ratio_high and run_steps_per_s. ``bound`` is the asymptotic lower bound at t. It is NaN if the bound
+        ratio_low, ratio_high and run_steps_per_s. ``bound`` is the asymptotic lower bound at t, or NaN if the bound
         is unknown, or if the agent stops early. ``ratio_low`` and ``ratio_high`` are the interval for regret, divided
-        by the bound. Over several instances, ``bound`` is their mean, and the ratio of the two means has the interval
-        of the delta method. After `Log.over`, the column ``unit`` says where ``replications`` counts instances.
-        If cells failed, the column ``failure`` gives the reason. For another log column, its name replaces ``regret``,
-        and there is no bound. If an agent shares rewards outside the network, its number of messages is NaN, and so is
-        a column that other agents log alone. Without ``column``, an environment's own metric, such as ``error``, is
-        added with ``error_low`` and ``error_high``. Where the expected regret of uniform play is known, as in
-        `classification`, `scored` and `wheel`, ``share_of_uniform``, ``share_of_uniform_low`` and
-        ``share_of_uniform_high`` are regret and its interval divided by that: the normalised regret, 1 for uniform
-        play. In `collaborative`, ``worst_regret``, ``worst_regret_low`` and ``worst_regret_high`` are the mean regret
-        of the worst learner, and its interval.
+        by the bound. Over several instances, ``bound`` is the mean bound, and the ratio of the two means has the
+        interval of the delta method. After `Log.over`, the column ``unit`` says where ``replications`` counts
+        instances. If cells failed, the column ``failure`` gives the reason. Another log column takes the place of
+        ``regret``, and has no bound. The number of messages is NaN for an agent that shares rewards outside the
+        network. A column that only other agents log is NaN, too. Without ``column``, an environment's own metric, such
+        as ``error``, is added with ``error_low`` and ``error_high``. Where the expected regret of uniform play is
+        known, as in `classification`, `scored` and `wheel`, ``share_of_uniform``, ``share_of_uniform_low`` and
+        ``share_of_uniform_high`` are regret and its interval divided by the regret of uniform play: the normalised
+        regret, 1 for uniform play. In `collaborative`, ``worst_regret``, ``worst_regret_low`` and ``worst_regret_high``
+        are the mean regret of the worst learner, and its interval.
 
     Raises:
         NotLogged: No agent logged the column.
@@ -150,7 +150,7 @@ def _summarise_worst_learner(
     """Return the mean and interval of the worst learner's regret; NaN unless all ``rows`` replications logged it."""
     if rows and log.logs(facts, "worst_regret"):
         values, interval = estimate_column(log, facts, "worst_regret", t, level, method)
-        if len(values) == rows:  # replications of an earlier release lack it
+        if len(values) == rows:  # replications from an earlier release lack this column
             return _normalise_interval(interval, 1.0, "worst_regret")
     return dict.fromkeys(("worst_regret", "worst_regret_low", "worst_regret_high"), NAN)
 
@@ -195,12 +195,12 @@ def allocation(log: Records, at: int | None = None) -> pd.DataFrame:
 
     Args:
         log: The log of the run.
-        at: Round to count up to; by default the horizon. It must be a checkpoint.
+        at: Round to count up to, which must be a checkpoint; by default the horizon.
 
     Returns:
         Columns cell, environment, agent, arm, t, replications, plays, low, high and bound. ``low`` and ``high`` are
-        the 95 % interval. ``bound`` is the number of plays ``c log(t)`` from the lower bound. It is NaN if it is
-        unknown, and for optimal arms, whose plays cost nothing. A graph with named nodes adds ``arm_name``.
+        the 95 % interval. ``bound`` is the number of plays ``c log(t)`` from the lower bound: NaN if unknown, and for
+        optimal arms, whose plays cost nothing. A graph with named nodes adds ``arm_name``.
 
     Raises:
         NotLogged: The run did not record pulls.
@@ -238,9 +238,9 @@ def allocation(log: Records, at: int | None = None) -> pd.DataFrame:
 def slope(log: Records, decades: float = 1.0, level: float = 0.95) -> pd.DataFrame:
     """Return the growth of regret per unit of ln t in the last decade of rounds, next to that of the lower bound.
 
-    Regret divided by the bound approaches its limit slowly, like 1 / ln T, because it includes early losses. The slope
-    does not include them. It is fitted to each replication, so its interval is valid although the points of a curve
-    are not independent.
+    Regret divided by the bound approaches its limit slowly, like 1 / ln T, because cumulative regret includes early
+    losses. The slope excludes these losses. A slope is fitted to each replication, so the interval is valid although
+    the points of a curve are not independent.
 
     Args:
         log: The log of the run.
@@ -298,14 +298,14 @@ def pareto(
     Args:
         log: The log of the run.
         x: First cost: a log column, or "seconds" (of one core, per replication). More is better for "reward".
-        y: Second cost; by default that of `Log.column`.
-        at: Round; by default the horizon. It must be a checkpoint. Seconds are always for the whole run.
+        y: Second cost; the default comes from `Log.column`.
+        at: Round, which must be a checkpoint; by default the horizon. Seconds are always for the whole run.
         level: Confidence level of the intervals.
 
     Returns:
         Columns cell, environment, agent, t, replications, efficient, and for each cost its mean, ``<cost>_low`` and
-        ``<cost>_high``. ``efficient`` compares means within each environment. If an agent shares rewards outside the
-        network, its number of messages is NaN, and it is not compared with others.
+        ``<cost>_high``. ``efficient`` compares means within each environment. An agent that shares rewards outside the
+        network has NaN messages, and is not compared with others.
     """
     check_level(level)
     y = log.column(y)
@@ -337,7 +337,7 @@ def pareto(
 
 
 def explain_uncounted_messages(facts: CellInfo, messages: FloatArray) -> str | None:
-    """Return the reason why an agent's messages do not measure its sharing, for a label; None if they do.
+    """Return, for a label, the reason why an agent's message count misses some sharing; None if the count is valid.
 
     A run records whether its agents share data outside the network. For an older run, the registered agent is
     consulted. If the agent's plug-in is not loaded and no message was logged, the answer is unknown.

@@ -96,7 +96,7 @@ def _build_environment_table(rows: Sequence[Mapping[str, Any]], column: str) -> 
 
 
 def format_worst_learner(summary: Summary) -> dict[str, list[str]]:
-    """Return the column with the regret of the worst learner, and its interval; none where that is not logged."""
+    """Return a column of the worst learner's regret, with its interval; empty if that regret is not logged."""
     return _format_extra_column(summary, "worst_regret", "worst learner")
 
 
@@ -115,7 +115,7 @@ def _format_extra_column(summary: Summary, name: str, heading: str, factor: floa
 
 
 def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:
-    """Format `Log.pivot` as one table for each environment; ``what`` describes its means in the title."""
+    """Format `Log.pivot` as one table for each environment; ``what`` describes the means in the title."""
     return [
         TextTable(
             f"{environment}   {what}, by {pivot.columns.name}",
@@ -127,7 +127,7 @@ def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:
 
 
 def summary_notes(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
-    """Return the notes below a summary: on its intervals, its environments, and agents without any regret."""
+    """Return the notes below a summary: on intervals, environments, and agents without any regret."""
     line = f"Intervals are for the mean over {name_units(cells)} (Student's t)."
     if any(facts.instances for facts in cells):
         line += " An instance counts once, with the mean of its replications. Shared noise is included."
@@ -139,7 +139,7 @@ def summary_notes(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
 
 
 def quantity_notes(log: Records) -> list[str]:
-    """Return a line that names the quantities which agents have logged; none if there are none."""
+    """Return a line that names the quantities logged by agents, or an empty list."""
     representatives = {facts.agent_name: facts for facts in log.cells}.values()
     names = dict.fromkeys(name for facts in representatives for name in log.quantities(facts))
     return [f"Agents also logged: {', '.join(names)}. --column NAME shows or plots one."] if names else []
@@ -161,7 +161,7 @@ def environment_notes(cells: Sequence[CellInfo]) -> list[str]:
 
 
 def explain_missing_intervals(cells: Sequence[CellInfo]) -> list[str]:
-    """Return a line if a mean over instances has no interval, because nothing measures the noise that they share."""
+    """Return a line if a mean over instances has no interval, because nothing measures the instances' shared noise."""
     for facts in expand_instances(facts for facts in cells if facts.instances and facts.shares_noise):
         if facts.replications < 2 * facts.block:
             unit = "block" if facts.block > 1 else "replication"

@@ -9,7 +9,7 @@
     log.to_pandas()                        # one row per (trial, replication, step, metric)
     log.tensors("psld", "reconstruction")  # {replication: array} that the run kept
 
-Data is read only when you ask for it.
+Data is read only on demand.
 """
 
 from __future__ import annotations
@@ -100,7 +100,7 @@ class NeuralLog(TrialRecords):
         return pd.concat(frames, ignore_index=True)
 
     def select(self, trials: Sequence[str] | None = None) -> NeuralLog:
-        """Return the part of the log for some trials, given by label or name, or as `table` calls them.
+        """Return the part of the log for some trials, given by label or name, or by row label in `table`.
 
         Raises:
             BadParameter: There is no trial with this name.
@@ -141,7 +141,7 @@ class NeuralLog(TrialRecords):
     ) -> ResultsTable:
         """Return the table for a paper, as `Log.table` does: variants by metrics and tasks, or by a swept parameter.
 
-        ``column`` lists metrics with commas; by default they are the ``headline``, or else those with a direction.
+        ``column`` lists metrics with commas; the default is the ``headline``, or else the metrics with a direction.
         ``at`` is a step; by default each replication's last. Controls are never bold.
         """
         results = table(MetricLog(self, choose_metrics(self, column), at), against, at, level=level, label=label)
@@ -159,7 +159,7 @@ class NeuralLog(TrialRecords):
         """Return a tensor that the run saved, by replication.
 
         Args:
-            trial: Label of the trial, its name, or its key.
+            trial: The trial's label, name or key.
             name: Name of the tensor.
 
         Raises:
@@ -194,7 +194,7 @@ class NeuralLog(TrialRecords):
         """Return the files that a trial wrote into ``batch.folder()``: their contents by relative path.
 
         Args:
-            trial: Label of the trial, its name, or its key.
+            trial: The trial's label, name or key.
             replication: Number of the replication.
         """
         saved = self._saved(self._trial_named(trial))

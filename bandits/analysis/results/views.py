@@ -54,7 +54,7 @@ class LogView(Records):
     ) -> Self:
         """Average over instances, relabel, and select environments, which may be named as a family or one by one.
 
-        Values in labels are rounded, unless they are to stay ``exact`` for other programs.
+        Numbers in labels are rounded, unless ``exact`` is true, as in output for other programs.
         """
         parameters = split_names([over] if isinstance(over, str) else over)
 
@@ -74,8 +74,8 @@ class LogView(Records):
     def relabel(self, labels: Mapping[str, str]) -> Self:
         """Return the log with other labels in its tables and figures, such as ``{"ucb1": "UCB1"}``.
 
-        A key is the label or name of an agent or environment. If it stands for several, as in a sweep, they keep their
-        parameters. The former labels still select. The run folder does not change.
+        A key is the label or name of an agent or environment. If a key matches several labels, as in a sweep, each
+        label keeps its parameters. The former labels still work in `select`. The run folder does not change.
 
         Raises:
             BadParameter: Nothing has such a name, or two labels would be the same.

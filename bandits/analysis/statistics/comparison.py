@@ -103,7 +103,7 @@ class Sample:
 
 @dataclass(frozen=True)
 class _Test:
-    """A test of two agents, seen from the one with the better mean; the fields are those of `Comparison`."""
+    """A test of two agents, where ``agent`` has the better mean. `Comparison` describes the fields."""
 
     agent: str
     other: str
@@ -127,7 +127,7 @@ class Comparison:
 
     Attributes:
         environment: Label.
-        t: Round; ``at_horizon`` says whether it is the last one.
+        t: Round; ``at_horizon`` says whether this is the last round.
         at_horizon: See ``t``.
         column: The compared log column or metric.
         agent, other: Labels; the first has the better mean.
@@ -144,13 +144,13 @@ class Comparison:
             halves.
         paired: Whether the agents share their noise.
         when: The step in words, such as "step 100", if ``t`` is not a round.
-        judged: Whether it is known if less or more is better. If not, the first agent is the one with the lower mean.
+        judged: Whether the column's direction is known. If not, the first agent has the lower mean.
         pairs: What was paired, in words, if replications are not independent: "600 pairs (200 items, 3 networks)".
         task: The task parameters that the compared trials have in common; empty if there are none.
         enough: Replications from which the skewness of the differences does no harm to a single test at 5 % (Cochran's
             rule). With fewer, p can be too small.
         replications_80, replications_90: Replications that would separate the two with power 80 % and 90 %, at level
-            alpha / family (the strictest that Holm may ask for), if the effect size is the true one.
+            alpha / family (the strictest that Holm may ask for), if the estimated effect size is true.
         unit: What all these numbers of replications count: "replication", or "instance" after `bandits.Log.over`.
     """
 
@@ -272,7 +272,7 @@ def compare_samples(
 
 @dataclass(frozen=True)
 class Gain:
-    """Improvement of an agent over the reference; negative where it is worse.
+    """Improvement of an agent over the reference; negative if the agent is worse.
 
     Attributes:
         mean, low, high: The improvement, with the confidence interval for this pair alone.
@@ -330,7 +330,7 @@ def _compute_p_values(samples: Sequence[Sample], sign: float) -> FloatArray:
 
 
 def _are_directly_paired(a: Sample, b: Sample) -> bool:
-    """Return whether the values of two agents are paired as they stand."""
+    """Return whether the values of two agents are paired element by element, without alignment."""
     pairable = a.crossed is None and b.crossed is None and a.margins is None and a.noise == b.noise
     return pairable and np.array_equal(a.replications, b.replications)
 

@@ -4,25 +4,25 @@ The variance of such a mean has two terms: one from the row means and one from t
 
 **Instances by replications** (`Margins`). Replication r has the same random numbers on every instance, so a lucky
 replication moves the means of all instances together. The intervals of the two margins are added in squares, each with
-its own degrees of freedom (Banerjee 1961, from memory). That keeps the level even with two rows or columns:
-benchmarks/calibration/instances.py measures it.
+its own degrees of freedom (Banerjee 1961, from memory). Coverage holds even with two rows or columns, as measured by
+benchmarks/calibration/instances.py.
 
 **Items by networks** (`crossed_mean`), such as images by seeds of a training.
 Two results for one image are alike, and so are two results of one network: the replications of such a study are not
 independent, and an interval that assumes independence is too short. Items and networks are crossed here, every network
 on every item, and both are samples from larger populations. The *pigeonhole bootstrap* (Owen 2007) draws items and
-networks, each with replacement and independently of each other; a cell counts as often as its item was drawn times its
-network was.
+networks, each with replacement and independently of each other; a cell's weight is the product of the draw counts of
+its item and network.
 
 With few networks, three as a rule, quantiles of that bootstrap are too close: three draws out of three hardly show how
-networks spread. So the bootstrap gives the interval its shape, how much longer it is on one side, and Student's t its
-length: the variance is the sum of that between items and that between networks, each with n - 1, and the degrees of
-freedom are Satterthwaite's (1946). What the two share is counted twice, which errs on the long side.
+networks spread. So the bootstrap determines only the interval's asymmetry, and Student's t determines the length: the
+variance is the sum of the between-item and between-network variances, each with n - 1, and the degrees of freedom are
+Satterthwaite's (1946). Noise that enters both terms is counted twice, which is conservative.
 
 Coverage of 95 % intervals with 200 items, 3 networks and 3 draws of each (2000 simulated studies, item effects
-exponential with sd 1, draws with sd 0.5): 95.4 % where networks do not differ, 95.6 % where they do with sd 0.1,
-93 % with sd 0.3 or 0.5, 94.0 % with sd 1; 98.3 % where there is noise alone. Quantiles of the bootstrap cover 79 % with
-sd 1. Two networks cover 89 % there.
+exponential with sd 1, draws with sd 0.5): 95.4 % where networks do not differ, 95.6 % where networks differ with sd
+0.1, 93 % with sd 0.3 or 0.5, 94.0 % with sd 1; 98.3 % where there is noise alone. Quantiles of the bootstrap cover 79 %
+with sd 1. Two networks cover 89 % there.
 
 Small p-values err more, for a spread that happens to look small makes both the error too small and the degrees of
 freedom too large: with sd 0.5, p <= 0.05 comes in 7 % of studies without any effect, and p <= 0.005 in 2 %. So Holm's
@@ -44,7 +44,7 @@ import numpy as np
 from ...numerics.arrays import FloatArray, IntArray
 from .intervals import RESAMPLES, Interval, Method, bootstrap_counts, check_level, mean_interval
 
-_LOG_LEAST_P = -200.0  # below, quantiles of Student's t overflow when they are squared
+_LOG_LEAST_P = -200.0  # for smaller p, the squared quantiles of Student's t overflow
 
 
 @dataclass(frozen=True)
@@ -128,9 +128,9 @@ class CrossedMean:
     Attributes:
         mean: Mean of all values.
         low, high: Interval; NaN where there are fewer than two items.
-        p: Two-sided p-value of mean 0, by Student's t; with three networks, small ones are up to four times too small.
+        p: Two-sided p-value of mean 0, by Student's t; with three networks, a small p is up to four times too small.
         sd: Standard deviation of the items' means.
-        items, networks, values: How many there are of each. With one network the interval says nothing of others.
+        items, networks, values: The number of each. With one network, the interval applies only to that network.
     """
 
     mean: float
@@ -233,7 +233,7 @@ def _bootstrap_quantiles(
     network_draws = _draw_counts(n_networks, resamples, seed + 1)
     total = ((item_draws @ counts) * network_draws).sum(axis=1)
     shift = ((item_draws @ residuals) * network_draws).sum(axis=1)
-    drawn = total > 0  # with cells that are missing a draw may hit none
+    drawn = total > 0  # if cells are missing, a bootstrap sample may contain no values
     below, above = np.quantile(shift[drawn] / total[drawn], [(1 - level) / 2, (1 + level) / 2], method="weibull")
     return float(below), float(above)
 

@@ -1,4 +1,4 @@
-"""The direction of a metric: whether it is minimised or maximised."""
+"""The direction of a metric: minimised or maximised."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _MINIMISED = SMALLER_IS_BETTER | {"loss", "rmse", "mse", "mae"}
 
 
 def metric_goal(metric: str | None, larger: Container[str] = (), smaller: Container[str] = ()) -> Goal | None:
-    """Return the direction of a metric: as it is declared, or else by its name, if that is a well-known one.
+    """Return the declared direction of a metric, or else the direction implied by a well-known name.
 
     Args:
         metric: Name of the metric.

@@ -3,14 +3,15 @@
     a, b = Group(1000, 0.050), Group(1000, 0.095)      # visitors and the share who bought
     interval(b)                                        # where the rate of b may lie
     difference(a, b)                                   # b minus a, with its interval and p-value
-    best_of([a, b])                                    # chance that each is the best, and what is lost if it is not
+    best_of([a, b])                                    # probability that each is the best, and expected loss
     split_p([1000, 1000], [0.5, 0.5])                  # test for sample ratio mismatch
 
-A p-value is at most 1 - level exactly if its interval does not hold 0. If more than two groups are compared, say how
+A p-value is at most 1 - level exactly if its interval excludes 0. If more than two groups are compared, say how
 many: p-values and intervals then hold for all pairs together.
 
-Rates have Wilson's interval, and their difference that of Miettinen and Nurminen, which does well in a comparison of
-eleven methods [1]. All pairs of groups are corrected with Tukey's studentised range, as in scipy.stats.tukey_hsd.
+Rates have Wilson's interval, and a difference of rates has the interval of Miettinen and Nurminen, which does well in a
+comparison of eleven methods [1]. All pairs of groups are corrected with Tukey's studentised range, as in
+scipy.stats.tukey_hsd.
 
 References:
     [1] Newcombe, "Interval estimation for the difference between independent proportions: comparison of eleven
@@ -134,7 +135,7 @@ def difference(first: Group, second: Group, level: float = 0.95, groups: int = 2
         error = math.sqrt(sum(variances))
         if min(first.n, second.n) < 2 or math.isnan(error):
             return Difference(gap, math.nan, math.nan, math.nan)
-        if error <= 1e-12 * max(abs(first.mean), abs(second.mean)):  # each has one value: a permutation test
+        if error <= 1e-12 * max(abs(first.mean), abs(second.mean)):  # both groups are constant: use a permutation test
             p = 1.0
             if gap:
                 p = min(2 / float(comb(first.n + second.n, first.n)), 1.0)
@@ -151,7 +152,7 @@ def difference(first: Group, second: Group, level: float = 0.95, groups: int = 2
         from scipy.stats import studentized_range  # takes a second to import
 
         p = float(studentized_range.sf(-math.sqrt(2) * ndtri(p / 2), groups, np.inf)) if p > 0 else 0.0
-    if p > 1 - level:  # also where the exact test is less sure than the score
+    if p > 1 - level:  # keep 0 in the interval, even if only the exact test fails to reject
         low, high = min(low, 0.0), max(high, 0.0)
     return Difference(gap, low, high, p)
 
@@ -209,7 +210,7 @@ def _find_score_interval(first: Group, second: Group, z: float) -> tuple[float, 
         def excess(gap: float) -> float:
             return float(np.clip(_compute_score(first, second, gap), -1e9, 1e9)) - target
 
-        if excess(bound) * excess(gap) >= 0:  # no root between them
+        if excess(bound) * excess(gap) >= 0:  # no root between `gap` and `bound`
             return gap
         return float(brentq(excess, bound, gap, xtol=1e-14))
 

@@ -1,7 +1,7 @@
 """The reusable holdout (Thresholdout): a test set that can be queried adaptively (Dwork et al., 2015).
 
-Evaluating on the same test set after each change overfits it. Here a query for a value, such as an accuracy, returns
-that of the training data, as long as the test set agrees:
+Evaluating on the same test set after each change leads to overfitting. Here a query for a value, such as an accuracy,
+returns the value on the training data, as long as the test set agrees:
 
     |training - test| < T + N(0, s):  the value on the training data
     else:                             the value on the test data + N(0, s)
@@ -25,7 +25,7 @@ from ...numerics.arrays import FloatArray
 
 
 class Holdout:
-    """A reusable holdout: it answers queries about a test set, and reveals little of it.
+    """A reusable holdout, which answers queries about a test set while revealing little of the data.
 
     Args:
         rows: Number of rows n of the test set.

@@ -1,6 +1,6 @@
 """Statistics of replications: pure functions of arrays whose first axis is the replication.
 
-Intervals for a mean (`mean_interval`), quantile bands (`quantiles`, `quantile_interval`), who is best (`share_best`,
+Intervals for a mean (`mean_interval`), quantile bands (`quantiles`, `quantile_interval`), the best agent (`share_best`,
 `chance_of_least_mean`, `cap_by_p_values`), growth in ln t (`log_slopes`) and trade-offs (`pareto_mask`);
 `bandits.analysis.statistics.significance` has tests.
 
@@ -109,7 +109,7 @@ def mean_interval(
 
 def half_width(sd: FloatArray, n: int, level: float = 0.95, method: Literal["t", "normal"] = "t") -> FloatArray:
     """Return the half-width of the confidence interval for a mean of n values with this sd; NaN if n < 2."""
-    from scipy.special import ndtri, stdtrit  # a quarter of the time to import scipy.stats
+    from scipy.special import ndtri, stdtrit  # imports in a quarter of the time of scipy.stats
 
     if n < 2:
         return np.full(np.shape(sd), np.nan)
@@ -122,8 +122,8 @@ def half_width(sd: FloatArray, n: int, level: float = 0.95, method: Literal["t",
 def linearised_ratio(above: FloatArray, below: FloatArray) -> FloatArray:
     """Linearise the ratio of the means of paired values, (R,) or (R, C) each, by the delta method.
 
-    The mean of the result is that ratio, and its standard error is the ratio's. NaN where the mean of ``below`` is not
-    positive.
+    The mean of the returned values equals the ratio, and has the ratio's standard error. Values are NaN where the mean
+    of ``below`` is not positive.
     """
     if not len(above):
         return above
@@ -144,7 +144,7 @@ def _bootstrap_t_quantiles(
     """
     n = len(values)
     centred = (values - mean).reshape(n, -1)
-    centred[:, np.ptp(values.reshape(n, -1), axis=0) == 0] = 0.0  # the mean of equal values is rounded
+    centred[:, np.ptp(values.reshape(n, -1), axis=0) == 0] = 0.0  # remove rounding errors in constant columns
     size = np.abs(centred).max(axis=0)
 
     chunks = []
@@ -183,7 +183,7 @@ def quantile_interval(values: FloatArray, at: float = 0.5, level: float = 0.95) 
     """Return the distribution-free confidence interval for a quantile, by default the median.
 
     The ends are order statistics whose ranks are quantiles of the binomial law of how many values fall below; the
-    level is at least the one asked for. An end that no sample of this size can give is infinite.
+    coverage is at least ``level``. An end that no sample of this size can give is infinite.
 
     Args:
         values: (R,) or (R, C).
@@ -225,7 +225,7 @@ def chance_of_least_mean(values: FloatArray, noise: FloatArray | None = None) ->
 
     Means are drawn from the t distribution around the sample means, with the covariance of the agents. So the
     chance that one of two agents is better is 1 - p / 2, with p of the paired t test, for any number of replications.
-    NaN where a value is not finite. For instances, ``noise`` has the means of the replications that they share.
+    NaN where a value is not finite. For instances, ``noise`` has the means of the shared replications.
     """
     margins = [values] if noise is None else [values, noise]
     if min(map(len, margins)) < 2 or not np.isfinite(values).all():
@@ -245,7 +245,7 @@ def chance_of_least_mean(values: FloatArray, noise: FloatArray | None = None) ->
 
 
 def cap_by_p_values(chances: FloatArray, p: FloatArray) -> FloatArray:
-    """Cap the leading agent's probability of having the best mean, so that it agrees with the tests: (A,).
+    """Cap the leading agent's probability of having the best mean, to agree with the tests: (A,).
 
     Let p be the leader's largest p-value against any rival. The cap is 1 - p / 2, and at most 90 % if p is above 5 %.
     The excess probability goes to that rival.
@@ -270,7 +270,8 @@ def cap_by_p_values(chances: FloatArray, p: FloatArray) -> FloatArray:
 def pareto_mask(points: FloatArray) -> BoolArray:
     """Return the mask of Pareto-efficient points (N, D): no other is as low in all costs and lower in one."""
     unbeaten: BoolArray = np.asarray(~np.isnan(points).any(axis=1))
-    for i in np.lexsort(points.T):  # a point comes before all that it beats, so only efficient ones are compared
+    # Each point sorts before all points that it dominates, so only efficient points need to be compared.
+    for i in np.lexsort(points.T):
         if unbeaten[i]:
             unbeaten &= ~(np.all(points[i] <= points, axis=1) & np.any(points[i] < points, axis=1))
     return unbeaten

@@ -23,7 +23,7 @@ def logistic_regression(
     The last column of x must be 1, for the intercept.
     """
     theta = centre.copy()
-    if not centre.any():  # begin where the mean is right: from 0 a step can be far too long
+    if not centre.any():  # start at the intercept of the mean reward: from 0, a step can be far too long
         mean = float(np.clip(np.average(reward, weights=weight), 1e-6, 1 - 1e-6))
         theta[-1] = np.log(mean / (1 - mean))
 

@@ -7,20 +7,19 @@ test does, so the looks share the error (alpha spending):
     look k may spend  alpha_k = alpha / (k (k + 1)),      alpha_1 + alpha_2 + ... <= alpha however many looks,
     and separates a pair if the p-value of its paired t test is at most alpha_k / (m - s),
 
-with m pairs, s of them separated before (at earlier looks, or at this one with a smaller p-value).
+with m pairs, s of them separated before (at earlier looks, or at this look with a smaller p-value).
 
 Why the chance of separating any pair of equal means is at most alpha, however the pairs depend on each other: say m0
-pairs are equal. When the first of them is separated, all s pairs before it were unequal, so m - s >= m0, and its
-p-value was at most alpha_k / m0 at some look k. For one pair and look that has probability alpha_k / m0; summed over
-m0 pairs and all looks, alpha. This is Holm's (1979) argument carried over the looks, as in Bartroff and Lai (2010),
-and needs one thing: that p-values are valid, which for t tests of skewed differences is true in the limit only. So the
-first look has at least `LEAST_REPLICATIONS` replications. Thompson sampling against epsilon-greedy, whose regret is
-rarely large, is such a case. On 12 random environments of four Bernoulli arms (T = 500), with their differences shifted
-to mean 0 and alpha = 5 %, a first look at 50 replications errs in 16 % of runs, at 100 in 10 %, at 200 in 6.5 % and at
-500 in 4 %. Which of two separated agents is better is read
-from the sign, as usual with Holm's method.
+pairs are equal. When the first equal pair is separated, all s earlier pairs were unequal, so m - s >= m0, and this
+pair's p-value was at most alpha_k / m0 at some look k. For one pair and look that has probability alpha_k / m0; summed
+over m0 pairs and all looks, alpha. This is Holm's (1979) argument carried over the looks, as in Bartroff and Lai
+(2010), and needs one thing: that p-values are valid, which for t tests of skewed differences is true in the limit only.
+So the first look has at least `LEAST_REPLICATIONS` replications. Thompson sampling against epsilon-greedy, whose regret
+is rarely large, is such a case. On 12 random environments of four Bernoulli arms (T = 500), with their differences
+shifted to mean 0 and alpha = 5 %, a first look at 50 replications errs in 16 % of runs, at 100 in 10 %, at 200 in 6.5 %
+and at 500 in 4 %. Which of two separated agents is better is read from the sign, as usual with Holm's method.
 
-AdaStop (Mathieu et al. 2024) has the same aim. It is another test: of equal distributions, by permutations of
+AdaStop (Mathieu et al. 2024) has the same aim, but tests for equal distributions, by permutations of
 independent samples, with a number of looks fixed in advance. Here agents share their noise, the claim is about means,
 and a run may be continued as often as one likes.
 
@@ -57,12 +56,12 @@ class Verdict:
 
     Attributes:
         state: "separated", "equivalent" (within the margin), "same" (equal in every replication so far), or "open".
-        look: Number of the look that settled the pair, from 1; the last one for an open pair.
+        look: Number of the look that settled the pair, from 1; the last look for an open pair.
         replications: Replications at that look.
         difference: Mean difference at that look.
         low, high: Confidence interval at that look. All intervals of all pairs and looks hold together with probability
             1 - alpha.
-        p: P-value at that look. Compare it with ``threshold``, not with alpha.
+        p: P-value at that look, to be compared with ``threshold``, not with alpha.
         threshold: The largest p-value that was significant at that look.
     """
 

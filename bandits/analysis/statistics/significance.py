@@ -26,7 +26,7 @@ class TestResult:
         enough: Number of pairs needed for the skewness of the differences, by `cochran`; 0 if unpaired.
     """
 
-    __test__ = False  # not a class of tests
+    __test__ = False  # keeps pytest from collecting this class
 
     difference: float
     low: float
@@ -39,14 +39,14 @@ class TestResult:
 
 
 def gaps(first: FloatArray, second: FloatArray) -> FloatArray:
-    """Return second minus first; 0 where they differ by no more than the rounding of their sums."""
+    """Return second minus first, with differences at the level of rounding errors set to 0."""
     gap = second - first
     gap[np.abs(gap) <= ROUNDING * np.maximum(np.abs(first), np.abs(second))] = 0.0
     return gap
 
 
 def find_common_indices(first: IntArray, second: IntArray) -> tuple[IntArray | slice, IntArray | slice]:
-    """Return the indices of the common elements of two increasing arrays, in each of them."""
+    """Return, for each of two increasing arrays, the indices of the common elements."""
     if np.array_equal(first, second):  # the usual case, without sorting or copying
         return slice(None), slice(None)
     _, in_first, in_second = np.intersect1d(first, second, assume_unique=True, return_indices=True)
@@ -70,7 +70,7 @@ def paired_test(first: FloatArray, second: FloatArray, level: float = 0.95) -> T
 
 
 def effect_size(difference: float, sd: float) -> float:
-    """Return Cohen's d: a mean difference in standard deviations. Without any spread it is 0 or infinite."""
+    """Return Cohen's d: a mean difference in standard deviations. Without any spread d is 0 or infinite."""
     if sd:
         return difference / sd
     return math.copysign(math.inf, difference) if difference else 0.0
@@ -100,10 +100,10 @@ def t_tests(differences: FloatArray, alpha: float) -> tuple[FloatArray, FloatArr
 
     Return the means, the lower and upper ends of the 1 - alpha intervals, and the p-values, each (m,).
 
-    Differences that are all equal leave nothing to estimate a spread from: where they are 0 the p-value is 1, else it
-    is that of the sign test, 2^(1 - R). Differences with a NaN among them give NaN throughout.
+    A constant column has no spread to estimate: the p-value is 1 if the constant is 0, and otherwise 2^(1 - R), by the
+    sign test. A column with any NaN gives NaN throughout.
     """
-    from scipy.special import stdtr, stdtrit  # what scipy.stats.ttest_1samp calls, without its 5 ms a test
+    from scipy.special import stdtr, stdtrit  # avoids the 5 ms that scipy.stats.ttest_1samp takes per test
 
     n = len(differences)
     mean = differences.mean(axis=0)
@@ -122,7 +122,7 @@ def t_tests(differences: FloatArray, alpha: float) -> tuple[FloatArray, FloatArr
 def independent_test(first: FloatArray, second: FloatArray, level: float = 0.95) -> TestResult:
     """Run Welch's t test of two agents whose replications share nothing, such as runs with different seeds.
 
-    Where neither varies, the p-value is that of the permutation test. Values that are not finite give NaN.
+    If both samples are constant, the p-value comes from the permutation test. Values that are not finite give NaN.
     """
     from scipy import stats
 

@@ -1,11 +1,12 @@
 """Asynchronous successive halving (ASHA): which trial runs next, and up to which step.
 
-Rungs are steps. Whenever a worker is free, a trial among the best 1 / eta of its rung is promoted to the next one; if
-there is none, a new trial starts. This is the promotion rule of [1], written from memory of its Algorithm 2. Optuna's
-pruner and Ray Tune's scheduler instead decide once, when a trial reaches a rung, and need a channel to each worker.
+Rungs are steps. Whenever a worker is free, a trial among the best 1 / eta of its rung is promoted to the next rung; if
+no trial qualifies, a new trial starts. This is the promotion rule of [1], written from memory of its Algorithm 2.
+Optuna's pruner and Ray Tune's scheduler instead decide once, when a trial reaches a rung, and need a channel to each
+worker.
 
 Here results are taken in the order of a simulated clock, on which every step takes equally long. So the search depends
-on its seed and its width, and not on the number or the speed of the real workers.
+on the seed and the width (the number of simulated workers), and not on the number or the speed of the real workers.
 
 References:
     [1] Li, Jamieson, Rostamizadeh, Gonina, Ben-Tzur, Hardt, Recht and Talwalkar, "A System for Massively Parallel
@@ -36,8 +37,8 @@ class AshaOptions:
         eta: Reduction factor: one trial in eta is promoted, to eta times as many steps.
         grace: Step of the first rung.
         steps: Last step of a trial. By default, the first trial runs to its end alone to determine this step.
-        sampler: The optimiser that proposes settings, such as ``tpe``. It learns the values at the first rung.
-        replications: Replications of each trial; their mean decides.
+        sampler: The optimiser that proposes settings, such as ``tpe``. The optimiser sees the values at the first rung.
+        replications: Replications of each trial. Trials are ranked by the mean.
     """
 
     eta: int = 4
@@ -81,7 +82,7 @@ class AshaOptions:
 
 
 class Leg(NamedTuple):
-    """One run of a trial, given by its number, up to a rung, counted from 0. The last rung is the trial's end."""
+    """One run of a trial up to a rung. Trials and rungs are numbered from 0, and the last rung is the trial's end."""
 
     trial: int
     rung: int
@@ -91,7 +92,7 @@ class Trials(Protocol):
     """The source of new trials, which are numbered from 0."""
 
     def exists(self, trial: int) -> bool:
-        """Return whether the trial with this number exists. The number is at most that of the next new trial."""
+        """Return whether the trial with this number exists. The number is at most the next unused number."""
 
     def learn(self, trial: int, cost: Costs) -> None:
         """Take the costs of a trial at the first rung."""
@@ -142,11 +143,11 @@ class Asha:
         self._n_started = 0
         self._costs: list[dict[int, float]] = [{} for _ in rungs]  # by rung and trial
         self._begun = set[Leg]()
-        self._running: list[tuple[int, Leg]] = []  # sorted by the simulated time of their ends
+        self._running: list[tuple[int, Leg]] = []  # sorted by simulated end time
         self._now = 0
 
     def ask(self) -> list[Leg]:
-        """Start legs while there is room. Return all running legs, in the order in which they end."""
+        """Start legs while there is room. Return all running legs, sorted by simulated end time."""
         while len(self._running) < self._width and (leg := self._choose_leg()) is not None:
             self._begun.add(leg)
             insort(self._running, (self._now + self._rungs[leg.rung], leg))

@@ -29,7 +29,8 @@ class _Play(NamedTuple):
 class BanditPlanner:
     """A `Planner` around a bandit agent.
 
-    Every arm is tried twice first, or for the agent's first phase. These values set the origin and unit of its rewards.
+    Every arm is tried twice first, or for the agent's first phase. These values set the origin and unit of the agent's
+    rewards.
 
     Args:
         spec: The agent.

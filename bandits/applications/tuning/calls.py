@@ -52,7 +52,7 @@ Caller = Callable[[Calls], Iterator[tuple[int, Outcome]]]  # yields the outcomes
 
 
 def call_objective(function: Callable[..., Any], metrics: Sequence[str], arguments: Mapping[str, Any]) -> Outcome:
-    """Call the objective in this thread; an error that it raises becomes text."""
+    """Call the objective in this thread, and record any exception as text in the `Outcome`."""
     started = time.monotonic()
     values = []
     error = ""
@@ -116,7 +116,7 @@ def call_on_scheduler(function: Callable[..., Any], metrics: Sequence[str], sett
 
 @dataclass(frozen=True)
 class _TryCell:
-    """A try, as the scheduler names it."""
+    """The cell that identifies a try to the scheduler."""
 
     key: str
     label: str
@@ -151,7 +151,7 @@ class _TryJob(Job):
         return Output(SCHEMA.empty_table(), facts=asdict(outcome))
 
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
-        """Call the objective again, and compare its values."""
+        """Call the objective again, and compare the values with the log."""
         return Replayed(sorted(self.run(0, 1).facts["values"]) == sorted(logged["value"].to_pylist()))
 
 
@@ -168,7 +168,7 @@ def _find_gpu_share(settings: Settings) -> float:
 
 @contextmanager
 def _share_cores(workers: int) -> Iterator[None]:
-    """Divide the cores among new workers, unless the user has set a number of threads. By default each gets one."""
+    """Divide the cores among new workers, instead of one thread each, unless the user has set OMP_NUM_THREADS."""
     if "OMP_NUM_THREADS" in os.environ:
         yield
         return

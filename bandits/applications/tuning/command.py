@@ -1,4 +1,4 @@
-"""A command as an objective function: hyperparameters fill its placeholders, and its output gives the value."""
+"""A command as an objective function: hyperparameters fill placeholders, and the value is read from the output."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ PLACEHOLDER = re.compile(r"\{(\w+)\}")
 
 @dataclass(frozen=True)
 class Command:
-    """A command with placeholders such as ``{lr}`` for hyperparameters. It runs without a shell.
+    """A command with placeholders such as ``{lr}`` for hyperparameters, run without a shell.
 
     Attributes:
         text: The command.
@@ -58,7 +58,7 @@ class Command:
             )
 
     def words(self, **settings: Any) -> list[str]:
-        """Return the program and its arguments, with these settings filled in. Other placeholders stay as they are."""
+        """Return the program and its arguments, with these settings filled in. Other placeholders are unchanged."""
         try:
             words = split_command(self.text)
         except ValueError as error:
@@ -68,7 +68,7 @@ class Command:
     def __call__(self, **settings: Any) -> float | dict[str, float]:
         """Run the command and return the value. Raise `RuntimeError` on failure, timeout, or output without a value."""
         words = self.words(**{name: settings[name] for name in self.settings})
-        if words[0] == "python" and shutil.which("python") is None:  # some systems call it python3
+        if words[0] == "python" and shutil.which("python") is None:  # some systems have only python3
             words[0] = sys.executable
         printed = run_program(words, self.timeout, self.stop)
         if isinstance(self.metric, list):

@@ -1,4 +1,4 @@
-"""Evaluation of a search's settings by its objective, unless the folder has their values."""
+"""Evaluation of a search's settings: values come from the run folder if stored, and otherwise from the objective."""
 
 from __future__ import annotations
 

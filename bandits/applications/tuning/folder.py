@@ -36,8 +36,8 @@ from .mentions import Mentions
 from .objectives import Goals
 
 TRIES = "tries.csv"
-VALUE = "value"  # the column of a single objective; several have their names
-COLUMNS = ("seconds", "error")  # of a try, after its settings and values
+VALUE = "value"  # the column of a single objective; with several objectives, columns are named after the metrics
+COLUMNS = ("seconds", "error")  # the last columns of tries.csv, after settings and values
 REFRESH_S = 2.0  # the least time between two writes of the derived files
 
 
@@ -51,15 +51,15 @@ class Slot(NamedTuple):
 
 
 class SearchFolder:
-    """The stored tries of a search. Nothing is written before it is `opened`.
+    """The stored tries of a search. Nothing is written before `opened` is called.
 
     Args:
-        out: A new folder, or one with a search.
+        out: A new folder, or the folder of a stored search.
         names: The hyperparameters.
-        goals: The metrics, as the log names them, with their directions.
+        goals: The direction of each metric, by the metric's name in the log.
 
     Attributes:
-        begun_with: Versions of the packages with which the search began, as far as they are known.
+        begun_with: Versions of the packages with which the search began, if known.
     """
 
     def __init__(self, out: str | Path, names: Sequence[str], goals: Goals) -> None:
@@ -80,7 +80,7 @@ class SearchFolder:
     def opened(
         self, declared: Mapping[str, Any], player: Mapping[str, Any], budget: int, find_mentions: Callable[[], Mentions]
     ) -> Iterator[None]:
-        """Create the folder, or read its tries, and lock it. The folder of an earlier release becomes a run folder.
+        """Create or reopen the folder, lock it, and read any tries. An earlier release's folder becomes a run folder.
 
         Args:
             declared: Arguments of the search, which must be the same on resuming.
@@ -161,7 +161,7 @@ class SearchFolder:
             self._refresh()
 
     def name_winners(self, winners: Sequence[Mapping[str, Any]], note: str) -> None:
-        """Record the best settings, or the front, and a note on their bias, unless the folder had a larger budget."""
+        """Record the best settings, or the front, and a note on selection bias, unless a larger budget is stored."""
         tuned = self._facts["tuned"]
         keys = [self._make_key(_format_values(settings.values())) for settings in winners]
         if keys and self._budget >= max(tuned["budget"], len(self._texts)):
@@ -221,7 +221,7 @@ class SearchFolder:
         return compute_key({"objective": experiment["objective"], "settings": settings, "seed": experiment["seed"]})
 
     def _write_part(self, slot: Slot, outcome: Outcome) -> None:
-        """Write a log row for each metric of a try; none if it has failed."""
+        """Write a try's log part, with a row for each metric. A failed try has no rows."""
         outcome_fields = asdict(outcome)
         values = zip(self._goals, outcome_fields.pop("values"), strict=False)
         rows = [{"replication": slot.replication, "step": 1, "metric": name, "value": value} for name, value in values]
@@ -231,7 +231,7 @@ class SearchFolder:
         self._tries[slot.cell, slot.replication] = slot, outcome
 
     def _refresh(self) -> None:
-        """Write the derived files. tries.csv comes last: until run.json exists, it may be an older release's store."""
+        """Write the derived files, tries.csv last: until run.json exists, an older release's tries are only there."""
         tries = sorted(self._tries.values())
         spent = [
             (slot.cell, {"seconds": result.seconds, "replications": 1}) for slot, result in tries if not result.error

@@ -15,7 +15,7 @@ from ...io.plugins.inputs import hash_value, read_stamp, read_state
 from ...io.store.run_folder import RunFolder
 from .mentions import Mentions, list_matches, parse_python
 
-INPUTS = "inputs.json"  # not a part of run.json, so that a user can remove it after a harmless change
+INPUTS = "inputs.json"  # separate from run.json, so that a user can remove the file after a harmless change
 _MAX_FOLDERS = 100  # folders compared per directory tree
 
 
@@ -66,7 +66,7 @@ class InputCheck:
             self._write()
 
     def close(self) -> None:
-        """Leave out the objects that the search has changed, and warn of files that were edited while it ran."""
+        """Stop tracking objects that the search has changed, and warn of files that were edited during the search."""
         if self._is_new:
             return
         self._write()

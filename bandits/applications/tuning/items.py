@@ -49,7 +49,7 @@ def read_item_lines(file: str) -> list[str]:
 
 
 def describe_items(items: Sequence[Any]) -> str:
-    """Return the number of items and a hash, by which a folder recognises them in another process."""
+    """Return the number of items and a hash, which identify the test set when a search is resumed."""
     text = json.dumps(items, default=_make_serialisable, skipkeys=True)
     return f"{len(items)} items, hash {hashlib.sha256(text.encode()).hexdigest()[:12]}"
 
@@ -75,7 +75,7 @@ def _make_serialisable(value: Any) -> Any:
 class ItemPlanner:
     """A `Planner` around an agent that shares items: the j-th try of every setting gets the same item.
 
-    The order of the items depends on the seed alone, so a larger budget asks for most evaluations of a smaller one.
+    The order of the items depends on the seed alone, so a larger budget reuses most evaluations of a smaller budget.
 
     Args:
         spec: The agent, which gets the values of a phase when the phase ends.
@@ -116,8 +116,9 @@ class ItemPlanner:
         self._order = streams.context.permutation(0, n_items)[:, 0].tolist()
         self._played: list[int] = []  # the arm of each round
         self._pulls = [0] * len(self._arms)
-        self._costs: list[float] = []  # of each round that has ended
-        self._told: list[list[float]] = [[] for _ in self._arms]  # costs as the agent got them, in the order of items
+        self._costs: list[float] = []  # the cost of each finished round
+        # Costs passed to the agent, by arm, in the order of items.
+        self._told: list[list[float]] = [[] for _ in self._arms]
 
     @property
     def n_settings(self) -> int:
@@ -154,7 +155,7 @@ class ItemPlanner:
             self._agent.update(t + 1, np.array([arm]), Feedback(np.array([-cost]), np.zeros(1)))
 
     def result(self, tries: list[Try], goal: str) -> SearchResult:
-        """Rank the settings by how long they survived, and then by their costs, and compare the first two."""
+        """Rank the settings by survival time and then by cost, and compare the winner with the runner-up."""
         without_items = [
             replace(attempt, settings=self._arms[arm]) for attempt, arm in zip(tries, self._played, strict=True)
         ]

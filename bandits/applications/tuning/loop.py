@@ -9,7 +9,7 @@
     `WholeTrials`         new trials, to their ends     the same
 
 A planner's requests depend only on its seed and on the costs. So a stored search is resumed by running the loop from
-its start, with stored costs in place of evaluations. `OptimiserPlanner` and `WholeTrials` take several objectives.
+the start, with stored costs in place of evaluations. `OptimiserPlanner` and `WholeTrials` take several objectives.
 """
 
 from __future__ import annotations

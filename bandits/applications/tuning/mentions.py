@@ -1,6 +1,7 @@
-"""Static dependencies of a search's objective: the code, data, files and environment variables that it names.
+"""Static dependencies of a search's objective: the code, data, files and environment variables named in its source.
 
-A command is another program, and a function may run in the user's own process, so no worker can trace their reads.
+A command is another program, and a function may run in the user's own process, so no worker can trace what the
+objective reads.
 """
 
 from __future__ import annotations
@@ -42,7 +43,7 @@ class Mentions:
 
     Args:
         objective: A function or a command.
-        values: Values of its hyperparameters, which may name files.
+        values: Values of the hyperparameters, which may name files.
         out: The folder of the search, which is no input.
 
     Attributes:
@@ -156,10 +157,11 @@ def list_matches(pattern: str) -> list[Path]:
 
 def parse_python(source: str | bytes) -> ast.Module | None:
     """Return the syntax tree of Python source, or None if the source is invalid."""
+    # Syntax errors and warnings are reported when the source runs.
     with (
         suppress(SyntaxError, ValueError),
         warnings.catch_warnings(action="ignore"),
-    ):  # running the source reports these
+    ):
         return ast.parse(source)
     return None
 

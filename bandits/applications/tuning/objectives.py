@@ -1,4 +1,4 @@
-"""The objectives of a search: metrics with their directions, their values as costs, and the Pareto front of costs."""
+"""The objectives of a search: metrics and directions, conversion of values to costs, and the Pareto front."""
 
 from __future__ import annotations
 

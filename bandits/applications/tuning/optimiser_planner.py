@@ -40,7 +40,7 @@ class SupportsObjectives(Protocol):
 
 
 class SupportsRanges(Protocol):
-    """An optimiser that tells categories and whole numbers from real ones. Its points stay in the unit cube."""
+    """An optimiser that distinguishes categorical, integer and real ranges. Points still lie in the unit cube."""
 
     @abstractmethod
     def begin_ranges(self, ranges: Sequence[Range]) -> None:
@@ -49,7 +49,7 @@ class SupportsRanges(Protocol):
 
 @dataclass(frozen=True)
 class Proposal:
-    """Settings, their key, and the function that gives their cost to the optimiser that proposed them."""
+    """Proposed settings, with a key and a function that reports the cost back to the optimiser."""
 
     settings: dict[str, Any]
     key: Hashable
@@ -59,7 +59,7 @@ class Proposal:
 class OptimiserPlanner:
     """A `Planner` around an agent that chooses points. The agent sees every range as [0, 1].
 
-    Unless values are noisy, a setting is evaluated once: an optimiser that proposes it again is told the known cost.
+    Unless values are noisy, a setting is evaluated once: an optimiser that repeats a proposal is told the known cost.
     A stuck optimiser is restarted. Equal costs give equal proposals, whatever the budget.
 
     Args:
@@ -69,14 +69,15 @@ class OptimiserPlanner:
         tries: The budget of `ask`.
         at_once: Number of proposals that may wait for their costs.
         n_objectives: Number of costs of an evaluation. If any cost is not finite, the evaluation has failed.
-        noisy: Whether a setting is evaluated whenever it is proposed.
-        begun_with: The versions of packages with which a stored search began. The search keeps their behaviour.
+        noisy: Whether repeated proposals are evaluated again.
+        begun_with: The versions of packages with which a stored search began. The search keeps the behaviour of these
+            versions.
         stored_by_0_2: For a search that version 0.2.0 began, which evaluated repeated settings and never started anew:
             whether the stored try with a given number, from 0, has given settings.
 
     Raises:
-        BadParameter: The optimiser needs each cost before its next proposal, and ``at_once`` is above 1. Or it
-            takes one objective, and there are several.
+        BadParameter: The optimiser needs each cost before its next proposal, and ``at_once`` is above 1. Or the
+            optimiser takes one objective, and there are several.
     """
 
     def __init__(
@@ -129,7 +130,7 @@ class OptimiserPlanner:
         return batch
 
     def tell(self, costs: Sequence[Costs]) -> None:
-        """Take the costs of the batch, and pass them on, also for proposals that repeated settings of the batch."""
+        """Pass the batch's costs to the optimiser, including for proposals that duplicated a setting of the batch."""
         self._note_worst(costs)
         new_costs = iter(costs)
         for proposal, is_evaluated in self._waiting:
@@ -139,7 +140,7 @@ class OptimiserPlanner:
         self._waiting = []
 
     def tell_one(self, proposal: Proposal, cost: Costs) -> None:
-        """Take the cost of one result of `propose`, in any order. Proposals that repeated it stay unanswered."""
+        """Take the cost of one result of `propose`, in any order. Pending duplicates of the proposal get no cost."""
         self._note_worst([cost])
         self._costs[proposal.key] = cost
         self._pass_on(proposal)
@@ -242,7 +243,7 @@ def began_before_0_6(begun_with: Mapping[str, str]) -> bool:
 
 
 def _restore_original_defaults(spec: Spec, begun_with: Mapping[str, str]) -> Spec:
-    """Return the optimiser with which a stored search goes on, given the versions of packages that it began with.
+    """Return the optimiser for resuming a search that began with these package versions.
 
     Up to 0.3.0, ``tpe`` took the defaults of the installed Optuna, and Optuna 4's defaults differ from today's.
     """

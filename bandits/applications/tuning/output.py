@@ -49,7 +49,7 @@ def _read_named_number(text: str, metric: str) -> tuple[float, str]:
     """Read the last value of a metric. If that is not a number, such as None, raise: earlier values do not count."""
     name = rf"(?<![\w-])(?P<path>(?:\w+[/.])*){re.escape(metric)}(?!\w)[\"']?"
     sign = r"[ \t]*(?:[:=]+>?|->|\bis\b)[ \t]*"
-    # A number in the next line counts only if it stands alone. Otherwise it is a cell of a table.
+    # A number in the next line must stand alone, so that a table cell is not mistaken for the value.
     below = rf"(?:{sign})?[ \t]*\n\s*(?=\S+[ \t]*$)"
     number = rf"(?:{below}|{sign}|[ \t]+(?!\d+:\s)){_WRAPPER}{_TOKEN}"
     matches = list(re.finditer(rf"{name}(?:{number}|[ \t]*[:=][ \t]*(?P<other>\S+))", text, re.MULTILINE))
@@ -68,7 +68,8 @@ def _read_named_number(text: str, metric: str) -> tuple[float, str]:
     if last["other"]:
         raise RuntimeError(f"the last value of '{metric}' is no number: {last['other']!r:.40}")
     value, unit = _parse_number(re.sub(r"/\d+$", "", last["digits"]), last["unit"] or "")  # 93/100 counts as 93
-    if value == 0 and _NO_GRADIENT.search(text[line_start:].partition("\n")[0]):  # a Trainer leaves NaN out of its loss
+    # Hugging Face's Trainer leaves NaN out of the logged loss, so a diverged run can print a loss of 0.
+    if value == 0 and _NO_GRADIENT.search(text[line_start:].partition("\n")[0]):
         raise RuntimeError(f"training has diverged: '{metric}' is 0, but grad_norm is not finite")
     return value, unit
 

@@ -24,15 +24,15 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class ParetoResult:
-    """Result of `search` with several objectives. ``print`` it for a summary and the front.
+    """Result of `search` with several objectives. ``print(result)`` shows a summary and the front.
 
     Attributes:
         tries: Every evaluation, in order.
         front: The Pareto front: each setting that no other equals or beats in every metric and beats in one, with its
             mean values, sorted by the first metric. A failed try counts as the worst value of each metric.
         goal: The direction of each metric.
-        again: For each member of the front, its evaluations with new seeds; empty if the function takes no seed. Unlike
-            the values by which it was selected, these are unbiased.
+        again: For each member of the front, the evaluations with new seeds; empty if the function takes no seed. Unlike
+            the values in ``front``, these evaluations have no selection bias.
         exhausted: Whether the search ended because every setting was tried.
     """
 
@@ -73,7 +73,7 @@ class ParetoResult:
         return f"{summary}\n\n{self._front_table().to_string(index=False)}"
 
     def describe_bias(self) -> str:
-        """Return a line on the selection bias of the front, with its values on new seeds if there are some."""
+        """Return a line on the selection bias of the front, with any values measured on new seeds."""
         if not self.again:
             return "If values have an error, the front looks too good: measure your choice once on held-out data."
         values = [

@@ -76,7 +76,7 @@ def run_program(words: Sequence[str], timeout: float | None, stop: Event) -> str
 
 
 def end_children_with_worker() -> None:
-    """Let the processes that this worker starts end with it, however it ends; except on Windows."""
+    """Make this worker's child processes end whenever the worker ends, even by a kill. No effect on Windows."""
     if sys.platform != "win32":
         if os.getpgrp() != os.getpid():
             os.setsid()

@@ -18,7 +18,7 @@ DIGITS = 6  # significant digits of a real value
 
 @dataclass(frozen=True)
 class Range:
-    """The values of one hyperparameter. Optimisers see it scaled to [0, 1].
+    """The values of one hyperparameter, which optimisers see scaled to [0, 1].
 
     Attributes:
         low: Lowest number.
@@ -100,7 +100,7 @@ def parse_ranges(settings: Mapping[str, Any]) -> dict[str, Range]:
 
 
 def restore_former_scales(ranges: Ranges) -> dict[str, Range]:
-    """Return the ranges as versions up to 0.5.0 took them: by a rounding error, 3e-6..3e-4 was linear."""
+    """Return the ranges with the scales of versions up to 0.5.0: by a rounding error, 3e-6..3e-4 was linear."""
     narrow = [
         name for name, values in ranges.items() if values.scale is None and values.high < LOG_SCALE_RATIO * values.low
     ]
@@ -129,7 +129,7 @@ def iterate_grid(ranges: Ranges, limit: int) -> Iterator[dict[str, Any]]:
 
 
 def make_settings_key(ranges: Ranges, settings: Mapping[str, Any]) -> Hashable:
-    """Return a key for settings. Values of a list count by identity: they need be neither hashable nor comparable."""
+    """Return a key for settings. Listed values are keyed by identity, and need not be hashable or comparable."""
     return tuple(id(value) if ranges[name].values else value for name, value in settings.items())
 
 

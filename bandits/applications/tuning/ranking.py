@@ -1,4 +1,4 @@
-"""Rank the settings of a search by their mean value, where some were tried more often than others."""
+"""Rank the settings of a search by mean value, allowing for unequal numbers of tries."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ import numpy as np
 def rank_settings(costs: Sequence[Sequence[float]]) -> list[int]:
     """Return the indices of the settings that have a finite cost, the best first.
 
-    A mean of n tries is shrunk towards that of all settings (empirical Bayes): it keeps the share b / (b + w / n) of
-    its distance, where b is the variance between the means, and w the median variance within a setting. So one lucky
-    try does not beat a hundred good ones. With equal n, or without noise, this is the order of the means.
+    A mean of n tries is shrunk towards the median of all settings' means (empirical Bayes): the distance is multiplied
+    by b / (b + w / n), where b is the variance between the means, and w the median variance within a setting. So one
+    lucky try does not beat a hundred good tries. With equal n, or without noise, this is the order of the means.
 
     Args:
         costs: The costs of each setting; less is better. A cost that is not finite counts as the worst of all.

@@ -25,7 +25,7 @@ class Replication(NamedTuple):
 
 
 class ReplicationPlanner:
-    """A `Planner` that spends a budget of replications. The agent's rewards are in units of their noise.
+    """A `Planner` that spends a budget of replications. The agent's rewards are divided by the estimated noise level.
 
     An agent with phases asks for one phase at a time. Any other agent runs every trial twice, and then has `N_BATCHES`
     batches.
@@ -37,7 +37,7 @@ class ReplicationPlanner:
         budget: Replications in all.
 
     Attributes:
-        best: The trial that the agent recommends, or else the one with the best mean; None until the search is over.
+        best: The trial that the agent recommends, or else the trial with the best mean; None until the search is over.
 
     Raises:
         BadParameter: The budget is too small for the first batch.

@@ -25,7 +25,7 @@ class Try:
 
     Attributes:
         settings: The hyperparameters. In a search on items, ``item`` is the position of the item, from 0.
-        value: Value of the function; NaN if it failed.
+        value: Value of the function; NaN if the evaluation failed.
         seconds: Duration of the evaluation.
         error: The reason for a failure; empty on success.
         n: Number of evaluations that ``value`` and ``seconds`` are the means of; above 1 only in a ranking.
@@ -49,7 +49,7 @@ class Evaluation:
 
     Attributes:
         settings: The hyperparameters.
-        values: Value of each metric; NaN if it failed.
+        values: Value of each metric; NaN if the evaluation failed.
         seconds: Duration of the evaluation.
         error: The reason for a failure; empty on success.
         n: Number of evaluations that ``values`` and ``seconds`` are the means of; above 1 only on a front.
@@ -79,16 +79,17 @@ class Evaluation:
 
 @dataclass(frozen=True)
 class SearchResult:
-    """Result of `search`. ``print`` it for a summary.
+    """Result of `search`. ``print(result)`` shows a summary.
 
     Attributes:
         tries: Every evaluation, in order.
         best: The first of ``ranking``; None if no value is finite.
-        again: Values of the winner with new seeds. Their mean is unbiased, unlike the value with which it won.
+        again: Values of the winner with new seeds. These values have no selection bias, unlike ``best.value``.
         goal: Whether the lowest or the highest value is best.
-        ranking: Each setting with its mean value, the best first. A mean of few tries counts for less than one of many,
-            and a failed try as the worst value of all. On items, the settings that were dropped last come first.
-        failed_again: Number of new seeds with which the winner failed; they are not in ``again``.
+        ranking: Each setting with its mean value, the best first. A mean of few tries counts for less than a mean of
+            many, and a failed try counts as the worst value of all. On items, the settings that were dropped last come
+            first.
+        failed_again: Number of new seeds with which the winner failed; failures are not in ``again``.
         exhausted: Whether the search ended because every setting was tried, on every item if there are some.
         n_items: Number of items; 0 in a search without items.
         runner_up: On items, the paired comparison of the first two of ``ranking``: the second's ``settings``, the

@@ -1,4 +1,4 @@
-"""Paired comparison of a search's winner with the runner-up, on the items that chose them."""
+"""Paired comparison of a search's winner with the runner-up, on the items used in the search."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ class RunnerUp:
         n: Number of these items.
         wins, losses: Numbers of items on which the winner is better, and worse.
         lead: By how much the winner is better in the mean.
-        low, high: 95 % interval of the lead on further items of the same kind. It holds for all pairs of settings at
-            once (Bonferroni), and so for the two that the search has picked. NaN if the two never differ.
+        low, high: 95 % interval of the lead on further items of the same kind. The interval holds for all pairs of
+            settings at once (Bonferroni), and so for the two that the search has picked. NaN if the two never differ.
     """
 
     settings: dict[str, Any]
@@ -55,8 +55,8 @@ class RunnerUp:
 def compare_with_runner_up(settings: dict[str, Any], leads: FloatArray, n_settings: int) -> RunnerUp:
     """Compare the winner with the runner-up, given the winner's lead on each item, of shape (n,).
 
-    The t interval gets two more items, with the largest difference in either direction. Without them it is too narrow
-    where few items differ, as with scores of 0 and 1.
+    The t interval gets two more items, with the largest difference in either direction. Without this padding, the
+    interval is too narrow where few items differ, as with scores of 0 and 1.
     """
     low = high = math.nan
     if largest := np.abs(leads).max():

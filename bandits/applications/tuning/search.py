@@ -1,10 +1,10 @@
 """Hyperparameter search: optimise a black-box function, with sequential or parallel evaluations.
 
-A run folder keeps every evaluation. The same search there resumes where it ended, also with a larger budget: the
-optimiser proposes its points again, and is given the stored values, so nothing runs twice.
+A run folder keeps every evaluation. Repeating a search in the same folder resumes it, even with a larger budget: the
+optimiser proposes the same points again, and is given the stored values, so nothing runs twice.
 
 With ``items``, the search is fixed-budget best-arm identification: which setting has the best mean over a test set.
-With several objectives, its result is a Pareto front.
+With several objectives, the result is a Pareto front.
 """
 
 from __future__ import annotations
@@ -106,31 +106,32 @@ def search(
     """Tune hyperparameters: minimise or maximise a black-box function within a budget of evaluations.
 
     Args:
-        function: The objective. It takes the hyperparameters by name, and returns a number. If it takes ``seed``, each
-            evaluation gets a different one; if not, an optimiser evaluates no settings twice.
-        settings: The search space: for each hyperparameter an interval ``(low, high)``, of integers if both are, or a
-            list of values. An interval that covers a factor of 100 is searched on a logarithmic scale;
+        function: The objective, which takes the hyperparameters by name and returns a number. If the function takes
+            ``seed``, each evaluation gets a different seed; if not, an optimiser evaluates no settings twice.
+        settings: The search space: for each hyperparameter an interval ``(low, high)``, of integers if both ends are
+            integers, or a list of values. An interval that covers a factor of 100 is searched on a logarithmic scale;
             ``(low, high, "log")`` and ``(low, high, "linear")`` choose the scale.
         tries: Largest number of evaluations. An evaluation that raises an error or returns NaN counts as the worst.
         goal: "min" to minimise, "max" to maximise. For a multi-objective search, the direction of each metric, such as
             ``{"accuracy": "max", "size": "min"}``: the function then returns a dict with these keys, or a tuple in
             this order, and ``by`` is "tpe", "nsga2" or "random_search".
         by: The optimiser: an agent that chooses points, such as "tpe", "cma" or "random_search". For a noisy
-            function of a few settings, a bandit such as "ucb1" or "sequential_halving", which repeats the good ones.
+            function of a few settings, a bandit such as "ucb1" or "sequential_halving", which repeats good settings.
             Default: "tpe", and "correlated_halving" with ``items``. Early stopping by "asha" needs a training curve,
             which a function does not give: see `bandits.applications.tuning.trials.tune`.
         items: A test set, as a list or the rows of a data frame, to find the best of a few settings, such as prompts or
-            models. The function also takes ``item``, and returns its score. All settings meet the same items, none
-            twice, and with the same ``seed`` if it takes one. Poor settings are dropped early.
+            models. The function also takes ``item``, and returns the score on that item. All settings meet the same
+            items, none twice, and with the same ``seed`` if the function has that argument. Poor settings are dropped
+            early.
         at_once: Number of parallel evaluations.
-        repeats: How often the winner is evaluated again with new seeds, if the function takes one; not on items.
-            Each setting of a front gets as many, or fewer if they would take more than ``tries`` in all.
+        repeats: How often the winner is evaluated again with new seeds, if the function takes ``seed``; not on items.
+            Each setting of a front gets as many repeats, or fewer if the total would exceed ``tries``.
         seed: Seed of the search.
         out: Run folder for the evaluations; the same search resumes from there.
         tell: Callback, called with the number of each new evaluation, from 1, and its `Try`; with several objectives,
             its `Evaluation`.
         execution: Backend, GPUs and time limit with which the scheduler runs the evaluations, such as
-            ``Settings(gpus_per_job=0.5)``. By default they run in threads of this process.
+            ``Settings(gpus_per_job=0.5)``. By default, evaluations run in threads of this process.
 
     Returns:
         A `SearchResult`, with the settings of the best mean in ``best``, and all evaluations in ``tries``. With several
@@ -243,7 +244,7 @@ def search(
 
 
 def _describe_objective(function: Callable[..., Any]) -> dict[str, Any]:
-    """Return the entries by which a folder knows its objective: a command and its metric, or a function's name."""
+    """Return the entries that identify the objective in a folder: a command and its metric, or a function's name."""
     if isinstance(function, Command):
         return {"objective": join_command(function.words()), "metric": function.metric}
 

@@ -1,4 +1,4 @@
-"""The run folder of a search over neural trials: its growing list of trials, their values, and its winners."""
+"""The run folder of a search over neural trials: the growing list of trials, their values, and the winners."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class _Curve:
         return sorted(set[int]().union(*self.replications))
 
     def mean(self, step: float = math.inf) -> float:
-        """Return the mean of each replication's first value at or after a step, or else of its last one."""
+        """Average each replication's first value at or after a step, using the last value if there is none so late."""
         values = [curve[min((at for at in curve if at >= step), default=max(curve))] for curve in self.replications]
         return sum(values) / len(values)
 
@@ -86,15 +86,15 @@ class SearchRecord:
         asked: The arguments that define the search, apart from its budget.
         goals: The metrics and their directions.
         budget: Replications in all.
-        out: A new folder, or one with the same search.
+        out: A new folder, or a folder with the same search.
         progress: Gets remarks.
 
     Attributes:
         tuned: The entry of that name in run.json.
-        values: The metric's values by cell and rung; lists if there are several metrics. They are kept beside the log,
-            because a trial that runs again may not give the same bits.
+        values: The metric's values by cell and rung; lists if there are several metrics. The values are stored beside
+            the log, because a trial that runs again may not give the same bits.
         cells: Trials and trainings, by key.
-        folder, facts, experiment: The run, while it is `opened`.
+        folder, facts, experiment: The run, available inside `opened`.
 
     Raises:
         RunFolderError: The folder holds another search.
@@ -131,10 +131,10 @@ class SearchRecord:
 
     @contextmanager
     def opened(self, first: NeuralExperiment, settings: Settings) -> Iterator[None]:
-        """Lock the folder, after making it for an experiment with the first trial. Damaged parts are set aside.
+        """Open and lock the folder, creating it from the one-trial experiment if needed. Set damaged parts aside.
 
         Raises:
-            RunFolderError: The data have changed, or edited code gives other values than those of the search.
+            RunFolderError: The data have changed, or edited code does not reproduce the stored values.
         """
         is_resuming = bool(self.facts)
         if self._out is not None and is_resuming:
@@ -170,7 +170,7 @@ class SearchRecord:
         return cover_categories([cast(TrialCell, self.cells[key]) for key in reversed(keys)])
 
     def declare(self, cell: TrialCell) -> None:
-        """Add a trial to the run, with the models that it needs, unless it is there."""
+        """Add a trial and its trainings to the run, unless the trial is already declared."""
         if cell.key not in self.cells:
             self.cells |= {training.key: training for training in cell.trainings}
             self.cells[cell.key] = cell
@@ -194,7 +194,7 @@ class SearchRecord:
         return sorted({step for curve in self._load_curves(key) for step in curve.steps})
 
     def count(self, key: str, resumed: int = 0) -> tuple[int, list[float], bool]:
-        """Count the steps of a trial that has just run. Return its last step and values, and whether it was stopped.
+        """Count the steps of a trial that has just run. Return (last step, last values, whether stopped early).
 
         Args:
             key: Key of the trial's cell.
@@ -209,7 +209,7 @@ class SearchRecord:
         return last, [curve.mean() for curve in curves], curves[0].stopped
 
     def finish(self, failed: Collection[str]) -> None:
-        """Name the best of the trials that have reached their end, or for several metrics their Pareto front."""
+        """Record the best of the trials that ran to the end, or the Pareto front if there are several metrics."""
         trials = [key for key, cell in self.cells.items() if isinstance(cell, TrialCell) and key not in failed]
         ended = [key for key in trials if (curves := self._load_curves(key)) and not curves[0].stopped]
         costs = [convert_to_costs((curve.mean() for curve in self._load_curves(key)), self._goals) for key in ended]
@@ -228,7 +228,7 @@ class SearchRecord:
         self.folder.write_facts(self.facts)
 
     def _load_curves(self, key: str) -> list[_Curve]:
-        """Return a trial's curve of each metric from the log; none if it has not run.
+        """Read a trial's curve of each metric from the log; empty if the trial has not run.
 
         Raises:
             NotLogged: The trial has ended without logging a metric.

@@ -1,6 +1,6 @@
 """Search over the ranges of a neural experiment: an optimiser proposes trials, and ASHA may stop them early.
 
-The search is a source of jobs for the scheduler. It is a function of its seed and of the values that trials gave, which
+The search is a source of jobs for the scheduler. The jobs depend only on the seed and on the trials' values, which
 run.json holds. So a killed search resumes by starting again, and skips the trials whose values are known.
 """
 
@@ -121,7 +121,8 @@ class _LineProgress(SilentProgress):
 class _Search:
     """A `JobSource` that evaluates the legs of `Asha` or `WholeTrials` as jobs.
 
-    The scheduler calls it with each result. The ask-and-tell loop then goes on until it needs a cost that is not known.
+    The scheduler calls this object with each result. The ask-and-tell loop then goes on until an unknown cost is
+    needed.
 
     Args:
         space: Proposes the trials.
@@ -227,7 +228,7 @@ class _Search:
         return True
 
     def _find_logged_steps(self) -> list[int] | None:
-        """Return the steps of the first trial that reaches its end; None while it runs, or if none does."""
+        """Return the logged steps of the first successful trial; None while waiting for one, or if all trials fail."""
         n = 0
         while self._space.exists(n):
             trial = self._space.candidates[n]
@@ -240,7 +241,7 @@ class _Search:
         return None
 
     def _request_cost(self, trial: Candidate, step: int | None) -> Costs | None:
-        """Return a trial's costs at a step (None: at the end). If they are unknown, start the trial and return None."""
+        """Return a trial's costs at a step (None: at the end). If unknown, start the trial and return None."""
         key = trial.cell.key
         self._record.declare(trial.cell)
         if key not in self._running and (values := self._record.values_at(key, step)) is not None:

@@ -1,4 +1,4 @@
-"""The search space of a neural experiment, and new trials from it as an optimiser proposes them."""
+"""The search space of a neural experiment, which turns an optimiser's proposals into trials."""
 
 from __future__ import annotations
 
@@ -48,10 +48,11 @@ class Candidate:
 
 
 class TrialSpace:
-    """Proposes different trials: those of an experiment, with values from the ranges.
+    """A source of distinct trials: an experiment's trials, with parameter values from the ranges.
 
     Args:
-        experiment: If its trials differ in parameters outside the space, the choice of a trial is one more dimension.
+        experiment: If the experiment's trials differ in parameters outside the space, the choice of a trial is one more
+            dimension.
         space: For each ``name.parameter`` an interval, as a tuple, or a list of values.
         sampler: An optimiser.
         n_trials: The largest number of trials.
@@ -114,7 +115,7 @@ class TrialSpace:
         return replace(parsed, whole=False) if is_real else parsed
 
     def exists(self, trial: int) -> bool:
-        """Return whether the trial with this number exists. If it is the next trial, try to propose it.
+        """Return whether the trial with this number exists. For the next unused number, try to propose a trial.
 
         Raises:
             UsageError: The trial refuses all settings.

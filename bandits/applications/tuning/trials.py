@@ -1,7 +1,7 @@
 """Hyperparameter tuning as best-arm identification: a bandit allocates a budget of replications to trials.
 
 The arms are the trials of a neural experiment. A pull runs a trial's next replication, and the reward is a metric.
-The result is an ordinary run folder, in which good trials have more replications than bad ones.
+The result is an ordinary run folder, in which good trials have more replications than poor trials.
 An optimiser or ASHA instead proposes trials from ranges: see `trial_search`.
 """
 
@@ -39,9 +39,9 @@ class Tuned:
     """Result of `tune`.
 
     Attributes:
-        run: The run, with everything that failed in it.
-        best: The trial that the agent recommends, or else the one with the best mean; None if the run was interrupted,
-            every trial failed, or there are several metrics.
+        run: The run, including any failures.
+        best: The trial that the agent recommends, or else the trial with the best mean; None if the run was
+            interrupted, every trial failed, or there are several metrics.
         spent: Replications of each trial, in the order of the run.
         front: With several metrics, the trials of the Pareto front, sorted by the first metric.
     """
@@ -71,14 +71,15 @@ def tune(
     replication, ranks below all other trials. A trial that has failed does not run again.
 
     An optimiser, such as ``agent("tpe")``, draws trials from ``space`` and runs one replication of each.
-    ``agent("asha")`` also stops them early. What the best trial wrote into ``batch.folder()`` is copied to the folder
-    ``best`` of the run. With several metrics, the files of the Pareto front are in ``front/1``, ``front/2`` and so on.
+    ``agent("asha")`` also stops poor trials early. What the best trial wrote into ``batch.folder()`` is copied to the
+    folder ``best`` of the run. With several metrics, the files of the Pareto front are in ``front/1``, ``front/2`` and
+    so on.
 
     Args:
-        experiment: Its trials are the arms. Its number of replications is ignored.
+        experiment: The experiment whose trials are the arms. The declared number of replications is ignored.
         metric: The objective; the last value of each replication counts. The class of the trials says whether more or
-            less of it is better, unless its name is well known, such as "loss" or "accuracy". Several objectives are a
-            list, or with their directions a dict, such as ``{"accuracy": "max", "parameters": "min"}``.
+            less is better, unless the metric's name is well known, such as "loss" or "accuracy". Several objectives are
+            a list, or a dict of directions, such as ``{"accuracy": "max", "parameters": "min"}``.
         budget: Replications in all.
         player: The agent that spends the budget; by default sequential halving, or TPE with a space or several metrics.
         out: As for `start`. A stored search over the same trials is resumed, also with a larger budget.
@@ -89,7 +90,7 @@ def tune(
 
     Raises:
         UsageError: There is nothing to choose, the budget is too small, or the metric has no direction.
-        NotLogged: The trials have no such metric, or it is never finite.
+        NotLogged: The trials have no such metric, or no value is finite.
     """
     goals = _resolve_goals(metric, experiment.trials)
     player = player or agent("tpe" if space or len(goals) > 1 else "sequential_halving")
@@ -146,7 +147,7 @@ def _allocate_replications(
     run: Run | None = None
 
     def evaluate(replications: Sequence[Replication]) -> list[float]:
-        """Start the run with the first batch, and extend it by each later one, except for trials that failed."""
+        """Run a batch and return the costs. The first batch starts the run; later batches skip failed trials."""
         nonlocal run
         is_first = run is None
         totals = {trials[trial].key: number + 1 for trial, number in replications}
@@ -182,7 +183,7 @@ def _allocate_replications(
 
 
 def _read_costs(path: str, metric: str, goal: Goal, replications: Sequence[Replication]) -> list[float]:
-    """Read the costs of replications from the log: their last values, or NaN where they have failed."""
+    """Read each replication's cost from the last logged value; NaN for a failed replication."""
     log = load(path)
     last = [log.last(info, metric) if log.rows(info).num_rows else {} for info in log.trials]
     return [get_cost_sign(goal) * last[trial].get(number, math.nan) for trial, number in replications]
@@ -243,7 +244,7 @@ def _start_or_resume(experiment: NeuralExperiment, out: str | Path | None, *run_
 def _check_code(
     path: str, experiment: NeuralExperiment, search: Mapping[str, Any], settings: Settings, progress: Progress
 ) -> None:
-    """Check that a stored search has the same data and, unless it is over, that edited code reproduces its values."""
+    """Check that a stored search's data are unchanged. Unless the search is over, edits must not change values."""
     folder = RunFolder.open(path)
     metadata = folder.facts()
     stored = metadata.get("tuned", {})
@@ -273,7 +274,7 @@ def _count_replications(path: str) -> list[int]:
 
 
 def _resolve_goals(metric: str | Sequence[str] | Goals, trials: Sequence[Spec]) -> dict[str, Goal]:
-    """Return the metrics with their directions: as the classes of the trials declare them, or else as given."""
+    """Return each metric's direction: declared by the trials, given by the user, or implied by a well-known name."""
     names = [metric] if isinstance(metric, str) else list(metric)
     if not names or len(set(names)) < len(names):
         raise BadParameter(f"the metrics of a search must be one or more different names, got {names}")

@@ -2,8 +2,8 @@
 
 The job samples the digit UNet (`unet_eps`) by DDIM, once with all seeds in one batch and once with batches of one. The
 two variants alternate, and the median of the repeats is reported. The clock is the CPU time of one thread (all jobs use
-one), or wall time on a GPU. The weights are untrained, which does not affect the time. They are float32, so that the
-result is representative of large networks.
+one), or wall time on a GPU. The weights are untrained, which does not affect the time, and in float32, to be
+representative of large networks.
 """
 
 from __future__ import annotations
@@ -30,10 +30,10 @@ from ...text.tables import print_table
 from ...text.terminal import say
 
 RATIO_TARGET, BUSY_TARGET = 5.0, 0.8
-SIZES = {"cpu": (64, 20), "cuda": (1024, 200)}  # seeds and steps: the smoke size, and the full one
+SIZES = {"cpu": (64, 20), "cuda": (1024, 200)}  # (seeds, steps): smoke size on a CPU, full size on a GPU
 _NO_GPU = "GPU use was not measured, because this ran on the CPU."
 _MAX_UNBATCHED_SEEDS = 16
-_BUSY_S = 5.0  # a driver reports the busy share of its last second or less
+_BUSY_S = 5.0  # seconds of sampling; the driver averages utilisation over the last second or less
 
 
 def measure_neural(*, device: str = "auto", replications: int | None = None, repeats: int = 5) -> dict[str, Any]:
@@ -109,7 +109,7 @@ def _find_largest_difference(batched: pa.Table, single: pa.Table) -> float:
 
 
 def _measure_gpu_utilisation(work: Callable[[], Any]) -> tuple[float | None, str]:
-    """Return the GPU's utilisation during the work and an empty note, or None and the reason why it is unknown."""
+    """Return the GPU's utilisation during the work and an empty note, or None and the reason for the failure."""
     import torch
 
     try:

@@ -1,7 +1,7 @@
 """The floor of workloads with many features: one replication in NumPy, with BLAS and rank-one updates.
 
-These are the loops that a user would write, environment included. Their bits depend on the machine, and nothing checks
-the rounding errors that pile up.
+These are the loops that a user would write, environment included. The exact results depend on the machine, and nothing
+checks the rounding errors that pile up.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The workloads of ``bandits bench``: an agent on an environment, and the random numbers that their round needs."""
+"""The workloads of ``bandits bench``: an agent on an environment, and the random numbers that one round needs."""
 
 from __future__ import annotations
 

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 
 MOST_PANELS = 16
-DECADES = 1.5  # a logarithmic axis from this span on
+DECADES = 1.5  # values that span at least this many decades get a logarithmic axis
 
 
 def draw_against(
@@ -64,7 +64,7 @@ def draw_against(
     explains the other choices.
 
     Raises:
-        BadParameter: There is no such parameter, it does not vary, so many others vary that panels are too many, the
+        BadParameter: The parameter is unknown or constant, other swept parameters would need too many panels, the
             round was not recorded, or ``log`` or ``band`` is wrong.
         NotLogged: The ratio is asked for and no bound is known and positive.
         RunFolderError: No replication is finished yet.
@@ -149,7 +149,7 @@ def draw_against(
 
 @dataclass
 class _Panel:
-    """The panel of one environment, with the points of a sweep that it shows.
+    """The panel of one environment, with its points of the sweep.
 
     Attributes:
         panel: The matplotlib axes.
@@ -176,7 +176,7 @@ class _Panel:
     upper: dict[str, float] = field(default_factory=dict)
 
     def x(self, point: Point) -> float:
-        """Return the x coordinate of a point: its value, or the position of a value that is not a number."""
+        """Return the x coordinate of a point: the parameter's value, or the position of a non-numeric value."""
         if self.sweep.numeric:
             return float(point.value)
         return float(self.sweep.values.index(point.value))
@@ -272,5 +272,5 @@ class _Panel:
 
 
 def _needs_log_scale(values: FloatArray) -> bool:
-    """Return whether numbers are positive and span so much that small ones would be lost on a linear axis."""
+    """Return whether the values are positive, and span so many decades that a linear axis would hide the smallest."""
     return bool(values.size and values.min() > 0 and values.max() >= 10**DECADES * values.min())

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 BOUND = "bound (asymptotic), c ln T"
 _NAME_WIDTH = 9  # letters in a line below a group of bars
-MOST_ARMS = 10  # more than these are pooled
+MOST_ARMS = 10  # with more arms, the minor arms are pooled
 _BAR, _WIDTH, _HEIGHT = 0.05, 16.0, 2.9  # least width of a bar, widest figure, height of a panel, in inches
 
 
@@ -130,7 +130,7 @@ def explain_missing_allocation(facts: CellInfo) -> str:
 def _draw_panel(
     panel: Axes, groups: list[_Group], pulls: dict[str, IntArray], labels: list[str], colours: list[str], band: str
 ) -> None:
-    """Draw the bars of one environment: for each group of arms, the bound's and then each agent's."""
+    """Draw one environment's bars: for each group of arms, a bar for the bound and then a bar for each agent."""
     centres = np.arange(len(groups), dtype=np.float64)
     width = 1.0 / (len(labels) + 3)
     left = centres - 0.5 + 1.5 * width

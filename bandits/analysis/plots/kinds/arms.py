@@ -24,7 +24,7 @@ def count_logged_arms(opened: LogView, column: str) -> dict[str, int]:
 
 
 def draw_arms(opened: LogView, column: str, log: str, band: str) -> Figure:
-    """Draw the mean of a column over the rounds: a panel for each cell that has it, and a curve for each arm."""
+    """Draw the mean of a per-arm column over time: a panel for each cell with the column, and a curve for each arm."""
     log_t, log_y = resolve_log_axes(log, "")
     n_arms = count_logged_arms(opened, column)
     cells = [facts for facts in opened.cells if facts.cell in n_arms]

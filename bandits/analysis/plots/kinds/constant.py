@@ -38,10 +38,10 @@ def draw_constant(
 ) -> Figure:
     """Draw regret / ln T against the constant C of the lower bound C ln T, with a point for each instance and agent.
 
-    As T grows, the points of an asymptotically optimal agent approach the diagonal. At finite T they lie below it where
-    gaps are too small to matter yet. An instance is an environment, with the mean of its replications, or a replication
-    that has drawn its own problem. With ``log="auto"`` the axes are logarithmic if the values span a factor of ten; an
-    axis that has a 0 is linear near it. See `draw` for the options.
+    As T grows, the points of an asymptotically optimal agent approach the diagonal. At finite T points lie below the
+    diagonal where gaps are too small to matter yet. An instance is an environment, with the mean of its replications,
+    or a replication that has drawn its own problem. With ``log="auto"`` the axes are logarithmic if the values span a
+    factor of ten; an axis that must show 0 is linear near 0. See `draw` for the options.
 
     Raises:
         BadParameter: The round was not recorded or is the first, or ``log`` is wrong.
@@ -80,7 +80,7 @@ def draw_constant(
 
 
 def has_many_bounds(opened: Log) -> bool:
-    """Return whether a log has so many instances with a bound C ln T that their points show a trend."""
+    """Return whether a log has enough instances with a bound C ln T for a scatter plot to show a trend."""
     cells = expand_instances(opened.cells)
     if any(facts.own_bounds and facts.block == 1 for facts in cells):
         return True

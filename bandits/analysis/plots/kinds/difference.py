@@ -164,7 +164,8 @@ def _draw_panel(panel: Axes, other: CellInfo, bands: dict[str, Band], labels: li
 
     lows = (bands[agent].low for agent in shown)
     ends = [np.where(np.isfinite(low), low, middle) for low, middle in zip(lows, shown.values(), strict=True)]
-    least = min([0.0, *(float(np.nanmin(end)) for end in ends)])  # 0 stays in view; few replications have no band
+    # Keep 0 in view. An agent with too few replications has no band, and contributes its central line.
+    least = min([0.0, *(float(np.nanmin(end)) for end in ends)])
     if not any(np.nan_to_num(middle).any() for middle in shown.values()):
-        least = -1.0  # agents that are equal lie in the middle, not on the frame
+        least = -1.0  # if all differences are 0, centre the lines so that the frame does not hide them
     limit_height(panel, shown, least=-least, lowest=1.08 * least, wide=0.6)

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 MOST_NODES = 150  # a larger graph is reduced to its most played nodes
-_MOST_NAMES = 7  # in a panel, beside the best arm's
+_MOST_NAMES = 7  # named nodes per panel, in addition to the best arm
 _LARGEST_AREA = 900.0  # square points
 _PANEL = (5.2, 4.4)  # inches
 _BEST = "best arm"
@@ -41,7 +41,7 @@ class _Drawing:
         names: The name of each node.
         best: Whether each node is a best arm, (n,).
         position: Coordinates of each node in the unit square, (n, 2).
-        edges: The two nodes of each edge, (E, 2); a pair of opposite edges is one.
+        edges: The two nodes of each edge, (E, 2); a pair of opposite edges counts once.
     """
 
     arms: IntArray
@@ -60,8 +60,8 @@ def draw_graph(
 ) -> Figure:
     """Draw the feedback graph with the optimal plays of each suboptimal arm, and again with each agent's mean plays.
 
-    The area of a node follows its plays, on one scale for all panels of an environment. Directions of edges are not
-    shown. If the graph changes over time, the union of the graphs is drawn. See `draw` for the options.
+    The area of a node is proportional to the arm's plays, on one scale for all panels of an environment. Directions of
+    edges are not shown. If the graph changes over time, the union of the graphs is drawn. See `draw` for the options.
 
     Raises:
         BadParameter: The round was not recorded, or there is no such agent or environment.
@@ -119,10 +119,10 @@ def draw_graph(
 
 
 def _rebuild_feedback_graph(facts: CellInfo) -> FeedbackGraph | None:
-    """Rebuild the environment of a cell from its stored parameters, and return its feedback graph."""
+    """Rebuild a cell's environment from the stored parameters, and return the feedback graph."""
     try:
         environment = Spec("environment", facts.environment_name, facts.environment_parameters).build(Streams(0, 2))
-    except BanditsError:  # a plug-in or a file of data that is not here
+    except BanditsError:  # a plug-in or data file is missing
         return None
     graph: FeedbackGraph | None = environment.problem.feedback_graph
     return graph
@@ -176,7 +176,7 @@ def _draw_panel(panel: Axes, drawing: _Drawing, plays: FloatArray, most: float, 
 
 
 def _name_nodes(panel: Axes, drawing: _Drawing, nodes: list[int], plays: FloatArray, areas: FloatArray) -> None:
-    """Write name and plays above each of these nodes, or below it if an earlier name is in the way."""
+    """Label each node with its name and plays: above the node, or below if an earlier label is in the way."""
     box = {"facecolor": "white", "edgecolor": "none", "alpha": 0.7, "pad": 0.6}
     points = 72 * np.array(_PANEL) / 1.3  # approximate size of the unit square
     size = get_style().sizes["small"]

@@ -1,4 +1,4 @@
-"""Regret of each learner of a multi-agent bandit, by the bandit that it plays: at one round, or as a curve."""
+"""Regret of each learner in a multi-agent run, grouped by bandit: at one round, or as a curve."""
 
 from __future__ import annotations
 
@@ -103,7 +103,8 @@ def draw_learner_curves(
         notes = []
     n_bandits = 1 + max(max(facts.assignment, default=0) for facts in cells)
     names = [f"bandit {m}" for m in range(n_bandits)]
-    if not 1 < n_bandits <= len(get_style().colours):  # a legend would tell nothing apart
+    # No legend for a single bandit, or for more bandits than the palette has colours.
+    if not 1 < n_bandits <= len(get_style().colours):
         names = []
 
     grid = Grid.of(list(titles.values()), names)

@@ -120,7 +120,7 @@ def _draw_communication(
 
 
 class _Series(NamedTuple):
-    """A legend entry: one agent, or the agents of a sweep in the order of its parameter, with its values."""
+    """A legend entry: one agent, or the agents of a sweep with the swept parameter's values, in ascending order."""
 
     label: str
     cells: list[CellInfo]
@@ -141,7 +141,7 @@ def _group_into_series(cells: Sequence[CellInfo], uncounted: Mapping[str, str | 
 
         others = [name.removeprefix("agent.") for name in varied(agent_cells) if name != f"agent.{parameter}"]
         curves = group_by(agent_cells, partial(_format_settings, others))
-        if len(curves) == len(agent_cells):  # a joint sweep: the other parameters change with this one
+        if len(curves) == len(agent_cells):  # a joint sweep: the other parameters change with the swept parameter
             curves = {(): agent_cells}
         for settings, group in curves.items():
             group.sort(key=lambda facts: facts.agent_parameters[parameter])

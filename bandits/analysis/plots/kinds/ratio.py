@@ -42,7 +42,7 @@ def draw_ratio(
 ) -> Figure:
     """Draw regret divided by the lower bound ``C ln t``, with a 95 % interval at each round.
 
-    For an optimal agent the ratio tends to 1, but slowly: for a long time it can be above or below.
+    For an optimal agent the ratio tends to 1, but slowly: for a long time the ratio can stay above or below 1.
 
     With ``against``, the ratio at one round is drawn against a parameter instead: see `draw_against`. `draw` explains
     the choices.

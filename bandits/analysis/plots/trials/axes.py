@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 def clip_to_unit_interval(axis: Axes, values: Iterable[float]) -> None:
-    """Clip the y axis to [0, 1] if all values lie in that range, as accuracies do, even if an interval exceeds it."""
+    """Clip the y axis to [0, 1] if all values lie in that range, as accuracies do, even if intervals are wider."""
     finite = [value for value in values if np.isfinite(value)]
     if finite and min(finite) >= 0 and max(finite) <= 1 and axis.get_yscale() == "linear":
         low, high = axis.get_ylim()

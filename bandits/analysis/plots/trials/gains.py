@@ -27,7 +27,7 @@ _PANEL = 2.4  # width of a panel, in inches
 _MAX_COLUMNS = 4
 _OUTLIER_FACTOR = 6  # a gain above this multiple of the median absolute gain is drawn at the edge
 
-Panel = tuple[str, str, dict[str, Gain]]  # a metric, the reference, and how much better others are
+Panel = tuple[str, str, dict[str, Gain]]  # metric, reference variant, and each other variant's gain
 
 
 def draw_gains(opened: NeuralLog) -> Figure:
@@ -53,7 +53,7 @@ def draw_gains(opened: NeuralLog) -> Figure:
         title = wrap_text(_format_title(task, panels), int(12 * width))
         for i in range(0, len(panels), columns):
             lines.append((task, panels[i : i + columns], title))
-            title = ""  # only the first line of a task has one
+            title = ""  # only the first row of a task has a title
 
     variants = {
         task: [variant for variant in opened.variants() if variant.task == task and _is_drawn(variant, tasks[task])]
@@ -112,7 +112,7 @@ def _collect_panels(opened: NeuralLog) -> dict[str, list[Panel]]:
 
 
 def _draw_panel(axis: Axes, rows: Sequence[tuple[int, Gain, bool]]) -> None:
-    """Draw one panel. Each row has its y coordinate, its gain, and whether it is a control."""
+    """Draw one panel. Each row is a tuple (y coordinate, gain, is_control)."""
     left, right = _choose_limits([gain for _, gain, control in rows if not control] or [gain for _, gain, _ in rows])
     axis.axvline(0, color="black", linewidth=0.8)
     colour = line_style(0)["color"]

@@ -27,7 +27,7 @@ _LINE = 0.17  # inches
 
 
 def draw_overview(opened: NeuralLog, claim: str = "") -> Figure:
-    """Draw the overview of a neural run, with the images of one replication for each task if it kept any.
+    """Draw the overview of a neural run, with the images of one replication for each task if any were saved.
 
     Args:
         opened: Log of the run.

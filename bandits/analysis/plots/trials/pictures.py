@@ -26,7 +26,7 @@ LAST = "truth"  # a tensor of this name stands in the last column
 MOST_ROWS = 8
 MOST_COLUMNS = 14
 PHOTOGRAPH = 64  # pixels on a side from which an image is drawn larger
-_SHARP = 128  # smaller images get whole blocks of pixels: some viewers of SVG smooth what they enlarge
+_SHARP = 128  # smaller images are enlarged by repeating pixels, since some SVG viewers would blur them
 _GAP = 0.04  # margin around each image, as a fraction of a grid cell
 _APART = 0.25  # space between replications in a row, in grid cells
 DASHES = {"solid": "-", "dashed": "--", "dotted": ":", "dash-dotted": "-."}
@@ -36,8 +36,8 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
     """Draw the tensors that trials saved: a row for each task and replication, a column for each method.
 
     Tensors that all variants of a task share, such as the measurement, come first, and the ground truth comes last.
-    Each method is represented by its best variant. If there are few columns, they repeat for more replications. Images
-    are enlarged without smoothing; other tensors are series, (L,) or (L, C).
+    Each method is represented by its best variant. If there are few columns, further replications stand side by side.
+    Images are enlarged without smoothing; other tensors are series, (L,) or (L, C).
 
     Args:
         opened: Log of the run.
@@ -77,7 +77,8 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
                     _draw_tensor(axis, tensor, left, line, cell_height / cell_width)
 
     axis.set(xlim=(0, width), ylim=(len(rows), 0), aspect=cell_height / cell_width, frame_on=False)
-    axis.set_anchor("NW")  # centred, the grid would seem to leave room for its labels, and the layout would cut them
+    # If the grid were centred, the layout would overestimate the room for labels and cut them off.
+    axis.set_anchor("NW")
     axis.set_xticks(lefts.ravel() + 0.5, [wrap_text(name, int(16 * cell_width)) for name in names] * blocks)
     axis.set_yticks(np.arange(len(rows)) + 0.5, [_label_row(task, shown) for task, shown, _ in rows])
     axis.tick_params(length=0, labelsize=7, labeltop=True, labelbottom=False)
@@ -87,7 +88,7 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
 
 
 def _lay_out_rows(tasks: Mapping[str, Mapping[str, Kept]], each: int, blocks: int) -> list[Row]:
-    """Lay out at most ``each`` rows of a task. Further replications stand beside them, up to ``blocks`` in a row."""
+    """Lay out at most ``each`` rows per task, with up to ``blocks`` replications side by side in a row."""
     rows: list[Row] = []
     for task, columns in tasks.items():
         shown = sorted({r for kept in columns.values() for r in kept})[: each * blocks]
@@ -111,9 +112,9 @@ def _describe_omissions(tasks: Mapping[str, Any], rows: Sequence[Row], names: Se
 
 
 def collect_tensors_by_task(opened: NeuralLog) -> dict[str, dict[str, Kept]]:
-    """Return the columns of the grid for each task: their names, and their tensors by replication.
+    """Return the grid's tensors, indexed by task, column name and replication.
 
-    A column that repeats the first in every task, as a control repeats the measurement, is merged with it.
+    Columns that equal the first column in every task are merged into one, as when a control returns the measurement.
     """
     white = find_white_levels(map(opened.kept, opened.trials))
     tasks = {
@@ -135,7 +136,7 @@ def collect_tensors_by_task(opened: NeuralLog) -> dict[str, dict[str, Kept]]:
 
 
 def _build_columns(opened: NeuralLog, methods: Mapping[str, Variant], white: Mapping[str, float]) -> dict[str, Kept]:
-    """Return a task's columns: the tensors that all methods share, those of each method, and the ground truth."""
+    """Return a task's columns: the tensors that all methods share, each method's own tensors, and the ground truth."""
     kept = {method: standardise_images(opened.kept(variant.first), white) for method, variant in methods.items()}
     names = list(dict.fromkeys(name for tensors in kept.values() for name in tensors))
     shared = {
@@ -156,7 +157,7 @@ def _build_columns(opened: NeuralLog, methods: Mapping[str, Variant], white: Map
 
 
 def _find_shared_tensors(tensors: Sequence[Kept]) -> Kept | None:
-    """Return the tensors if several methods kept equal ones; otherwise None."""
+    """Return the tensors if there are several methods and all saved the same tensors; otherwise None."""
     first = tensors[0]
     same = all(
         other.keys() == first.keys() and all(np.array_equal(other[r], first[r]) for r in first) for other in tensors[1:]
@@ -219,7 +220,7 @@ def _describe_dashes(tensors: Sequence[NDArray[np.float64]]) -> list[str]:
 
 
 def _to_image(tensor: NDArray[np.float64]) -> NDArray[np.float64] | None:
-    """Convert a tensor to an image in [0, 1], (H, W) or (H, W, 3); None if it is not one."""
+    """Convert a tensor to an image in [0, 1], (H, W) or (H, W, 3); None if the tensor is not an image."""
     if tensor.ndim != 3 or tensor.shape[0] not in (1, 3):
         return None
     tensor = tensor[0] if tensor.shape[0] == 1 else np.moveaxis(tensor, 0, -1)

@@ -34,7 +34,7 @@ _RANGE = 20  # the quality axis is logarithmic if max / min exceeds this ratio
 
 @dataclass(frozen=True)
 class Point:
-    """A variant in the figure: its method, its cost, its quality with the 95 % interval, and which way is better."""
+    """A variant in the figure: method, cost, quality with a 95 % interval, and which direction is better."""
 
     variant: Variant
     method: str
@@ -191,7 +191,7 @@ def _draw_panel(axis: Axes, points: Sequence[Point], methods: Sequence[str]) -> 
     _draw_levels(axis, levels)
     clip_to_unit_interval(axis, (point.mean for point in points))
     if levels and not costs_differ:
-        axis.set_xlim(-0.5, 1.15 * len(contenders) - 0.6)  # room for their names
+        axis.set_xlim(-0.5, 1.15 * len(contenders) - 0.6)  # room for the labels of the horizontal lines
 
     axis.set_xticks([])
     if costs_differ:

@@ -1,4 +1,4 @@
-"""Figure of a claim about two metrics: the mean of each variant in both, with its intervals."""
+"""Trade-off figure for a claim about two metrics: each variant's means, with confidence intervals."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 def find_trade_off_metrics(opened: NeuralLog) -> list[str]:
-    """Return the two headline metrics of a run with one task, if both decide its claim; else none."""
+    """Return the two headline metrics of a run with one task, if both decide the claim; else an empty list."""
     variants = opened.variants()
     claimed = [facts for facts in opened.trials if facts.claimed and facts.reference]
     if not claimed or len(group_by_task(variants)) > 1:
@@ -26,7 +26,7 @@ def find_trade_off_metrics(opened: NeuralLog) -> list[str]:
 
 
 def draw_trade_off(opened: NeuralLog, inside: Any = None) -> Figure:
-    """Draw the second of the `find_trade_off_metrics` against the first, with 95 % intervals in both.
+    """Draw the second metric from `find_trade_off_metrics` against the first, with 95 % intervals in both.
 
     Args:
         opened: Log of the run.
@@ -54,5 +54,5 @@ def draw_trade_off(opened: NeuralLog, inside: Any = None) -> Figure:
 
 
 def _compute_error_bars(row: dict[str, Any]) -> Any:
-    """Return the distances (2, 1) from a mean to the ends of its interval; 0 where it has none."""
+    """Return the distances (2, 1) from a mean to the ends of its interval; 0 if there is no interval."""
     return np.nan_to_num([[row["mean"] - row["low"]], [row["high"] - row["mean"]]]).clip(0)

@@ -28,7 +28,7 @@ class Outcome:
     Attributes:
         task: Label of the task; empty where there is one task.
         metric: The metric.
-        about: The variant that the claim is about, or the best one.
+        about: The variant that the claim is about, or the best variant.
         other: The variant to compare with: the reference, or the best of the others.
         gain: How much better ``about`` is.
         methods: Short names of the two variants.
@@ -63,7 +63,7 @@ def choose_representatives(log: TrialRecords, variants: Sequence[Variant]) -> di
 
 
 def get_method_name(variant: Variant) -> str:
-    """Return the parameter ``method`` of a variant, or its label where it has none."""
+    """Return a variant's ``method`` parameter, or else the variant's label."""
     method = variant.first.parameters.get("method")
     if method and variant.relabelled:
         return variant.label.partition("(")[0]
@@ -71,7 +71,7 @@ def get_method_name(variant: Variant) -> str:
 
 
 def _shorten_names(variant: Variant, other: Variant) -> tuple[str, str]:
-    """Return short names for two variants: the first of their titles, methods, names or parameters that differ."""
+    """Return short names that distinguish two variants: titles, or else methods, trial names or parameters."""
     a, b = variant.first, other.first
     differences = [
         format_parameters({name: value for name, value in x.own.items() if value != y.own.get(name)})
@@ -88,7 +88,7 @@ def _shorten_names(variant: Variant, other: Variant) -> tuple[str, str]:
 
 
 def sort_best_first(log: TrialRecords, variants: Sequence[Variant]) -> list[Variant]:
-    """Sort the variants of a task by the mean of its headline metric; keep their order if no metric has a direction."""
+    """Sort a task's variants by the mean of the primary metric. Keep the order if no metric has a direction."""
     if (primary := find_primary_metric(log, variants)) is None:
         front = log.search.get("front", ())  # in a multi-objective search, the Pareto front comes first
         return sorted(variants, key=lambda variant: variant.first.cell not in front)
@@ -172,9 +172,8 @@ def summarise_outcomes(outcomes: Sequence[Outcome]) -> str:
         sentences = []
         for metric, metric_outcomes in group_by(outcomes, lambda outcome: outcome.metric).items():
             tasks = group_by(metric_outcomes, lambda outcome: outcome.task).values()
-            for sentence, group in group_by(
-                tasks, _describe_against_all
-            ).items():  # tasks with the same outcomes share it
+            # Tasks with the same outcomes share a sentence.
+            for sentence, group in group_by(tasks, _describe_against_all).items():
                 where = join_names([task[0].task for task in group], "and")
                 subject = f"{metric} with {where}" if where else metric
                 sentences.append(f"In {subject}, {sentence}")
@@ -217,7 +216,7 @@ def _name_relation(gain: Gain) -> str:
 
 
 def _describe_outcomes(outcomes: Sequence[Outcome]) -> str:
-    """Describe the outcomes of a few tasks in full, and those of many by counting wins and losses."""
+    """Describe each outcome in full if there are few tasks; otherwise count wins and losses."""
     if len(outcomes) <= _IN_WORDS:
         return "; ".join(add_prefix(outcome.task, outcome.line) for outcome in outcomes)
 

@@ -1,4 +1,4 @@
-"""The result of `bandits tune` with several metrics: the Pareto front of its trials, and all the others."""
+"""The result of `bandits tune` with several metrics: the Pareto front and all other trials."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class Scored:
 
 
 def score_trials(log: TrialRecords) -> list[Scored]:
-    """Return the trials of a search: the front by its numbers, then the others by state, in the order of the search."""
+    """Return the trials of a search: the Pareto front by number, then other trials by state, in the order tried."""
     failed = failed_cells(log)
     names = varied_parameters(log)
     numbers = {cell: n for n, cell in enumerate(log.search.get("front", ()), 1)}
@@ -65,7 +65,7 @@ def score_trials(log: TrialRecords) -> list[Scored]:
 
 
 def describe_front(log: TrialRecords, trials: list[Scored]) -> list[str]:
-    """Return lines with the objectives and the size of the front, and with what became of the trials."""
+    """Return two lines: the objectives with the size of the front, and the number of trials in each state."""
     states = Counter(trial.state for trial in trials)
     tally = f"{count(len(trials), 'trial')}: {', '.join(f'{states[s]:,} {s}' for s in STATES if states[s])}."
     if "front" not in log.search:

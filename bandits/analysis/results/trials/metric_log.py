@@ -28,7 +28,7 @@ from .variants import Values, Variant, flatten_parameters, name_variants
 
 @dataclass(frozen=True, kw_only=True)
 class MetricCell(CellInfo):
-    """One metric of one variant. ``environment_name`` is the metric, and ``better`` its `direction`."""
+    """One metric of one variant. ``environment_name`` is the metric, and ``better`` the metric's `direction`."""
 
     is_trial: ClassVar[bool] = True
     variant: Variant
@@ -40,11 +40,11 @@ class MetricCell(CellInfo):
         return self.variant.first.crossed
 
     def list_names(self, kind: str) -> set[str]:
-        """Return the names that select the metric or the variant, also its label in `NeuralLog.summary`."""
+        """Return the names that select the metric or the variant, including the label in `NeuralLog.summary`."""
         return super().list_names(kind) | ({self.variant.label} if kind == "agent" else set())
 
     def list_targets(self, kind: str, path: str) -> set[str]:
-        """Return the ways to name a parameter, also one of the task."""
+        """Return the ways to name a parameter, which may be a task parameter."""
         return {path, f"trial.{path}", f"{self.agent_name}.{path}"}
 
     def find_cost_sign(self, column: str) -> float | None:
@@ -81,7 +81,7 @@ class MetricLog(LogView):
         at: The step of tables and of figures against a parameter; by default each replication's last.
 
     Raises:
-        NotLogged: No trial has one of the metrics, or none has it at that step.
+        NotLogged: A metric was not logged by any trial, or nothing was logged at step ``at``.
     """
 
     def __init__(self, trials: TrialRecords, metrics: Sequence[str], at: int | None = None) -> None:

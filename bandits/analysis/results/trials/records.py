@@ -48,7 +48,7 @@ class TrialRecords:
 
     @cached_property
     def search(self) -> dict[str, Any]:
-        """The arguments of `bandits tune` for this run, and the key of the ``best`` trial; empty if it is no search."""
+        """The arguments of `bandits tune` for this run, and the key of the ``best`` trial; empty for other runs."""
         if self.folder is None:
             return {}
         return dict(self.folder.facts().get("tuned", {}))
@@ -118,11 +118,11 @@ class TrialRecords:
 
         replications, steps, values = (rows[name].to_numpy() for name in ("replication", "step", "value"))
         order = np.lexsort((steps, replications))
-        last = order[np.append(np.diff(replications[order]) != 0, True)]  # some end earlier than others
+        last = order[np.append(np.diff(replications[order]) != 0, True)]  # some replications end earlier
         return int(steps.max()), replications[last].astype(np.int64), values[last]
 
     def last(self, facts: TrialFacts, metric: str) -> dict[int, float]:
-        """Return the last value of a metric, by replication; some may have ended earlier than others.
+        """Return the last value of a metric, by replication; replications may end at different steps.
 
         Raises:
             NotLogged: The trial has no such metric.
@@ -133,7 +133,7 @@ class TrialRecords:
     def variants(self, at: int | None = None) -> list[Variant]:
         """Group trials that differ only in their network seed into variants. A plain trial is its own variant.
 
-        A trial that a search has stopped has no final value: it is left out, unless it has reached the step ``at``.
+        A trial that a search has stopped has no final value, and is included only if it reached the step ``at``.
         """
         searched = {folder.place for folder in self.folders if "space" in folder.facts().get("tuned", {})}
 
@@ -154,7 +154,7 @@ class TrialRecords:
         return np.unique(np.concatenate(steps)).astype(np.int64)
 
     def read_curves(self, variant: Variant, metric: str, steps: IntArray) -> FloatArray:
-        """Return a metric of each replication at some steps, (N, S): linear between its own steps, and NaN outside."""
+        """Return each replication's metric at some steps, (N, S): linear between logged steps, and NaN outside."""
         curves = []
         for facts in variant.trials:
             rows = self._filter_rows(facts, metric).to_pandas().sort_values("step")

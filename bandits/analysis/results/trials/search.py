@@ -87,7 +87,7 @@ def failed_cells(log: TrialRecords) -> set[str]:
 
 
 def varied_parameters(log: TrialRecords) -> list[str]:
-    """Return the parameters that were swept, or differ between the trials that have them."""
+    """Return the parameters that were swept or whose values differ between trials. A missing value is no difference."""
     swept = [part.strip().partition(".")[2] for target in log.search.get("space", ()) for part in target.split(",")]
     first: dict[str, Any] = {}
     parameters = (item for facts in log.trials for item in facts.parameters.items())
@@ -125,13 +125,13 @@ def _summarise_trial(log: TrialRecords, facts: TrialFacts, names: list[str], has
 
 
 def describe_winner(log: TrialRecords, trials: list[Ranked]) -> list[str]:
-    """Return lines with the winner's hyperparameters, its value, and the cost of the search."""
+    """Return lines with the winner's hyperparameters and value, and the cost of the search."""
     metric = log.search["metric"]
     states = Counter(trial.state for trial in trials)
     if "space" in log.search:
         tally = f"{count(len(trials), 'trial')}: {', '.join(f'{states[s]:,} {s}' for s in STATES if states[s])}."
         if log.search.get("rungs") and (steps := log.search.get("steps")):
-            last = log.search["last_step"]  # of the first trial: others may be longer or shorter
+            last = log.search["last_step"]  # the first trial's length; other trials may be longer or shorter
             share = 100 * steps / (len(trials) * last)
             tally += f" They took {count(steps, 'step')}, {share:.0f} % of running each to step {last:,}."
     else:

@@ -232,7 +232,7 @@ def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None 
 
 
 def rank_metrics(log: TrialRecords, variants: Sequence[Variant]) -> list[str]:
-    """Return the logged metrics by importance: the search's objectives, the headline, then those with a direction."""
+    """Return the logged metrics by importance: the search's objectives, the headline, then metrics with a direction."""
     headline = [name for variant in variants for name in variant.first.headline]
     judged = [
         name for variant in variants for name in (*variant.first.larger_is_better, *variant.first.smaller_is_better)
@@ -245,7 +245,7 @@ def rank_metrics(log: TrialRecords, variants: Sequence[Variant]) -> list[str]:
 
 
 def find_primary_metric(log: TrialRecords, variants: Sequence[Variant]) -> tuple[str, str] | None:
-    """Return the most important metric of a task and its `direction`; None if it has no direction.
+    """Return the most important metric of a task and its `direction`; None if the direction is unknown.
 
     No metric decides a search with several objectives.
     """
@@ -292,6 +292,6 @@ def _find_metrics_at(log: TrialRecords, variant: Variant, at: int | None) -> set
 
 
 def check_metric(metric: str | None, every: Sequence[str]) -> None:
-    """Refuse a metric that is not among those logged."""
+    """Reject a metric that no trial logged."""
     if metric is not None and metric not in every:
         raise NotLogged(f"no trial has the metric '{metric}'.{did_you_mean(metric, every)} There are: {list(every)}")

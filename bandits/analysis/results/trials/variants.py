@@ -1,4 +1,4 @@
-"""Trials of a neural run, and the variants of a method that they make up.
+"""Trials of a neural run, grouped into variants of a method.
 
 A variant is all trials that differ only in the seed of their networks.
 
@@ -35,7 +35,7 @@ class TrialFacts:
         trial_name: Registered name.
         parameters: Every parameter, as plain data.
         replications: Number of replications declared.
-        seed: Seed of all randomness, as text (it has 64 bits).
+        seed: Seed of all randomness, as text (seeds have 64 bits).
         seconds: Worker seconds per replication; NaN if unknown.
         run: Run folder.
         larger_is_better: Metrics of which more is better.
@@ -180,12 +180,12 @@ class Variant:
 
     @property
     def title(self) -> str:
-        """The label without the task at its end, as in "ddrm, box"."""
+        """The label without a trailing task: "ddrm, box" becomes "ddrm"."""
         return self.label.removesuffix(f", {self.task.rpartition('=')[2]}")
 
     @property
     def first(self) -> TrialFacts:
-        """The variant's first trial, which stands for all of them."""
+        """The variant's first trial, which represents the variant."""
         return self.trials[0]
 
     @property
@@ -233,7 +233,7 @@ def _label_variants(heads: Sequence[TrialFacts]) -> list[tuple[str, str]]:
 
 
 def name_variants(variants: Sequence[Variant]) -> dict[str, str]:
-    """Name variants as agents are, by key: a title, or the method with the parameters in which its variants differ."""
+    """Return an agent-style label for each variant, by key: a title, or the method with the parameters that vary."""
     names = {}
     by_method = group_by(variants, lambda variant: str(variant.first.own.get("method") or variant.first.trial_name))
     for method, group in by_method.items():
@@ -262,8 +262,8 @@ def find_references(variants: Sequence[Variant], against: str | None) -> set[int
 
     Args:
         variants: All variants.
-        against: A label, or a part of one that no other variant of the task has; "all" for every pair; None leaves it
-            to what the experiment declares.
+        against: A label, or a substring that matches only one variant of each task; "all" for every pair; None for the
+            references that the experiment declares.
 
     Raises:
         BadParameter: A task has no such variant, or several.
@@ -312,4 +312,4 @@ def _to_json(data: Any) -> str:
 
 
 LISTS = ("larger_is_better", "smaller_is_better", "counts", "headline", "pooled", "task")
-READINGS = (*LISTS, "control")  # how a log is read: a later version of a trial may say more
+READINGS = (*LISTS, "control")  # fields that say how to interpret a log; a later version of a trial may add to them
