@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from ..errors import BadParameter
+from ..text.labels import split
 from .experiments import parse_assignment
 
 _SEPARATOR = re.compile(r"\s*[\[,]\s*")
@@ -40,7 +41,7 @@ def _split_list_verbatim(text: str, n: int) -> list[str]:
     try:
         json.loads(text)
     except (ValueError, RecursionError):
-        return [word.strip(" '") for word in text[1:-1].split(",")]
+        return [word.strip(" '") for word in split(text[1:-1])]
 
     items: list[str] = []
     end = 0

@@ -17,7 +17,7 @@ class TransitionTable:
 
     Args:
         table: ``table[observation][action]`` lists tuples (probability, next observation, reward, terminated).
-        state_of: Returns the number of an observation, below ``ended``.
+        to_state: Returns the number of an observation, below ``ended``.
         ended: Number of the last state, which pays nothing and is never left.
         first_action: The action that is arm 0.
         n_arms: Number of actions K.

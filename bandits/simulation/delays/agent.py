@@ -79,6 +79,7 @@ class DelayedAgent:
         self._masked_update = MaskedUpdate(agent, problem, streams.size)
         self._played = agent.played if supports(agent, SupportsPendingPlays) else None
         self._context: Any = None
+        self._costs: FloatArray | None = None
         if supports(agent, SupportsRecommendation):
             self.answer = agent.answer
         self._regret = np.full(streams.size, np.nan)  # agents must not read regret
@@ -159,13 +160,14 @@ class DelayedAgent:
         """Return the arrays with the observations beside the reward, in the form that the agent reads."""
         if self._sparse:
             return feedback.revealed(self._problem, action)
+        self._costs = feedback.costs  # budgets allow no delay, so costs are due in this round
         return () if feedback.observations is None else (feedback.observations,)
 
     def _rebuild_feedback(self, reward: FloatArray, observations: Sequence[NDArray[Any]]) -> Feedback:
         """Rebuild the feedback of a play from its reward and the arrays of `_extract_observations`."""
         if self._sparse:
             return SparseFeedback(reward, self._regret, lists=Revealed(*observations), n_arms=self._problem.n_arms)
-        return Feedback(reward, self._regret, *observations)
+        return Feedback(reward, self._regret, observations[0] if observations else None, self._costs)
 
     def _receive(self, t: int) -> Iterator[tuple[int, DelayedRewards]]:
         """Yield the rewards that arrive in round t, each group with the round that it counts for.

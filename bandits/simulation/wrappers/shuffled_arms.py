@@ -51,8 +51,9 @@ class Shuffled:
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Choose as the agent does: int64, shape (B,)."""
-        arm: IntArray = self._order[self._validator.action(self.agent.act(t, context)), self._lane]
-        return arm
+        action = self._validator.action(self.agent.act(t, context))
+        arm: IntArray = self._order[action, self._lane]
+        return np.where(action < 0, -1, arm) if self._lists else arm
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Let the agent learn."""
