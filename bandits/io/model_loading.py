@@ -1,7 +1,8 @@
-"""Safe loading of models: we decide how weights are read, never the folder that holds them.
+"""Safe loading of models: the package decides how weights are read, never the model's folder.
 
-A saved policy or a run folder can name a model, and the settings in its folder become arguments of the libraries'
-loaders. One of them switches off torch's restricted unpickler, and a pickle of weights can then run any code.
+A saved policy or a run folder can name a model, and the settings in the model's folder become arguments of the
+libraries' loaders. One setting switches off torch's restricted unpickler, and a pickle of weights can then run any
+code.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-# torch reads these in every `torch.load`. The first overrules its arguments, and it refuses to have both.
+# Every `torch.load` reads these variables. The first overrules the call's arguments, and setting both is an error.
 _FORCE = "TORCH_FORCE_WEIGHTS_ONLY_LOAD"
 _RELAX = "TORCH_FORCE_NO_WEIGHTS_ONLY_LOAD"
 _lock = threading.RLock()  # so that one thread does not restore the variables while another one loads
@@ -19,7 +20,7 @@ _lock = threading.RLock()  # so that one thread does not restore the variables w
 
 @contextmanager
 def weights_only() -> Iterator[None]:
-    """Let ``torch.load`` read only tensors and plain data, whichever library calls it, and with whatever arguments."""
+    """Let ``torch.load`` read only tensors and plain data, whatever the caller and the arguments."""
     with _lock:
         before = {name: os.environ.pop(name, None) for name in (_FORCE, _RELAX)}
         os.environ[_FORCE] = "1"

@@ -11,7 +11,7 @@ BanditsError
 │   ├── AdapterError                a pre-trained model that cannot be used as requested
 │   └── WeightsNotFound             no such folder of weights; nothing is ever downloaded unasked
 └── PlayError
-    ├── OperatorError               an operator whose adjoint is not its adjoint
+    ├── OperatorError               an operator that fails the adjoint test
     ├── NumericalError              NaN or infinity in a network, a loss or a gradient
     └── ProjectionError             no solver brought a sample into its constraints
 """
@@ -56,11 +56,11 @@ class AdapterError(BadParameter):
 
 
 class WeightsNotFound(BadParameter):
-    """The weights were not found, or differ from the expected ones."""
+    """The weights were not found, or differ from the expected weights."""
 
 
 class ProjectionError(PlayError):
-    """No solver brought a sample into its constraints; a sample that breaks them is never returned instead."""
+    """No solver could project a sample onto the constraints. An infeasible sample is never returned."""
 
 
 class OperatorError(PlayError):

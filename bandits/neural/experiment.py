@@ -7,8 +7,8 @@
         smoke={"replications": 8, "*.steps": 10},
     )
 
-A *trial* is a registered class with parameters, like an agent or environment. It runs a batch of replications at once
-and logs metrics. A replication is a seed: its results depend only on (seed, replication, parameters).
+A *trial* is a registered class with parameters, like an agent or environment. A trial runs a batch of replications at
+once and logs metrics. A replication is a seed: results depend only on (seed, replication, parameters).
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ def trial(name: str, **parameters: Any) -> Spec:
         **parameters: Keyword arguments of the trial's constructor.
 
     Returns:
-        A `Spec`, for `NeuralExperiment`. It holds no state, and making it does not import torch.
+        A `Spec`, for `NeuralExperiment`. The `Spec` holds no state, and torch is not imported.
 
     Example:
         >>> from bandits import trial
@@ -65,18 +65,18 @@ class NeuralExperiment:
 
     Attributes:
         kind: Always ``"neural"``; not an argument.
-        name: Name of the experiment, in snake case. The run folder is named after it.
+        name: Name of the experiment and of the run folder, in snake case.
         trials: Trials, from `trial`.
         replications: Number of independent replications R of each trial.
         seed: Seed of all randomness; replication r uses (seed, r).
         smoke: Changes for the small version: fields, and parameters as ``name.parameter`` or ``*.parameter``.
         keep: The report shows tensors of this many replications.
-        against: For each task, the trial that the others are compared with. Without it, every pair is compared.
-        claim: The claim to test, in a sentence that names its source. The report starts with it and with the result.
-        about: For each task, the trial that the claim is about. Without it, the result is about the best trial. If
-            it is also in ``against``, the result compares it with every other trial, by each headline metric.
+        against: For each task, the trial that the others are compared with. By default, every pair is compared.
+        claim: The claim to test, in a sentence that names its source. The report starts with the claim and the result.
+        about: For each task, the trial that the claim is about. By default, the result is about the best trial. If
+            the trial is also in ``against``, it is compared with every other trial, by each headline metric.
         summary: One line that says what the experiment shows.
-        pretrained: The experiment that ``--model`` runs instead. Its trials have the parameters ``model`` and
+        pretrained: The experiment that ``--model`` runs instead, whose trials have the parameters ``model`` and
             ``weights``.
         on_pixels: Takes the place of ``pretrained`` for a pipeline without latents, such as ``DDPMPipeline``.
 
@@ -104,7 +104,7 @@ class NeuralExperiment:
     on_pixels: NeuralExperiment | None = None
 
     def __post_init__(self) -> None:
-        """Check what was declared and bring it into its plain form; the declaration is frozen from then on."""
+        """Validate and normalise the fields. The declaration is frozen from then on."""
         if unknown := [name for name in self.smoke if name not in _SMOKE_FIELDS and "." not in name]:
             raise BadParameter(
                 f"smoke may contain {', '.join(_SMOKE_FIELDS)} and parameters such as '*.steps'; got {unknown[0]!r}"
@@ -123,7 +123,7 @@ class NeuralExperiment:
         return dataclasses.replace(self, **changes)
 
     def smoked(self) -> NeuralExperiment:
-        """Return the small version. By default it has at most 2 replications."""
+        """Return the small version, by default with at most 2 replications."""
         fields = {name: value for name, value in self.smoke.items() if name in _SMOKE_FIELDS}
         small = self.replace(**(fields or {"replications": min(2, self.replications)}))
         for target, value in self.smoke.items():
@@ -161,9 +161,8 @@ class NeuralExperiment:
             new = expand_specs(specs, rows)
             return list({compute_key({spec.name: spec.identity}): spec for spec in new}.values())
 
-        chosen: dict[str, Sequence[Spec]] = dict.fromkeys(
-            _MARKED_TRIAL_FIELDS, ()
-        )  # a sweep leaves no single trial to mark
+        # A sweep leaves no single trial to mark.
+        chosen: dict[str, Sequence[Spec]] = dict.fromkeys(_MARKED_TRIAL_FIELDS, ())
         if len(rows) == 1:
             chosen = {name: changed(getattr(self, name)) for name in _MARKED_TRIAL_FIELDS}
         return self.replace(trials=changed(self.trials), **chosen)
@@ -213,7 +212,7 @@ class NeuralExperiment:
     def with_model(self, model: str) -> NeuralExperiment:
         """Return the version of this experiment for a pre-trained pipeline, with the digest of the pipeline.
 
-        Without such a version, the model becomes the parameter ``model`` of the trials, which load it themselves.
+        Without such a version, the model becomes the parameter ``model`` of the trials, which do their own loading.
 
         Raises:
             BadParameter: The experiment has no trials for a pipeline, or the pipeline cannot be used.
@@ -394,10 +393,8 @@ class NeuralExperiment:
         """Read the output of `as_json`."""
         fields: dict[str, Any] = {name: data[name] for name in ("name", "summary", "replications", "seed", "keep")}
         check_known_fields(data, (*fields, "kind", "trials", *_MARKED_TRIAL_FIELDS, "claim"), "the experiment")
-        for name in (
-            "trials",
-            *_MARKED_TRIAL_FIELDS,
-        ):  # a run's file may lack the claim, and the trials that it is about
+        # A stored run may lack ``claim`` and ``about``.
+        for name in ("trials", *_MARKED_TRIAL_FIELDS):
             fields[name] = [Spec.from_json("trial", spec) for spec in data.get(name, ())]
         return NeuralExperiment(**fields, claim=data.get("claim", ""))
 

@@ -1,7 +1,7 @@
 """Random streams for a batch of samples, with one generator per sample.
 
 Sample i of a run draws from a generator seeded by ``SeedSequence([seed, i])``, on the CPU, and the draw is then moved.
-What a sample gets depends on how often *it* drew before, never on which samples share its batch, nor on the device.
+A sample's numbers depend on that sample's earlier draws, never on the rest of the batch or on the device.
 Streams of one sample that must not share draws differ by a salt.
 """
 
@@ -64,7 +64,7 @@ class Noise:
     def _draw(self, fill: Callable[..., object], shape: tuple[int, ...]) -> Tensor:
         """Draw float64 by a method of the generators, and convert the draws to the device and the dtype, (B, *shape).
 
-        A GPU copies the draws asynchronously from pinned memory, and rounds them itself, so the host need not wait.
+        A GPU copies the draws asynchronously from pinned memory, and does the rounding, so the host need not wait.
         """
         pinned = self.device.type == "cuda"
         draws = torch.empty((len(self), *shape), dtype=torch.float64, device="cpu", pin_memory=pinned)

@@ -1,12 +1,12 @@
 """Perceptual image metrics, KID and LPIPS, for the images that a run kept.
 
-KID (Binkowski et al., ICLR 2018) asks whether images x are as natural as images y. It is 0 on average if they are:
+KID (Binkowski et al., ICLR 2018) asks whether images x are as natural as images y. If so, the expected KID is 0:
 
-    k(a, b) = (a . b / d + 1)^3   of their features,
+    k(a, b) = (a . b / d + 1)^3   on the images' features,
     KID = mean over i != j of  k(x_i, x_j) + k(y_i, y_j) - k(x_i, y_j) - k(x_j, y_i)
 
-Image i is never compared with its own counterpart, which a method has seen and which would make it look too good.
-LPIPS (Zhang et al., CVPR 2018) is the distance of an image to its counterpart; the library torchmetrics has it.
+Image i is never compared with its own counterpart, which a method has seen and which would make the method look too
+good. LPIPS (Zhang et al., CVPR 2018) is the distance of an image to its counterpart, computed by torchmetrics.
 """
 
 from __future__ import annotations
@@ -33,10 +33,10 @@ if TYPE_CHECKING:
 
 
 MADE, REAL = ("restored", "edited", "drawn"), ("truth", "given", "reference")  # tensors of the trials, in this order
-FEWEST = 3  # images: without one of them, two must be left
+FEWEST = 3  # images: the jackknife leaves one out, and KID needs two
 AT_ONCE = 32
 SMALLEST = 64  # pixels on a side that AlexNet takes; smaller images are enlarged
-USUAL = {  # networks that papers use: the package that has them, and their weights
+USUAL = {  # networks that papers use, each with its package and the URL of its weights
     "lpips": ("torchvision", "https://download.pytorch.org/models/alexnet-owt-7be5be79.pth"),
     "inception": (
         "torch_fidelity",
@@ -47,7 +47,7 @@ Images = NDArray[np.uint8]  # (n, 3, H, W)
 
 
 def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
-    """Compare the images of each trial with the real ones: one row per trial.
+    """Compare the images of each trial with the real images: one row per trial.
 
     Args:
         log: Log of a run whose trials kept images and their ground truth.
@@ -55,7 +55,7 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
             cache of the hub.
 
     Returns:
-        Columns trial, metric ("lpips" or "kid"), mean, low, high (its 95 % interval over images) and pictures.
+        Columns trial, metric ("lpips" or "kid"), mean, low, high (a 95 % interval over images) and pictures.
 
     Raises:
         NotLogged: No trial kept as many images as are needed.

@@ -12,7 +12,7 @@ from torch import Tensor, nn
 
 
 def on_device(model: Any, device: torch.device) -> Any:
-    """Move whatever has a method ``to``, also inside tuples, lists and dicts, unless its loader has placed it.
+    """Move every object with a method ``to``, also inside tuples, lists and dicts, except for placed models.
 
     A model is placed if it has a ``device_map``, is offloaded or quantised on a GPU, or has weights on another GPU.
     """
@@ -36,7 +36,7 @@ def on_device(model: Any, device: torch.device) -> Any:
 
 
 def _is_placed(model: Any, device: torch.device) -> bool:
-    """Return whether a model, or an object that holds models, such as a diffusers pipeline, must stay where it is."""
+    """Return whether a model, or an object that holds models, such as a diffusers pipeline, must not be moved."""
     networks = [part for part in (model, *getattr(model, "__dict__", {}).values()) if isinstance(part, nn.Module)]
     modules = [module for network in networks for module in network.modules()]
     # accelerate leaves these marks, also below a wrapper such as PEFT's

@@ -1,6 +1,6 @@
-"""The global generators of torch, NumPy and Python: seed them, save their state and restore it.
+"""Seed, save and restore the global generators of torch, NumPy and Python.
 
-Trials, networks and data sets of users draw from them, as PEFT does for its adapters.
+Trials, networks and data sets of users draw from these generators, as PEFT does for its adapters.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ def seed_everything(seed: int) -> None:
 
 
 def get_generator_states(device: torch.device) -> tuple[list[Tensor], str]:
-    """Return the states of the global generators: torch's, the CPU's first, and NumPy's and Python's as text."""
+    """Return the states of the global generators: tensors for torch (CPU first), and text for NumPy and Python."""
     gpus = torch.cuda.get_rng_state_all() if device.type == "cuda" else []
     name, key, *rest = np.random.get_state()  # noqa: NPY002 - trials may draw from it
     return [torch.get_rng_state(), *gpus], json.dumps([random.getstate(), [name, np.asarray(key).tolist(), *rest]])
@@ -50,7 +50,7 @@ def randomness_kept(device: torch.device, seed: int | None = None) -> Iterator[N
 
     Args:
         device: The device on which the block draws.
-        seed: A seed for all generators; None leaves them as they are.
+        seed: A seed for all generators; None keeps the current states.
     """
     python_state, numpy_state = random.getstate(), np.random.get_state()  # noqa: NPY002 - trials may draw from it
     gpus = range(torch.cuda.device_count()) if device.type == "cuda" else []  # a seed reaches all that are visible

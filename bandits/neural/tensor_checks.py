@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def rank(value: int, n_in: int, n_out: int, *, field: str = "rank") -> None:
-    """Refuse the rank of an adapter that its layer cannot have.
+    """Refuse an adapter rank that does not fit the layer.
 
     Raises:
         AdapterError: The rank is below 1, or above the smaller side of a layer with n_in inputs and n_out outputs.
@@ -28,7 +28,7 @@ def rank(value: int, n_in: int, n_out: int, *, field: str = "rank") -> None:
 
 
 def finite(field: str, values: Tensor) -> None:
-    """Refuse NaN and infinity in data, and point at the first.
+    """Refuse NaN and infinity in data, and name the first such entry.
 
     Raises:
         RangeError: An entry is not finite; the message has its index.

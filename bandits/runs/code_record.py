@@ -1,7 +1,7 @@
 """The record of the user's code in a run folder: fingerprints, copies of the source files, and their commit.
 
-run.json lists the files under ``sources``. Under ``user_code`` it has an entry for each state of each of the user's
-definitions, such as an agent or a trial: its fingerprint, the hashes of its files, and the cells that it has played.
+run.json lists the files under ``sources``. The list ``user_code`` has an entry for each state of each of the user's
+definitions, such as an agent or a trial: a fingerprint, file hashes, and the cells played in that state.
 The copies are there to be read. Nothing imports them.
 """
 
@@ -34,7 +34,7 @@ class PresentCode:
 
     Attributes:
         states: The state of each of the user's agents and environments in an experiment.
-        sources: The files that define them, the plug-ins, and the file of the study.
+        sources: The files that hold these definitions, the plug-ins, and the file of the study.
     """
 
     states: Mapping[Name, CodeState]
@@ -101,7 +101,7 @@ class PresentCode:
                 folder.write(entry["copy"], texts[entry["sha256"]])
 
     def add_to(self, facts: dict[str, Any], folder: RunFolder, cells: Sequence[AnyCell]) -> None:
-        """Record that this code resumes some cells of a run. Earlier code stays on record for the cells it played.
+        """Record that this code resumes some cells of a run. Earlier code stays on record for the cells that it played.
 
         A run from a release without code records gets no record: the code of its finished replications is unknown.
         """
@@ -141,9 +141,9 @@ class StoredCode:
                 self._entries[key, entry["kind"], entry["name"]].append(entry)
 
     def find_change(self, cell: AnyCell, present: PresentCode, *, resuming: bool = False) -> str | None:
-        """Return the reason why other code may have played a cell; None if it was the present code.
+        """Return the reason why other code may have played a cell; None if the present code played the cell.
 
-        With ``resuming``, the present code need only have played part of the cell: an earlier replay accepted it.
+        With ``resuming``, playing part of the cell is enough, since an earlier replay then accepted the present code.
         """
         specs = list_cell_specs(cell)
         registered = [(entry.kind, entry.name) for spec in specs for entry in spec.entries]
@@ -221,7 +221,7 @@ def _read_commits(sources: Sequence[Source]) -> dict[str, str | None]:
 
 
 def _read_commit(folder: Path, files: Collection[str]) -> str | None:
-    """Return the commit of a folder, with "-dirty" if some of these files differ from it; None outside of git."""
+    """Return the commit of a folder, with "-dirty" if any of the files has uncommitted changes; None outside of git."""
     if not any(parent.joinpath(".git").exists() for parent in (folder, *folder.parents)):
         return None
 

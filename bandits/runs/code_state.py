@@ -1,4 +1,4 @@
-"""The state of the user's code in an experiment: the definitions that it plays, their fingerprints and their files."""
+"""The state of the user's code in an experiment: the fingerprint and the source files of each definition."""
 
 from __future__ import annotations
 

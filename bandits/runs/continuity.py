@@ -24,7 +24,7 @@ from .staleness import StalenessCheck, list_run_inputs
 
 
 class CellSplit(NamedTuple):
-    """The cells of a stored run, split into those that can be resumed and those that have changed.
+    """The cells of a stored run, split into resumable cells and changed cells.
 
     Attributes:
         cells: Cells that this version declares as they were recorded.
@@ -48,7 +48,7 @@ def split_resumable_cells(folder: RunFolder, facts: Mapping[str, Any], plan: Exp
         plan: The plan of the run's declaration, made by this version.
 
     Raises:
-        RunFolderError: No cell can be played, or cells differ and cells.parquet, which describes them, is lost.
+        RunFolderError: No cell can be played, or some cells have changed and cells.parquet is lost.
     """
     if not plan.cells and plan.left_out:
         raise RunFolderError(f"{folder.place} cannot be resumed: {plan.left_out[0].reason}")

@@ -25,7 +25,7 @@ from ..text.wording import file_size
 from .declarations import plan_experiment
 
 MOST_MEASURED = 100  # cells; in a larger run, a sample of each agent and environment is measured
-PATIENCE_S = 30.0  # for all cells together, and no more than a second for one
+PATIENCE_S = 30.0  # time for measuring all cells; one cell gets at most a second
 START_S = 1.0  # to load the program and its compiled code
 TORCH_S = 3.0  # additional start-up time of a neural run
 CELL_S = 0.003  # to plan a cell, and to write its file
@@ -79,7 +79,7 @@ def predict(
 
     Raises:
         UsageError: The experiment or a setting is invalid.
-        PlayError: An agent, environment or trial fails while it is profiled.
+        PlayError: An agent, environment or trial fails during profiling.
     """
     from .trial_costs import measure_trials  # every run imports this file, and few need the neural part
 
@@ -193,7 +193,7 @@ def _choose_cells_to_measure(groups: Mapping[Any, Sequence[int]], cells: int) ->
 
 
 def _average_estimates(estimates: Sequence[Estimate]) -> Estimate:
-    """Average the measured estimates of a group, for its cells that were not measured."""
+    """Average the measured estimates of a group, for the cells that were not measured."""
     seconds, once, size = (
         fmean(getattr(estimate, name) for estimate in estimates) for name in ("seconds", "once", "size")
     )
@@ -205,8 +205,8 @@ def check_room(cells: Sequence[object], settings: Settings, out: str | Path | No
 
     Args:
         cells: The cells of the run.
-        settings: The part of their replications to play.
-        out: Run folder or URI; None for one in ``results``.
+        settings: The part of the replications to play.
+        out: Run folder or URI; None for a new folder in ``results``.
 
     Raises:
         UsageError: The log is too large.

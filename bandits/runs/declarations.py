@@ -46,7 +46,7 @@ def plan_experiment(
 ) -> ExperimentPlan:
     """Plan an experiment, which constructs its agents and environments.
 
-    An agent whose constructor crashes or hangs is still planned. Only that agent's cells fail, when they are played.
+    An agent whose constructor crashes or hangs is still planned. Only that agent's cells fail, during the run.
 
     Args:
         experiment: The experiment.
@@ -67,7 +67,7 @@ def plan_experiment(
         if len(broken) == len(agents):  # then the environment is to blame, or nothing is left to play
             raise
         cells, left_out, description = apart(activity, _plan_in_worker, experiment, lenient, workers, broken)
-    return ExperimentPlan(cells, left_out, pa.Table.from_pylist(*description))  # made here: it imports pandas
+    return ExperimentPlan(cells, left_out, pa.Table.from_pylist(*description))  # in the driver: imports pandas
 
 
 def _crashes_worker(experiment: Declaration, call_isolated: IsolatedCall) -> bool:
@@ -119,7 +119,7 @@ def reopen(place: str | Path, progress: Progress | None = None) -> tuple[RunFold
 
     Raises:
         RunFolderError: There is no run, or its random streams have another version.
-        PluginError: A plug-in file is missing, or this user has never run it.
+        PluginError: A plug-in file is missing, or this user has never run that file.
     """
     folder = RunFolder.open(place)
     facts = folder.facts()
@@ -213,7 +213,7 @@ def _list_candidate_versions(spec: Spec, release: str) -> list[Spec]:
 
 
 def _add_defaults(declared: dict[str, Any], folder: RunFolder) -> None:
-    """Complete a declaration of version 0.1.0: it has no defaults, but cells.parquet has every parameter."""
+    """Complete a declaration of version 0.1.0, which lacks defaults, from the parameters in cells.parquet."""
     lists: dict[str, SpecKind] = {
         "environments": "environment", "agents": "agent", "trials": "trial", "against": "trial", "about": "trial",
     }  # fmt: skip  # a table

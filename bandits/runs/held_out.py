@@ -1,7 +1,7 @@
 """Hyperparameter tuning with held-out evaluation: choose each agent's best setting, then play it on fresh data.
 
-The settings of an agent are its copies in an experiment, as a sweep makes them. They are compared in a run of their
-own, in the folder ``tuning``, which has another seed and perhaps other instances. So the reported run shares no random
+A setting is an agent with one choice of hyperparameters, as made by a sweep. Settings are compared in a separate
+run, in the folder ``tuning``, which has another seed and perhaps other instances. So the reported run shares no random
 number with the choice, and its intervals are free of selection bias, unless both runs draw the rows of one table. Each
 agent gets one setting for all environments that it plays.
 """
@@ -37,8 +37,8 @@ class Tuning:
 
     Attributes:
         replications: Replications of each setting on each environment; None for as many as the study has.
-        instances: Values of environments' parameters that replace those of the study, by ``name.parameter``.
-        metric: The log column to compare at the horizon; None for the one that leads the tables, as a rule regret.
+        instances: Values that replace the study's environment parameters, by ``name.parameter``.
+        metric: The log column to compare at the horizon; None for the main metric of the tables, as a rule regret.
     """
 
     replications: int | None = None
@@ -195,7 +195,7 @@ def _choose_best_setting(settings: Sequence[Spec], costs: Mapping[str, Mapping[s
 
     setting_costs = [costs.get(_hash_spec(spec), {}) for spec in settings]
     environments = set[str]().union(*setting_costs)
-    if not environments:  # the run says why it is left out
+    if not environments:  # the run says why the agent is left out
         return settings[0]
 
     complete = {i: fmean(cost.values()) for i, cost in enumerate(setting_costs) if cost.keys() == environments}

@@ -1,8 +1,8 @@
 """Merge runs from several machines, or from the jobs of an array, into one run folder.
 
-Runs of one seed join without a change: a replication is a function of the seed and its number. Runs of several seeds
-are pooled as when they are read together (`bandits.analysis.results.several_runs`), in cells with keys of their own. No
-single seed gives these numbers, so a pooled run can be read, but not resumed or verified.
+Runs of one seed are joined unchanged: a replication depends only on the seed and the replication's number. Runs of
+several seeds are pooled as in `bandits.analysis.results.several_runs`, into cells with new keys. No single seed gives
+these numbers, so a pooled run can be read, but not resumed or verified.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class Merged(NamedTuple):
 
     Attributes:
         place: The new run folder.
-        cells: Keys of its cells.
+        cells: Keys of the merged cells.
         replications: Finished replications of all cells together.
         missing: Number of replications that no part has.
     """
@@ -62,12 +62,12 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
     """Write the replications of several runs of one experiment into a new run folder.
 
     The runs may differ in their replications, agents, environments and seed. With one seed, the result is the run that
-    one machine would have written, and `resume` plays what no part has.
+    one machine would have written, and `resume` plays any missing replications.
 
     Args:
         places: Run folders of the parts.
         out: The new run folder.
-        say: Gets a line for each part that is skipped, because its job ended before it had written run.json.
+        say: Gets a line for each part that is skipped, because its job ended before writing run.json.
 
     Raises:
         RunFolderError: There is nothing to merge, the runs do not belong together, or the folder cannot be written.
@@ -264,10 +264,10 @@ def _build_cell_row(row: dict[str, Any], cell: CellInfo, sizes: Mapping[str, int
 
 
 def _merge_run_json(runs: Sequence[Mapping[str, Any]], merged_key: Mapping[str, str]) -> dict[str, Any]:
-    """Combine the run.json of all runs; ``merged_key`` maps the keys of their cells to the merged keys."""
+    """Combine the run.json of all runs; ``merged_key`` maps the original cell keys to the merged keys."""
     combined = combine_run_metadata(runs, finished=False)
     declared = {name: _join_specs(runs, name) for name in ("environments", "agents")}
-    if len({facts["experiment"].get("release") for facts in runs}) > 1:  # each agent and environment has its own
+    if len({facts["experiment"].get("release") for facts in runs}) > 1:  # pinned per agent and environment
         combined["experiment"].pop("release", None)
 
     latest_calls = [(facts.get("resumed") or [facts])[-1] for facts in runs]
@@ -308,7 +308,7 @@ def _join_specs(runs: Sequence[Mapping[str, Any]], name: str) -> list[dict[str, 
 
 
 def _merge_code_records(runs: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    """Join the records of the user's code; there is none unless every run has one."""
+    """Join the records of the user's code. The result is empty unless every run has a record."""
     if not all("user_code" in facts for facts in runs):
         return {}
     files = {(file["path"], file["sha256"]): file | {"from_run": None} for facts in runs for file in facts["sources"]}
@@ -323,7 +323,7 @@ def _copy_log(folders: Iterable[RunFolder], key: str, merged: RunFolder, merged_
         key: Key of the cell in these runs.
         merged: The merged run.
         merged_key: Key of the cell in the merged run.
-        offset: Added to the numbers of its replications.
+        offset: Added to each replication number.
     """
     parts = [(part, folder) for folder in folders for part in folder.parts(key)]
     source = {part.path: folder for part, folder in parts}
@@ -333,9 +333,8 @@ def _copy_log(folders: Iterable[RunFolder], key: str, merged: RunFolder, merged_
             data = folder.read(part.path)  # the file names its cell and replications, which stay the same
         else:
             rows = folder.read_part(part)
-            facts = (
-                read_table_metadata(rows) if merged_key == key else {}
-            )  # `verify` needs the batches of a torch agent
+            # `verify` needs the batches of a torch agent.
+            facts = read_table_metadata(rows) if merged_key == key else {}
             numbers = pc.add(rows["replication"], pa.scalar(offset, pa.int32()))
             rows = rows.set_column(rows.column_names.index("replication"), "replication", numbers)
             data = encode(rows, facts | identify_part(merged_key, part.first + offset, part.count))

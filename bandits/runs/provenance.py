@@ -1,8 +1,8 @@
 """Provenance of a run, as recorded in run.json: code hashes, versions, plug-ins, commit and machine.
 
 The state of the code is a hash of the sources of the package and of plug-ins, and of the versions of libraries. If a
-run is resumed in the only state that has played it, old and new results are consistent. Otherwise finished replications
-are replayed as a check. Code that a notebook or script defines has no state.
+run is resumed in the state that played all earlier replications, old and new results are consistent. Otherwise finished
+replications are replayed as a check. Code that a notebook or script defines has no state.
 """
 
 from __future__ import annotations
@@ -90,7 +90,7 @@ def describe_start(declaration: Mapping[str, Any], stream_version: int) -> dict[
 
 
 def describe_plugins() -> list[dict[str, Any]]:
-    """Return the path, hash and signature of the plug-ins, and path and hash of the local modules that they import."""
+    """Return the path, hash and signature of the plug-ins, and path and hash of their local imports."""
     return [
         {
             "path": plugin.path,
@@ -138,8 +138,8 @@ def read_commit() -> str | None:
 
 
 def _read_installed_commit(folder: Path) -> str | None:
-    """Return the commit that pip recorded when it installed the package into a folder from a git URL (PEP 610)."""
+    """Return the commit that pip recorded when installing the package into a folder from a git URL (PEP 610)."""
     for distribution in metadata.distributions(name="bandits-engine", path=[str(folder)]):
-        with suppress(ValueError, KeyError, TypeError):  # it came from an index, an archive or a folder
+        with suppress(ValueError, KeyError, TypeError):  # installed from an index, an archive or a folder
             return str(json.loads(distribution.read_text("direct_url.json") or "")["vcs_info"]["commit_id"])
     return None

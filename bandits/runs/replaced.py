@@ -1,4 +1,4 @@
-"""Replaced results: an update moves them to ``replaced/<n>``, a run folder of its own, and may take them back later."""
+"""Archives of replaced results: the run folders ``replaced/<n>``, from which a later update may restore cells."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from .code_record import copy_sources
 def replace_cells(folder: RunFolder, facts: Mapping[str, Any], keys: Collection[str]) -> RunFolder:
     """Move the logs of some cells into a new run folder below ``replaced``, and return the new folder.
 
-    Each file is renamed, so at any moment it is in one of the two runs, and both runs can be read.
+    Files move by renaming, so each file is always in one of the two runs, and both runs stay readable.
 
     Args:
         folder: The run folder, locked.
@@ -79,7 +79,7 @@ def restore(archive: RunFolder, folder: RunFolder, key: str, replications: int) 
 
 
 def _copy_replications(archive: RunFolder, part: Part, wanted: range, folder: RunFolder) -> None:
-    """Copy some replications of a part with their tensors, unless they cannot be taken out of their batches."""
+    """Copy some replications of a part with their tensors, unless that could split a torch agent's batch."""
     rows = archive.read_part(part)
     is_whole = wanted == range(part.file_first, part.last + 1)
     if not is_whole and "batches" in read_table_metadata(rows) and "metric" not in rows.column_names:

@@ -19,11 +19,11 @@ from .staleness import list_run_inputs
 def is_restart(experiment: Declaration, out: str | Path, settings: Settings) -> bool:
     """Return whether a part, or a job that SLURM has requeued, finds its own run in ``out``.
 
-    Declaration, part, code and data must be the same: old results must not pass for those of an edited study.
+    Declaration, part, code and data must be the same: old results must not pass for results of an edited study.
 
     Args:
         experiment: The experiment that is about to start.
-        out: Its run folder.
+        out: The requested run folder.
         settings: The part to play, if any.
     """
     if settings.part is None and os.environ.get("SLURM_RESTART_COUNT", "0") == "0":

@@ -1,6 +1,6 @@
 """Start an experiment in a new run folder, or resume an existing run.
 
-Both leave a run folder whose status is "complete", "part" (of an array), "failed" (some cells), or "interrupted".
+Afterwards the run's status is "complete", "part" (of an array), "failed" (some cells), or "interrupted".
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class Run:
         failures: Tasks that failed.
         interrupted: True if the run was stopped early.
         wall_s: Duration of this call in seconds.
-        waiting: Keys of cells that did not run, because a cell that they need failed.
+        waiting: Keys of cells that did not run, because a dependency failed.
         lost: If the run was stopped by the loss of its Ray cluster, the reason; else None.
         kept: Keys of the cells that an update found complete and up to date.
         tunes: For a tuning run that failed or was interrupted, the folder of the run being tuned; else None.
@@ -73,9 +73,9 @@ def start(
     progress: Progress | None = None,
     batch: int | None = None,
 ) -> Run:
-    """Run an experiment and write its log to a new folder. To update an existing one, use `bandits.run`.
+    """Run an experiment and write its log to a new folder. To update an existing folder, use `bandits.run`.
 
-    A part (see `Settings`), or a job that SLURM has requeued, resumes the folder if it holds the very same run.
+    A part (see `Settings`), or a job that SLURM has requeued, resumes a folder that holds the very same run.
 
     Args:
         experiment: The experiment to run.
@@ -124,10 +124,10 @@ def create(
 
     Args:
         experiment: The experiment.
-        out: Run folder or URI; None for a new one in ``results``.
+        out: Run folder or URI; None for a new folder in ``results``.
         settings: Workers, whose memory is checked, and the part to play.
         progress: Gets messages about the pairs that are left out.
-        files: Files that declare the experiment and are not plug-ins. The run keeps a copy of them, too.
+        files: Files that declare the experiment and are not plug-ins. The run copies these files, too.
         more: Further entries of run.json.
 
     Returns:
@@ -194,7 +194,7 @@ def resume(
 
     Args:
         place: Run folder.
-        settings: Backend and workers; they may differ from before.
+        settings: Backend and workers, which may differ from before.
         progress: As for `start`.
         batch: Replications per batch.
         replications: New total number of replications, if you want to add some.
@@ -345,7 +345,7 @@ class RunWriter:
 
         Args:
             cells: Cells to complete.
-            failed_before: Failures to report along with the new ones.
+            failed_before: Earlier failures, to report along with any new failures.
             spent_s: Seconds that count towards the wall time already.
         """
         folder = self.folder

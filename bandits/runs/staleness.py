@@ -5,8 +5,8 @@ The key of a cell covers its declaration. The rest is compared with the run's re
 1. The user's agents, environments and trials must have the fingerprints that run.json has.
 2. The inputs that each part lists, such as files and environment variables, must be as they were.
 
-The record cannot vouch for a part that lists no inputs, nor for the code of the package and its libraries after these
-have changed. Then some replications of each part are replayed. Up to 0.5.0, one worker could run another agent's
+The record cannot vouch for a part that lists no inputs, nor for the code of the package and its libraries after an
+upgrade or edit. Then some replications of each part are replayed. Up to 0.5.0, one worker could run another agent's
 machine code while the others were right, so every part is checked.
 """
 
@@ -74,9 +74,8 @@ class StalenessCheck:
 
     def find_discontinued(self, jobs: Sequence[Job], progress: Progress) -> Iterator[tuple[Job, str]]:
         """Yield the jobs whose stored results must not be added to, each with the reason."""
-        same_engine = is_same_engine(self._facts) or is_same_code(
-            self._facts
-        )  # or an earlier replay accepted this code
+        # `is_same_code` also holds if an earlier replay accepted this code.
+        same_engine = is_same_engine(self._facts) or is_same_code(self._facts)
         say_once = cache(progress.say)
         for job in jobs:
             change = self._find_change(job, resuming=True)
@@ -105,7 +104,7 @@ class StalenessCheck:
     def _is_fully_recorded(self, job: Job, same_engine: bool) -> bool:
         """Return whether the record covers all that a cell depends on.
 
-        A user's trial does not depend on the engine, which only calls it.
+        A user's trial does not depend on the engine, which only calls the trial.
         """
         is_own_trial = "trial" in job.cell.names and not job.built_in
         return (same_engine or is_own_trial) and None not in self._list_inputs(job)

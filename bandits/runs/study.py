@@ -39,13 +39,13 @@ def run(
 
     A cell is stale if the code of its agent, environment or trial has changed, also in a notebook, or a file or
     environment variable that this code has read. Replaced results move to the folder ``replaced`` of the run. A line
-    on stderr says what was kept. In a script, call it below ``if __name__ == "__main__":``.
+    on stderr says what was kept. In a script, call `run` below ``if __name__ == "__main__":``.
 
     Args:
         experiment: The experiment to run.
-        out: Run folder or URI; by default a new one, ``results/<name>-<UTC time>``.
-        tune: Choose each agent's best setting of a sweep first, and report these on fresh replications. True or a
-            number tunes on other replications of the same environments. A dict, such as
+        out: Run folder or URI; by default a new folder, ``results/<name>-<UTC time>``.
+        tune: Choose each agent's best setting of a sweep first, and report the chosen settings on fresh replications.
+            True or a number tunes on other replications of the same environments. A dict, such as
             ``{"gaussian_side_observations.draw": range(100, 120)}``, tunes on other instances.
         settings: Backend and workers, as `bandits.scheduler.Settings`; by default all cores.
         rerun: Names or labels of agents, environments or trials to play again, even if they seem up to date.

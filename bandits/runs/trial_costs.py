@@ -18,7 +18,7 @@ from ..scheduler.progress import Progress
 def measure_trials(
     jobs: Sequence[Job], apart: IsolatedCall, progress: Progress
 ) -> tuple[list[Estimate], list[Estimate]]:
-    """Run a batch of each variant, on one of its tasks, after training the models that it needs.
+    """Train the needed models, then time one batch of each variant on one task.
 
     Returns:
         An estimate for each job after that training, and the estimates that were measured.
@@ -66,7 +66,7 @@ def _identify_variant(job: TrialJob) -> Hashable:
 def _train_needed_models(
     jobs: Sequence[TrainingJob], needed: set[str], call_isolated: IsolatedCall, progress: Progress
 ) -> dict[str, Estimate]:
-    """Train the needed models, and estimate the others from the seconds that a step of their recipe took."""
+    """Train the needed models, and estimate the other trainings from each recipe's seconds per step."""
     for job in reversed(jobs):  # each job comes after its dependencies
         if job.key in needed:
             needed = needed | set(job.requires)

@@ -88,7 +88,7 @@ def start_until_separated(
     """Run an experiment until every pair of agents is settled, or until ``rule.most`` replications.
 
     The looks replace the experiment's own number of replications. ``progress`` returns a new progress display, and is
-    called for each look. The other arguments are those of `bandits.runs.start`.
+    called for each look. The other arguments are as for `bandits.runs.start`.
 
     Raises:
         UsageError: The experiment or a setting is invalid; nothing was run.
@@ -112,10 +112,10 @@ def continue_until_separated(
     """Continue a run with its rule. For a run with a fixed number of replications R, the first look is at R.
 
     ``most`` replaces the limit that the run was started with. ``alpha`` and ``margin`` are for a run of fixed size: a
-    run that was started until separated keeps its own values. The other arguments are those of `start_until_separated`.
+    run that was started until separated keeps its own values. The other arguments are as for `start_until_separated`.
 
     Raises:
-        UsageError: The run cannot be continued, or another alpha or margin is asked for than it was started with.
+        UsageError: The run cannot be continued, or alpha or margin differs from the recorded value.
     """
     _, facts, experiment = reopen(place)
     if not isinstance(experiment, Experiment):

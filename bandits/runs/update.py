@@ -1,7 +1,7 @@
 """Incremental runs: bring a run folder up to date with its study, and play only the cells that are new or stale.
 
 Afterwards the folder holds what a new run would have written. Results that no longer belong to the study are moved to
-``replaced``, and are taken from there if a later state of the study needs them again.
+``replaced``, and are restored if the study needs them again.
 """
 
 from __future__ import annotations
@@ -71,10 +71,10 @@ class _Difference:
     """The difference between a run folder and its study, by keys of cells.
 
     Attributes:
-        stale: Cells of the study whose stored results other code has played, with the reason.
+        stale: Cells of the study whose stored results may be out of date, with the reason.
         dropped: Cells with stored results that the study no longer has.
         too_long: Cells with more stored replications than the study has.
-        available: The parts of each cell that are up to date, in the folder or in its archives.
+        available: The parts of each cell that are up to date, in the folder or in the archives.
         inputs: The entry ``inputs`` of run.json for these parts.
         archived: For cells that lack replications, the archives that have replications from the present code.
     """
@@ -103,7 +103,7 @@ def update(experiment: Declaration, out: str | Path | None, request: Request, **
 
     Args:
         experiment: The experiment.
-        out: Run folder or URI; None for a new one in ``results``.
+        out: Run folder or URI; None for a new folder in ``results``.
         request: How to play the experiment.
         more: Further entries of run.json.
 

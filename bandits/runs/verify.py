@@ -77,7 +77,7 @@ def verify(
 
     Args:
         place: Run folder.
-        sample: Number of replications per cell: the first, the last, and others evenly spaced between them.
+        sample: Number of replications per cell: the first, the last, and others evenly spaced in between.
         report: Function that is called with the finding for each cell.
         settings: Device for a neural run.
         moved: New paths of a neural run's pre-trained ``model``, ``images`` or ``text``, if they have moved.
@@ -116,7 +116,7 @@ def verify(
 
 
 def _build_replay_job(experiment: Declaration, cell: AnyCell, settings: Settings, logged: pa.Table) -> Job:
-    """Return a cell's job, with the share of GPUs that these log rows had, as far as this machine has them."""
+    """Return a cell's job, with the share of GPUs recorded in the log, limited to this machine's GPUs."""
     share = read_table_metadata(logged).get("gpus")
     if share and settings.gpus_per_job is None:
         settings = replace(settings, gpus_per_job=min(share, max(1, gpu_count())))

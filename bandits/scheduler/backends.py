@@ -51,8 +51,8 @@ def run_tasks(
 
     The caller must pass each result to `TaskQueue.settle`.
 
-    A run that begins in this process moves to a pool once the remaining work pays for starting one, or once CUDA is
-    broken here.
+    A run that begins in this process moves to a pool once the remaining work justifies the start-up time, or once CUDA
+    is broken here.
 
     Args:
         queue: The work.

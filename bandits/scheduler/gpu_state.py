@@ -1,4 +1,4 @@
-"""The state that a task leaves on its GPUs: garbage, and errors that outlast it. Torch is used only if it is loaded."""
+"""GPU state after a task: uncollected tensors and persistent CUDA errors. Torch is used only if already loaded."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from typing import Any
 def garbage_freed() -> Iterator[None]:
     """Collect garbage after the block, if the block has increased the allocated GPU memory.
 
-    A model in a reference cycle stays until Python collects its oldest objects, which no lack of GPU memory triggers.
+    A model in a reference cycle stays until a full garbage collection, which a lack of GPU memory does not trigger.
     """
     before = _count_allocated_bytes()
     yield

@@ -1,4 +1,4 @@
-"""GPU discovery, sharing of GPUs between processes, and their kernels. Torch is imported only if it is installed."""
+"""GPU discovery, sharing of GPUs between processes, and choice of kernels. Torch is imported only if installed."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ Determinism = Literal["auto", "strict", "off"]
 
 @dataclass(frozen=True)
 class Kernels:
-    """The choice of kernels on a GPU. It has no effect on the CPU.
+    """The choice of kernels on a GPU; ignored on the CPU.
 
     Attributes:
         determinism: "auto" takes deterministic kernels, and warns of an operation that has none; "strict" fails there;
             "off" takes the fastest kernels.
-        tf32: Whether float32 products and convolutions may round their inputs to TF32, with its 10 bits of mantissa.
+        tf32: Whether float32 products and convolutions may round their inputs to TF32, which has 10 bits of mantissa.
     """
 
     determinism: Determinism = "auto"

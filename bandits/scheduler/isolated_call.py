@@ -94,6 +94,6 @@ class IsolatedCall:
 
 
 def _choose_gpus(function: Callable[..., Any], arguments: tuple[Any, ...]) -> str | None:
-    """Return``CUDA_VISIBLE_DEVICES`` for a call with a job that takes GPUs; None for any other call."""
+    """Return ``CUDA_VISIBLE_DEVICES`` for a call with a job that takes GPUs; None for any other call."""
     jobs = [argument for argument in (getattr(function, "__self__", None), *arguments) if isinstance(argument, Job)]
     return next((slot for job in jobs for slot in list_gpu_slots(job.gpus)), None)

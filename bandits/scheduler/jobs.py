@@ -15,7 +15,7 @@ class Job(ABC):
     """The work of one cell: a simulation, a trial, or the training of a model.
 
     Attributes:
-        cell: The cell to run. The job has its key, label and number of replications.
+        cell: The cell to run. The job's key, label and number of replications come from the cell.
         gpus: Share of a GPU that one task takes, beside a core.
         preparing: A word for the slow part of `prepare`, such as "compiling".
         imports: A slow module for workers to preload; "" if there is none.
@@ -53,7 +53,7 @@ class Job(ABC):
 
     @property
     def user_code(self) -> Sequence[object]:
-        """The user's classes and functions that the job runs. If there are any, each part lists their inputs."""
+        """The user's classes and functions that the job runs. If there are any, each part lists this code's inputs."""
         return ()
 
     @property
@@ -95,7 +95,7 @@ class Job(ABC):
 
     @abstractmethod
     def prepare(self) -> None:
-        """Compile or load what `run` needs, once per process and `kind`, so that timing does not count it."""
+        """Compile or load what `run` needs, once per process and `kind`, before timing starts."""
 
     @abstractmethod
     def estimate(self) -> Estimate:
@@ -109,7 +109,7 @@ class Job(ABC):
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
         """Run a replication again and compare it with its rows in a part of the log.
 
-        Up to ``beside`` replications after it run too, where a batch of them takes hardly longer than one.
+        Up to ``beside`` following replications run too, if such a batch takes hardly longer than one replication.
 
         Args:
             logged: Rows of the part that holds the replication.
@@ -173,7 +173,7 @@ class Replayed:
     Attributes:
         same: Whether the rows are the same.
         tolerance: Largest relative difference that counts as the same; 0 means to the bit.
-        why: Reason for a difference, if it is known.
+        why: Reason for a difference, if known.
     """
 
     same: bool

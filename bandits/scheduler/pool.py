@@ -64,9 +64,9 @@ def run_in_pool(
     """Run tasks in worker processes. Workers start on demand, and a dead or broken worker is replaced.
 
     Args:
-        sources: For each worker that may run, its GPUs and the source of its tasks.
+        sources: For each worker that may run, the GPUs and the source of tasks.
         code: User code that each worker must load.
-        crew: Idle workers to take from and give back to; None to start and end them here.
+        crew: Idle workers to take from and give back to; None to start and end workers here.
     """
     slots = [_Slot(gpus, next_task) for gpus, next_task in sources]
     with IdleWorkers() if crew is None else nullcontext(crew) as idle_workers:

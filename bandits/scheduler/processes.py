@@ -1,4 +1,4 @@
-"""Start local worker processes quickly. They inherit only the environment variables of this process."""
+"""Start local worker processes quickly. Workers inherit only the environment variables of this process."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def _run_in_child(
 ) -> None:
     """Set up a new process, and call ``target(connection, *arguments)``."""
     gc.freeze()  # garbage collection then neither scans nor copies what the fork server has imported
-    os.environ.clear()  # the fork server has the environment of the time when it started
+    os.environ.clear()  # the fork server still has the environment from its own start
     os.environ.update(environment)
     with suppress(OSError):  # stderr may be closed
         os.dup2(2, 1)  # keep an agent's prints out of the results on stdout
@@ -100,8 +100,8 @@ def _prepare_context(*modules: str) -> Any:
 def _start_server() -> None:
     """Start the fork server and Python's resource tracker, unless they are running.
 
-    Both find modules where this process does. By default they would look into the working directory first, and run
-    any file named ``numpy.py`` there. Both ignore Ctrl-C, at which they would print a traceback.
+    Both find modules where this process does. By default both would look into the working directory first, and run
+    any file named ``numpy.py`` there. Both ignore Ctrl-C, which would otherwise print a traceback.
     """
     quiet = "ignore:resource_tracker"  # a killed worker does not release the locks of libraries
     warnings = ",".join(filter(None, [os.environ.get("PYTHONWARNINGS"), quiet]))
@@ -112,7 +112,7 @@ def _start_server() -> None:
     os.environ.update(overrides)
     _shorten_names_of_sockets()
     try:
-        resource_tracker.ensure_running()  # or the server starts it, and lets Ctrl-C through again
+        resource_tracker.ensure_running()  # or the server starts the tracker, and lets Ctrl-C through again
         with defer_signals(signal.SIGINT):
             forkserver.ensure_running()
     finally:

@@ -126,8 +126,8 @@ class PlainProgress:
 class RichProgress:
     """A bar per cell with rate and time left; finished cells give way when there are many.
 
-    Beyond the first `MOST_BARS` cells, one bar counts them all, and a cell has its own only while it is partly done:
-    to draw a new bar takes longer than to play a small cell.
+    Beyond the first `MOST_BARS` cells, one bar counts all cells, and only a partly done cell gets a separate bar:
+    drawing a new bar takes longer than playing a small cell.
 
     Args:
         stream: The terminal.

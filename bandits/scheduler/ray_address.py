@@ -13,8 +13,8 @@ from pathlib import Path
 
 from ..errors import UsageError
 
-_TOKEN = Path("~/.ray/auth_token").expanduser()  # where Ray keeps it
-_TOKEN_VARIABLES = {"RAY_AUTH_TOKEN", "RAY_AUTH_TOKEN_PATH", "RAY_ENABLE_K8S_TOKEN_AUTH"}  # its other sources
+_TOKEN = Path("~/.ray/auth_token").expanduser()  # where Ray keeps the token
+_TOKEN_VARIABLES = {"RAY_AUTH_TOKEN", "RAY_AUTH_TOKEN_PATH", "RAY_ENABLE_K8S_TOKEN_AUTH"}  # Ray's other sources
 _START_ONE = "start one with 'RAY_AUTH_MODE=token ray start --head', or give HOST:PORT"
 
 
@@ -88,7 +88,7 @@ def use_token(address: str) -> None:
     Raises:
         UsageError: The cluster does not accept us.
     """
-    if address == "auto" or address.startswith("ray://"):  # no address of its control server, which we would ask
+    if address == "auto" or address.startswith("ray://"):  # the control server's address is unknown
         return
 
     chosen = os.environ.get("RAY_AUTH_MODE")

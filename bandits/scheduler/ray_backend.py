@@ -1,7 +1,7 @@
 """Ray backend: run tasks on a local Ray instance, or on a cluster whose nodes have bandits installed.
 
-This is the driver's side. A separate process, the relay (`ray_relay`), connects to Ray, because Ray ends the process
-that uses it when it loses its server. Tasks, input files and results go through a pipe between the two.
+This is the driver's side. A separate process, the relay (`ray_relay`), connects to Ray, because Ray ends a client
+process that loses the server. Tasks, input files and results go through a pipe between driver and relay.
 """
 
 from __future__ import annotations
@@ -29,18 +29,18 @@ _ENVIRONMENT = {
     "RAY_USAGE_STATS_ENABLED": "0",
     "RAY_ACCEL_ENV_VAR_OVERRIDE_ON_ZERO": "0",
     "RAY_DEDUP_LOGS_SKIP_REGEX": ".",  # remarks on dead workers, which Ray prints among our results
-    # By default a worker is given back after half a second, so after each task. It then waits until the other machines
-    # have heard that it is free, which they do ten times a second.
+    # By default a worker is given back after half a second, so after each task. The worker then waits until the other
+    # machines learn that it is free, from an update sent ten times a second.
     "RAY_worker_lease_timeout_milliseconds": "30000",
-    # A node that loses its power or its link closes no connection. Ray waits for its tasks even after it has declared
-    # the node dead, until a ping fails: by default for five to seven minutes. Its servers allow one ping a minute.
+    # A node that loses power or network closes no connection. Ray waits for the node's tasks even after declaring
+    # the node dead, until a ping fails: by default for five to seven minutes. Ray's servers allow one ping a minute.
     "RAY_grpc_client_keepalive_time_ms": "61000",
     "RAY_grpc_client_keepalive_timeout_ms": "20000",
 }
 _LOCAL_ENVIRONMENT = {
     "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0",  # listen to this machine alone, as Ray does on those systems
-    "RAY_gcs_rpc_server_reconnect_timeout_s": "5",  # nobody will start its server again
-    "RAY_worker_niceness": "0",  # by default its workers give way to all others, with 15
+    "RAY_gcs_rpc_server_reconnect_timeout_s": "5",  # a local server is never restarted
+    "RAY_worker_niceness": "0",  # the default of 15 gives Ray's workers a low priority
 }
 _NO_CORES = "the Ray cluster has no cores: waiting for a node to join; Ctrl-C stops the run and keeps finished parts"
 _CORES_AGAIN = "a node has joined the Ray cluster: going on"
@@ -128,7 +128,7 @@ class RayBackend:
             process.kill()
 
     def _note_stall(self, stalled: bool) -> None:
-        """Tell the user when the cluster has lost its last core, and when it has one again."""
+        """Tell the user when the cluster has lost its last core, and when cores are available again."""
         if stalled and not self._stalled.is_set():
             self._stalled.set()
             self._say(_NO_CORES)
@@ -158,7 +158,7 @@ class _RelayPipe:
             self._connection.send(message)
 
     def send_with_file(self, unfinished: Unfinished) -> None:
-        """Send a task again, after the file that it needs. Each file is read once in a run."""
+        """Send the file that a task needs, and then resend the task. Each file is read once in a run."""
         key = unfinished.request.key
         if key not in self._delivered:
             self.send(Delivery(key, unfinished.request.read()))

@@ -2,7 +2,7 @@
 
 Log rows are sent beside their result, not pickled inside it: a node gets its next task only when Ray has stored the
 rows, so every extra copy keeps the node idle. Input files (`bandits.io.store.driver_files`) go into Ray's object store,
-one object for each content, from which a node fetches them once, whenever it joins.
+one object for each content. Each node fetches a file from there once, even a node that joins late.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ _spoiled = threading.Event()  # in a worker: CUDA is broken
 
 @dataclass(frozen=True)
 class Unfinished:
-    """A task that has stopped because it needs a file of the driver."""
+    """A task that has stopped for lack of a file from the driver."""
 
     task: Task
     request: FileRequest
@@ -57,7 +57,7 @@ class Unfinished:
 
 @dataclass(frozen=True)
 class Delivery:
-    """The driver's answer to the `FileRequest` with this key; without content if it has no such file."""
+    """The driver's answer to the `FileRequest` with this key; ``content`` is None if the driver has no such file."""
 
     key: str
     content: bytes | None
@@ -122,7 +122,7 @@ class _Outbox:
         self._thread = ThreadPoolExecutor(1)
 
     def send(self, message: object, rows: Any = None) -> None:
-        """Send a message, and after it the log rows of a result, without blocking."""
+        """Send a message, followed by the log rows of a result, without blocking."""
         with suppress(RuntimeError):  # the relay is ending
             self._thread.submit(self._write, message, rows)
 
@@ -171,20 +171,20 @@ class _SharedFiles:
 
 
 class _Dispatcher:
-    """Submits tasks to Ray, and tells the driver their results and the size of the cluster.
+    """Submits tasks to Ray, and tells the driver the results and the size of the cluster.
 
     Args:
         ray: The module, connected.
         outbox: Messages to the driver.
         code: User code that each worker must load.
-        on_cluster: Whether Ray was running before. Its nodes may then come and go, and lack the driver's files.
+        on_cluster: Whether Ray was running before. Nodes may then come and go, and lack the driver's files.
     """
 
     def __init__(self, ray: ModuleType, outbox: _Outbox, code: UserCode, *, on_cluster: bool) -> None:
         self._ray = ray
         self._outbox = outbox
         self._on_cluster = on_cluster
-        self._code = ray.put(code) if code else code  # it may be large, but to fetch it costs each task time
+        self._code = ray.put(code) if code else code  # may be large; empty code is not worth a fetch in each task
         self.files = _SharedFiles(ray.put)
 
         # A worker outlives its task, so that models are loaded once. Each state of the user's code gets separate
@@ -222,14 +222,14 @@ class _Dispatcher:
             self._lacking_gpus.add(gpus)
             self._outbox.send(_explain_gpu_shortage(task, may_grow=self._on_cluster))
 
-        # Ray may give a worker another GPU, and CUDA stays on its first. On a cluster, an idle worker would also hold
-        # the memory of a share that Ray has given to another run.
+        # Ray may give a worker another GPU, and CUDA stays on the first GPU. On a cluster, an idle worker would also
+        # hold the memory of a share that Ray has given to another run.
         keeps_worker = gpus == 0 or (available == 1 and not self._on_cluster)
         function = self._in_kept_worker if keeps_worker else self._in_new_worker
 
         files = self.files.get_references(task)
         keys = tuple(files) if self._on_cluster else None
-        # Each file is an argument of its own: Ray then brings it to the node before the task takes a core.
+        # Each file is a separate argument, so Ray brings the file to the node before the task takes a core.
         arguments = task, self._code, __version__, keys, *files.values()
         reference = function.options(num_cpus=1.0, num_gpus=gpus).remote(*arguments)
         reference.future().add_done_callback(partial(self._report, task, time.monotonic()))
@@ -308,10 +308,10 @@ def _remove_session(folder: Path) -> None:
 
 
 def leave_out_api_server() -> None:
-    """Let a Ray that this process starts do without its API server, for which Ray has no setting.
+    """Disable the API server of any Ray that this process starts. Ray has no setting for this.
 
-    Without the dashboard the server only gathers usage statistics. Even where statistics are switched off, it asks the
-    metadata addresses of three clouds in order to detect the provider.
+    Without the dashboard the server only gathers usage statistics. Even where statistics are switched off, the server
+    asks the metadata addresses of three clouds in order to detect the provider.
     """
     with suppress(ImportError, AttributeError):  # private names of Ray's, which may go
         import_module("ray._private.node").Node.start_api_server = lambda *node, **options: None
@@ -336,7 +336,7 @@ def _connect_to_ray(ray: ModuleType, address: str | None, workers: int) -> str |
         )
     except UsageError:
         raise
-    except Exception as error:  # where its node does not come up in time, Ray raises a bare Exception
+    except Exception as error:  # if the node does not come up in time, Ray raises a bare Exception
         why = str(error).partition("\n")[0]
         if address is None:
             raise NoRayHere(f"Ray cannot start here ({why})") from error
@@ -363,7 +363,7 @@ def _translate_error(ray: ModuleType, error: BaseException, task: Task, since: f
         ray: The module.
         error: The error that Ray has in place of a result.
         task: The task.
-        since: Monotonic time of its submission.
+        since: Monotonic time of the task's submission.
     """
     if isinstance(error, ray.exceptions.LocalRayletDiedError | ConnectionError):
         return BackendLost(RAY_DIED)
@@ -377,7 +377,7 @@ def _translate_error(ray: ModuleType, error: BaseException, task: Task, since: f
         node = ip[1] if ip else "a machine"
         return BackendLost(f"{node} lacks this version of bandits: install it there")
 
-    overdue = task.limit is not None and time.monotonic() - since >= task.limit  # or it has waited for a core so long
+    overdue = task.limit is not None and time.monotonic() - since >= task.limit  # may include waiting for a core
     if overdue and isinstance(error, ray.exceptions.WorkerCrashedError):
         reason = f"the worker process died, or was ended after {task.limit:,.3g} s: --task-timeout gives more time"
         died = False  # another try would take as long

@@ -58,7 +58,7 @@ class Outcome:
         waiting: Keys of jobs that did not run, because a dependency failed.
         interrupted: Whether the run ended early: by Ctrl-C, a termination signal, or the loss of its cluster.
         backend: Backend that ran the last task.
-        lost: The reason why the cluster was lost; None if it was not.
+        lost: If the cluster was lost, the reason; else None.
     """
 
     failures: list[Failure] = field(default_factory=list)
@@ -93,7 +93,7 @@ def run_jobs(
     task.
 
     Args:
-        jobs: The jobs of the run, finished ones included.
+        jobs: The jobs of the run, including finished jobs.
         folder: The run folder, locked.
         settings: Backend, workers, and the share of the replications.
         progress: Receives the events of the run.

@@ -30,15 +30,15 @@ class Settings:
 
     Attributes:
         backend: "serial" runs one task after another, "pool" uses several processes, "ray" a Ray cluster. "auto" uses
-            this process for short runs, a pool for longer ones, and Ray if there is a ``ray_address``. Agents of your
-            own always play in worker processes; to play in this one, use `simulate`.
+            this process for short runs, a pool for longer runs, and Ray if there is a ``ray_address``. Agents of your
+            own always play in worker processes; to play in this process, use `simulate`.
         workers: Number of processes; None for all cores that this process may use, within its cgroup and SLURM job.
         ray_address: Address of a running Ray cluster.
         device: For neural jobs: "cpu", "cuda", or "auto" for a GPU if this machine, or the cluster, has one.
         gpus_per_job: Share of a GPU for each neural job, or a whole number of GPUs; None to let the trial decide.
         task_timeout: Seconds after which a task is stopped; None for an hour, or 100 times the prediction if that is
             more, and for no limit where nothing was predicted.
-        crew: Idle workers of earlier runs, to use in this one; None for new ones.
+        crew: Idle workers of earlier runs to reuse; None to start new workers.
         part: (k, n) plays only the k-th of n parts of the replications of each cell, as one job of an array does.
         determinism: On a GPU: "auto" takes deterministic kernels, and warns of an operation that has none; "strict"
             fails there; "off" takes the fastest kernels.
@@ -85,7 +85,7 @@ class Settings:
         return Kernels(self.determinism, self.tf32)
 
     def share_of(self, cell: AnyCell) -> range:
-        """Return the replications of a cell that are to be played: all, or those of one part. No block is cut."""
+        """Return the replications of a cell that are to be played: all, or one part's share. No block is cut."""
         k, n = self.part or (1, 1)
         block = getattr(cell, "block", 1)
         blocks = cell.replications // block

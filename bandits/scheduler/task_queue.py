@@ -3,7 +3,7 @@
 Profiling is itself a task, so it runs where simulation does: on all workers in parallel, alongside jobs that are ready,
 and outside the process that writes the log. A job that cannot be split is profiled only to decide whether more workers
 are worthwhile. Short jobs are profiled once for their kind. A job waits for its dependencies, which are scheduled
-first. Results never depend on how work is split, where it runs, or in which order.
+first. Results never depend on how the work is split, placed or ordered.
 """
 
 from __future__ import annotations
@@ -60,13 +60,13 @@ class TaskQueue:
     """Queue that splits the jobs of a run into tasks and hands them to workers.
 
     Args:
-        missing: Jobs, each with the ranges of replications that it lacks.
+        missing: Jobs, each with its ranges of missing replications.
         time_limit: Seconds that a task may take; None for an hour, or 100 times the prediction if that is more.
 
     Attributes:
         running: Tasks that were handed out, each with its start time.
         waiting: Keys of the jobs that were skipped because a dependency failed.
-        stalled: An event that the backend sets while it has no cores for the tasks that were handed out.
+        stalled: An event that the backend sets while there are no cores for the tasks that were handed out.
     """
 
     def __init__(self, missing: Iterable[tuple[Job, Ranges]], time_limit: float | None = None) -> None:
@@ -128,7 +128,7 @@ class TaskQueue:
 
         Args:
             workers: Number of workers that share the work.
-            after: The last task of the worker that asks, whose models it may still have in memory.
+            after: The last task of the asking worker, which may still have that task's models in memory.
             accepts: Returns whether that worker can take a job.
         """
         task = self._choose_task(workers, after, accepts)
@@ -168,7 +168,7 @@ class TaskQueue:
 
     def _list_available(self, backlogs: Iterable[_Backlog], accepts: JobFilter) -> list[_Backlog]:
         """Return the accepted jobs with unassigned replications whose dependencies are finished."""
-        held = {task.job.key for task in self._last_attempts}  # their last attempt decides whether they go on
+        held = {task.job.key for task in self._last_attempts}  # jobs on hold until their last attempt
         return [
             backlog
             for backlog in backlogs
@@ -179,7 +179,7 @@ class TaskQueue:
         ]
 
     def _make_task(self, available: list[_Backlog], workers: int, after: Task | None) -> Task | None:
-        """Make a task of one of these jobs: a measurement, an unsplittable job, or a piece of a measured one.
+        """Make a task of one of these jobs: a measurement, an unsplittable job, or a piece of a measured job.
 
         Args:
             available: Jobs that have work to hand out.
@@ -192,15 +192,13 @@ class TaskQueue:
         ready = [backlog for backlog in available if backlog.estimate is not None]
 
         measuring = sum(task.measure for task, _ in self.running.values())
-        if to_profile and (
-            not (ready or unsplittable) or measuring < max(1, workers - 1)
-        ):  # one worker plays meanwhile
+        # Leave one worker to play while the others profile.
+        if to_profile and (not (ready or unsplittable) or measuring < max(1, workers - 1)):
             to_profile[0].running += 1
             return Task(to_profile[0].job, *to_profile[0].ranges[0], measure=True, limit=self._choose_time_limit(0.0))
 
-        if (
-            unsplittable
-        ):  # prefer the family whose models this worker has loaded, then one that no other worker is loading
+        # Prefer the family whose models this worker has loaded, then a family that no other worker is loading.
+        if unsplittable:
             busy_families = {task.job.family for task, _ in self.running.values() if task is not after}
             loaded_family = after.job.family if after else None
             backlog = min(
@@ -270,7 +268,7 @@ class TaskQueue:
         return result
 
     def _try_again(self, task: Task) -> bool:
-        """Requeue a task whose worker died; return False if it has no attempt left."""
+        """Requeue a task whose worker died; return False if no attempt is left."""
         self._deaths[task.key] += 1
         attempts_left = MAX_ATTEMPTS - self._deaths[task.key]
         if attempts_left == 1:  # other tasks may have used up the memory
@@ -335,7 +333,7 @@ def choose_task_seconds(left: float, workers: int) -> float:
 def split_into_tasks(job: Job, first: int, count: int, estimate: Estimate, target: float) -> Iterator[Task]:
     """Cut a range of replications into tasks of about ``target`` seconds and at most `MAX_ROWS` rows.
 
-    Tasks are not cut finer than ``estimate.least``: for a long horizon they may take longer than the target. Nor do
+    Tasks are not cut finer than ``estimate.least``: for a long horizon a task may take longer than the target. Nor do
     tasks split a group of ``estimate.grain`` replications.
 
     Args:

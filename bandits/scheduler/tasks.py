@@ -24,7 +24,7 @@ class Task:
     """Replications ``first .. first + count - 1`` of a job.
 
     Attributes:
-        measure: Whether to estimate their cost instead of playing them.
+        measure: Whether to estimate the cost of the replications instead of playing.
         limit: Seconds after which the task's worker is killed; None for no limit.
     """
 
@@ -118,7 +118,7 @@ class Result:
         details: The traceback, for the record.
         tensors: Encoded tensors that were kept; None if there are none.
         facts: The job's metadata: see `Output`.
-        estimate: The cost, if the task measured it.
+        estimate: The job's cost, from a profiling task.
         died: Whether the worker died, in which case a retry may succeed.
         spoiled: Whether CUDA is now broken in the worker, which must then get no further task.
     """

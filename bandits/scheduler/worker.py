@@ -1,7 +1,7 @@
 """Worker processes with crash reports and time limits: the driver's handle and the worker's loop.
 
 No library does this for us. In loky one death fails every task, and none has a time limit. Pebble's limit counts
-compiling, it cannot name the line that hung or crashed, and it lets nobody choose the worker, and so the GPU or model.
+compiling. Pebble also cannot name the line that hung or crashed, or pick a worker for its GPU or loaded model.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from .tasks import Task
 
 _READY = "ready\n"  # what a worker writes to its crash pipe once it has started
 
-Work = Task | Call  # each says `what` it is, may have a time `limit`, and returns its errors as part of its reply
+Work = Task | Call  # both have `what` and a time `limit`, and return errors in the reply
 
 
 class Worker:
@@ -102,7 +102,7 @@ class Worker:
 
 
 class IdleWorkers:
-    """Context manager that keeps idle workers, and all that they have loaded, for the next run."""
+    """Context manager that keeps idle workers, with their loaded code and models, for the next run."""
 
     def __init__(self) -> None:
         self._workers: list[Worker] = []
@@ -131,7 +131,7 @@ class IdleWorkers:
 
 
 class WorkerEnded(Exception):
-    """A worker died or timed out. The message gives the cause, and the line and remedy if they are known.
+    """A worker died or timed out. The message gives the cause, and the line and remedy if known.
 
     Args:
         work: The task or call that the worker ran.
@@ -204,7 +204,7 @@ def _exit_with_driver(sentinel: int) -> None:
 
 
 def execute_in_time(work: Work, code: UserCode = NOTHING, file: int = 2) -> Any:
-    """Do the work in this process and return its reply; end the process if it exceeds its time limit.
+    """Do the work in this process and return the reply. End the process if the work exceeds its time limit.
 
     Args:
         work: A task or a call.

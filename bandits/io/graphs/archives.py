@@ -1,4 +1,4 @@
-"""Unpack a graph's file, and refuse a huge one before all of it is in memory."""
+"""Unpack a graph's file, and refuse a huge file before it fills the memory."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Edge lists: tables with a row for each edge, as spreadsheets, Gephi, SNAP, KONECT and networkx write them."""
+"""Edge lists: tables with a row for each edge, as written by spreadsheets, Gephi, SNAP, KONECT and networkx."""
 
 from __future__ import annotations
 
@@ -37,10 +37,10 @@ def find_end_columns(header: Sequence[Any]) -> tuple[int, int] | None:
 
 
 def read_edge_table(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
-    """Read an edge list: its columns source and target, or else its first two.
+    """Read an edge list from the columns source and target, or else from the first two columns.
 
     Args:
-        table: The rows, with their header and the comments above them.
+        table: The rows, with the header and the comments.
         nodes: The expected nodes.
         weighted: Whether to read weights. If not, further columns are not checked.
     """
@@ -98,7 +98,7 @@ def _normalise_header(name: Any) -> str:
 
 
 def _read_labels(name: str, lines: Sequence[Line], column: int) -> list[str]:
-    """Read the nodes in a column. Whole numbers lose the decimals that ``numpy.savetxt`` and spreadsheets give them."""
+    """Read the nodes in a column. Whole numbers lose the decimals that ``numpy.savetxt`` and spreadsheets add."""
     cells = [to_label(row[column]) if column < len(row) else "" for _, row in lines]
     normalised = {}
     for cell in dict.fromkeys(cells):
@@ -159,7 +159,7 @@ def _parse_weight_cell(cell: Any) -> float:
 
 
 def _resolve_directions(table: Cells, edges: list[Edge]) -> tuple[list[Edge], bool | None]:
-    """Return the edges, and whether Gephi's column Type or a comment says that they are directed."""
+    """Return the edges, and whether Gephi's column Type or a comment says that the graph is directed."""
     keys = [_normalise_header(name) for name in table.header or ()]
     if "type" in keys:
         column = keys.index("type")

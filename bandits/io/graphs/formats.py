@@ -18,7 +18,7 @@ from .matrix_market import BANNER, parse_matrix_market
 _HEAD_BYTES = 1 << 14  # bytes that show the format
 _GML = re.compile(r"^\s*graph\s*\[", re.MULTILINE)
 _PAJEK = re.compile(r"^\*vertices\s+(\d+)", re.IGNORECASE | re.MULTILINE)
-_UNSUPPORTED_FORMATS = {  # formats that are recognised only to say how they are converted
+_UNSUPPORTED_FORMATS = {  # formats that are recognised only to suggest a conversion
     r"\s*(strict\s+)?(di)?graph\b[^\n\[]*\{": "DOT: pass networkx.nx_pydot.read_dot(file)",
     r'\s*\{\s*"': "JSON: pass networkx.node_link_graph(json.load(file))",
     r"(c\b.*\n)*p \w+ \d+ \d+": "DIMACS: keep only the numbers of its edges, one edge in each line",
@@ -64,7 +64,7 @@ def _parse_xml(content: bytes, nodes: Nodes, *, is_gexf: bool) -> Graph:
 
     nodes.check_size(content.count(b"<node "))
     check_edges(content.count(b"<edge "))
-    if is_gexf:  # the format's default weight is 1, and Gephi leaves it out
+    if is_gexf:  # the format's default weight is 1, which Gephi omits
         return _convert_parsed_graph(nx.read_gexf(io.BytesIO(content)), nodes, 1.0)
     graph = nx.read_graphml(io.BytesIO(content))
     return _convert_parsed_graph(graph, nodes, graph.graph.get("edge_default", {}).get("weight", math.nan))
@@ -82,7 +82,7 @@ def _parse_gml(text: str, nodes: Nodes) -> Graph:
 
 
 def _convert_parsed_graph(graph: Any, nodes: Nodes, default_weight: float) -> Graph:
-    """Read a parsed file. Nodes go by their labels if these are distinct, and else by their identifiers."""
+    """Read a parsed file. Nodes are named by label if all labels are distinct, and else by identifier."""
     labels = {node: to_label(node) for node in graph.nodes}
     for attribute in ("name", "Label", "label"):  # the last that fits
         candidates = {node: to_label(data.get(attribute)) for node, data in graph.nodes(data=True)}

@@ -1,4 +1,4 @@
-"""A graph as a list of edges between numbered nodes, with the names of the nodes and the limits on its size."""
+"""A graph as a list of edges between numbered nodes, with the names of the nodes and the limits on the graph's size."""
 
 from __future__ import annotations
 
@@ -25,13 +25,14 @@ class TooManyNodes(ValueError):
 
 @dataclass(frozen=True)
 class Nodes:
-    """The nodes that an environment expects, and its words for messages.
+    """The nodes that an environment expects, and the terms to use in messages.
 
     Attributes:
         graph: The parameter that holds the graph, such as "network".
-        word: What a node is, such as "learner". The parameters ``n_{word}s`` and ``{word}_names`` count and name them.
+        word: What a node is, such as "learner". The parameters ``n_{word}s`` and ``{word}_names`` count and name the
+            nodes.
         limit: The largest number of nodes that the environment can play.
-        n: The number of nodes, if other parameters fix it.
+        n: The number of nodes, if fixed by other parameters.
     """
 
     graph: str
@@ -50,16 +51,16 @@ class Nodes:
 
 @dataclass(frozen=True)
 class Graph:
-    """A graph on the nodes 0..n-1. Its memory grows with the number of edges only.
+    """A graph on the nodes 0..n-1. Memory grows with the number of edges only.
 
     Attributes:
         n: Number of nodes.
         ends: Source and target of each edge, int64 (E, 2). An undirected edge need be listed only once.
-        weights: Weight of each edge, (E,): 1 in an unweighted graph, NaN where it is empty or no number.
+        weights: Weight of each edge, (E,): 1 in an unweighted graph, NaN where the cell is empty or not a number.
         directed: None for an edge list that does not say.
         form: "edges" for an edge list, which may repeat an edge in either direction; "matrix" for an adjacency matrix,
             which also says which nodes have no self-loop; else "graph".
-        names: Name of each node; None if the source numbers them 0..n-1, too.
+        names: Name of each node; None if the source numbers the nodes 0..n-1, too.
         lists_nodes: Whether the source lists all nodes, in an order. Most edge lists lack isolated nodes.
     """
 
@@ -81,7 +82,7 @@ class Graph:
         return list(zip(*self.ends.T.tolist(), self.weights.tolist(), strict=True))
 
     def edge_name(self, i: int, j: int) -> str:
-        """Return an edge as messages show it, with the user's names."""
+        """Return an edge as text for messages, with the user's names."""
         return f"({self.labels[i]}, {self.labels[j]})"
 
     def on_nodes(self, labels: Sequence[str]) -> Graph:
@@ -99,14 +100,14 @@ def from_labelled_edges(
     form: Literal["edges", "matrix", "graph"],
     listed: Iterable[str] | None = None,
 ) -> Graph:
-    """Number the nodes of a graph: whole numbers in increasing order, names as they first appear.
+    """Number the nodes of a graph: whole numbers in increasing order, names in order of appearance.
 
     Args:
         edges: Label of the source, label of the target, and weight.
-        nodes: The expected nodes, for their limit.
+        nodes: The expected nodes, for the size limit.
         directed: See `Graph`.
         form: See `Graph`.
-        listed: Labels of all nodes, if the source lists them.
+        listed: Labels of all nodes, if the source has a node list.
     """
     ends = [label for edge in edges for label in edge[:2]]
     distinct = dict.fromkeys(chain(listed or (), ends))
@@ -119,7 +120,7 @@ def from_labelled_edges(
 
 
 def from_matrix(matrix: Any, nodes: Nodes, labels: Sequence[str] | None = None) -> Graph:
-    """Read a dense or sparse adjacency matrix, in which 0 is no edge. It is directed unless it is symmetric."""
+    """Read a dense or sparse adjacency matrix, in which 0 is no edge. A symmetric matrix gives an undirected graph."""
     from scipy import sparse
 
     if len(matrix.shape) != 2 or matrix.shape[0] != matrix.shape[1]:
@@ -136,7 +137,7 @@ def from_matrix(matrix: Any, nodes: Nodes, labels: Sequence[str] | None = None) 
 
 
 def to_label(node: Any) -> str:
-    """Return the text that identifies a node: 7, 7.0 and "7" are the same one."""
+    """Return the text that identifies a node: 7, 7.0 and "7" are the same node."""
     if isinstance(node, str):
         return node.strip()
     if isinstance(node, float | np.floating) and float(node).is_integer():
@@ -169,12 +170,12 @@ def make_number_labels(n: int, first: int = 0) -> tuple[str, ...]:
 
 
 def to_names(labels: Sequence[str]) -> tuple[str, ...] | None:
-    """Return the labels as names, or None if they only count from 0."""
+    """Return the labels as names, or None for the plain numbering 0..n-1."""
     return None if tuple(labels) == make_number_labels(len(labels)) else tuple(labels)
 
 
 def describe(links: BoolArray) -> str:
-    """Say which graph an adjacency matrix (n, n) is, without its self-loops: "34 nodes, 78 edges, undirected"."""
+    """Summarise an adjacency matrix (n, n), ignoring self-loops: "34 nodes, 78 edges, undirected"."""
     return describe_edges(len(links), *np.nonzero(links))
 
 

@@ -11,7 +11,7 @@ from .graph import Graph, Nodes, are_whole, make_number_labels, sort_labels, to_
 
 
 def check_node_names(names: Any, nodes: Nodes) -> tuple[str, ...] | None:
-    """Check the parameter that names the nodes in their order, and return it as texts."""
+    """Check the parameter that names the nodes in order, and return the names as texts."""
     if names is None:
         return None
     parameter = f"{nodes.word}_names"
@@ -55,7 +55,7 @@ def match_nodes(graph: Graph, nodes: Nodes, names: Sequence[str] | None, paramet
         values: That parameter's value: None, a list, or a dict or Series by name, whose keys then stand for ``names``.
 
     Raises:
-        ValueError: The graph has other nodes, or it is in doubt which value belongs to which node.
+        ValueError: The graph has other nodes, or the values cannot be matched with the nodes unambiguously.
     """
     if names is not None:
         return _apply_names(graph, names, f"{nodes.word}_names")

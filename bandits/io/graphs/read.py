@@ -29,19 +29,19 @@ _HEAD_LINES = 100  # lines that may be comments or a header
 
 
 def is_given_graph(value: Any, built_in: Collection[str]) -> bool:
-    """Return whether a parameter holds a graph or names its file, and is no word for a built-in graph."""
+    """Return whether a parameter holds a graph or a graph file's path, and not the name of a built-in graph."""
     if isinstance(value, str):
         return value not in built_in and (is_file(value) or os.path.isfile(value))  # noqa: PTH113 - Path may raise
     return not isinstance(value, int | float | None)
 
 
 def read_graph(source: Any, nodes: Nodes, *, weighted: bool = True) -> Graph:
-    """Read a graph with the nodes of its source; the module `names` then matches these with an environment's nodes.
+    """Read a graph with the source's own nodes, which the module `names` then matches with an environment's.
 
     Args:
         source: A path, a networkx graph, a dense or sparse array, a data frame, lists, or the result of `load`.
-        nodes: The expected nodes. Their number tells a small matrix from an edge list.
-        weighted: Whether weights count. If not, they may be anything, and all become 1.
+        nodes: The expected nodes, whose number tells a small matrix from an edge list.
+        weighted: Whether weights count. If not, any value is accepted and becomes 1.
 
     Raises:
         ValueError: The source is not a graph, is too large, has an invalid weight, or is ambiguous.
@@ -92,7 +92,7 @@ def load(source: Any, nodes: Nodes) -> Graph | Cells:
 
 
 def is_edge_list(table: Cells, nodes: Nodes) -> bool:
-    """Return whether a table can only be an edge list: by its comments, its header, its nodes or its shape."""
+    """Return whether a table can only be an edge list, judging by comments, header, nodes or shape."""
     # The header of SNAP's files is a comment.
     headers = [table.header or (), *(comment.lstrip("#%").split()[:2] for comment in table.comments)]
     if is_konect(table.comments) or any(map(find_end_columns, headers)) or has_named_ends(table.lines):
@@ -149,7 +149,7 @@ def _lists_pairs(table: Cells) -> bool:
 
 
 def _has_further_columns(table: Cells) -> bool:
-    """Whether two columns of numbered nodes are followed by others, such as dates, and it is no damaged matrix."""
+    """Whether the table is an edge list of numbered nodes with extra columns, such as dates, not a damaged matrix."""
     rows = [[to_label(cell) for cell in row] for _, row in table.lines]
     if table.labels_nodes:
         return False
@@ -164,7 +164,7 @@ def _has_further_columns(table: Cells) -> bool:
 def _is_matrix(rows: Rows, nodes: Nodes) -> bool:
     """Whether a table of 2 x 2 or 3 x 3 is an adjacency matrix, although each row may be an edge."""
     if nodes.n not in (None, len(rows)):
-        return len(rows) == 3 and not _is_simple(rows)  # then it is refused for its size
+        return len(rows) == 3 and not _is_simple(rows)  # such a matrix is then refused for its size
     binary = all(entry in (None, 0, 1) for row in rows for entry in row)
     loops = {bool(row[i]) for i, row in enumerate(rows)}
     if len(rows) == 2 and binary:

@@ -33,7 +33,7 @@ def parse_table(content: bytes, path: str) -> Cells:
 
     if _NETWORKX_EDGE.match(content):
         return parse_networkx_lines(content.decode().splitlines(), comments, path)
-    if is_konect(comments):  # KONECT fixes the separator, so a damaged line cannot mislead its detection
+    if is_konect(comments):  # KONECT fixes the separator, so a damaged line cannot mislead the detection
         lines = [(r, line.split()) for r, line in enumerate(content.decode().splitlines(), start=1) if line.strip()]
         return Cells(path, lines, in_file=True, comments=comments)
     if _NUMBERS_AND_BLANKS.fullmatch(content) and re.search(rb"\d +\d|\d \r?\n", content):  # spaces, and maybe tabs

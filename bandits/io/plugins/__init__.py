@@ -1,1 +1,1 @@
-"""Plug-ins: loading users' files, tracking their imports, trusting them, and sending them to workers."""
+"""Plug-ins: loading users' files, import tracking, trust, and transfer to workers."""

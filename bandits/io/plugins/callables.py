@@ -1,7 +1,7 @@
 """References to the functions and classes among parameters: plain data from which another process finds the code.
 
-A reference may come from a stranger's file. So it leads only to the user's own code that is loaded already, or to a
-short list of mathematical functions and layers.
+A reference may come from a stranger's file. So a reference leads only to the user's own code that is loaded already, or
+to a short list of mathematical functions and layers.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from .sources import is_installed
 Code = Callable[..., Any]
 
 _DIGEST_LENGTH = 12
-# By module, the names that a reference may have besides those of NumPy's and SciPy's ufuncs
+# By module, the names that a reference may use, in addition to NumPy's and SciPy's ufuncs
 _LIBRARY_NAMES = {
     "builtins": "abs|bool|dict|float|int|len|list|max|min|round|set|sorted|str|sum|tuple",
     "math": r"[a-z]\w*",
@@ -55,7 +55,7 @@ class Reference(NamedTuple):
 
     @property
     def label(self) -> str:
-        """Name in tables. Many lambdas and closures share a name, so they also show their digest."""
+        """Name in tables. Many lambdas and closures share a name, so their labels include the digest."""
         if "<" not in self.name:
             return self.name
         return f"{self.name.rpartition('.')[2].strip('<>')}_{self.digest[:6]}".rstrip("_")
@@ -95,7 +95,7 @@ def declare_code(code: Code) -> Reference:
 
 
 def find_code(reference: Reference) -> Code:
-    """Return the code that was declared under a reference, or else the code that has its name now.
+    """Return the code that was declared under a reference, or else the code that now has the same name.
 
     Raises:
         ValueError: There is no such code in this process.
@@ -159,7 +159,7 @@ def _list_modules(name: str) -> list[ModuleType]:
 
 
 def _find_in_module(module: ModuleType, reference: Reference) -> Code | None:
-    """Find a function or class by its name; a lambda or closure, among the module's variables, by its digest."""
+    """Find a function or class by name. Lambdas and closures are found by digest, among the module's variables."""
     if "<" in reference.name:
         user_callables = [value for value in vars(module).values() if is_code(value) and _is_user_code(value)]
         namesakes = [code for code in user_callables if code.__qualname__ == reference.name]

@@ -1,7 +1,7 @@
 """Plug-in files: Python that registers agents, environments or experiments, named with ``--plugin`` or `load_plugin`.
 
-A plug-in runs once for each state of its text and of the local modules that it imports. These files are kept as they
-were read, so that a worker without our disk can load the plug-in, too.
+A plug-in runs once, and again after each edit of the file or its local imports. The text of these files is kept in
+memory, so that a worker without our disk can load the plug-in, too.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _COPIES = f"bandits-plugin-{hashlib.sha256(os.fsencode(platform.node())).hexdige
 
 @dataclass(frozen=True)
 class Plugin:
-    """A plug-in file with the local modules that it imports, as they were read.
+    """A snapshot of a plug-in file and its local imports.
 
     Attributes:
         sources: The file itself first, then the modules.
@@ -61,16 +61,16 @@ _texts: dict[str, bytes] = {}  # local modules by path, as they were last import
 
 
 def load_plugin(plugin: Plugin | str | Path) -> ModuleType:
-    """Load a plug-in file, once per content, so that it registers what it defines.
+    """Load a plug-in file, once per content, to register the file's definitions.
 
     Args:
-        plugin: Path of a Python file. Runs record it, and workers on other machines get a copy.
+        plugin: Path of a Python file. Runs record the path, and workers on other machines get a copy.
 
     Returns:
         The file as a module.
 
     Raises:
-        PluginError: The file does not exist, cannot be read, or raised while it was loaded.
+        PluginError: The file does not exist, cannot be read, or raised an error during loading.
 
     Example:
         >>> from pathlib import Path
@@ -120,7 +120,7 @@ def plugins() -> tuple[Plugin, ...]:
 
 def _read_plugin(path: Path) -> Plugin:
     file = path.resolve()
-    _add_to_path(file.parent)  # a plug-in may import the files that lie beside it
+    _add_to_path(file.parent)  # a plug-in may import files from its own folder
     importlib.invalidate_caches()  # some files may be new
     try:
         return Plugin(read_local_sources(file))
@@ -134,7 +134,7 @@ def _add_to_path(folder: str | Path) -> None:
 
 
 def make_importable(sources: Sequence[Source]) -> Path | None:
-    """Make modules importable as they were read: from their own files if these match, else from a temporary copy.
+    """Make the recorded sources importable: from the original files if unchanged, else from a temporary copy.
 
     Returns:
         The folder of the copy; None where none was needed.
@@ -181,7 +181,7 @@ def _matches_disk(source: Source) -> bool:
 
 
 def _forget_edited(plugin: Plugin) -> None:
-    """Unload a plug-in's modules if any has been edited, so that they are imported again."""
+    """Unload a plug-in's modules if any has been edited, to force a fresh import."""
     if any(_texts.get(source.path, source.text) != source.text for source in plugin.sources):
         packages = {source.module.partition(".")[0] for source in plugin.sources}
         for name in [name for name in sys.modules if name.partition(".")[0] in packages]:

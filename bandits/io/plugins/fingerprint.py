@@ -1,8 +1,8 @@
-"""Fingerprints of user code: a hash of a class and of all that it refers to, as it is in memory.
+"""Fingerprints of user code: a hash of the in-memory state of a class and all its dependencies.
 
 The hash covers bytecode, defaults and closures, and follows the globals that a function reads into other functions,
 classes, local modules and data. So a comment, or another agent in the same file, changes nothing; a constant in another
-cell of a notebook does. Installed code counts by its name and version. For files, see `recorder`.
+cell of a notebook does. Installed code is identified by name and version. For files, see `recorder`.
 """
 
 from __future__ import annotations
@@ -30,10 +30,10 @@ _log = logging.getLogger(__name__)
 
 _SCALARS = (type(None), bool, int, float, complex, str, bytes)
 _IMMUTABLE_TYPE = 1 << 8  # the flag of types that are written in C
-_HIDDEN_LOOKUPS = frozenset({"globals", "eval", "exec"})  # through them, a function may read any global
+_HIDDEN_LOOKUPS = frozenset({"globals", "eval", "exec"})  # these let a function read any global
 _IMPORTS_BY_NAME = frozenset({"import_module", "__import__", "resolve_name"})
 _FILE_NAME = re.compile(r"[^\n]{1,250}\.[A-Za-z]\w{0,11}")
-# Attributes that say where a class or module is written, or that Python adds to it while it is used.
+# Attributes that say where a class or module is written, or that Python adds at run time.
 _INCIDENTAL = frozenset(
     {"__module__", "__doc__", "__firstlineno__", "__annotations__", "__slotnames__", "_abc_impl"}
     | {"__name__", "__file__", "__path__", "__package__", "__spec__", "__loader__", "__cached__", "__builtins__"}
@@ -48,11 +48,11 @@ class Fingerprint(NamedTuple):
         digest: The hash; None if the object refers to something whose state cannot be read, such as an open file.
         modules: Names of the user's modules that the object refers to.
         files: File names of the object's functions, as in tracebacks; a notebook has one for each cell.
-        names: Names of the object's functions and of their globals, and "import x" for the local modules that they
-            import.
+        names: Names of the object's functions and of their globals, and "import x" for each local module
+            imported there.
         installed: Names of the installed modules that the object refers to.
         texts: The object's strings and paths that look like file names.
-        imports_by_name: Whether the object may use modules that its code does not show.
+        imports_by_name: Whether the object may use modules that the code does not show.
     """
 
     digest: str | None
@@ -65,13 +65,13 @@ class Fingerprint(NamedTuple):
 
 
 def fingerprint(target: Any) -> Fingerprint:
-    """Hash a class or function with all that it refers to. Equal hashes mean equal code, in any process."""
+    """Hash a class or function with all its dependencies. Equal hashes mean equal code, in any process."""
     hasher = _Hasher()
     digest = None
     try:
         hasher.add(target)
         digest = hasher.hash.hexdigest()
-    except Exception as error:  # the objects that it refers to may raise anything
+    except Exception as error:  # the target's dependencies may raise anything
         _log.info("%r has no fingerprint: %s", target, in_one_line(error))
     references = hasher.names, hasher.installed, hasher.texts, hasher.imports_by_name
     return Fingerprint(digest, sorted(hasher.modules), sorted(hasher.files), *references)
@@ -152,7 +152,7 @@ class _Hasher:
         yield from self._expand_code(function.__code__, function.__globals__)
 
     def _expand_code(self, code: CodeType, namespace: Mapping[str, Any]) -> Iterator[Any]:
-        """Yield the instructions of a function, without their lines, and the globals and imports that they name."""
+        """Yield the instructions of a function, without line numbers, and the globals and imports named there."""
         self.names |= {code.co_qualname, *(name for name in code.co_names if name in namespace)}
         if _IMPORTS_BY_NAME.intersection(code.co_names) or {"sys", "modules"}.issubset(code.co_names):
             self.imports_by_name = True
@@ -176,7 +176,7 @@ class _Hasher:
                     raise TypeError(f"{code.co_qualname} calls {argument}")
 
     def _expand_import(self, name: str, package: str | None) -> Iterator[Any]:
-        """Yield the hashes of the local files that a function imports, perhaps from its own package, as it runs."""
+        """Yield the hashes of the local files that a function imports at run time, including relative imports."""
         for imported in filter(None, (name, package)):
             sources = read_module_sources(imported)
             if not sources:
@@ -211,7 +211,7 @@ class _Hasher:
 def _expand_data(value: Any) -> Iterable[Any]:
     """Return the state of a container or an instance, as a rule what `pickle` would store."""
     torch = sys.modules.get("torch")
-    if value is np.random.mtrand._rand or value is vars(random)["_inst"]:  # every process seeds its own
+    if value is np.random.mtrand._rand or value is vars(random)["_inst"]:  # seeded differently in every process
         return []
     if type(value) is list:
         return value
@@ -219,7 +219,7 @@ def _expand_data(value: Any) -> Iterable[Any]:
         return list(value.items())
     if type(value) is np.ndarray and not value.dtype.hasobject:
         return [str(value.dtype), value.shape, hashlib.sha256(value.tobytes()).digest()]
-    if torch is not None and isinstance(value, torch.Tensor):  # its pickle holds an address
+    if torch is not None and isinstance(value, torch.Tensor):  # a tensor's pickle holds a memory address
         numbers = value.detach().cpu().reshape(-1).contiguous().view(torch.uint8).numpy()
         return [str(value.dtype), tuple(value.shape), value.requires_grad, numbers]
 

@@ -1,6 +1,6 @@
 """Inputs of user code: the files, folders, environment variables and installed packages that a result depends on.
 
-Each log part lists its inputs with a hash of their state. `bandits.io.plugins.recorder` finds them.
+Each log part lists the inputs that `bandits.io.plugins.recorder` has found, each with a hash of its state.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ class Input(NamedTuple):
     Attributes:
         kind: "file"; "twin", a file's relative path, which leads elsewhere in a copy of the project; "listing", the
             names in a folder; "folder", the files in a folder; "variable"; or "package".
-        name: The path as the code gave it, or the name of the variable or package.
+        name: The path as given by the code, or the name of the variable or package.
         state: Hash of the content; None if the input did not exist.
     """
 
@@ -84,7 +84,7 @@ def hash_value(value: object) -> str | None:
 
 
 def read_stamp(path: Path) -> tuple[int, int] | None:
-    """Return the size and the time of a file; None if there is none."""
+    """Return the size and modification time of a file; None if the file is missing."""
     with suppress(OSError, ValueError):
         status = path.stat()
         return status.st_size, status.st_mtime_ns

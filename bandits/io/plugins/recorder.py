@@ -1,12 +1,13 @@
 """Dependency tracing: record the inputs that user code reads in a worker process.
 
 An audit hook (PEP 578) reports opened files, listed folders and imported modules. Compiled libraries open files without
-such an event. So a file also counts if it is *mentioned*: the code or a parameter has its name, or its path passes
-``os.stat`` or ``os.path.expanduser``, as in transformers, Arrow and polars. What the code writes is no input.
+such an event. So a file also counts when *mentioned*: the file's name occurs in the code or a parameter, or the path
+goes through ``os.stat`` or ``os.path.expanduser``, as in transformers, Arrow and polars. Files that the code writes are
+not inputs.
 
-A worker plays many cells, and user code may keep what it has read in memory. So each read has *owners*: the names of
-the user's functions on the stack, and of their globals. A cell inherits the earlier reads of the owners that its code
-refers to.
+A worker plays many cells, and user code may keep data in memory between cells. So each read has *owners*: the names of
+the user's functions on the stack, and of these functions' globals. A cell inherits an earlier read if the cell's code
+refers to one of the read's owners.
 """
 
 from __future__ import annotations
@@ -33,13 +34,13 @@ from .sources import is_installed, read_loaded_modules
 
 _EVENTS = frozenset({"open", "exec", "os.listdir", "os.scandir", "os.mkdir", "os.rename", "sqlite3.connect"})
 _WRITING = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
-_EVERYONE = "*"  # the owner of a read that may be kept where any cell finds it
-_WEIGHTS = (".pt", ".pth", ".bin", ".ckpt", ".safetensors")  # compiled code writes them without an event
+_EVERYONE = "*"  # the owner of a read whose data may reach any cell
+_WEIGHTS = (".pt", ".pth", ".bin", ".ckpt", ".safetensors")  # compiled code writes such files without an event
 _MANY_FILES = 100  # beyond this many files of one folder, the folder is recorded instead
 # Modules that read for their own ends, such as the source for a traceback
 _BOOKKEEPERS = ("linecache", "inspect", "tempfile", "numba", "importlib.metadata", "bandits.numerics", __package__)
 _THREAD_POOLS = ("concurrent.futures.thread", "multiprocessing.pool")
-_IN_RUN_JSON = frozenset({"bandits", "numpy", "scipy", "numba", "pyarrow", "pandas"})  # by their versions
+_IN_RUN_JSON = frozenset({"bandits", "numpy", "scipy", "numba", "pyarrow", "pandas"})  # run.json has their versions
 _NEURAL_LIBRARY = "bandits.neural.methods"
 _SET_BY_SCHEDULER = ("CUDA_VISIBLE_DEVICES", "OMP_NUM_THREADS")
 _CACHE_VARIABLES = ("XDG_CACHE_HOME", "HF_HOME", "HF_HUB_CACHE", "TORCH_HOME", "TORCHINDUCTOR_CACHE_DIR")
@@ -140,7 +141,7 @@ class Recorder:
                 self._note_path(event, arguments[0], frame)
 
     def _note_variable(self, name: str, frame: FrameType) -> None:
-        """Note a variable that the user's code asks for itself. Libraries read hundreds, such as those of terminals."""
+        """Note an environment variable that user code reads directly. Libraries read hundreds, such as TERM."""
         while frame.f_back and frame.f_code.co_name in ("get", "getenv", "setdefault", "__contains__", "__iter__"):
             if self._is_user_frame(frame):
                 break
@@ -301,7 +302,7 @@ def _list_globals(frame: FrameType) -> set[str]:
 
 
 def _name_package(module: str) -> str | None:
-    """Return the input that represents an installed module; None if the versions in run.json cover it."""
+    """Return the input that represents an installed module; None if the versions in run.json cover the module."""
     if module.startswith(_NEURAL_LIBRARY):
         return _NEURAL_LIBRARY
     package = module.partition(".")[0]

@@ -1,7 +1,7 @@
 """Source tracking: the sources of the package, and the local modules that a file imports.
 
-Sources are read, never run: their hash says whether a run resumes with the code that it began with, and their text
-travels to workers that do not see our disk. Local modules are those that the user may edit: they lie in no folder
+Sources are read, never run: the hash shows whether a run resumes with unchanged code, and the text
+travels to workers that do not see our disk. Local modules are modules that the user may edit, outside any folder
 of installed packages.
 """
 
@@ -32,7 +32,7 @@ _hashes: dict[str, tuple[tuple[int, ...], str]] = {}  # stat and hash of files, 
 
 @dataclass(frozen=True)
 class Source:
-    """A file of code as it was when it was read.
+    """A snapshot of a source file.
 
     Attributes:
         folder: The folder from which the file is imported.
@@ -61,7 +61,7 @@ class Source:
 
 
 def engine_digest(homes: Sequence[str] = _HOMES) -> str:
-    """Return the hash of every source of the package, the same in a checkout and where its wheel is installed.
+    """Return the hash of every source of the package, the same in a checkout and in an installed wheel.
 
     Args:
         homes: The folder of the package, followed by the folder of the checkout, if any, which holds agents,
@@ -101,7 +101,7 @@ def hash_file(file: os.DirEntry[str] | Path) -> str:
 def read_local_sources(file: Path) -> tuple[Source, ...]:
     """Read a file and every local module that it imports, at any depth. A package is read in full.
 
-    Imports are resolved as Python would resolve them, so the folder of the file must be on its path.
+    Imports are resolved by Python's rules, so the folder of the file must be on ``sys.path``.
 
     Raises:
         PluginError: A module that lies beside the file is hidden by another module of the same name.
@@ -111,7 +111,7 @@ def read_local_sources(file: Path) -> tuple[Source, ...]:
 
 
 def read_module_sources(module: str) -> tuple[Source, ...]:
-    """Return the local sources of a module by its name, without importing it; none if it is installed, or not found."""
+    """Read the local sources of a named module without an import; empty for an installed or missing module."""
     package = module.partition(".")[0]
     if package in sys.stdlib_module_names or package == "bandits":
         return ()
@@ -119,7 +119,7 @@ def read_module_sources(module: str) -> tuple[Source, ...]:
 
 
 def _read_with_imports(waiting: list[tuple[Path, Path]]) -> tuple[Source, ...]:
-    """Read files, each with the folder that it is imported from, and the local modules that they import."""
+    """Read the files in ``waiting``, given as (import folder, path), and all their local imports."""
     sources: dict[Path, Source] = {}
     while waiting:
         folder, path = waiting.pop()
@@ -155,7 +155,7 @@ def read_loaded_modules() -> tuple[Source, ...]:
 
 
 def is_installed(module: str) -> bool:
-    """Return whether an imported module comes with Python, with this package, or from an installed one."""
+    """Return whether an imported module comes with Python, with this package, or from an installed package."""
     top = module.partition(".")[0]
     if top in sys.stdlib_module_names or top == "bandits":
         return True
@@ -164,9 +164,9 @@ def is_installed(module: str) -> bool:
 
 
 def _find_module_files(name: str, beside: Path | None, importer: Path) -> Iterator[tuple[Path, Path]]:
-    """Yield the files of a module or package, each with the folder that it is imported from.
+    """Yield (import folder, path) for each file of a module or package.
 
-    Return None if it is installed.
+    An installed module yields nothing.
     """
     try:
         spec = importlib.util.find_spec(name)

@@ -1,4 +1,4 @@
-"""Trust in plug-ins: a stored run may load only those that this user has run before.
+"""Trust in plug-ins: a stored run may load only plug-ins that this user has run before.
 
 ``run.json`` names the plug-ins of a run, and may come from anybody. Each plug-in has a signature that only this user
 can make, with a secret key that never leaves the user's state folder: the signature says that the user has run the file
@@ -24,7 +24,7 @@ _KEY_BYTES = 32
 
 
 def load_recorded_plugins(facts: Mapping[str, Any], run_path: str) -> list[str]:
-    """Load the plug-ins that a run was last played with, if this user has run them before or has named them now.
+    """Load the plug-ins that a run was last played with, if this user has run each before or names it now.
 
     A plug-in that was named now stands in for a recorded plug-in with the same file name or content.
 

@@ -1,7 +1,7 @@
 """User code for worker processes: plug-in files, and definitions from notebooks and scripts.
 
 A notebook, a script or a local module may register an agent. A worker cannot find such an agent by name, so the
-definition is pickled, and the worker unpickles it on demand.
+definition is pickled here, and unpickled on demand in the worker.
 """
 
 from __future__ import annotations
@@ -29,8 +29,8 @@ class Definition:
 
     Attributes:
         kind, name: The entry's kind and registered name.
-        data: The pickled entry; empty if it cannot be pickled.
-        why_not: The reason, if it cannot be pickled.
+        data: The pickled entry; empty if pickling failed.
+        why_not: The reason why pickling failed; else empty.
     """
 
     kind: Kind
@@ -55,7 +55,7 @@ class Definition:
 
 @dataclass(frozen=True)
 class UserCode:
-    """Code that is not the package's, as a worker gets it.
+    """The user's code, packed for a worker.
 
     Attributes:
         plugins: Plug-in files.
@@ -90,7 +90,7 @@ class UserCode:
         return hashlib.sha256("".join(parts).encode()).hexdigest() if parts else ""
 
     def load(self) -> None:
-        """Load the code in this process, unless it is loaded already.
+        """Load the code in this process, unless already loaded.
 
         Raises:
             PluginError: A plug-in does not load here.
@@ -105,7 +105,7 @@ class UserCode:
             try:
                 load_plugin(plugin)
             except PluginError as error:
-                # A study may read a data frame from the driver's disk. Its cells come with the tasks all the same.
+                # A study may read a data frame from the driver's disk. The tasks still carry the cells.
                 if plugin.path not in self.optional:
                     raise
                 _log.info("going on without a plug-in that registers nothing to play: %s", error)

@@ -63,9 +63,8 @@ def remove_leftovers(folder: Path, name: str | None = None) -> None:
 
 def _writer_is_gone(name: str) -> bool:
     match = re.search(r"\.([^.]*)-(\d+)\.tmp$", name)
-    if (
-        match is None or match[1] != _get_host_name() or sys.platform == "win32"
-    ):  # on Windows, os.kill would end the process
+    # On Windows, os.kill would end the process.
+    if match is None or match[1] != _get_host_name() or sys.platform == "win32":
         return False
     try:
         os.kill(int(match[2]), 0)

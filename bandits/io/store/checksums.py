@@ -1,4 +1,4 @@
-"""CRC-32 checksums of metadata and columns, stored with the data and checked when it is read.
+"""CRC-32 checksums of metadata and columns, stored with the data and checked on reading.
 
 Metadata (``facts``), in run.json and in Parquet files, has an entry ``crc32`` over all other entries. Each column of a
 table has a checksum over its decoded values. Damage to a page, to the page directory or to a name either changes these

@@ -76,7 +76,7 @@ def _replace(source: Path, path: Path) -> None:
 
 
 def _flush_folder(folder: Path) -> None:
-    """Flush a folder if possible: Windows, unreadable folders and some network drives do not allow it."""
+    """Flush a folder if possible: Windows, unreadable folders and some network drives do not allow flushing."""
     if os.name == "nt":
         return
     try:

@@ -1,6 +1,6 @@
-"""Input files on a cluster: a worker reads the files of the driver, not those of its own node.
+"""Input files on a cluster: a worker reads the driver's files, not the local files of the node.
 
-A function that reads a file is marked with `read_on_driver`. On a cluster, its first call raises `FileNeeded`, which
+A function that reads a file is marked with `read_on_driver`. On a cluster, the first call raises `FileNeeded`, which
 ends the task. The driver then makes the call itself, and sends the task again with the bytes. So nothing has to list
 the files of an environment beforehand, and only files that are read are sent. Everywhere else the mark has no effect.
 """
@@ -44,7 +44,7 @@ class FileRequest:
 class FileNeeded(BaseException):
     """A task cannot go on without a file of the driver.
 
-    This is not an `Exception`, so that it bypasses handlers that would report a failure or ignore the file.
+    This is not an `Exception`, in order to bypass handlers that would report a failure or ignore the file.
     """
 
     def __init__(self, request: FileRequest) -> None:
@@ -58,7 +58,7 @@ class DriverFiles:
 
     Attributes:
         contents: A buffer for each `FileRequest.key`; None where the driver has no such file.
-        may_ask: Whether the task may ask for more. Otherwise it reads other files on its node.
+        may_ask: Whether the task may ask for more files. If not, further files are read on the node.
     """
 
     contents: Mapping[str, Any]
@@ -83,8 +83,8 @@ def reading_from(files: DriverFiles | None) -> Iterator[None]:
 def read_on_driver(reader: Reader) -> Reader:
     """Mark a function that returns the bytes of a file, so that workers on a cluster get the driver's file.
 
-    The reader must be a module-level function, with arguments that are plain data. For a file that it cannot read,
-    it returns None, or raises a `BanditsError` or `OSError`.
+    The reader must be a module-level function, with arguments that are plain data. For an unreadable file,
+    the reader returns None, or raises a `BanditsError` or `OSError`.
     """
 
     @wraps(reader)
@@ -96,7 +96,7 @@ def read_on_driver(reader: Reader) -> Reader:
         if key not in _files.contents and _files.may_ask:
             raise FileNeeded(request)
         content = _files.contents.get(key)
-        if content is None:  # the node may have it; if not, the reader reports that in its own words
+        if content is None:  # the node may have the file; if not, the reader reports the error
             return reader(*arguments, **keywords)
         return bytes(content)
 

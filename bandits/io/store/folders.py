@@ -196,7 +196,7 @@ class Folder:
         return f"{self._root}/{name}" if name else self._root
 
     def _forget_listings(self) -> None:
-        """Drop cached listings: file systems of fsspec remember what they have listed, and other processes write."""
+        """Drop the listings that fsspec has cached, since other processes may have written files."""
         if isinstance(self._fs, fs.PyFileSystem):
             self._fs.handler.fs.invalidate_cache()
 
@@ -217,7 +217,7 @@ class Folder:
 
 
 def describe_os_error(error: BaseException) -> str:
-    """Return the operating system's message for an error, without its numbers and paths."""
+    """Return the operating system's message for an error, without error numbers and paths."""
     number = getattr(error, "errno", None)
     return os.strerror(number) if number else str(error).split("\n")[0]
 

@@ -5,12 +5,12 @@ Both are checked whenever a part is read. Files of version 0.1.0 lack this metad
 that version.
 
 Decoding a column takes about as long as playing a cheap agent. So a large part also holds the `Outline` of its regret,
-as a small Parquet file between its rows and its footer, where other readers do not look:
+as a small Parquet file between the rows and the footer, where other readers do not look:
 
     rows | outline | length of the outline, 4 bytes | b"OUTL" | footer
 
 The outline has checksums and names its part, as every file does. Reading an outline skips the rows, which may be
-gigabytes on another machine: damage to the rows shows when they are read, and `bandits verify` reads all.
+gigabytes on another machine: damage to the rows shows only on a full read, as by `bandits verify`.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from .checksums import as_numpy, as_single_array, column_crc32, verify_checksum,
 from .outline import Outline
 
 UNREADABLE = (OSError, pa.ArrowException, ValueError, KeyError, TypeError)  # what reading a damaged file may raise
-# Columns that earlier releases did not log, in cells with the same keys: one cell can have parts with and without them.
+# Columns that earlier releases did not log. Cell keys stayed the same, so some parts of a cell may lack these columns.
 LATER_COLUMNS = frozenset(
     {"optimal", "optimal_sd", "optimal_quantile", "simple_regret"}
     | {"worst_regret", "worst_regret_sd", "worst_regret_quantile"}
@@ -39,7 +39,7 @@ LATER_COLUMNS = frozenset(
 
 _FEW_VALUES = {"replication", "t", "step", "metric", "name", "optimal"}
 _FACTS_KEY = b"bandits"
-_FINITE = frozenset({"regret", "reward"})  # columns that the loop checks before it logs them
+_FINITE = frozenset({"regret", "reward"})  # columns that the loop checks before logging
 _OUTLINE_MARK = b"OUTL"
 _OUTLINED_FROM = 2**16  # rows: fewer are decoded in a millisecond
 _NAME = re.compile(r"replications-(\d+)-(\d+)\.parquet")
@@ -94,7 +94,7 @@ def trim_overlaps(parts: Iterable[Part]) -> list[Part]:
     """Sort the parts of a cell, and trim from each part the replications that an earlier part holds.
 
     Parts overlap only if two processes wrote to one run without a lock. A replication is a function
-    of the seed and its number, so both wrote the same rows.
+    of the seed and the replication's number, so both processes wrote the same rows.
     """
     disjoint: list[Part] = []
     for part in sorted(parts):
@@ -124,7 +124,7 @@ def missing_ranges(replications: int, parts: Sequence[Part], first: int = 0) -> 
 
 
 def identify_part(cell: str, first: int, count: int) -> dict[str, Any]:
-    """Return the metadata by which a part, or its tensors, names its cell and replications."""
+    """Return the metadata that names the cell and replications of a part, or of the part's tensors."""
     return {"cell": cell, "replications": [first, first + count - 1]}
 
 
@@ -179,7 +179,7 @@ def _embed_outline(data: bytes, table: pa.Table, facts: Mapping[str, Any]) -> by
 
 
 def read_outline(source: pa.NativeFile, part: Part, name: str) -> Outline | None:
-    """Return the outline of a column, if the file of a part has one.
+    """Return a column's outline from the file of a part; None if the file has no such outline.
 
     Args:
         source: The file.
@@ -221,7 +221,7 @@ class Rows:
     Args:
         source: The file.
         part: The part whose rows or tensors the file should hold; None for a file that belongs to no cell.
-        checksummed: Whether to require checksums, because the run was written with them.
+        checksummed: Whether to require checksums, as in a run that was written with checksums.
 
     Attributes:
         names: Names of the columns.

@@ -14,14 +14,14 @@ and what the setting adds. A neural run has a trial in place of agent and enviro
 `metric` (text) and `value` float64. Only JSON and Parquet are ever read. The folder may be at any URI that
 ``pyarrow.fs`` or ``fsspec`` knows.
 
-What is written can be relied on:
+The format has these guarantees:
 
 - Files appear whole or not at all, on a local disk also after a power loss (`bandits.io.store.disk`), and finished
   parts are never written again. The exception is a trial that a search has stopped and then continues.
-- Every file that is read back has checksums, and a part knows its cell (`bandits.io.store.checksums`,
+- Every file that is read back has checksums, and a part names its cell (`bandits.io.store.checksums`,
   `bandits.io.store.parts`).
-- One process writes to a run. A lock enforces this where possible. Elsewhere a writer replaces run.json only if it
-  knows its latest content: of two writers one stops, and parts that both wrote are read once.
+- One process writes to a run. A lock enforces this where possible. Elsewhere a writer replaces run.json only if no
+  other process has changed the file. So of two writers one stops, and parts that both wrote are read once.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ SCHEMA = pa.schema(  # of the log of a neural run
     [("replication", pa.int32()), ("step", pa.int64()), ("metric", pa.string()), ("value", pa.float64())]
 )
 
-TUNING = "tuning"  # the folder of the run on which a tuned run has chosen its settings
+TUNING = "tuning"  # the folder of the run on which settings were chosen
 
 _CELL_COLUMNS = (  # of a run of agents on environments, or of trials
     {"cell", "environment", "agent", "horizon", "bound_constants"},
@@ -66,7 +66,7 @@ class RunFolder(Folder):
     def __init__(self, place: str | Path) -> None:
         super().__init__(place)
         self._checksummed = False
-        self._run_json: set[bytes | None] = {None}  # as this object last read it, or has written it since
+        self._run_json: set[bytes | None] = {None}  # the content of run.json as last read or written here
 
     @classmethod
     def create(cls, place: str | Path | None, name: str, facts: Mapping[str, Any], cells: pa.Table) -> RunFolder:
@@ -144,13 +144,13 @@ class RunFolder(Folder):
             self.remove(path)
 
     def _begin(self, facts: Mapping[str, Any], cells: pa.Table) -> bool:
-        """Claim the folder, and write cells.parquet and run.json; return False if another run has it."""
+        """Claim the folder, and write cells.parquet and run.json; return False if another run has the folder."""
         try:
             if not self._holds_no_run():
                 return False
             self.make()
             with self.locked() as has_lock:
-                # Another start may have been quicker. Without locks, the one that makes the folder "log" wins.
+                # Another start may have been quicker. Without locks, the start that makes the folder "log" wins.
                 if not self._holds_no_run() or not (self.make("log") or has_lock):
                     return False
 
@@ -158,7 +158,7 @@ class RunFolder(Folder):
                 try:
                     self.write_facts(facts)  # last: a folder with a run.json is a run
                 except StoreError:
-                    if self.is_local:  # it may have been written, but not flushed
+                    if self.is_local:  # run.json may have been written, but not flushed
                         with suppress(OSError):
                             self.path.joinpath("run.json").unlink(missing_ok=True)
                     raise
@@ -187,7 +187,7 @@ class RunFolder(Folder):
         """Open an existing run folder.
 
         Raises:
-            RunFolderError: There is no run, or this version cannot read it.
+            RunFolderError: There is no run, or this version cannot read the run.
         """
         folder = cls(place)
         folder.facts()
@@ -257,7 +257,7 @@ class RunFolder(Folder):
             cell: Key of the cell.
             first: First replication of the part.
             count: Number of replications.
-            data: The rows, as `encode` returns them.
+            data: The rows, as returned by `encode`.
         """
         self.write(part_name("log", cell, first, count), data)
 
@@ -273,7 +273,7 @@ class RunFolder(Folder):
         return (table for part in self.unopened_parts(cell) if (table := self.read_tensors(part)) is not None)
 
     def read_tensors(self, part: Part) -> pa.Table | None:
-        """Read the tensors and files that belong to a part; None if it has none."""
+        """Read the tensors and files that belong to a part; None if there are none."""
         name = part.path.replace("log/", "tensors/", 1)
         try:
             return self._read_table(name, part) if self._has(name) else None
@@ -283,7 +283,7 @@ class RunFolder(Folder):
     def parts(self, cell: str) -> list[Part]:
         """Return the finished parts of a cell, in order of replications.
 
-        A file that is not what its name says does not count.
+        Files that cannot be opened, or whose metadata contradicts the file name, are left out.
         """
         return trim_overlaps(part for part in self.listed(cell) if self._can_open(part))
 
@@ -316,7 +316,7 @@ class RunFolder(Folder):
         return damaged + [(part, "overlaps another") for part in intact if part not in needed]
 
     def set_aside(self, part: Part) -> str:
-        """Rename a part, so that no reader takes it for a log, pandas included, and return its new name."""
+        """Rename a part so that all readers ignore the file, including pandas. Return the new name."""
         folder, _, name = part.path.rpartition("/")
         aside = f"{folder}/_{name}.damaged"
         self._fs.move(self._path(part.path), self._path(aside))
@@ -336,10 +336,10 @@ class RunFolder(Folder):
     def dataset(self, cells: Collection[str]) -> Any:
         """Return the finished parts of cells as a `pyarrow.dataset.Dataset` with the column ``cell``.
 
-        Return None without parts.
+        The result is None if there are no parts.
 
         Raises:
-            RunFolderError: Parts overlap, and a dataset would have their rows twice.
+            RunFolderError: Parts overlap, and a dataset would have some rows twice.
         """
         from pyarrow import dataset
 
@@ -365,7 +365,7 @@ class RunFolder(Folder):
         """Return the rows of one part.
 
         Raises:
-            DamagedPart: The file is truncated, was changed, or is not what its name says.
+            DamagedPart: The file is truncated, was changed, or does not match its name.
             NotLogged: The part lacks a column.
         """
         try:
@@ -389,13 +389,13 @@ class RunFolder(Folder):
             raise DamagedPart(self.place, part.path, describe_os_error(error)) from error
 
     def schema(self, part: Part) -> pa.Schema | None:
-        """Return the columns of a part, from its footer alone; None if it is damaged, which `read_part` reports."""
+        """Return the columns of a part, from the footer alone; None for a damaged part, which `read_part` reports."""
         with suppress(*UNREADABLE), self._fs.open_input_file(self._path(part.path)) as source:
             return Rows(source, part, self._checksummed).schema
         return None
 
     def part_facts(self, part: Part) -> dict[str, Any]:
-        """Return the metadata of a part, from its footer alone; none if it is damaged."""
+        """Return the metadata of a part, from the footer alone; empty for a damaged part."""
         with suppress(*UNREADABLE), self._fs.open_input_file(self._path(part.path)) as source:
             return Rows(source, part, self._checksummed).facts
         return {}
@@ -403,7 +403,7 @@ class RunFolder(Folder):
     def outline(self, part: Part, column: str) -> Outline | None:
         """Return a part's stored outline of a column.
 
-        Return None means that the caller must use `read_part`, which also reports damage.
+        None means that the caller must use `read_part`, which also reports damage.
         """
         if part.first > part.file_first:
             return None
@@ -412,7 +412,7 @@ class RunFolder(Folder):
         return None
 
     def _read_table(self, name: str, part: Part | None = None) -> pa.Table:
-        """Return the rows of a file other than a log's.
+        """Return the rows of cells.parquet or of a file of tensors.
 
         Arrow gets a native buffer, not a Python file. An Arrow thread that releases a Python file while the interpreter
         shuts down, as after a fatal error of a command, aborts the process.
@@ -448,7 +448,7 @@ _warned: set[str] = set()  # warnings that were given
 
 
 def warn_of_failures(folders: Sequence[RunFolder], stacklevel: int) -> None:
-    """Warn once of the cells that failed in the last call of these runs: their tables are incomplete."""
+    """Warn once of the cells that failed in the last call of these runs, leaving the tables incomplete."""
     failures = {failure["cell"]: (failure, folder) for folder in folders for failure in folder.facts()["failures"]}
     if not failures:
         return

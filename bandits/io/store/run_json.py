@@ -1,4 +1,4 @@
-"""run.json: the declaration, status and provenance of a run. docs/reference/log-schema.md lists its entries."""
+"""run.json: the declaration, status and provenance of a run. docs/reference/log-schema.md lists the entries."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ def _explain_missing_run(location: str) -> str:
 
 
 def _is_complete(facts: Any) -> bool:
-    """Return whether the entries that every run.json has are there, with their types."""
+    """Return whether run.json has all required entries, with the right types."""
     if not isinstance(facts, dict) or not all(
         isinstance(facts.get(name), kind) for name, kind in _REQUIRED_ENTRIES.items()
     ):

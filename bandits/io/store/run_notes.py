@@ -1,4 +1,4 @@
-"""Notes that belong beside the tables of a run: how its agents were tuned, and which of the user's files have changed.
+"""Notes that belong beside the tables of a run: how agents were tuned, and which of the user's files have changed.
 
 Files are hashed, never run.
 """
@@ -67,7 +67,7 @@ def _describe_tuning(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
 
 
 def _list_tables(declarations: Iterable[Any]) -> set[str]:
-    """Return the digests or names of the tables that declared environments read, also nested ones."""
+    """Return the digests or names of the tables that declared environments read, including nested environments."""
     tables = set()
     for declared in (value for value in declarations if isinstance(value, dict) and "parameters" in value):
         parameters = declared.get("defaults", {}) | declared["parameters"]
@@ -78,7 +78,7 @@ def _list_tables(declarations: Iterable[Any]) -> set[str]:
 
 
 def _describe_changed_files(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
-    """Name the files that have changed since they were played, and the agents and environments that came from them."""
+    """Name the files that have changed since the run, and the affected agents and environments."""
     sources = facts.get("sources")
     if sources is None:  # earlier releases recorded plug-ins only
         plugins = [plugin for call in (facts, *facts.get("resumed", ())) for plugin in call["plugins"]]
@@ -104,7 +104,7 @@ def _describe_changed_files(folder: RunFolder, facts: Mapping[str, Any]) -> list
 def can_be_updated(facts: Mapping[str, Any]) -> bool:
     """Return whether a run is a whole study of fixed size with one seed.
 
-    No search, and no archive of replaced results.
+    Searches and archives of replaced results do not qualify.
     """
     if "part" in facts or "sequential" in facts or "tuned" in facts or facts.get("role") == "replaced":
         return False

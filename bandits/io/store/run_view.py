@@ -1,4 +1,4 @@
-"""Snapshot isolation for readers: a run folder as it was when it was opened, whatever an update does to it later."""
+"""Snapshot isolation for readers: a view of a run folder that later updates do not change."""
 
 from __future__ import annotations
 
@@ -13,16 +13,16 @@ from ...errors import RunFolderError
 from .parts import Part
 from .run_folder import RunFolder
 
-_Files = set[tuple[str, int, int | None]]  # name, size and time: a file keeps them when it moves to ``replaced``
+_Files = set[tuple[str, int, int | None]]  # name, size and time, which all survive a move to ``replaced``
 
 
 class RunView(RunFolder):
-    """A run for reading. The view grows as the run goes on; after an update, it follows its files to ``replaced``.
+    """A run for reading. The view grows as the run goes on, and follows files that an update moves to ``replaced``.
 
     Args:
         place: Path or URI of the run folder.
-        beside_others: Whether other runs are read with this run. Replaced results then get keys and labels of their
-            own.
+        beside_others: Whether other runs are read with this run. Replaced results then get distinct keys and
+            labels.
     """
 
     def __init__(self, place: str | Path, *, beside_others: bool = False) -> None:
@@ -50,10 +50,10 @@ class RunView(RunFolder):
         return cells
 
     def listed(self, cell: str) -> list[Part]:
-        """Return the parts of a cell, wherever they are now.
+        """Return the parts of a cell, from the run's log or from an archive.
 
         Raises:
-            RunFolderError: An update has replaced the parts, and no archive has them.
+            RunFolderError: An update has replaced the parts, which are in no archive either.
         """
         if not cell.endswith(self._tag):
             return []
@@ -81,7 +81,7 @@ class RunView(RunFolder):
         return False
 
     def _list_files(self, below: str) -> defaultdict[str, _Files]:
-        """Return the Parquet files below a folder, by the name of the folder that holds them."""
+        """Return the Parquet files below a folder, by the name of each file's parent folder."""
         files: defaultdict[str, _Files] = defaultdict(set)
         for entry in self._list_entries(below, recursive=True):
             if entry.type == fs.FileType.File and entry.extension == "parquet":

@@ -1,4 +1,4 @@
-"""References to trained weights: a safetensors file, or one that a trial saved in a run folder.
+"""References to trained weights: a safetensors file, either stand-alone or saved by a trial in a run folder.
 
     policy.safetensors             a file
     results/training               the only such file of a run
@@ -6,8 +6,8 @@
     results/search/best            the file of the winner of a search; front/2 for a trial of its Pareto front
     results/training@3fa1c2d4e5f6  the same, as long as its content has this digest
 
-After the run folder come, in any order, as many of the trial (its label, name or key), the replication and the file's
-name as it takes to leave one file.
+The run folder may be followed, in any order, by the trial (label, name or key), the replication and the file's name.
+Give enough of the three to select a single file.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class _SavedFile(NamedTuple):
 
 
 def pin_weights(reference: str) -> str:
-    """Return the reference with the digest of its content, so that other weights give a cell another key."""
+    """Append the content's digest to a reference, so that a cell's key changes with the weights."""
     if _PINNED.fullmatch(reference):
         return reference
     return f"{reference.rstrip('/')}@{_hash_content(_read_file(reference))}"
@@ -55,7 +55,7 @@ def read_weights(reference: str) -> bytes:
     """Return the content of the file. On a cluster, the driver's file is read.
 
     Raises:
-        BadParameter: The reference names no file or several, or the content has changed since it was pinned.
+        BadParameter: The reference names no file or several, or the content no longer has the pinned digest.
     """
     pinned = _PINNED.fullmatch(reference)
     if pinned is None:
@@ -122,7 +122,7 @@ def _read_from_run(run: RunFolder, parts: Sequence[str]) -> bytes:
 
 
 def _resolve_winner(run: RunFolder, parts: Sequence[str]) -> Sequence[str]:
-    """Replace ``best`` or ``front/N`` by the key of that trial of a search, and by default its first replication."""
+    """Replace ``best`` or ``front/N`` by the key of that trial of a search. The default replication is 0."""
     tuned = run.facts().get("tuned", {})
     winners: dict[tuple[str, ...], str | None] = {("best",): tuned.get("best")}
     winners |= {("front", str(n)): key for n, key in enumerate(tuned.get("front", ()), 1)}

@@ -35,8 +35,8 @@ def align_rows(values: Any, index: pd.Index, name: str, table: str) -> Any:
     """Put the rows of a Series or data frame into the order of a table's index.
 
     Args:
-        values: An entry for each row of the table. Entries are matched by position if they have no index, if the two
-            indexes share no label, or if one index is the default and the other is not a reordering of the default.
+        values: An entry for each row of the table. Entries are matched by position if ``values`` has no index, if the
+            two indexes share no label, or if one index is the default and the other is not a reordering of the default.
         index: The index of the table.
         name: Name of the argument that holds the values, for messages.
         table: Name of the table, for messages.

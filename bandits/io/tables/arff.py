@@ -42,7 +42,7 @@ Cells = dict[int, str]  # maps row numbers to the raw cells of one column
 
 
 class Attribute(NamedTuple):
-    """A declared column: its name, its type in lower case, and its categories if it is nominal."""
+    """A declared column: the name, the type in lower case, and the categories of a nominal attribute."""
 
     name: str
     type: str
@@ -77,7 +77,7 @@ def read_arff(content: bytes, *, former: bool = False) -> tuple[pd.DataFrame, di
     ``former`` is explained in `revisions`.
 
     Raises:
-        ValueError: The header is incomplete, or a row does not fit it.
+        ValueError: The header is incomplete, or a row does not match the header.
     """
     header, *body = DATA.split(content.decode(), maxsplit=1)
     attributes = _parse_attributes(header)

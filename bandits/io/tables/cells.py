@@ -1,6 +1,6 @@
 """Parsing of formatted numbers, such as 1.250,50 or 12 % or $980 or 1 250 or (37).
 
-A point or comma can be a decimal mark or a thousands separator. Most cells show which. The cell 1,250 is ambiguous: it
+A point or comma can be a decimal mark or a thousands separator. Most cells show which. The cell 1,250 is ambiguous, and
 means 1.25 or 1250.
 """
 
@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from ...text.wording import escape_controls
 
-# Spellings of a missing number. In a text column they are ordinary words: an arm may be called None.
+# Spellings of a missing number. In a text column these are ordinary words: an arm may be called None.
 MISSING = {
     "", "-", "--", "–", "—", "?", "na", "n/a", "n.a.", "nan", "null", "none", "nil", "(null)", r"\n", "#n/a", "#na",
     "#value!", "#ref!", "#div/0!", "#num!", "#name?", "#null!",
@@ -40,10 +40,10 @@ class Number(NamedTuple):
 
     Attributes:
         sign: 1 or -1.
-        digits: The digits, with the marks between them.
+        digits: The digits, with any decimal mark and thousands separators.
         exponent: Such as e-3, or nothing.
         unit: A word behind the number, or "%"; money has none.
-        decimal: The decimal mark, if the cell determines it.
+        decimal: The decimal mark, or None if the cell does not show which mark is used.
         unclear: Whether the cell's only mark may be a decimal mark or a thousands separator.
     """
 

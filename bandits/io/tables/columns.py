@@ -41,7 +41,7 @@ class _NumericTexts:
 
     @property
     def mark(self) -> str | None:
-        """The decimal mark that the cells determine; None if they determine no mark."""
+        """The decimal mark that the cells determine; None if no cell shows the mark."""
         return next((number.decimal for number in self.read.values() if number.decimal), None)
 
     @property
@@ -232,7 +232,7 @@ def _convert_to_plain_type(column: pd.Series) -> pd.Series:
         if kind == "decimal" or column.isna().any():
             return pd.Series(column.to_numpy(dtype=np.float64, na_value=np.nan), column.index)
         return pd.Series(column.to_numpy(), column.index).infer_objects()
-    if kind == "bytes":  # words, as scipy.io.arff, h5py and SAS files give them
+    if kind == "bytes":  # words, from scipy.io.arff, h5py or SAS files
         return column.map(lambda word: word.decode(errors="backslashreplace"), na_action="ignore").infer_objects()
     if kind in ("date", "datetime", "datetime64"):
         if kind == "datetime":  # perhaps of several time zones

@@ -4,7 +4,7 @@ An encoder is identified by a name: a model on the Hugging Face hub, a folder, o
 to a function. A name is never imported, and no code of a model's folder is run.
 
 In single precision, the last bits of an embedding depend on the processor and on the other texts of its batch. So a
-model runs in double precision, and its output, of length 1, is rounded to multiples of 2^-16. That removes such
+model runs in double precision, and the output, of norm 1, is rounded to multiples of 2^-16. That removes such
 differences, unless a number lies within about 1e-16 of a rounding boundary.
 """
 
@@ -107,8 +107,8 @@ def describe_truncation(encode: Encode, texts: Sequence[str]) -> str | None:
 def _list_cached_files(repository: str) -> str | None:
     """List the cached files that define a hub model; None if a file is missing. The paths include the revision.
 
-    sentence-transformers takes a file that is not cached for one that does not exist, and builds another model, such
-    as mean pooling. The cache knows the difference: it marks the files that the hub does not have.
+    sentence-transformers treats an uncached file as nonexistent, and builds another model, such
+    as mean pooling. The cache knows the difference, and marks the files that the hub does not have.
     """
     from huggingface_hub import try_to_load_from_cache
 
@@ -147,7 +147,7 @@ def _load_model(name: str, files: str | None) -> Encode:
         except OSError:
             if files is None or folder.is_dir():
                 raise
-            model = build()  # its download was interrupted
+            model = build()  # the download was interrupted
     except pickle.UnpicklingError as error:
         raise BadParameter(
             f"the weights of encoder '{name}' are damaged, or hold objects other than tensors, which could run code: "
@@ -171,7 +171,7 @@ def _load_model(name: str, files: str | None) -> Encode:
 
 
 def _is_half_cached(name: str) -> bool:
-    """Return whether the cache has the transformer of a model, but not the files that say how its output is pooled."""
+    """Return whether the cache has the transformer of a model, but not the files that configure the pooling."""
     with suppress(ImportError, ValueError):
         from huggingface_hub import try_to_load_from_cache
 

@@ -76,12 +76,12 @@ def tabulate_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> E
     """Build a table of the events that offered the most common set of arms, with remarks on what was left out.
 
     Args:
-        read: Yields the events, and a reason in place of each unusable event. It is called twice.
+        read: Yields the events, and a reason in place of each unusable event. The function is called twice.
         costs: Whether outcomes are costs.
     """
     import pandas as pd
 
-    # First pass: count the sets of arms under each way of naming them.
+    # First pass: count the sets of arms under each of the `NAMINGS`.
     skipped = Counter[str]()
     offers = [Counter[tuple[str, ...]]() for _ in NAMINGS]
     name_arms = lru_cache(maxsize=1024)(_apply_namings)
@@ -156,8 +156,8 @@ def convert_to_rewards(outcomes: pd.Series, costs: bool, remarks: list[str]) -> 
 def thin_events(pdrop: Any, action: pd.Series, remarks: list[str]) -> Any:
     """Return a mask that subsamples the events as if all had been dropped with the largest ``pdrop``.
 
-    An event stands for 1 / (1 - pdrop) events. Repeating it so often would claim data that the log does not have. This
-    is a systematic sample, in a seeded random order within each arm and pdrop.
+    An event stands for 1 / (1 - pdrop) events. Repeating the event that often would claim data that the log does not
+    have. This is a systematic sample, in a seeded random order within each arm and pdrop.
     """
     if pdrop.min() == pdrop.max():
         return np.ones(len(pdrop), bool)
@@ -226,7 +226,7 @@ def _sum_by_row(rows: Sequence[int], values: Sequence[Any]) -> SparseColumn:
 
 
 def _name_arm(features: Sequence[Feature]) -> str:
-    """Name an arm by its id, by its only feature, or by all its features."""
+    """Name an arm by its id, its only feature, or else all features."""
     for key in ("_tag", "id"):
         if values := [feature.value for feature in features if feature.name == key]:
             return " ".join(dict.fromkeys(map(str, values)))
@@ -238,7 +238,7 @@ def _name_arm(features: Sequence[Feature]) -> str:
     return " ".join(f.name if alone else f"{f.name}={f.value}" for f, alone in zip(informative, bare, strict=True))
 
 
-# Ways to name an arm, given the arm and its features that not all arms of the event share. The naming that finds the
+# Ways to name an arm, given the arm and the features that are not common to all arms. The naming that finds the
 # same set of arms in the most events is used; ties go to the first.
 NAMINGS: dict[str, Callable[[Arm, Sequence[Feature]], str]] = {
     "all their features": lambda arm, unshared: _name_arm(arm.features) or arm.tag,

@@ -109,8 +109,8 @@ def read_table(data: Any, digest: str | None = None, decimal: str | None = None)
 
     Args:
         data: A frame of pandas, polars or Arrow, or the path of a file.
-        digest: The hash that the file's content must have, as `add_digest` fills it in.
-        decimal: The decimal mark, where a number such as 1,250 does not show it.
+        digest: The hash that the file's content must have, from `add_digest`.
+        decimal: The decimal mark to assume for an ambiguous number such as 1,250.
 
     Raises:
         BadParameter: The table cannot be read, has no rows, or has another digest.
@@ -140,7 +140,7 @@ def read_sparse_table(data: Any, digest: str | None = None, decimal: str | None 
 
 
 def read_checked_content(path: str, digest: str | None) -> bytes:
-    """Read a file, and refuse it if it is empty or has another digest."""
+    """Read a file, and raise if the content is empty or has another digest."""
     content = content_of(path)
     if digest is not None and compute_digest(content) != digest.removesuffix(MULTI_HOT).removesuffix(REVISED):
         raise BadParameter(

@@ -1,6 +1,6 @@
 """Ambiguous first lines: whole numbers like the rows below may be data, as in MovieLens, or names, such as prices.
 
-The readers take such a line as data. The columns that a user names can show that it is the header.
+The readers take such a line as data. The columns that a user names can show that the line is the header.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from .workbooks import is_workbook
 
 def find_doubtful_names(content: bytes) -> list[str]:
     """Return the cells of an ambiguous first line; an empty list for any other file."""
-    with suppress(Exception):  # a file that cannot be read is reported when it is played
+    with suppress(Exception):  # an unreadable file is reported later, when the environment is built
         content = decompress(content)
         if not is_workbook(content):
             content = recode_to_utf8(content)[0]

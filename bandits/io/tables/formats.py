@@ -56,7 +56,7 @@ class RawTable(NamedTuple):
 
 
 def decompress(content: bytes) -> bytes:
-    """Decompress a file; any other file is returned as it is.
+    """Decompress a file. An uncompressed file is returned unchanged.
 
     Raises:
         ValueError: An archive holds several files, or a file that does not fit into the memory.
@@ -134,7 +134,7 @@ def read_headers(content: bytes, *, former: bool) -> list[list[str]]:
 def read_raw_rows(content: bytes) -> list[tuple[int, list[Any]]]:
     """Return the row number and the cells of each row that is not blank.
 
-    Unlike `read_raw_table` it looks for no names, titles or totals: in a matrix, every row is data.
+    Unlike `read_raw_table`, this function looks for no names, titles or totals: in a matrix, every row is data.
     """
     content = decompress(content)
     if is_workbook(content):

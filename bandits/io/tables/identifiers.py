@@ -1,4 +1,4 @@
-"""Detection of row numbers and identifiers. As features they would leak the label in a table sorted by class.
+"""Detection of row numbers and identifiers. As features, such columns would leak the label in a table sorted by class.
 
 A column is left out only if both its name and its values suggest an identifier. If only the name or only the values do,
 as for a year or a dose that counts the rows, the column stays a feature, and a note says so.
@@ -45,7 +45,7 @@ def drop_identifiers(
         table: The table.
         names: The columns without another role.
         keep: Columns that the user gave a meaning, such as categories.
-        words: Also leave out text identifiers, such as A-1027. Pass False if they could be embedded as text.
+        words: Also leave out text identifiers, such as A-1027. Pass False if such columns could be embedded as text.
 
     Returns:
         The columns that are not identifiers, and a note on dropped and doubtful columns, or None.
@@ -77,7 +77,7 @@ def drop_identifiers(
 
 
 def find_numeric_ids(table: Table, names: Sequence[str]) -> list[str]:
-    """Return the columns of whole numbers that are called an id, such as user_id: hashing takes them as words."""
+    """Return the columns of whole numbers that are called an id, such as user_id, which hashing treats as words."""
     return [
         name for name in names if ID_NAME.fullmatch(normalise_heading(name)) and _holds_whole_numbers(table.frame[name])
     ]
@@ -139,7 +139,7 @@ def is_key(table: Table, name: str) -> bool:
 
 
 def _is_text_identifier(table: Table, name: str) -> bool:
-    """Return whether a column of words is called an id or a name, and most rows have a word of their own."""
+    """Return whether a column of words is called an id or a name, and most rows have a distinct word."""
     column = table.frame[name]
     called = normalise_heading(name)
     if not (ID_NAME.fullmatch(called) or called.split()[-1:] == ["name"]) or is_lists(column) or not is_words(column):

@@ -116,7 +116,7 @@ def split_name(name: str) -> list[str]:
 
 
 def normalise_heading(name: object) -> str:
-    """Return the words of a name in lower case, with spaces between them."""
+    """Return the words of a name in lower case, separated by spaces."""
     return " ".join(split_name(str(name))).casefold()
 
 
@@ -156,7 +156,7 @@ def select_rows(frame: pd.DataFrame, rows: Any) -> pd.DataFrame:
 
 
 def is_row_counter(column: pd.Series) -> bool:
-    """Return whether a column counts the rows from 0 or 1, as pandas and R write it."""
+    """Return whether a column counts the rows from 0 or 1, like the index that pandas and R write."""
     if column.dtype.kind not in "iu" or not len(column):
         return False
     return bool(column.iloc[0] in (0, 1) and (column.to_numpy() == np.arange(len(column)) + column.iloc[0]).all())

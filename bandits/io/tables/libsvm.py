@@ -50,7 +50,7 @@ def is_libsvm(content: bytes, *, expected: bool = False) -> bool:
     """
     sample = content[:SAMPLE].decode(errors="replace")
     if len(content) > SAMPLE:
-        sample = sample.rpartition(" ")[0]  # its last word may be cut
+        sample = sample.rpartition(" ")[0]  # the last word may be cut
     lines = [line.partition("#")[0].strip() for line in sample.splitlines()]
 
     is_certain = False
@@ -97,7 +97,7 @@ def read_libsvm(content: bytes) -> Libsvm:
 
 
 def _parse_line(words: list[bytes]) -> tuple[list[float], list[int], list[float]]:
-    """Return the labels, the indices and the values of a line; a bare ValueError if it is broken."""
+    """Return the labels, the indices and the values of a line; a bare ValueError for a broken line."""
     labels = [] if b":" in words[0] else [*map(float, words.pop(0).split(b","))]
     if words and words[0].startswith(b"qid:"):
         del words[0]

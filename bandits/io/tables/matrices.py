@@ -1,7 +1,7 @@
 """Matrices from arrays, data frames and files, with the labels of their rows and columns set apart.
 
 A file is text, a spreadsheet, Parquet, Feather or NumPy's ``.npy``. Text may have the header and the index that pandas
-writes. Where rows and columns have the same labels, they are aligned; labels that are numbers give their order.
+writes. Rows and columns with the same labels are aligned, in increasing order if the labels are numbers.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ class Cells(NamedTuple):
         lines: The rows.
         row_labels: The index, or None.
         header: The column labels, or None.
-        in_file: Whether the source is text or a spreadsheet, whose labels are in ``lines`` until they are split off.
+        in_file: Whether the source is text or a spreadsheet, whose labels are in ``lines`` until `split_labels_off`.
         named_axes: Whether the row axis and the column axis have names, as from ``pandas.crosstab``.
         comments: The comment lines of the file.
     """
@@ -229,7 +229,7 @@ def _extract_frame_cells(frame: pd.DataFrame, name: str) -> Cells:
 
 
 def _drop_margins(lines: list[Line], size: int | None) -> list[Line]:
-    """Drop the empty rows and columns at the end, which spreadsheets write, unless a square matrix needs them."""
+    """Drop the empty rows and columns that spreadsheets write at the end, except as needed for a square matrix."""
     if not lines or any(map(_format_label, lines[-1][1][-1:])):
         return lines
 

@@ -58,7 +58,7 @@ def name_wabbit_features(features: Iterable[Feature]) -> Iterator[tuple[str, flo
 
 
 def parse_wabbit_request(text: str, per_arm: bool) -> tuple[NamedFeatures, list[NamedFeatures]]:
-    """Return the features of the round and of each arm in an example of Vowpal Wabbit. Its label is ignored."""
+    """Return the features of the round and of each arm in an example of Vowpal Wabbit. The label is ignored."""
     lines = [(number, line) for number, line in enumerate(text.split("\n"), start=1) if line.strip()]
     if not per_arm and len(lines) > 1:
         raise BadParameter("context has a line for each arm, but the problem does not: declare Context(per_arm=True)")

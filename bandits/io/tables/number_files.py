@@ -38,7 +38,7 @@ def read_numbers(file: str | os.PathLike[str]) -> list[list[float | None]]:
 
 
 def parse_cell(cell: Any, where: str, rule: str) -> float | None:
-    """Return the number in a cell, None if it is empty. An error begins with ``where``, and ends with the ``rule``."""
+    """Return the number in a cell, or None if empty. An error begins with ``where``, and ends with the ``rule``."""
     cell = cell.strip() if isinstance(cell, str) else cell
     if cell is None or cell == "":
         return None

@@ -1,15 +1,15 @@
 """Revisions of the readers: a file that is read differently from an earlier release gets another key.
 
-A cell's key holds the digest of its file, not what was read from it. So the digest of a file whose reading may have
+A cell's key holds the digest of the data file, not of the parsed table. So the digest of a file whose reading may have
 been corrected ends in `REVISED`. An older declaration has the bare digest, and the readers then get ``former=True``:
 
 - Numbered classes and actions of ARFF and Vowpal Wabbit are sorted as text: 1, 10, 2.
-- ARFF's comments at the end of a row are part of it, its sparse rows are written out, and undeclared values are read.
+- ARFF's comments at the end of a row are part of the row, sparse rows are made dense, and undeclared values are read.
 - Vowpal Wabbit's features without a name are one feature, and any space of Unicode ends a word.
 - A first row of different whole numbers is a header, and "::" is two separators.
 
 Tables whose identifiers are left out of the features, or are refused as arms, are marked, too. For all other files both
-readings are the same, and their cells keep their keys. A file whose columns the user calls by a first row of whole
+readings are the same, and the cell keys are unchanged. A file whose columns the user calls by a first row of whole
 numbers has the bare digest: see `first_line`.
 
 In the same way, `MULTI_HOT` is appended for a table with a column such as "comedy|drama", whose labels become features.

@@ -67,8 +67,8 @@ def cache_sparse_rows(rows: SparseRows, labels: Any) -> tuple[str, str]:
 def read_labelled(path: str, digest: str | None, label: str | None) -> SparseFile | None:
     """Read a cached matrix, a LIBSVM file or one of Vowpal Wabbit's supervised formats; None for any other file.
 
-    A headerless table separated by bars looks like Vowpal Wabbit's format. It counts as a table if ``label`` is given
-    and is not "label".
+    A headerless table separated by bars looks like Vowpal Wabbit's format. The file counts as a table if ``label`` is
+    given and is not "label".
     """
     content = read_checked_content(path, digest)
     with report_read_errors(path):

@@ -33,7 +33,7 @@ class Schema(NamedTuple):
         label: The column with the labels, as in LIBSVM; None if the format has none.
         categories: Columns of categories, even if these are numbers, as ARFF's nominal attributes.
         columns: All columns in the order of the file, if some may be sparse.
-        numbered: Whether labels of digits are numbers, so that 10 comes after 2, although they are stored as words.
+        numbered: Whether labels of digits are numbers, so that 10 comes after 2, despite being stored as words.
         omits_zeros: Whether a column that the file lacks is 0 in every row, as in LIBSVM.
     """
 
@@ -46,18 +46,18 @@ class Schema(NamedTuple):
 
 @dataclass(frozen=True, eq=False)
 class Table:
-    """A table that was read and cleaned. Its methods raise `BadParameter` for a column that is missing or unfit.
+    """A table that was read and cleaned. Methods raise `BadParameter` for a column that is missing or unfit.
 
     Attributes:
         name: Name of the file, for messages.
         frame: A pandas frame. Names of columns are texts without spaces around them; numbers are numbers.
         remarks: What was assumed while reading, a sentence each, for people to see under a result.
-        written: Columns of numbers with a unit, as they were written.
-        empty: Names of columns without a value; the frame does not have them.
-        named: Whether the file names its columns. Else they are called 1, 2, 3 and so on.
+        written: Columns of numbers with a unit, as the original text.
+        empty: Names of columns without a value, which are left out of the frame.
+        named: Whether the file names its columns. If not, the columns are called 1, 2, 3 and so on.
         labels: For numeric columns parsed from text, a function that recovers the text for `as_written` on demand.
         schema: Roles of columns that the file declares.
-        sparse: Further columns, which are 0 in most rows. `with_columns` puts them into the frame.
+        sparse: Further columns, which are 0 in most rows, and which `with_columns` moves into the frame.
     """
 
     name: str
@@ -112,11 +112,11 @@ class Table:
         return [name for name in columns if name not in left_out and match_key(name) not in alike]
 
     def is_empty(self, name: str) -> bool:
-        """Return whether the file has this column, but no value in it."""
+        """Return whether the file has this column, but without any value."""
         return name not in self.frame.columns and match_key(name) in map(match_key, self.empty)
 
     def find(self, name: str) -> str:
-        """Return the name of a column as the frame has it; letter case, spaces and underscores may differ."""
+        """Return the frame's spelling of a column name; letter case, spaces and underscores may differ."""
         if name in self.frame.columns or name in self.sparse:
             return name
         columns = self.columns
@@ -259,14 +259,14 @@ class Table:
             raise BadParameter(f"{self.name}: {error}") from error
 
     def time_readings(self, name: str, *, dated: bool = False) -> list[pd.Series]:
-        """Return every reading of a column as `times`. 5/1/2026 has two, which group the rows into the same days."""
+        """Return every reading of a column as `times`. 5/1/2026 has two readings, which group the rows alike."""
         try:
             return list_time_readings(self.column(name), dated=dated)
         except ValueError as error:
             raise BadParameter(f"{self.name}: {error}") from error
 
     def choices(self, name: str, what: str, most: float = MOST_CHOICES) -> tuple[list[Any], IntArray]:
-        """Return a column's sorted distinct values, and each row's index into them. ``what`` is for messages."""
+        """Return a column's sorted distinct values, and each row's index into that list. ``what`` is for messages."""
         column = self.as_written(name)
         where = f"{self.name}: column {quote_cell(name)}"
         expected = f"an {what}" if what[0] in "aeiou" else f"a {what}"

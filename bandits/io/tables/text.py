@@ -19,10 +19,10 @@ if TYPE_CHECKING:
 SAMPLE = 1 << 16  # characters used to detect the layout
 MOST_ROWS = 100  # rows of the sample that are used
 SEPARATORS = ("\t", ";", "|", ",", "\x01", "^", "~", ":", " ")  # ties go to the first
-IN_WORDS = "^~: "  # these also occur inside texts, so they count as separators only if they split every line
+IN_WORDS = "^~: "  # these also occur inside texts, so each counts as a separator only if it splits every line
 CHUNK = 1 << 21  # cells that are read at once
 OPEN_QUOTE = "a quotation mark opens a cell, and none closes it: remove it, or write it twice inside quotes"
-NO_DECIMAL = "\x02"  # as the decimal mark it tells pandas to leave 1.250 as it is
+NO_DECIMAL = "\x02"  # a dummy decimal mark, so that pandas leaves 1.250 as text
 
 
 def read_text_table(content: bytes, decimal: str | None) -> tuple[pd.DataFrame, Head, str]:
@@ -38,7 +38,7 @@ class Layout(NamedTuple):
         lines: The first lines of the text.
         rows, ends: The cells of these lines by row, and the number of lines up to the end of each row.
         head: The header.
-        separator, quote: The marks between cells, and around them.
+        separator, quote: The column separator and the quotation mark.
     """
 
     content: bytes

@@ -6,7 +6,7 @@ import codecs
 import re
 
 BYTE_ORDER_MARKS = {
-    "utf-32": (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE),  # first: its mark begins like that of UTF-16
+    "utf-32": (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE),  # first, as UTF-32's mark begins like UTF-16's
     "utf-16": (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE),
 }
 SAMPLE = 200_000  # bytes that chardet looks at
@@ -16,7 +16,7 @@ WORD = re.compile(r"\w*[^\x00-\x7f]\w*")
 
 
 def recode_to_utf8(content: bytes) -> tuple[bytes, str | None]:
-    """Recode a text to UTF-8 without a byte order mark; also return its encoding, if that was a guess.
+    """Recode a text to UTF-8 without a byte order mark; also return the original encoding, if that was a guess.
 
     Raises:
         ValueError: The file, or a part of the file, is not text.
@@ -48,7 +48,7 @@ def _recode(content: bytes) -> tuple[bytes, str | None]:
         sample = content if len(content) <= SAMPLE and not utf8_lines else _sample_lines(legacy_lines)
         encoding = _guess_encoding(sample)
         words = set(WORD.findall(_sample_lines(legacy_lines).decode(encoding, errors="replace")))
-        # A word that occurs in both encodings shows that the file really mixes them.
+        # A word that occurs in both encodings shows that the file is really mixed.
         if words.isdisjoint(WORD.findall(_sample_lines(utf8_lines).decode())):
             return _recode_from(content, encoding)
     else:

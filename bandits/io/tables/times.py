@@ -28,11 +28,11 @@ DATED = re.compile(
 
 
 class UnreadableTimes(ValueError):
-    """A column holds times, but they cannot all be read.
+    """A column holds times, but some cells cannot be parsed.
 
     Attributes:
         column: The name of the column.
-        reason: The cell, what is wrong with it, and the remedy.
+        reason: The cell, the problem, and the remedy.
     """
 
     def __init__(self, column: str, problem: str) -> None:
@@ -121,7 +121,7 @@ def _parse_numeric_times(column: pd.Series, dated: bool) -> pd.Series | None:
 
 
 def _normalise_name(name: object) -> str:
-    """Return a name in lower case, with spaces between its words and without what follows in brackets."""
+    """Return a name in lower case, with spaces between words and without what follows in brackets."""
     return " ".join(re.findall(r"[^\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])|\(.*", " ", str(name)))).lower()
 
 

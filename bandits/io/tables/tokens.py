@@ -1,4 +1,4 @@
-"""Texts as token ids, for agents that run the table's text encoder themselves, such as to fine-tune it."""
+"""Texts as token ids, for agents that run the table's text encoder themselves, as in fine-tuning."""
 
 from __future__ import annotations
 
@@ -17,7 +17,9 @@ _BATCH_SIZE = 1024  # texts for the tokeniser
 
 
 def load_transformer_encoder(name: str) -> Any:
-    """Return the sentence-transformers model of this name, which must begin with a transformer. Do not change it.
+    """Return the sentence-transformers model of this name, which must begin with a transformer.
+
+    The model is cached, so do not change it.
 
     Raises:
         UnsupportedProblem: The encoder cannot be loaded, or is a function or a model of static embeddings.

@@ -1,4 +1,4 @@
-"""Vowpal Wabbit's logs of contextual bandits, in text and in JSON (dsjson). Tests compare with its own parser."""
+"""Vowpal Wabbit's logs of contextual bandits, in text and in JSON (dsjson). Tests compare with VW's parser."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ def _is_shared(text: str) -> bool:
 
 
 def split_labels_and_tag(line: str) -> tuple[list[str], str]:
-    """Split the part before the features. Its last word is a tag if it begins with ' or touches the bar."""
+    """Split the part before the features. The last word is a tag if it begins with ' or touches the bar."""
     head = line.partition("|")[0]
     words = head.split()
     if words and (words[-1].startswith("'") or not (head[-1].isspace() or SHOWN.fullmatch(words[-1]))):
@@ -115,7 +115,7 @@ def _parse_line_event(line: Line, former: bool) -> Event | str:
 def parse_block(
     block: Sequence[Line], *, former: bool = False
 ) -> tuple[list[Feature], list[Arm], list[tuple[int, float, float]]]:
-    """Return the shared features of an event with a line for each arm, its arms, and its labels."""
+    """Return the shared features (the context), the arms and the labels of an event with a line for each arm."""
     context: list[Feature] = []
     arms: list[Arm] = []
     shown: list[tuple[int, float, float]] = []

@@ -1,4 +1,4 @@
-"""Vowpal Wabbit's supervised formats: multiclass, multi-label and cost-sensitive. Tests compare with its own parser."""
+"""Vowpal Wabbit's supervised formats: multiclass, multi-label and cost-sensitive. Tests compare with VW's parser."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class LabelledLines(NamedTuple):
 
     Attributes:
         rows: The features.
-        labels: For each row a class; or a list of classes; or a dict with the cost of each class that it allows.
+        labels: For each row a class; or a list of classes; or a dict with the cost of each allowed class.
     """
 
     rows: SparseRows
@@ -38,7 +38,7 @@ def is_labelled(content: bytes) -> bool:
     A table separated by bars begins with column names, so a word in the first line counts as a class only if it recurs.
     """
     lines = [line for line in content[:SAMPLE].decode(errors="replace").splitlines()[:SAMPLE_LINES] if line.strip()]
-    lines = lines[:-1] or lines  # the last one may be cut
+    lines = lines[:-1] or lines  # the last line may be cut
     if not lines or not all("|" in line for line in lines):
         return False
 

@@ -1,6 +1,6 @@
 """Workbooks: their visible sheets, and which cells are shown as percentages.
 
-calamine reads values but no formats, so these are looked up in the XML of xlsx and ods files.
+calamine reads values but no formats, so formats are looked up in the XML of xlsx and ods files.
 """
 
 from __future__ import annotations

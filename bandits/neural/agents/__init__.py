@@ -1,7 +1,7 @@
 """Torch modules as agents.
 
-`ModuleAgent` is for a network and its loss, `TrainedAgent` for one that is trained already, and `TorchAgent` for any
-other algorithm. Importing this package imports no torch; constructing an agent does.
+`ModuleAgent` is for a network and its loss, `TrainedAgent` for a network that is trained already, and `TorchAgent` for
+any other algorithm. Importing this package imports no torch; constructing an agent does.
 """
 
 from .module_agent import ModuleAgent

@@ -92,14 +92,14 @@ class AgentAttributes:
             self._assign(name, values[0] if is_common else PerReplication(name, values))
 
     def why_not_batched(self, skips_some: bool) -> str | None:
-        """After one batched call, return why the replications need separate calls; None if they do not."""
+        """After one batched call, return why the replications need separate calls; None if one call is enough."""
         for name in (*self._own, *self._list_changed()):
             if skips_some or name in self._own or any(map(is_batched, list_data(self._attributes.get(name)))):
                 return f"each needs its own self.{name}"
         return None
 
     def undo(self) -> None:
-        """Put back the attributes from before the call."""
+        """Restore the attributes from before the call."""
         for name in (*self._own, *self._list_changed()):
             self._assign(name, self._recall(name))
 

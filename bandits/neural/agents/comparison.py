@@ -1,4 +1,4 @@
-"""Comparisons of batched computation with plain torch. Each returns why the two differ, or None if they do not."""
+"""Comparisons of batched computation with plain torch. Each returns why the two differ, or None if they agree."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from ..randomness import get_generator_states, randomness_kept
 # flip a ReLU, and TF32 keeps three digits. An optimiser does the same operations on each number in both cases.
 _NETWORK_TOLERANCE = 1e-2
 _OPTIMISER_TOLERANCE = 1e-4
-_NOISE_FLOOR = 1e-2  # share of the norm of all tensors: a smaller one, such as a gradient that cancels, is noise
+_NOISE_FLOOR = 1e-2  # share of the norm of all tensors: a smaller tensor, such as a gradient that cancels, is noise
 # Sizes of the made-up gradients of two replications, step by step. A clipped norm or a shared statistic then shows.
 _GRADIENT_SCALES = ((1e-3, 1e3), (1.0, 1e-3), (1e3, 1.0))
 
@@ -87,11 +87,11 @@ def compare_optimisers(
     make_stacked: Callable[[Sequence[Tensor]], torch.optim.Optimizer],
     make_plain: Callable[[Sequence[Tensor]], torch.optim.Optimizer],
 ) -> str | None:
-    """Compare steps of one optimiser on the stacked weights of two replications with those of an optimiser for each.
+    """Compare one optimiser on the stacked weights of two replications with a separate optimiser for each.
 
     Args:
         examples: Stacked weights (B, ...), for their shapes, types and devices.
-        positions: For each weight of one replication the number of its stack, and its member, if there are members.
+        positions: For each weight of one replication, the index of the stack and of the ensemble member, if any.
         make_stacked: Returns an optimiser for stacked weights.
         make_plain: Returns an optimiser for the weights of one replication.
     """
@@ -130,7 +130,7 @@ def compare_optimisers(
 
 
 def _step(optimiser: torch.optim.Optimizer, weights: Sequence[Tensor], gradients: Sequence[Tensor]) -> None:
-    """Take a step on these gradients. They pass through autograd, so that hooks of the weights see them."""
+    """Take a step on these gradients, passed through autograd so that the weights' hooks run."""
     for weight in weights:
         weight.grad = None
     torch.autograd.backward(weights, [gradient.clone() for gradient in gradients])

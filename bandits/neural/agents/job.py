@@ -1,7 +1,7 @@
 """The cell of a torch agent as a job: a simulation on a device, in batches with fixed borders.
 
-Torch rounds differently in batches of different sizes. So, as for trials, batches begin at the multiples of their size
-however the work is cut into tasks, the log records the batches, and a replay plays the same batch again.
+Torch rounds differently in batches of different sizes. So, as for trials, batches begin at the multiples of the batch
+size however the work is cut into tasks, the log records the batches, and a replay plays the same batch again.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def torch_job(cell: Cell, settings: Settings, gpus: float, at_once: int) -> Torc
 
     Args:
         cell: A cell with a torch agent.
-        settings: The device, and the share of a GPU if it is not left to the agent.
+        settings: The device, and the share of a GPU that overrides the agent's request.
         gpus: The share that the agent asks for.
         at_once: Replications per batch.
     """
@@ -76,7 +76,7 @@ class TorchJob(SimulationJob):
 
     @cached_property
     def _batch(self) -> int:
-        """Lanes per batch. It does not depend on the number of replications, which `resume` may raise."""
+        """Lanes per batch, independent of the number of replications, which `resume` may raise."""
         return max(MIN_LANES, self.batch or MIN_LANES)
 
     @property
@@ -115,7 +115,7 @@ class TorchJob(SimulationJob):
         return timed._refine_estimate(replace(rough, once=time.process_time() - start), patience)
 
     def rows(self, first: int, count: int, progress: Progress = lambda share: None) -> pa.Table:
-        """Play replications, and give each warning once, however many batches give it."""
+        """Play replications, and give each warning once, not once per batch."""
         with collected_warnings() as warned:
             rows = super().rows(first, count, progress)
         for line in warned:
@@ -123,7 +123,7 @@ class TorchJob(SimulationJob):
         return rows
 
     def run(self, first: int, count: int, progress: Progress = lambda share: None) -> Output:
-        """Play replications ``first .. first + count - 1``. Return their rows, with the device, torch and batches."""
+        """Play replications ``first .. first + count - 1``. Return the rows, with the device, torch and batches."""
         with collected_warnings() as warned:
             rows = self.rows(first, count, progress)
         batches = [list(batch) for batch in self._batches(first, count)]
@@ -131,7 +131,7 @@ class TorchJob(SimulationJob):
         return Output(rows, facts={**self._setup(), **self.kernels.as_facts(), "batches": batches, "notes": notes})
 
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
-        """Play the batch that holds a replication again, and compare its rows with the log, to the bit.
+        """Play the batch that holds a replication again, and compare the rows with the log, to the bit.
 
         No tolerance would help on another device: regret depends on the arms alone, and once one arm differs, the two
         trajectories diverge.

@@ -32,7 +32,7 @@ class Hyperparameters:
         self._kept = [*self._kept[:1], self._stepping[-1]]  # the constructor may have passed the first to a scheduler
 
     def follows(self, optimiser: Optimizer) -> bool:
-        """Whether the engine steps this optimiser, or has stepped it."""
+        """Whether the engine steps, or once stepped, this optimiser."""
         return any(groups.optimiser is optimiser for groups in (*self._kept, *self._stepping))
 
     def spread_changes(self) -> None:

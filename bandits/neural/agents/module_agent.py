@@ -123,7 +123,7 @@ class ModuleAgent(TorchAgent):
         return output.flatten(1)
 
     def loss(self, net: nn.Module, context: Tensor, action: Tensor, reward: Tensor) -> Tensor:
-        """Return the loss, a scalar. By default it is the mean squared error of the played arms' scores.
+        """Return the loss, a scalar. The default is the mean squared error of the played arms' scores.
 
         Args:
             net: The network of one replication.
@@ -151,7 +151,7 @@ class ModuleAgent(TorchAgent):
         return torch.optim.Adam(parameters, lr=self.lr, fused=True)
 
     def parameter_groups(self, net: nn.Module) -> Iterable[Any]:
-        """Return the weights of a network, or groups of them, as torch's optimisers take them."""
+        """Return the weights of a network, or parameter groups, in the form that torch's optimisers take."""
         return net.parameters()
 
     def make_scheduler(self, optimiser: torch.optim.Optimizer) -> torch.optim.lr_scheduler.LRScheduler | None:
@@ -210,7 +210,7 @@ class ModuleAgent(TorchAgent):
         return np.asarray(scores[:, 0].double().cpu().numpy().T)
 
     def learn(self, t: int, context: Tensor, action: Tensor, reward: Tensor) -> None:
-        """Store the round, and train on replayed rounds if it is time."""
+        """Store the round, and train on replayed rounds when training is due."""
         self.memory.add(context=context, action=action, reward=reward)
         self._train(t, self.memory.count % self.train_every == 0)
 
@@ -243,7 +243,7 @@ class ModuleAgent(TorchAgent):
             self.descent.step(losses, where)
 
     def _build_network(self) -> nn.Module:
-        """Return `network`, whose lazy layers have seen a context."""
+        """Build `network`, and initialise any lazy layers with a dummy context."""
         import torch
 
         from .attributes import AgentAttributes

@@ -106,7 +106,7 @@ class AgentNetworks(Networks):
         return (b,) if self._members is None else (b, m)
 
     def use_loop(self, reason: str | None = None) -> None:
-        """Use the ordinary modules from now on. If a reason is given, the agent reports it in a warning."""
+        """Use the ordinary modules from now on. The agent reports any given reason in a warning."""
         if reason is not None and not self.looped:
             self.loop.note(reason)
         self.looped = True
@@ -167,7 +167,7 @@ class AgentNetworks(Networks):
         return values
 
     def _apply_batched(self, function: Callable[..., Any], inputs: Sequence[Any], where: Tensor | None) -> Any:
-        """Apply a function under vmap. If that fails, undo its effects, change to the loop, and return None."""
+        """Apply a function under vmap. If that fails, undo the call's effects, change to the loop, and return None."""
         before = {name: buffer.clone() for name, buffer in self.buffers.items()}
         attributes = self.watch_agent(function)
         try:
@@ -242,7 +242,7 @@ class AgentNetworks(Networks):
             return functional_call(Holder(module), weights, (function, *inputs))
 
     def relink(self, b: int) -> None:
-        """Link the weights of a replication again, if code such as ``weight.data = ...`` has moved them."""
+        """Link a replication's weights to the stack again, after code such as ``weight.data = ...`` broke a link."""
         for weight, row in self._links[b]:
             if weight.data_ptr() != row.data_ptr():
                 row.copy_(weight.data)
@@ -290,7 +290,7 @@ class AgentNetworks(Networks):
             {name: stack.detach()[ends].requires_grad_(stack.requires_grad) for name, stack in self.weights.items()},
             ends,
         )
-        plain = copy(batched)  # the loop replaces these buffers, and does not modify them
+        plain = copy(batched)  # the loop replaces these buffers instead of writing in place
 
         def apply_plain() -> Result:
             with self.watch_agent(function).rehearsing():
@@ -304,7 +304,7 @@ class AgentNetworks(Networks):
         return compare_networks(modules, apply_plain, apply_batched, self._device)
 
     def _collect_result(self, values: Any) -> Result:
-        """Return the outputs of a call, the gradient of a weighted sum of them, and the buffers."""
+        """Return the outputs of a call, the gradient of their weighted sum, and the buffers."""
         outputs = tree_leaves(values)
         total: Tensor | float = 0.0
         for output in outputs:
@@ -390,7 +390,7 @@ class AgentNetworks(Networks):
 
 
 def has_lazy_layers(module: nn.Module) -> bool:
-    """Whether a module has weights or buffers that get their shape from its first input."""
+    """Whether a module has weights or buffers that get their shape from the first input."""
     return any(nn.parameter.is_lazy(tensor) for tensor in (*module.parameters(), *module.buffers()))
 
 
@@ -422,7 +422,7 @@ def in_mode(module: nn.Module, evaluating: bool) -> Iterator[None]:
 
 
 def _stack(results: Sequence[Any]) -> Any:
-    """Stack tensors, or tuples or dictionaries of them, along a new first axis."""
+    """Stack tensors, or tuples or dictionaries of tensors, along a new first axis."""
     return tree_map(lambda *tensors: torch.stack(tensors), *results)
 
 

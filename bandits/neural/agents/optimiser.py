@@ -1,7 +1,8 @@
 """A torch optimiser for the networks of a batch: each replication gets the steps that its own optimiser would take.
 
-A single optimiser steps on the stacked weights if it is built into torch and gives the same result, as SGD and Adam do.
-Otherwise, or once a step skips some replications, each replication gets a separate optimiser for its modules' weights.
+One optimiser steps on the stacked weights if its class comes with torch and stacking changes nothing, as for SGD and
+Adam. Otherwise, or once a step skips some replications, each replication gets a separate optimiser for its modules'
+weights.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ _NORM_EPSILON = 1e-6  # as in torch.nn.utils.clip_grad_norm_
 
 
 class _Stepper(NamedTuple):
-    """An ordinary optimiser, its weights, and the schedule of its learning rate."""
+    """An ordinary optimiser with its weights and learning rate scheduler."""
 
     weights: Sequence[Tensor]
     optimiser: torch.optim.Optimizer
@@ -49,7 +50,7 @@ class _Layout(NamedTuple):
     """Structure of the state that an optimiser creates in its first step. A new agent needs this to load saved state.
 
     Attributes:
-        entries: For each stack, an example of each tensor or number in the state of one of its weights.
+        entries: For each stack, an example of each tensor or number in the state of one weight.
         counters: Names of the entries that are one number for the whole weight, such as ``step``.
         is_complete: Whether this is all of the state. If not, the optimiser can be neither batched nor saved.
     """
@@ -65,7 +66,7 @@ class Optimiser:
     Args:
         networks: The networks to train.
         make: Returns a torch optimiser for a list of weights, or of groups.
-        groups: Returns the parameter groups of one module; by default all its weights that are trained.
+        groups: Returns the parameter groups of one module; by default all trainable weights.
         schedule: Returns a scheduler for an optimiser, which is stepped after each gradient step; or None.
         max_grad_norm: Clip the gradient of each replication to this Euclidean norm.
 
@@ -174,7 +175,7 @@ class Optimiser:
             gradient *= factors.reshape(-1, *[1] * (gradient.ndim - 1))
 
     def _step_apart(self, chosen: Sequence[int]) -> None:
-        """Step the optimisers of some replications. They may draw from the global generators."""
+        """Step the optimisers of some replications. A step may draw from the global generators."""
         seeds = self._networks[0].loop.noise.seeds() if self._is_looped or not self._is_of_torch else None
         with randomness_kept(self._stacks[0].device):
             for b in chosen:
@@ -202,7 +203,7 @@ class Optimiser:
         return weights
 
     def _locate(self, b: int) -> list[tuple[int, tuple[int, ...]]]:
-        """Return for each weight of a replication the number of its stack, and its position there."""
+        """Return (stack index, position in the stack) for each weight of a replication."""
         positions = []
         first = 0
         for nets in self._networks:
@@ -282,7 +283,7 @@ class Optimiser:
         return dict(self.state().tensors)
 
     def _list_entries(self) -> list[tuple[int, tuple[int, ...], dict[str, Any]]]:
-        """Return for each weight of the optimisers the number of its stack, its position there, and its state."""
+        """Return (stack index, position in the stack, state) for each weight of the optimisers."""
         entries = []
         for b, stepper in enumerate(self._steppers):
             positions = self._locate(b) if self._apart else [(i, ()) for i in range(len(self._stacks))]
@@ -309,7 +310,7 @@ class Optimiser:
                     gathered[key][() if name in self._layout.counters else index] = as_tensor(entries[name])
 
         if not self._layout.is_complete and any(self._steps):
-            numbers["(state outside tensors)"] = torch.tensor(True)  # a new agent lacks it, so `Policy.save` refuses
+            numbers["(state outside tensors)"] = torch.tensor(True)  # new agents lack this key: `Policy.save` refuses
         if _is_scheduled(self._steppers[0].optimiser):
             numbers["steps"] = torch.tensor(self._steps)
         if not self._is_of_torch:
@@ -339,7 +340,7 @@ class Optimiser:
             values = {}
             for name in self._layout.entries[i]:
                 values[name] = gathered[f"{i}.{name}"][() if name in self._layout.counters else index]
-            if any(value.any() for value in values.values()):  # else torch creates it in the first step
+            if any(value.any() for value in values.values()):  # else torch creates the state in the first step
                 entries.update(
                     {name: convert_like(self._layout.entries[i][name], value) for name, value in values.items()}
                 )

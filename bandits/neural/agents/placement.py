@@ -1,4 +1,4 @@
-"""The device of torch agents: their job sets it, so that the code that constructs agents need not know of devices."""
+"""The device of torch agents, set by the job so that the code that constructs agents need not know of devices."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _current = ContextVar("placement", default=_ON_CPU)
 
 
 def current_placement() -> Placement:
-    """Return the placement of an agent that is constructed now. Outside a job, as in a `Policy`, it is the CPU."""
+    """Return the placement of an agent that is constructed now. Outside a job, as in a `Policy`, agents use the CPU."""
     return _current.get()
 
 

@@ -14,7 +14,7 @@ from .noise import RoundNoise
 
 
 class Replay:
-    """Replay buffer with named fields. Once it is full, a new entry replaces the oldest.
+    """Replay buffer with named fields. In a full buffer, a new entry replaces the oldest.
 
     Args:
         size: Number of replications B.
@@ -36,7 +36,7 @@ class Replay:
         self._lane = torch.arange(size, device=device)
 
     def add(self, where: Tensor | None = None, **entry: Tensor) -> None:
-        """Add an entry to each replication, or only to those where ``where`` (B,) is true. Each field is (B, ...).
+        """Add an entry to each replication, or only where ``where`` (B,) is true. Each field is (B, ...).
 
         Raises:
             ShapeError: The entry's fields differ from the buffer's.

@@ -1,6 +1,6 @@
 """Isolation of a shared module from the networks that are built around it.
 
-PEFT and similar libraries insert adapters *into* the module that they are given. The module is cached, so the next
+PEFT and similar libraries insert adapters *into* a given module. The module is cached, so the next
 replication and the next run would find the old adapters. PiSSA and OLoRA also rewrite the module's weights.
 """
 
@@ -19,7 +19,7 @@ _CONTAINERS = (dict, list, set)  # the types in which a module keeps submodules,
 
 
 def isolate_builds(shared: nn.Module, build: Callable[[], nn.Module]) -> Callable[[], nn.Module]:
-    """Return a function that calls ``build``, and leaves the shared module as it was.
+    """Return a function that calls ``build``, and leaves the shared module unchanged.
 
     If ``build`` changes the module, the network gets a changed copy, which shares only the unchanged tensors.
     """
@@ -70,7 +70,7 @@ class _Backup:
 
 
 class _Record:
-    """The class and the attributes of one module, without copies of its tensors or its submodules."""
+    """The class and the attributes of one module, without copies of tensors or submodules."""
 
     def __init__(self, module: nn.Module) -> None:
         self._module = module
@@ -103,7 +103,7 @@ class _Record:
 
 
 def _identify(container: Any) -> object:
-    """Return what compares equal for two containers if they hold the same objects."""
+    """Return a key that is equal for two containers with the same objects."""
     if isinstance(container, dict):
         return {key: id(value) for key, value in container.items()}
     if isinstance(container, list):

@@ -1,4 +1,4 @@
-"""The state of a torch agent as arrays, which a `Policy` reads to save it, and overwrites to load it."""
+"""The state of a torch agent as arrays, which a `Policy` reads when saving and overwrites when loading."""
 
 from __future__ import annotations
 

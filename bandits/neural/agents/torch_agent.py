@@ -1,6 +1,6 @@
 """The base of torch agents: tensors in and out, seeded networks and draws, a device, and a state that can be saved.
 
-Torch is imported inside the methods, so that agents can be listed without it.
+Torch is imported inside the methods, so that agents can be listed without torch.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class TorchAgent:
 
     The replication is the first axis of every tensor. Take weights from `networks` and random numbers from `noise`,
     not from torch's own generator. Create every tensor that the agent keeps in the constructor, in its final shape:
-    `bandits.Policy` then saves it.
+    `bandits.Policy` then saves the tensor.
 
     Args:
         problem: The problem to play.
@@ -47,7 +47,7 @@ class TorchAgent:
     Attributes:
         gpus: Set in the class: GPUs for each worker, a share such as 0.25 or a whole number. With 0, or without a GPU,
             the agent runs on the CPU.
-        at_once: Set in the class: replications per batch, at least 2. Batches begin at its multiples.
+        at_once: Set in the class: replications per batch, at least 2. Batches begin at multiples of this size.
         vectorised: Set in the class. By default, networks run under `torch.func.vmap` wherever that gives what plain
             torch gives, and else in a loop, with a warning. False uses the loop from the start.
         device: The torch device.
@@ -141,7 +141,7 @@ class TorchAgent:
         schedule: MakeScheduler | None = None,
         max_grad_norm: float | None = None,
     ) -> Optimiser:
-        """Return an optimiser, with which each replication trains its networks as if it were alone.
+        """Return an optimiser that trains the networks of each replication independently.
 
         Args:
             networks: The networks to train, from `networks`.
@@ -179,7 +179,7 @@ class TorchAgent:
 
     @property
     def batch(self) -> Batch:
-        """The replications as a trial sees them, for frozen models: `Batch.model` and `Batch.pretrained`."""
+        """The replications as a `Batch`, for loading frozen models: `Batch.model` and `Batch.pretrained`."""
         from ..trials.model_cache import get_model_cache
 
         replications = self._streams.replications.tolist()
@@ -241,7 +241,7 @@ class TorchAgent:
         )
 
     def view_of_state(self, value: Any) -> Any:
-        """Show tensors, networks and optimisers as arrays in their own memory: see `SupportsStateViews`.
+        """Show tensors, networks and optimisers as arrays that share their memory: see `SupportsStateViews`.
 
         An ordinary module's state is its trainable weights and its buffers. A frozen module has no state.
         """

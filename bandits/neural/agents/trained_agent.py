@@ -21,17 +21,17 @@ if TYPE_CHECKING:
 class TrainedAgent(TorchAgent):
     """Base of agents that play a trained network. A subclass defines `network`, and may replace `choose` and `learn`.
 
-    By default it plays the arm with the largest output for the context, and learns nothing.
+    By default the agent plays the arm with the largest output for the context, and learns nothing.
 
     Args:
         problem: The problem to play.
         streams: Random streams of the batch.
         weights: A safetensors file, or the run folder of a trial that wrote one into ``batch.folder()``. If the run
             has several, add the trial and the replication: ``RUN/TRIAL/0``, or ``RUN/best`` for the winner of a
-            search. The digest of the file is appended when the agent is declared, and is part of its cells' keys.
+            search. The digest of the file is appended when the agent is declared, and is part of the cells' keys.
 
     Attributes:
-        net: The module with these weights, on the device, frozen and in evaluation mode. All replications share it.
+        net: The module with these weights, on the device, frozen and in evaluation mode, shared by all replications.
 
     Example:
         >>> from bandits import register_agent
@@ -49,7 +49,7 @@ class TrainedAgent(TorchAgent):
             raise UnsupportedProblem("needs a context, got none: use a contextual environment, or define choose")
         super().__init__(problem, streams)
         need_packages("a trained agent", "safetensors")
-        with self.seeded(0, "network", 0):  # initial weights are drawn, although they are replaced
+        with self.seeded(0, "network", 0):  # initial weights are drawn, only to be replaced
             net = self.network()
         _load_weights(net, weights)
         self.net = net.to(self.device).eval().requires_grad_(False)

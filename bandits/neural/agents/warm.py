@@ -1,8 +1,8 @@
-"""Imports that the workers of a run with torch agents preload once: torch alone would take each of them seconds."""
+"""Imports that the workers of a run with torch agents preload once: torch alone would take each worker seconds."""
 
 from __future__ import annotations
 
 from contextlib import suppress
 
-with suppress(Exception):  # what is broken is reported where it is needed
+with suppress(Exception):  # a broken import is reported later, on first use
     from . import job, networks, optimiser, replay  # noqa: F401 - workers run them

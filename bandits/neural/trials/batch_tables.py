@@ -70,7 +70,7 @@ def build_tensor_table(batches: list[Batch], keep: int) -> pa.Table | None:
 
 
 def set_large_folders_aside(batches: list[Batch]) -> list[str]:
-    """Rename the folders that are too large for the table, so that they are not deleted. Return a warning for each."""
+    """Rename the folders that are too large for the table, to prevent their deletion. Return a warning for each."""
     room = MOST_BYTES
     warnings = []
     for batch in batches:

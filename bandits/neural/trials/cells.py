@@ -54,7 +54,7 @@ class SupportsNeeds(Protocol):
 
 @dataclass(frozen=True)
 class TrainingCell:
-    """The training of a model that trials need. It has one replication, and its log is the training curve.
+    """The training of a model that trials need. The cell has one replication, whose log is the training curve.
 
     Attributes:
         training: The recipe, with its seed and settings.
@@ -109,7 +109,7 @@ class TrialCell:
         seed: Seed of all randomness.
         replications: Number of replications R. Not part of the key: a longer run continues a shorter one.
         keep: Number of replications whose tensors are saved.
-        reference: Whether the other trials of its task are compared with this one. Not part of the key.
+        reference: Whether the other trials of the task are compared with this trial. Not part of the key.
         claimed: Whether the claim of the experiment is about this trial. Not part of the key.
     """
 
@@ -168,7 +168,7 @@ class TrialCell:
         return tuple(self.attribute("libraries", ()))
 
     def attribute(self, name: str, default: Any) -> Any:
-        """Return a class attribute of the trial; `bandits.neural.batch.Trial` lists them."""
+        """Return a class attribute of the trial, as listed in `bandits.neural.batch.Trial`."""
         return getattr(lookup("trial", self.trial.name).target, name, default)
 
 

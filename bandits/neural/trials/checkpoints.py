@@ -1,4 +1,4 @@
-"""Checkpoints inside a trial: if its process is killed, a batch resumes from the last one.
+"""Checkpoints inside a trial: a batch whose process was killed resumes from the last checkpoint.
 
 Checkpoints stay in the cache folder, `bandits.io.store.cache.cache_folder`, until their batch is finished. A batch
 finds only what the same trial, with the same code and data, left on the same kind of device with the same torch.
@@ -83,7 +83,7 @@ class Checkpoint:
 
         Args:
             state: The data.
-            files: The name of something in `folder` without which the checkpoint is void.
+            files: The name of a file or folder in `folder` without which the checkpoint is void.
 
         Raises:
             BadParameter: The state holds other types.
@@ -104,7 +104,7 @@ class Checkpoint:
         buffer = io.BytesIO()
         try:
             torch.save(state, buffer)
-            if not self._is_read_back:  # what cannot be read back should be known before it is needed
+            if not self._is_read_back:  # detect an unreadable state now, not when resuming
                 _read(io.BytesIO(buffer.getvalue()))
         except Exception as error:
             raise BadParameter(
@@ -125,7 +125,7 @@ class Checkpoint:
     def load(self) -> dict[str, Any] | None:
         """Return the last checkpoint, and restore the global generators; None if there is none.
 
-        Each tensor is on the device that it was on, or on the batch's if this process has fewer GPUs.
+        Each tensor returns to its original device, or to the batch's device if this process has fewer GPUs.
         """
         if not self._path.is_file():
             return None
@@ -144,7 +144,7 @@ class Checkpoint:
             recorder.adopt(inputs)
         restore_generators(state.pop("generators"), state.pop("other_generators", None))
         for tensor, index in zip(tensors_in(state), state.pop("devices", ()), strict=False):
-            if index >= 0:  # by its data, so that a parameter stays a leaf
+            if index >= 0:  # through ``.data``, so that a parameter stays a leaf
                 tensor.data = tensor.data.to(f"cuda:{index}" if index < torch.cuda.device_count() else self._device)
         return state
 
@@ -188,7 +188,8 @@ def _read(file: Path | io.BytesIO) -> Any:
 def _read_trial_code(cell: TrialCell) -> str:
     """Return a text that identifies the trial's code.
 
-    Its file, and the hashes of the plug-ins. For a trial without a file, return the hash of all user code.
+    The text consists of the trial's file and the hashes of the plug-ins. A trial without a file gets the hash of all
+    user code.
     """
     target = lookup("trial", cell.trial.name).target
     try:

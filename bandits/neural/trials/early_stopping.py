@@ -18,7 +18,7 @@ class Until:
 
     Attributes:
         metric: The metric that is watched. After step 0, a value that is NaN or infinite stops the trial.
-        step: The first value at or after this step stops the trial; None lets it run to its end.
+        step: The first value at or after this step stops the trial; None sets no limit.
     """
 
     metric: str

@@ -1,4 +1,4 @@
-"""The methods of a trial as typed protocols, for `supports`. `Trial` describes them for users.
+"""The methods of a trial as typed protocols, for `supports`. `Trial` has the description for users.
 
 `SupportsNeeds` stands beside `Training`, in `cells`.
 """

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 AT_ONCE = 64  # replications per batch of a trial that declares none
 TOLERANCE = 1e-5  # of a metric, relative, between devices and versions of torch
 _GUESS_S = 1.0  # per replication, where a trial has no pilot
-_QUICK_S = 1.0  # a batch that takes less is run twice, once for each trial that is not the package's
+_QUICK_S = 1.0  # a faster batch is run twice as a check, once for each of the user's trials
 
 _fits: dict[str, int] = {}  # by job: the size of batch that was left after halving, in this process
 _repeated: set[str] = set()  # names of the trials that this process has run twice
@@ -56,9 +56,9 @@ class TrialJob(SpecifiedJob):
         cell: The trial, with its seed and replications.
         device: "cuda" or "cpu".
         gpus: Share of a GPU that a task takes.
-        batch: Replications per batch; None leaves it to the trial.
-        requires: Keys of the trainings of its models.
-        until: When a search stops the trial; None lets it run to its end.
+        batch: Replications per batch; None lets the trial choose.
+        requires: Keys of the trainings that the trial needs.
+        until: When a search stops the trial; None for no early stopping.
         kernels: The choice of kernels on a GPU.
     """
 
@@ -91,7 +91,7 @@ class TrialJob(SpecifiedJob):
 
     @property
     def family(self) -> str:
-        """Trials of one name often start from the same trained network."""
+        """The trial's name, because trials of one name often start from the same trained network."""
         return self.cell.trial.name
 
     def prepare(self) -> None:
@@ -100,11 +100,11 @@ class TrialJob(SpecifiedJob):
             pass
 
     def estimate(self) -> Estimate:
-        """Time one batch of the trial's pilot, and scale it up."""
+        """Time one batch of the trial's pilot, and extrapolate to the full trial."""
         seconds = None
         with suppress(Exception, SystemExit):  # the GPUs are in the cluster, or the trial breaks: the run says how
             seconds = self._time_pilot()
-        if self.device == "cuda":  # this process may be the driver, and the memory that of its workers
+        if self.device == "cuda":  # this process may be the driver, whose workers need the memory
             _free_memory()
         known = seconds is not None
         return Estimate(seconds or _GUESS_S, rows=256, chunk=self.at_once, grain=self.at_once, measured=known)
@@ -217,7 +217,7 @@ class TrialJob(SpecifiedJob):
         return Output(build_metric_table(batches), build_tensor_table(batches, self.cell.keep), facts)
 
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
-        """Run the batch that holds a replication again, and compare its rows.
+        """Run the batch that holds a replication again, and compare the replication's rows with the log.
 
         Rows must match to the bit on the same device with the same torch and libraries of the trial; within `TOLERANCE`
         elsewhere, and if determinism was off. The replay uses the run's kernels.
@@ -248,7 +248,7 @@ class TrialJob(SpecifiedJob):
         return replayed
 
     def _check_repeatable(self, done: Batch) -> list[str]:
-        """Run a quick batch of a user's trial again, and say what `replay` would find to differ."""
+        """Run a quick batch of a user's trial again, and return a note if `replay` would find a difference."""
         name = self.cell.trial.name
         if self.built_in or name in _repeated or self.kernels.determinism == "off":
             return []
@@ -299,7 +299,7 @@ class TrialJob(SpecifiedJob):
                 notes.append(
                     f"{self.label}: out of memory with {size} replications at once, continuing with {size // 2}"
                 )
-            _free_memory()  # only now is the error gone, and with it the tensors that it held
+            _free_memory()  # outside ``except``, where the exception no longer holds any tensors
             emptied = True
 
     def _run_batch(self, first: int, size: int, listeners: Listeners | None) -> Batch:
@@ -347,7 +347,7 @@ class TrialJob(SpecifiedJob):
                 why = error if isinstance(error, BanditsError) else in_one_line(error)
                 raise PlayError(f"replications {first}-{replications[-1]}: {why}") from error
 
-            if checkpoint is not None and not batch.stopped:  # else a search may let it go on from there
+            if checkpoint is not None and not batch.stopped:  # else a search may resume the batch later
                 checkpoint.remove()
             return batch
 
@@ -357,7 +357,7 @@ class TrialJob(SpecifiedJob):
 
 @contextmanager
 def _catch_stop(batch: Batch) -> Iterator[None]:
-    """Catch `Stopped`, or the error that a trial's ``except`` or ``finally`` makes of it."""
+    """Catch `Stopped`, or the error that a trial's ``except`` or ``finally`` raises instead."""
     try:
         yield
     except (Stopped, Exception, SystemExit):

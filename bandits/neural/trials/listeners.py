@@ -3,8 +3,8 @@
 A function receives the metrics of whole batches. A class with the method ``begin`` has one object for each
 replication, which is what an experiment tracker calls a run (see `bandits.register_listener`).
 
-Listeners are called in the worker process that runs the batch. They are not called for pilots or replays, and what they
-draw from the global random generators changes no result.
+Listeners are called in the worker process that runs the batch. Pilots and replays call no listeners. A listener's
+draws from the global random generators change no result.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class Listeners:
 
     @contextmanager
     def following(self, batch: Batch) -> Iterator[None]:
-        """Tell the listeners when the replications of a batch begin and end, however they end."""
+        """Tell the listeners when the replications of a batch begin and end, even after a failure or stop."""
         status = "failed"
         try:
             for name, listener in list(self._listeners.items()):
@@ -61,7 +61,7 @@ class Listeners:
 
     def __call__(self, batch: Batch, step: int, metric: str, values: FloatArray) -> None:
         """Pass a logged metric to every listener."""
-        from ..randomness import randomness_kept  # it imports torch
+        from ..randomness import randomness_kept  # late, as this imports torch
 
         for name, listener in list(self._listeners.items()):
             with self._disable_on_error(name), randomness_kept(batch.device):

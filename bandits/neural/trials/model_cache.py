@@ -26,8 +26,8 @@ class ModelCache:
     """Models of this process, by key.
 
     Args:
-        limit: Bytes that models may hold together, where tensors that they share count once; a model that is larger on
-            its own is kept until the next is loaded. Inside `restoring`, the models of the batch are all kept.
+        limit: Bytes that models may hold together, counting shared tensors once. A single model above the
+            limit is kept until the next is loaded. Inside `restoring`, the models of the batch are all kept.
     """
 
     def __init__(self, limit: int) -> None:
@@ -36,15 +36,15 @@ class ModelCache:
         self._snapshots: dict[Hashable, Snapshot] = {}
         self._lost: dict[Hashable, dict[int, Tensor]] = {}  # checksums of tensors that could not be restored
         self._lent: dict[Hashable, Snapshot] | None = None  # inside `restoring`: the models that were handed out
-        self._shared = False  # whether several replications use them
+        self._shared = False  # whether several replications use the lent models
         self._outside: tuple[type, ...] = ()
 
     def get(self, key: Hashable, load: Callable[[], T], device: torch.device) -> T:
         """Return the model of that key on the device, loaded if need be.
 
-        Initial weights that ``load`` draws without a generator of its own are the same in every process. Whatever has
-        ``to``, ``eval`` and ``requires_grad_``, as a `torch.nn.Module` has, is moved, set to evaluation and frozen.
-        The members of a tuple, list or dict are only moved. See `on_device` for what stays where it is.
+        Initial weights that ``load`` draws from the global generators are the same in every process. An object with
+        ``to``, ``eval`` and ``requires_grad_``, such as a `torch.nn.Module`, is moved, set to evaluation and frozen.
+        The members of a tuple, list or dict are only moved. See `on_device` for the models that are not moved.
 
         Raises:
             PlayError: Inside `restoring`, the model was changed and cannot be restored.
@@ -73,11 +73,11 @@ class ModelCache:
 
     @contextmanager
     def restoring(self, replications: int, outside: tuple[type, ...] = ()) -> Iterator[None]:
-        """Run a batch, then undo its changes to the models that it got, even if it fails.
+        """Run a batch, then undo all changes to the models that the batch used, even after a failure.
 
         Args:
             replications: Size of the batch.
-            outside: Classes whose instances are not restored, even if a model refers to them.
+            outside: Classes whose instances are not restored, even if reachable from a model.
         """
         self._outside = (ModelCache, *outside)
         lent: dict[Hashable, Snapshot] = {}
@@ -154,7 +154,7 @@ class ModelCache:
 
 
 def get_model_cache(device: torch.device, share: float) -> ModelCache:
-    """Return the cache of this process for a device: half of its share of the GPU's memory, or 2 GiB on the CPU."""
+    """Return the cache of this process for a device, limited to half of the GPU share, or to 2 GiB on the CPU."""
     limit = 2 * 2**30
     if device.type == "cuda":
         limit = int(torch.cuda.get_device_properties(device).total_memory * min(share or 1.0, 1.0) / 2)
@@ -176,9 +176,9 @@ def forget_models() -> None:
 
 
 def count_tensor_bytes(model: Any, _seen: set[int] | None = None) -> int:
-    """Return the bytes of the tensors of a module, or of those that an object holds in its attributes.
+    """Return the bytes of the tensors in a module, a container, or an object's attributes.
 
-    Each counts once.
+    Each tensor counts once.
     """
     seen = set[int]() if _seen is None else _seen
     if id(model) in seen:

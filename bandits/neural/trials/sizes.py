@@ -27,9 +27,9 @@ def choose_size(
 ) -> tuple[NeuralExperiment, str | None]:
     """Return the experiment at the size that fits the device, and a notice if GPU trials will run on the CPU.
 
-    Trials that want no GPU run at full size everywhere. ``pick`` selects trials, of either size: what the smoke size
-    says of a trial that is not selected does not matter. ``change`` then sets what the user has given, which
-    holds at any size.
+    Trials that want no GPU run at full size everywhere. ``pick`` selects trials at either size, so the smoke settings
+    of unselected trials do not matter. ``change`` then applies the user's overrides, which
+    hold at any size.
 
     Raises:
         UsageError: The full size is asked for on a GPU, and there is none.
@@ -70,7 +70,7 @@ def choose_size(
 
 
 def _list_reductions(full_size: NeuralExperiment, small: NeuralExperiment) -> list[str]:
-    """List how the smoke size differs from the full one: replications, trials, and the values of parameters."""
+    """List how the smoke size differs from the full size: replications, trials, and the values of parameters."""
     counts = {
         "replication": (small.replications, full_size.replications),
         "trial": (len(small.trials), len(full_size.trials)),
@@ -87,9 +87,8 @@ def _list_reductions(full_size: NeuralExperiment, small: NeuralExperiment) -> li
             changed.append(f"{name}={_format_values(new)} instead of {_format_values(gone)}")
         elif new:
             changed.append(f"{name}={_format_values(new)}")
-        elif gone and all(
-            isinstance(spec.parameters.get(name, ""), str) for spec in full_size.trials
-        ):  # such as methods
+        # Mention dropped values only for text parameters, such as the names of methods.
+        elif gone and all(isinstance(spec.parameters.get(name, ""), str) for spec in full_size.trials):
             changed.append(f"without {name}={_format_values(gone)}")
     if len(changed) > _MOST_NAMED + 1:
         changed[_MOST_NAMED:] = [f"and {len(changed) - _MOST_NAMED} more parameters"]

@@ -1,8 +1,8 @@
-"""Snapshot of a cached model, from which it is restored in place after a trial has changed it.
+"""Snapshot of a cached model, for undoing a trial's changes in place.
 
-A snapshot has a shallow copy of every container and object in the model, and so its submodules, hooks, train mode and
+A snapshot has a shallow copy of every container and object in the model, which covers submodules, hooks, train mode and
 configuration. Tensors are copied only up to `COPIED` bytes. Further tensors have a checksum, and are copied when their
-first gradient arrives, which is before an optimiser changes them: a large frozen model is held once. Copies are kept in
+first gradient arrives, which is before an optimiser steps. So a large frozen model is held once. Copies are kept in
 the memory of the host.
 """
 
@@ -34,8 +34,8 @@ class Snapshot:
     """The state of a model: of all that can be reached through containers and attributes.
 
     Args:
-        model: A module, a tensor, or any object that holds them, such as a pipeline.
-        outside: Classes whose instances are no part of a model, even if it refers to them.
+        model: A module, a tensor, or any object that holds modules or tensors, such as a pipeline.
+        outside: Classes whose instances are no part of a model, even if reachable from the model.
         copied: Positions in `tensors` to copy now, whatever their size.
 
     Attributes:
@@ -71,7 +71,7 @@ class Snapshot:
                 self.tensors.append(TensorState(part))
         elif isinstance(part, nn.Module):
             self._classes.append((part, type(part)))  # a parametrisation replaces the class
-            if isinstance(part, torch.jit.ScriptModule):  # its mode is not in its attributes
+            if isinstance(part, torch.jit.ScriptModule):  # the mode is not an ordinary attribute
                 self._resets.append(partial(setattr, part, "training", part.training))
             self._layers.append((part, list(part.children())))
         elif isinstance(part, np.ndarray) and part.flags.writeable and part.flags.c_contiguous:
@@ -128,7 +128,7 @@ class Snapshot:
 
 
 class TensorState:
-    """The memory, gradient and hooks of a tensor, the checksum of its values, and perhaps their copy."""
+    """The memory, gradient and hooks of a tensor, with a checksum and perhaps a copy of the values."""
 
     def __init__(self, tensor: Tensor) -> None:
         self.tensor = tensor
@@ -163,7 +163,7 @@ class TensorState:
             tensor.requires_grad_(required)
 
     def restore(self) -> bool:
-        """Put the tensor back into this state, and return whether its values could be restored."""
+        """Put the tensor back into this state, and return whether the values could be restored."""
         tensor = self.tensor
         for hooks in _list_hooks(tensor):
             for key in hooks.keys() - self._hooks:
@@ -174,7 +174,7 @@ class TensorState:
                 if not tensor.is_leaf:
                     tensor.detach_()
                 tensor.grad = None
-                tensor.data = self._data  # a cast or a move has given it other memory
+                tensor.data = self._data  # a cast or a move may have replaced the memory
                 tensor.requires_grad = self.requires_grad
                 tensor.grad = self._grad
             if not self.changed():
@@ -191,7 +191,7 @@ def _list_hooks(tensor: Tensor) -> list[dict[int, Any]]:
 def _compute_checksum(tensor: Tensor) -> Tensor:
     """Return the column sums, modulo 2^64, of the bytes as a table of words.
 
-    One pass over the memory, on its device.
+    This takes one pass over the memory, on the tensor's device.
     """
     if tensor.layout != torch.strided:
         entries = tensor.to_sparse().coalesce()
@@ -220,7 +220,7 @@ def _iter_parts(model: Any, outside: tuple[type, ...]) -> Iterator[Any]:
 
         if isinstance(part, dict | list | set | deque | tuple):
             waiting += _list_items(part)
-        elif isinstance(part, torch.jit.ScriptModule):  # its tensors are not in its attributes
+        elif isinstance(part, torch.jit.ScriptModule):  # the tensors are not ordinary attributes
             waiting += chain(part.parameters(), part.buffers())
         elif isinstance(part, Tensor) and part.is_leaf:
             waiting.append(part.grad)

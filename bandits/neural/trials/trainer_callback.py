@@ -1,4 +1,4 @@
-"""Callbacks for the ``Trainer`` of Hugging Face transformers: they log its metrics to a batch, and resume it."""
+"""Callbacks for the ``Trainer`` of Hugging Face transformers, to log metrics to a batch and resume training."""
 
 from __future__ import annotations
 
@@ -15,17 +15,17 @@ from ...errors import BadParameter
 from .early_stopping import Stopped
 
 _CHECKPOINT = "checkpoint-"  # and the step: a folder that the Trainer writes
-_TIMES = ("_runtime", "_per_second", "_time")  # they differ between runs
+_TIMES = ("_runtime", "_per_second", "_time")  # timings differ between runs
 _NOT_OF_THE_MODEL = ("learning_rate", "total_flos", "num_input_tokens_seen")
 
 
 class MetricCallback(TrainerCallback):  # type: ignore[misc]  # mypy skips transformers
-    """Logs what a ``Trainer`` reports, by its optimiser step: ``loss``, ``eval_loss``, ``eval_accuracy`` and so on.
+    """Logs what a ``Trainer`` reports, by optimiser step: ``loss``, ``eval_loss``, ``eval_accuracy`` and so on.
 
     Times are left out, and so is the epoch. Of a metric that comes twice in one step, the first value is kept.
 
     Once training has diverged, the model's metrics are logged as NaN. The ``Trainer`` itself would report a loss of 0,
-    because it leaves NaN out of its sums, and the accuracy of always predicting class 0.
+    because its sums skip NaN, and the accuracy of always predicting class 0.
 
     Args:
         log: Receives step, metric and value.
@@ -43,7 +43,7 @@ class MetricCallback(TrainerCallback):  # type: ignore[misc]  # mypy skips trans
     def on_log(
         self, args: Any, state: Any, control: Any, logs: dict[str, Any] | None = None, model: Any = None, **_: Any
     ) -> None:
-        """Log the numbers among ``logs``: all of them, even if one stops the trial."""
+        """Log all numbers in ``logs``, even after a value that stops the trial."""
         numbers = {metric: float(value) for metric, value in (logs or {}).items() if isinstance(value, Real)}
         self._diverged = self._diverged or _has_diverged(model, numbers)
 
@@ -64,7 +64,7 @@ class MetricCallback(TrainerCallback):  # type: ignore[misc]  # mypy skips trans
 
 
 class ResumableCallback(MetricCallback):
-    """Logs metrics so that a ``Trainer`` which continues from a checkpoint gives the log of an uninterrupted one.
+    """Logs metrics so that a ``Trainer`` which continues from a checkpoint gives the log of an uninterrupted training.
 
     A stop takes effect before the next step, when the ``Trainer`` has finished and saved the current step. The mean
     ``loss`` begins anew after a resume, so the ``Trainer`` is made to report the loss whenever it evaluates or saves.
@@ -98,7 +98,7 @@ class ResumableCallback(MetricCallback):
         control.should_log = control.should_log or control.should_evaluate or control.should_save
 
     def on_epoch_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
-        """Save the step again if an evaluation follows: its data loader draws from the global generator."""
+        """Save the step again if an evaluation follows, whose data loader draws from the global generator."""
         self.on_step_end(args, state, control)
         if control.should_evaluate and self._saved_step == state.global_step:
             control.should_save = True
@@ -106,7 +106,7 @@ class ResumableCallback(MetricCallback):
     def on_log(
         self, args: Any, state: Any, control: Any, logs: dict[str, Any] | None = None, model: Any = None, **_: Any
     ) -> None:
-        """Log the numbers among ``logs``. If one stops the trial, ask for a checkpoint."""
+        """Log the numbers among ``logs``. If a value stops the trial, ask for a checkpoint."""
         repeatable = {metric: value for metric, value in (logs or {}).items() if metric != "train_loss"}
         try:
             super().on_log(args, state, control, repeatable, model)
@@ -136,7 +136,7 @@ def train(trainer: Any, callback: ResumableCallback, folder: Path, checkpoint: o
     Args:
         trainer: The ``Trainer``.
         callback: Logs the metrics.
-        folder: The folder that must be its ``output_dir``.
+        folder: The folder that must be the trainer's ``output_dir``.
         checkpoint: The name of a checkpoint in that folder; None to start.
 
     Raises:
@@ -151,10 +151,10 @@ def train(trainer: Any, callback: ResumableCallback, folder: Path, checkpoint: o
         raise BadParameter("batch.run_trainer writes the trial's checkpoint itself: remove batch.checkpoint")
 
     if checkpoint is None:
-        for stale in folder.glob(f"{_CHECKPOINT}*"):  # the Trainer would count them towards its save_total_limit
+        for stale in folder.glob(f"{_CHECKPOINT}*"):  # the Trainer would count these towards save_total_limit
             shutil.rmtree(stale, ignore_errors=True)
     else:
-        trainer.args.eval_on_start = False  # it is logged already
+        trainer.args.eval_on_start = False  # that evaluation is logged already
     trainer.add_callback(callback)
     trainer.train(resume_from_checkpoint=checkpoint and str(folder / checkpoint))
 
@@ -163,7 +163,7 @@ def _has_diverged(model: Any, numbers: Mapping[str, float]) -> bool:
     """Return whether a trained weight is not finite, or no loss was finite since the last report.
 
     In the second case the weights may stay finite: clipping, or the scaler of half precision, skips the updates. A
-    single NaN loss or gradient is no divergence, since a batch without labels or an overflow gives one, too.
+    single NaN loss or gradient is no divergence, since a batch without labels or an overflow gives NaN, too.
     """
     if numbers.get("loss") == 0 and not math.isfinite(numbers.get("grad_norm", 0.0)):
         return True
