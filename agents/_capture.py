@@ -15,8 +15,9 @@ from bandits.simulation.playing.captured_round import LastingKernels, capture_up
 class CapturedKernels:
     """Mixin that derives ``round_kernels`` from an agent's own methods, so that the algorithm is written once.
 
-    The agent reads no context, and follows the rules of `bandits.numerics.capture` without stopping for Python. Its
-    class says so with `keeps_compiled_loop`. For any other subclass, the engine never asks for the kernels.
+    The agent reads no context, and follows the rules of `bandits.numerics.capture` without stopping for Python. The
+    agent's class declares this with `keeps_compiled_loop`. For any other subclass, the engine never asks for the
+    kernels.
     """
 
     def round_kernels(self, last: int) -> RoundKernels | None:

@@ -28,9 +28,10 @@ class Family:
     """Base of agents that inherit parameters, so that each is declared and documented once.
 
     A constructor that ends with ``**shared`` accepts the keyword-only parameters of its base class, and passes them on.
-    When such a class is defined, these parameters are added to its signature and to the "Args" of its docstring, where
-    the engine, ``help`` and the reference read them. For example, if the base class takes ``*, delta=0.05``, then
-    ``__init__(self, problem, streams, *, c=2.0, **shared)`` gets the signature ``(..., *, c=2.0, delta=0.05)``.
+    When such a class is defined, these parameters are added to the class's signature and to the "Args" of the
+    docstring, where the engine, ``help`` and the reference read them. For example, if the base class takes
+    ``*, delta=0.05``, then ``__init__(self, problem, streams, *, c=2.0, **shared)`` gets the signature
+    ``(..., *, c=2.0, delta=0.05)``.
     """
 
     def __init_subclass__(cls) -> None:

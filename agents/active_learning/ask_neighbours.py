@@ -5,8 +5,8 @@ The agent takes the item with the largest
 
     heat[k] + luck * u[k],    heat[k] = sum of reward - against (1 - reward)
 
-where the sum goes over all items so far that have k among their nearest, and u is uniform on (0, 1) in every round. So
-the agent begins at random, and avoids regions that brought nothing.
+where the sum goes over all items so far that have k among their nearest neighbours, and u is uniform on (0, 1) in every
+round. So the agent begins at random, and avoids regions that brought nothing.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ class AskNeighbours(ScorePolicy):
 
     Args:
         neighbours: Number of nearest neighbours that a reward counts for.
-        luck: Weight of the random term. Below 1, one reward nearby outweighs it.
+        luck: Weight of the random term. Below 1, one reward nearby outweighs that term.
         against: Penalty that an item without a reward gives its neighbours.
     """
 

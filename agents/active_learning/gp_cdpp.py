@@ -1,6 +1,6 @@
 """GP-CDPP (Nguyen and Nguyen, 2023): failure pattern discovery, by querying likely errors that are diverse.
 
-A Gaussian process says how likely each unchecked item is to be an error. Its kernel compares the features x of two
+A Gaussian process says how likely each unchecked item is to be an error. The kernel compares the features x of two
 items, and how their groups, such as a classifier's predicted classes, lie in the first two principal components: means
 mu and covariances S.
 
@@ -11,8 +11,8 @@ that follow for unchecked items, and each mean as the next prior mean, the agent
 
     L = theta C + (1 - theta) diag(v),    v = a + C (a (1 - a) (1 - 2 a)) / 2,    a = 1 / (1 + exp(-m))
 
-Differences from [1]: items are added one by one, without the swaps that follow there, and only linked errors that were
-found make a pattern finished.
+Differences from [1]: items are added one by one, without the swaps that follow in the paper, and only linked errors
+that were found make a pattern finished.
 
 References:
     [1] Nguyen and Nguyen, "Efficient Failure Pattern Identification of Predictive Algorithms", UAI 2023. Code:

@@ -2,7 +2,7 @@
 
 The model is a polynomial of the items' features. All items are drawn before the first label is known, with
 probabilities in proportion to their leverage: see `bandits.numerics.leverage`. The polynomial is fitted by least
-squares with the weights ``1 / probability``, so that no part of the pool counts more because it was asked more often.
+squares with the weights ``1 / probability``, so that no part of the pool counts more for being sampled more often.
 
 There must be more labels than the polynomial has terms, which are (n + degree)! / (n! degree!) for n features.
 
@@ -41,7 +41,7 @@ class LeverageSampling:
         degree: Total degree of the polynomial.
         draw: "spread" over the pool by duels; "independent", each item by itself; or "volume", sets with a large
             determinant. The last two are controls.
-        scores: Inclusion probabilities in proportion to the "leverage", or "equal" ones, as a control.
+        scores: Inclusion probabilities in proportion to the "leverage", or "equal" as a control.
     """
 
     learns_from = ("label",)

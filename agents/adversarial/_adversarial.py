@@ -1,7 +1,7 @@
 """Base of adversarial agents: sampling from a distribution over arms, and importance-weighted loss estimates.
 
 These agents choose a distribution p over the arms from estimated cumulative losses, where ``loss = 1 - reward``, draw
-the arm from p, and estimate the loss of an arm by dividing what they saw by the probability of seeing it.
+the arm from p, and estimate the loss of an arm by dividing the observed loss by the probability of observing that arm.
 """
 
 from __future__ import annotations

@@ -9,7 +9,7 @@ With gamma = 0 and ``eta = sqrt(2 log(K) / (T K))`` the expected regret is at mo
 sequence of losses in [0, 1] that does not react to the actions ([2], Theorem 11.2).
 
 Differences from [1]: losses in place of gains, and no mixing (gamma = 0) by default: with losses, exploration does
-not need it.
+not need mixing.
 
 References:
     [1] Auer, Cesa-Bianchi, Freund and Schapire, "The Nonstochastic Multiarmed Bandit Problem", SIAM Journal on

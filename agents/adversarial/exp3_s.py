@@ -10,7 +10,7 @@ With ``alpha = 1 / T`` and
 
     gamma = min(1, sqrt(K (S log(K T) + e) / ((e - 1) T)))
 
-the regret against the best sequence of arms with S segments, one more than it has changes, is of order
+the regret against the best sequence of arms with S segments, that is S - 1 changes, is of order
 ``sqrt(K S T log(K T))``, whatever the rewards are [1]. The code of [2] has the same formulas, but S is the number of
 changes.
 

@@ -11,13 +11,14 @@ With ``loss = 1 - reward``, the arm a that was played adds to the estimated cumu
     reduced variance       eta_t = 4 / sqrt(t):   (loss - base[a]) / p[a], for arm a, and base[k], for every arm k,
                                                   where base[k] = 1/2 if p[k] >= eta_t^2, else 0.
 
-Neither needs the horizon. With importance weighting the regret is at most ``4 sqrt(K T) + 1`` against any sequence
-of losses in [0, 1] that does not react to the actions, and O(sum log(T) / gap) on stochastic arms ([1], Theorem 1).
+Neither estimator needs the horizon. With importance weighting the regret is at most ``4 sqrt(K T) + 1`` against any
+sequence of losses in [0, 1] that does not react to the actions, and O(sum log(T) / gap) on stochastic arms ([1],
+Theorem 1).
 
 For x, write ``g[k] = eta_t (loss_sum[k] - min) / 2 >= 0`` and ``x = min - 2 z / eta_t``: then
 ``p[k] = 1 / (g[k] + z)^2``, and z lies in [1, sqrt(K)] whatever the scale of the losses. Newton's method on
 ``sum p = 1`` starts at the z of the round before. The sum is convex and decreasing in z, so from anywhere in [1, oo)
-the first step lands at or left of the root (raised to 1, if it went further), and the others rise to it. A lane
+the first step lands at or left of the root (raised to 1, if it went further), and later steps rise to the root. A lane
 stops after a step below 1e-8, whose remaining error is about the square of that; lanes that have stopped wait,
 untouched, for the others.
 

@@ -1,4 +1,4 @@
-"""Base of Bayesian best-arm identification with a fixed budget: it recommends the largest posterior mean.
+"""Base of Bayesian best-arm identification with a fixed budget: recommend the largest posterior mean.
 
 Arms are independent. Rewards in [0, 1] count as Bernoulli trials with a uniform prior, and Gaussian rewards of known
 noise have a flat prior.

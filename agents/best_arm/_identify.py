@@ -98,7 +98,7 @@ class Identifier(Family):
 
     Attributes:
         pulls, reward_sum, mean: Plays, sum of rewards and mean reward of each arm, (K, B).
-        recommended: The answer of each replication, -1 while it is undecided, (B,).
+        recommended: The answer of each replication, -1 while undecided, (B,).
     """
 
     ignores_context = True

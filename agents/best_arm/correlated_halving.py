@@ -7,8 +7,8 @@ r = 0 .. ceil(log2 K) - 1 has ``S_r = ceil(K / 2^r)`` arms, and brings each of t
     n_r = min(n, sum over q <= r of floor(c / S_q))
 
 items, at least one. The share c of a phase is the largest that the budget pays for, so what late phases cannot spend
-for lack of items goes to the early ones. The arms with the larger means over all their items go on. Ties are broken at
-random: the order of the arms does not matter. With a budget of K n, the answer is exact.
+for lack of items goes to the early phases. The arms with the larger means over all their items go on. Ties are broken
+at random: the order of the arms does not matter. With a budget of K n, the answer is exact.
 
 Provenance: the idea of [1], whose pseudo-code was not at hand. Keeping the items of earlier phases and passing on
 unused budget are this project's choices, and the error bound of [1] is not claimed for them.
@@ -68,7 +68,7 @@ def item_schedule(n_arms: int, budget: int, n_items: int) -> list[tuple[int, int
 class CorrelatedHalving(Identifier):
     """Correlated sequential halving: the best prompt or model within a fixed budget, with all arms on the same items.
 
-    In a problem without items, it is sequential halving that keeps all samples and breaks ties at random.
+    In a problem without items, this is sequential halving that keeps all samples and breaks ties at random.
 
     Args:
         budget: Number of evaluations. Default: the horizon.
@@ -108,7 +108,7 @@ class CorrelatedHalving(Identifier):
         return self._action
 
     def answer(self) -> IntArray:
-        """Return the best arm of the last phase once that is over; -1 before."""
+        """Return the best arm of the last phase once that phase is over; -1 before."""
         if self.round >= self._starts[-1] and self.recommended[0] < 0:
             self.recommended[:] = self.leading()
         return self.recommended

@@ -1,7 +1,8 @@
 """Fixed-budget best-arm identification with any agent as the sampling rule; by default, uniform allocation.
 
-The agent chooses the arms until the budget is spent. Its own stopping rule and recommendation are ignored: the answer
-is the arm with the largest posterior mean. So sampling rules can be compared at one budget, with one recommendation.
+The sampler chooses the arms until the budget is spent. The sampler's own stopping rule and recommendation are ignored:
+the answer is the arm with the largest posterior mean. So sampling rules can be compared at one budget, with one
+recommendation.
 """
 
 from __future__ import annotations

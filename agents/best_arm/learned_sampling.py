@@ -1,7 +1,7 @@
 """A learned sampling rule for best-arm identification with a few dozen pulls (after Zhang, Jain and Jamieson, 2020).
 
 The trial ``sampling_rule`` trains the network, and `bandits.neural.methods.exploration` has the method. The network
-plays any number of arms and any budget, but nothing is known of other sizes than it was trained for.
+plays any number of arms and any budget, but its performance is unknown outside the sizes seen in training.
 
 References:
     Zhang, Jain and Jamieson, "Learning to Actively Learn: A Robust Approach", arXiv:2010.15382, 2020.

@@ -1,18 +1,19 @@
 """LUCB (Kalyanakrishnan et al., 2012) and KL-LUCB (Kaufmann and Kalyanakrishnan, 2013).
 
-After each arm was played once, every step plays two arms: the leader, with the largest mean, and of the others the one
+After each arm was played once, every step plays two arms: the leader, with the largest mean, and the rival
 with the largest upper confidence bound. LUCB stops when that bound is less than epsilon above the leader's lower bound.
 
     LUCB      mean +- scale sqrt(evidence / (2 pulls)),         evidence = log(5 K t^4 / (4 delta)),  t counts steps
     KL-LUCB   the q with pulls kl(mean, q) = evidence,          evidence = log(pi^2 K pulls^2 / (6 delta))
 
-``scale`` is 1 for rewards in [0, 1], and twice the noise level of Gaussian ones. The answer is wrong with probability
-at most delta ([1], Theorem 1). For KL-LUCB that holds by a union bound over the pulls of every arm: each bound fails on
-the side that matters with probability at most ``6 delta / (pi^2 K pulls^2)``. This threshold is ours, and smaller than
-that of [2].
+``scale`` is 1 for rewards in [0, 1], and twice the noise level of Gaussian rewards. The answer is wrong with
+probability at most delta ([1], Theorem 1). For KL-LUCB that holds by a union bound over the pulls of every arm: each
+bound fails on the side that matters with probability at most ``6 delta / (pi^2 K pulls^2)``. This threshold is this
+project's own, and smaller than that of [2].
 
 With ``threshold="practical"``, the evidence is ``log((1 + log(samples)) / delta)`` for all arms, as for
-`track_and_stop`: without proof, but as in the code of Garivier and Kaufmann [3], who compare both agents with it.
+`track_and_stop`: without proof, but as in the code of Garivier and Kaufmann [3], who compare both agents with that
+threshold.
 
 References:
     [1] Kalyanakrishnan, Tewari, Auer and Stone, "PAC Subset Selection in Stochastic Multi-armed Bandits", ICML 2012.

@@ -2,13 +2,13 @@
 
 In each of ``ceil(log2 K)`` phases every arm of the list is played ``floor(T / (S ceil(log2 K)))`` times, where S is
 the length of the list. The half with the larger means, rounded up, goes on to the next phase; the last arm is the
-answer. It is wrong with probability at most
+answer, and is wrong with probability at most
 
     3 log2(K) exp(-T / (8 H2 log2 K)),        H2 = max over i >= 2 of i / gap(i)^2,
 
 with gaps in ascending order ([1], Theorem 4.1, for rewards in [0, 1]). Means are those of the phase, as in [1], or of
-all samples so far. Of arms with equal means, that which was ahead goes on: in the first phase, the lowest.
-`correlated_halving` breaks ties at random, and compares arms on the same items where a problem has some.
+all samples so far. Of arms with equal means, the arm that was ahead goes on: in the first phase, the lowest.
+`correlated_halving` breaks ties at random, and compares arms on the same items where a problem has items.
 
 Below ``K ceil(log2 K)`` samples, [1] would play no arm in the first phase. Each phase then gets an equal share of what
 is left of the budget, but at least one play of each of its arms. The bound says nothing at such budgets.
@@ -100,7 +100,7 @@ class SequentialHalving(Identifier):
         return self._action
 
     def answer(self) -> IntArray:
-        """Return the best arm of the last phase once that is over; -1 before."""
+        """Return the best arm of the last phase once that phase is over; -1 before."""
         if self._sizes and self.round >= self._ends[-1] and self.recommended[0] < 0:
             means = np.take_along_axis(self.mean, self.order[: self._sizes[-1]], axis=0)
             self.recommended[:] = np.take_along_axis(self.order, means.argmax(axis=0)[None], axis=0)[0]

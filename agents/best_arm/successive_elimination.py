@@ -4,12 +4,13 @@ When every active arm was played n times, arm i is dropped if
 
     largest mean - mean[i] >= 2 beta(n),        beta(n) = scale sqrt(log(c K n^2 / delta) / (2 n))
 
-and the last arm is the answer. ``scale`` is 1 for rewards in [0, 1] and twice the noise level of Gaussian ones. With
+and the last arm is the answer. ``scale`` is 1 for rewards in [0, 1] and twice the noise level of Gaussian rewards. With
 c = 4 the answer is wrong with probability at most delta, by Hoeffding's inequality for all arms and all n together.
 Where rewards are delayed or missing, arms have unequal numbers of rewards, and n is the least. With
 ``threshold="practical"``, the logarithm is ``log((1 + log(samples)) / delta)``, as for `track_and_stop`: without proof.
 
-Differences from [1]: its beta, with n in place of 2 n, is larger by sqrt(2), and takes about twice as many samples.
+Differences from [1]: the paper's beta, with n in place of 2 n, is larger by sqrt(2), and takes about twice as many
+samples.
 
 References:
     [1] Even-Dar, Mannor and Mansour, "Action Elimination and Stopping Conditions for the Multi-Armed Bandit and

@@ -1,7 +1,7 @@
 """Top-two Thompson sampling for the best arm (Russo, 2016), with a challenger of least evidence (Shang et al., 2020).
 
-Draw a sample of every arm's posterior. The arm with the largest is the leader, and is played with probability beta.
-Else its challenger is played, the arm a with the least evidence against it,
+Draw a sample of every arm's posterior. The arm with the largest sample is the leader, and is played with probability
+beta. Else its challenger is played, the arm a with the least evidence against it,
 
     pulls[leader] kl(mean[leader], m) + pulls[a] kl(mean[a], m),    m the mean of all rewards of both.
 

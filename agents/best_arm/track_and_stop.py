@@ -2,15 +2,15 @@
 
 With t samples so far and the optimal weights w of `bandits.theory.best_arm` at the estimates, the next arm is
 
-- the one with the fewest pulls, if it has fewer than sqrt(t) - K / 2;
-- else the one with the largest ``t w[a] - pulls[a]`` (D-tracking).
+- the arm with the fewest pulls, if it has fewer than sqrt(t) - K / 2;
+- else the arm with the largest ``t w[a] - pulls[a]`` (D-tracking).
 
 The agent stops when the evidence that the leader b is the best, over every other arm a
 
     Z[a] = pulls[b] kl(mean[b], m) + pulls[a] kl(mean[a], m),    m the mean of all rewards of both,
 
 is above ``log((1 + log(t)) / delta)``, which is what [1] plays, or with ``threshold="proved"`` above
-``log(2 t (K - 1) / delta)``, with which it proves an error of at most delta for rewards of 0 or 1 ([1], Theorem 10).
+``log(2 t (K - 1) / delta)``, which guarantees an error of at most delta for rewards of 0 or 1 ([1], Theorem 10).
 As delta goes to 0 the mean number of samples matches the lower bound of every agent.
 
 References:

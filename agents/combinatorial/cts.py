@@ -1,7 +1,7 @@
 """Combinatorial Thompson sampling (Wang and Chen, 2018): the best slate for one posterior sample of the means.
 
-Draws a mean for each arm from its posterior, Beta(1, 1) at first, and plays the slate that would be best if these were
-the truth. A reward strictly between 0 and 1 counts as a success with that probability.
+Draws a mean for each arm from its posterior, Beta(1, 1) at first, and plays the slate that would be best if these
+samples were the true means. A reward strictly between 0 and 1 counts as a success with that probability.
 
 References:
     [1] Wang and Chen, "Thompson Sampling for Combinatorial Semi-Bandits", ICML 2018, Algorithm 1.

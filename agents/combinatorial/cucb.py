@@ -4,7 +4,7 @@ Plays the slate that would be best if every arm k had the value
 
     min(1, mean[k] + sqrt(3 log(t) / (2 seen[k])))
 
-and 1 until it has been observed.
+An arm that has not been observed has the value 1.
 
 References:
     [1] Chen, Wang and Yuan, "Combinatorial Multi-Armed Bandit: General Framework and Applications", ICML 2013,

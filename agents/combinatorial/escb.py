@@ -5,7 +5,7 @@ Plays the slate with the largest
     sum of mean[k]  +  sqrt(c log(t) / 2  *  sum of 1 / seen[k])
 
 over its arms k, and slates with unobserved arms before all others. The width grows with the root of the number of arms,
-where that of `cucb` grows with the number itself. It enumerates all slates, so there must not be too many.
+where that of `cucb` grows with the number itself. The agent enumerates all slates, so there must not be too many.
 
 References:
     [1] Combes, Talebi, Proutiere and Lelarge, "Combinatorial Bandits Revisited", NeurIPS 2015, ESCB-2.

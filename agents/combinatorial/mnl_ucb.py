@@ -2,7 +2,7 @@
 
 A customer buys at most one of the items shown. The agent shows the same assortment until a customer buys nothing, which
 ends an epoch. The number of sales of item k in an epoch then has the mean v[k], the item's attraction, whatever else
-was offered. The agent estimates v[k] from the n epochs that offered item k. It shows the assortment with the largest
+was offered. The agent estimates v[k] from the n epochs that offered item k, and shows the assortment with the largest
 expected revenue under the optimistic attractions
 
     min(1, v[k] + sqrt(v[k] x) + x),   x = c log(sqrt(K) epoch + 1) / n

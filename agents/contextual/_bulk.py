@@ -74,7 +74,7 @@ class BulkPolicy(ScorePolicy, ABC):
         return TILE * int(np.clip(min(needed, fitting), 1, 32))
 
     def learns_all(self, n: int) -> bool:
-        """Return whether `learn_all` is possible, and faster than n updates. It solves every model again, in O(d^3)."""
+        """Return whether `learn_all` is possible, and faster than n updates, though each model is solved in O(d^3)."""
         return self._can("learn") and n >= max(16, self.models.dimension // 16)
 
     def is_capturable(self) -> bool:

@@ -18,7 +18,7 @@ __all__ = ["QueryAndCommit", "get_largest_noise", "require_fixed_features"]
 
 
 def require_fixed_features(problem: Problem) -> FloatArray:
-    """Return the features of the arms, shape (K, d), if all replications share them and they are of length at most 1.
+    """Return the features of the arms, shape (K, d), if all replications share the features and no norm exceeds 1.
 
     Raises:
         UnsupportedProblem: The features change, or have a norm above 1.
@@ -52,7 +52,7 @@ class QueryAndCommit:
 
     Attributes:
         arms: The arms to query, (Q,).
-        repeats: How often each is played, (Q,).
+        repeats: How often each arm is played, (Q,).
         reward_sum, received: Sum and number of the rewards of each query, (Q, B).
     """
 

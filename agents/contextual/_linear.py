@@ -94,7 +94,7 @@ def _get_feature_unit(context: Context) -> float:
 def resolve_parameter_norm(problem: Problem, parameter_norm: float | None) -> float:
     """Return S, the norm of the parameter: the given value, else the environment's, else M / L.
 
-    M is the largest absolute reward, and L the largest feature norm. Each counts as 1 if it is larger or unknown.
+    M is the largest absolute reward, and L the largest feature norm. Each counts as 1 if it is above 1 or unknown.
     """
     checks.at_least("parameter_norm", parameter_norm, 0, "it bounds the norm of the parameter", optional=True)
     context = require_context(problem)
@@ -109,7 +109,7 @@ def resolve_parameter_norm(problem: Problem, parameter_norm: float | None) -> fl
 def choose_prior(problem: Problem, noise: NoiseLevel, ridge: float | None) -> tuple[float | FloatArray, float]:
     """Return the noise level R and the lambda of the prior N(0, R^2 / lambda I) on the parameter.
 
-    The default lambda comes from `choose_ridge`. It is lowered if the prior is too narrow for the largest possible
+    The default lambda comes from `choose_ridge`. Lambda is lowered if the prior is too narrow for the largest possible
     parameter norm, because Thompson sampling would then not explore. Even without noise, R is at least a thousandth of
     that norm, or of the size of the means if features are shorter than 1.
     """

@@ -41,7 +41,7 @@ def list_present_arms(absent: BoolArray, arms: IntArray) -> int:
 def score_present_arms(
     absent: BoolArray, score: Callable[[FloatArray, FloatArray], None], x: FloatArray, out: FloatArray
 ) -> bool:
-    """Call ``score(x, out)`` for the present arms of x (d, K, B) and out (K, B); return False if they are too many."""
+    """Call ``score(x, out)`` for the present arms of x (d, K, B) and out (K, B); return False if there are too many."""
     if absent.shape != out.shape:
         absent = np.broadcast_to(absent, out.shape).copy()
     arms = np.empty((len(out) // 4, out.shape[1]), dtype=np.int64)

@@ -1,8 +1,8 @@
 """Bootstrapped linear regressions (Eckles and Kaptein, 2014): Thompson sampling with an ensemble as posterior.
 
 J ridge regressions see the same rounds, each with weights of its own: an online bootstrap. A round draws one of the J
-at random and plays the arm that it predicts to be the best. An observation counts in each regression, independently, a
-random number of times of mean 1:
+regressions at random, and plays the arm with the best prediction. An observation counts in each regression,
+independently, a random number of times of mean 1:
 
     double_or_nothing    0 or 2, with probability 1/2 each
     poisson              a Poisson number of mean 1
@@ -57,7 +57,8 @@ class BootstrappedLinear(OraclePolicy):
         replicates: J, the number of regressions.
         weights: Distribution of the bootstrap weights: "double_or_nothing" or "poisson".
         prior_sd: Standard deviation of the random parameter towards which each regression is pulled. Default: the
-            norm of the parameter. If that is unknown, it is 1, or the largest absolute reward if that is less.
+            norm of the parameter. If the norm is unknown, the default is 1, or the largest absolute reward if that is
+            less.
     """
 
     bulk = ("act",)

@@ -47,7 +47,7 @@ __all__ = ["DLinUCB"]
 class DLinUCB(LinearPolicy):
     """D-LinUCB: discounted LinUCB for non-stationary contextual bandits.
 
-    The default widths and discount are those of the proof: they explore far more than practice needs, so lower
+    The default widths and discount come from the proof, and explore far more than practice needs, so lower
     ``alpha``. For a stationary problem, `linucb_auto` is recommended.
 
     Args:

@@ -57,7 +57,7 @@ def g_optimal_design(features: FloatArray, slack: float = 0.01) -> FloatArray:
 
     x = features @ directions[:rank].T
     w = np.zeros(n_arms)
-    w[qr(x.T, mode="r", pivoting=True)[1][:rank]] = 1.0 / rank  # arms that span the space, each far from those before
+    w[qr(x.T, mode="r", pivoting=True)[1][:rank]] = 1.0 / rank  # arms that span the space, each far from the previous
 
     for steps in range(_MOST_STEPS):
         if steps % 50 == 0:  # afresh, so that rounding errors do not pile up
@@ -93,7 +93,7 @@ def _compute_cached_design(features: bytes, n_arms: int, slack: float) -> FloatA
 class GOptimal(QueryAndCommit):
     """G-optimal design for misspecified linear bandits: commits to the best arm of a least-squares fit.
 
-    It needs Gaussian noise, and fixed features of norm at most 1 that all replications share.
+    The agent needs Gaussian noise, and fixed features of norm at most 1 that all replications share.
 
     Args:
         accuracy: Largest error that noise may add to a fit.

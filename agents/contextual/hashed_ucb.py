@@ -21,10 +21,10 @@ where the inner sum is over the crossed weights. Play is uniform until two rewar
 except by rounding, if rewards are shifted or multiplied by a positive number.
 
 One unit serves all arms, so after a steady small reward the widths would rule out an arm that pays rarely but well.
-Hence each round draws one of K numbered arms, and plays it if it has fewer than ``sqrt((n + 1) / K)`` of the n rewards.
-Plays in contexts where little can be earned can meet this quota. So where rewards are either nothing or an amount
-(`_regression/stakes.py`), every arm also has a probability of at least ``1 / sqrt(K (n + 1))``, unless its amount is
-known and at most the largest predicted mean.
+Hence each round draws one of K numbered arms, and plays that arm if it has fewer than ``sqrt((n + 1) / K)`` of the n
+rewards. Plays in contexts where little can be earned can meet this quota. So where rewards are either nothing or an
+amount (`_regression/stakes.py`), every arm also has a probability of at least ``1 / sqrt(K (n + 1))``, unless its
+amount is known and at most the largest predicted mean.
 
 The first model assumes that numbered arms exclude each other, as classes do; otherwise the stack drops that model. The
 model also learns about the rival, the other arm with the largest bound. After a reward above the mean, the rival counts
@@ -207,7 +207,7 @@ def learn_where(
     state: State, seen: BoolArray, context: Entries, leader: IntArray, runner_up: IntArray,
     action: IntArray, reward: FloatArray,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
-    """Learn in the lanes that are ``seen``, and return 0; or, if the table is too small, return the rows it needs."""
+    """Learn in the lanes that are ``seen``, and return 0; or, if the table is too small, return the rows needed."""
     setting = Setting(*state[0])
     table = Table(*state[1])
     models = Models(*state[2])
@@ -238,23 +238,23 @@ def learn_where(
 class HashedUCB:
     """Hashed UCB: contextual bandits with sparse features, such as words and identifiers, and changing pools.
 
-    It has nothing to tune, and also takes dense contexts. Values within a context should be of one order. Its rule is
-    this project's own, and has no regret bound.
+    The agent has nothing to tune, and also takes dense contexts. Values within a context should be of one order of
+    magnitude. The rule is this project's own, and has no regret bound.
 
     Args:
         bits: There are at most 2^bits weights, of 36 bytes each in every replication; pairs of features that collide
-            share one. Memory grows with the pairs that were played.
+            share a weight. Memory grows with the pairs that were played.
         epsilon: Probability of a uniform choice. Above 0, every available arm has a propensity, so that the log can
             evaluate other policies.
 
     Attributes:
         weights: The shared and crossed weights.
-        tally: The number of rewards, the first one, and their means: see `_hashed/model.py`.
+        tally: The number of rewards, the first reward, and the mean rewards: see `_hashed/model.py`.
         level: Mean and variance of each model's level, (2, models, B).
         unit: The factor of each model's variances, (models, B); 0 while all rewards were equal.
-        products, stack: Mean products of the models' errors, (models, models, B), and their weights, (models, B).
+        products, stack: Mean products of the models' errors, (models, models, B), and the weights s, (models, B).
         pulls: Number of rewards of each arm, (K, B).
-        sizes: Of the vectors x and z with few non-zeros, their number and their mean squared length, (2, 2, B).
+        sizes: Number and mean squared length of the vectors x and z with few non-zeros, (2, 2, B).
         stakes, payouts: The statistics that tell whether rewards are either nothing or an amount, as in pricing.
     """
 

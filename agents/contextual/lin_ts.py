@@ -12,7 +12,7 @@ of order d^(3/2) sqrt(T), holds for any parameter but needs ``inflate``:
 
     v = R sqrt(9 d log(t / delta))
 
-and its constants are so large that it says nothing at horizons that one simulates. The sample is
+and the constants are so large that the bound is vacuous at horizons that can be simulated. The sample is
 ``lower'^-1 (lower^-1 moment + v z)`` with z standard normal and ``lower lower' = V``. With fewer than 32 features V
 is factorised afresh in every round; with more, Givens rotations update the factor in O(d^2).
 

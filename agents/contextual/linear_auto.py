@@ -7,7 +7,7 @@ After n rewards, with d - 1 features that have varied and M models (one for each
 
     sigma^2 = (least value of the penalised sum of squares) / n        beta^2 = 1/4 + log(n + 1) / d
 
-V and theta are those of a ridge regression with an intercept, on features that are standardised online
+V and theta come from a ridge regression with an intercept, on features that are standardised online
 (`_regression/standardised.py` has the prior). So play does not change, except by rounding, if each feature is shifted
 and multiplied by any number but 0, or rewards by a positive number. The problem need not state their ranges.
 
@@ -453,8 +453,8 @@ class LinUCBAuto(SelfTuningUCB):
 class LinTSAuto(SelfTuning):
     """Self-tuning linear Thompson sampling: nothing to tune, in any units of features and rewards.
 
-    It randomises, and so varies its choices while rewards are delayed. Its rule is this project's own, and has no
-    regret bound.
+    The agent randomises, and so varies its choices while rewards are delayed. The rule is this project's own, and has
+    no regret bound.
     """
 
     regression = Posterior

@@ -9,10 +9,11 @@ over the features x and rewards r of the arms that were played. `linucb` has one
 of a proof. No linear agent has an intercept: for arms that are good whatever the features are, one feature must always
 be 1.
 
-Differences from [1]: the paper's Algorithm 1 is `linucb_disjoint`; its hybrid model, with parameters of both kinds, is
-not here. The paper's alpha is for rewards in [0, 1]; here it is multiplied by the scale of the rewards. That scale is
-the width of their interval, or the noise level that the agent learns if the interval is not 1 to 2 wide. Without an
-interval the scale is the known noise level or the size that means can have (1 at most), whichever is larger.
+Differences from [1]: the paper's Algorithm 1 is `linucb_disjoint`; the hybrid model, with parameters of both kinds, is
+not implemented. The paper's alpha is for rewards in [0, 1]; here alpha is multiplied by the scale of the rewards. That
+scale is the width of the rewards' interval, or the noise level that the agent learns if the interval is not 1 to 2
+wide. Without an interval the scale is the known noise level or the size that means can have (1 at most), whichever is
+larger.
 
 References:
     [1] Li, Chu, Langford and Schapire, "A Contextual-Bandit Approach to Personalized News Article Recommendation",
@@ -47,7 +48,7 @@ class LinUCB(LinearPolicy):
 
     Args:
         alpha: Factor on the confidence widths. Default: ``1 + sqrt(ln(2 / delta) / 2)`` times the scale of the rewards.
-            If their interval is not 1 to 2 wide, the scale is learnt, and the default ridge is 1e-6.
+            If the rewards' interval is not 1 to 2 wide, the scale is learnt, and the default ridge is 1e-6.
         delta: Failure probability of a confidence interval of [1]; it sets the default alpha.
     """
 

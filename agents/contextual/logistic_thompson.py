@@ -6,11 +6,11 @@ the arm with the largest ``x' theta``. Given the reward r, m moves to the mode o
 
     1/2 (theta - m)' H (theta - m) - r log p - (1 - r) log(1 - p),        p = s(x' theta)
 
-and H grows by ``p (1 - p) x x'`` at the mode. Along the way the mode is the solution of one equation in one unknown,
-``z = x' m + (r - s(z)) x' H^-1 x`` for z = x' theta, so an update costs no more than in linear regression: it is a
-regression of the working response ``z + (r - p) / (p (1 - p))`` with weight ``p (1 - p)``.
+and H grows by ``p (1 - p) x x'`` at the mode. The mode is the solution of one equation in one unknown,
+``z = x' m + (r - s(z)) x' H^-1 x`` for z = x' theta, so an update costs no more than in linear regression: the update
+is a regression of the working response ``z + (r - p) / (p (1 - p))`` with weight ``p (1 - p)``.
 
-Differences from [1]: its Algorithm 3 keeps only the diagonal of H, so that it can have millions of features, and may
+Differences from [1]: the paper's Algorithm 3 keeps only the diagonal of H, to allow millions of features, and may
 absorb rewards in batches; here H is a full matrix and every round is absorbed by itself.
 
 References:

@@ -12,7 +12,7 @@ As in NeuralLinear [1], a linear head explores, and the network below it is trai
 2. A new head learns all those rounds again, on the new embeddings. The output layer never chooses an arm.
 
 Adapters begin at zero. So until the first training the agent plays as `linucb_auto` does on the frozen embedding, but
-for rounding, and any later difference is the adapters' doing.
+for rounding, and any later difference is due to the adapters.
 
 Provenance: the combination is this project's own, and has no regret bound.
 
@@ -56,16 +56,17 @@ _JITTER = 4  # tokens: texts of about the same length share a minibatch, which s
 class LoraLinUCB(TorchAgent):
     """LinUCB on a pre-trained text encoder that learns from bandit feedback through LoRA.
 
-    It plays tables with text, and fine-tunes the ``encoder`` of the environment. Needs the extras `neural` and `text`.
+    The agent plays tables with text, and fine-tunes the ``encoder`` of the environment. Needs the extras `neural` and
+    `text`.
 
     Args:
-        layers: Number of top layers of the encoder that get adapters; all of them, if it has fewer.
+        layers: Number of top layers of the encoder that get adapters; all layers, if the encoder has fewer.
         rank: Rank of the adapters.
         loss: "softmax" if one arm is right in each round, as in classification; else "squared".
         lr: Learning rate of Adam at the start of each training; it falls linearly to 0.
         epochs: Passes over the past rounds in each training.
         first: Number of rewards at the first training. The next trainings come whenever the number has doubled.
-        trainings: Number of trainings. After the last one only the head learns.
+        trainings: Number of trainings. After the last training, only the head learns.
     """
 
     gpus = 0.25

@@ -3,9 +3,9 @@
 Dong and Yang [1] show that with an s-sparse parameter O(epsilon^-s d^s) queries find an arm that is O(epsilon) from the
 best, where without sparsity exponentially many are needed. This algorithm has the same guarantee:
 
-1. For every support of s of the d features, a net of the unit ball: the lattice of spacing ``2 epsilon / sqrt(s)``, as
-   far as it comes within epsilon of the ball. So every s-sparse parameter of norm at most 1 is within epsilon of a net
-   point, and for the s that are practical a support has at most ``(1 + 2 / epsilon)^s`` net points.
+1. For every support of s of the d features, a net of the unit ball: the lattice of spacing ``2 epsilon / sqrt(s)``,
+   restricted to the points within epsilon of the ball. So every s-sparse parameter of norm at most 1 is within epsilon
+   of a net point, and for the s that are practical a support has at most ``(1 + 2 / epsilon)^s`` net points.
 2. Query, for every net point, the arm with the largest inner product; an arm that wins at several points is queried
    once.
 3. Commit to the queried arm with the largest mean reward.
@@ -60,7 +60,7 @@ def ball_net(dimension: int, epsilon: float) -> FloatArray:
 class NetElimination(QueryAndCommit):
     """Epsilon-net search (derived) for sparse misspecified linear bandits: queries arms, then commits.
 
-    It needs Gaussian noise, and fixed features of norm at most 1 that all replications share.
+    The agent needs Gaussian noise, and fixed features of norm at most 1 that all replications share.
 
     Args:
         sparsity: Number s of non-zero entries of the parameter.

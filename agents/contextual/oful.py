@@ -14,7 +14,7 @@ the regret is at most
 
 (after [1], Theorem 3, for means in [-1, 1]). With one parameter per arm (``disjoint``) this is the same algorithm on
 features that are zero outside the block of the arm: V has one block per arm, det(V) is the product of the blocks'
-determinants, d becomes d K, and S the norm of all parameters together, sqrt(K) times that of each.
+determinants, d becomes d K, and S the norm of all parameters together, sqrt(K) times the norm of one arm's parameter.
 
 References:
     [1] Abbasi-Yadkori, Pal and Szepesvari, "Improved Algorithms for Linear Stochastic Bandits", NeurIPS 2011, Figure 1,
@@ -44,7 +44,7 @@ __all__ = ["OFUL"]
 class OFUL(LinearPolicy):
     """OFUL: optimism in the face of uncertainty for linear bandits, with a confidence ellipsoid.
 
-    The radius is that of the proof: it explores far more than practice needs. `linucb_auto` is recommended instead.
+    The radius comes from the proof, and explores far more than practice needs. `linucb_auto` is recommended instead.
 
     Args:
         delta: Probability that the confidence ellipsoid ever misses the parameter.
@@ -87,9 +87,8 @@ class OFUL(LinearPolicy):
     def beta(self, t: int) -> float | FloatArray:
         """Return the radius of the confidence ellipsoid in round t: a scalar or (B,)."""
         if self._feature_norm is None:
-            log_det: FloatArray = sum(
-                self.models.log_det
-            )  # sums in order; the order of NumPy's sum depends on the shape
+            # Python's sum adds in order, whereas the order of NumPy's sum depends on the shape.
+            log_det: FloatArray = sum(self.models.log_det)
             return self.scale * np.sqrt(log_det + 2.0 * self._log_failure) + self._offset
         growth = log(1.0 + (t - 1) * self._feature_norm**2 / self.models.ridge)
         return self.scale * math.sqrt(self.models.dimension * (growth + self._log_failure)) + self._offset

@@ -4,19 +4,19 @@ A regression oracle predicts the mean of every arm. With b the best prediction, 
 
     p[a] = 1 / (K + gamma (prediction[b] - prediction[a]))   for a != b,        p[b] = 1 - sum of the others
 
-The oracle is a ridge regression, or a scikit-learn estimator. If its predictions lie within Reg of the truth in sum of
-squares, the expected regret is of order ``sqrt(K T Reg)`` for
+The oracle is a ridge regression, or a scikit-learn estimator. If the oracle's predictions lie within Reg of the truth
+in sum of squares, the expected regret is of order ``sqrt(K T Reg)`` for
 
     gamma = sqrt(K T / (Reg + log(2 / delta)))
 
 ([1], Theorem 1: at most ``4 sqrt(K T Reg) + 8 sqrt(K T log(2 / delta))`` for losses in [0, 1]).
 
 Differences from [1]: predictions are not clipped. Rewards need not lie in an interval of width 1: the logarithm is
-multiplied by R^2, with R = 1/2 for rewards in [0, 1], so that gamma is a little larger there. Where Reg is not given it
-is taken to be ``R^2 d log(1 + T L^2 / (ridge d)) + ridge S^2``, the order of a ridge regression's regret (with one
-parameter per arm, d K in place of d and sqrt(K) S in place of S); that choice is this project's own. An estimator
-has no known Reg. Unless Reg or gamma is given, gamma is then ``10 sqrt(K n)`` over the range of the n rewards so far:
-the order of [1] with a constant of this project, and no proof.
+multiplied by R^2, with R = 1/2 for rewards in [0, 1], so that gamma is a little larger there. The default Reg is
+``R^2 d log(1 + T L^2 / (ridge d)) + ridge S^2``, the order of a ridge regression's regret (with one parameter per arm,
+d K in place of d and sqrt(K) S in place of S); that choice is this project's own. An estimator has no known Reg. Unless
+Reg or gamma is given, gamma is then ``10 sqrt(K n)`` over the range of the n rewards so far: the order of [1] with a
+constant of this project, and no proof.
 
 References:
     [1] Foster and Rakhlin, "Beyond UCB: Optimal and Efficient Contextual Bandits with Regression Oracles", ICML 2020,
@@ -75,11 +75,11 @@ class SquareCB(OraclePolicy):
     """SquareCB: contextual bandits by inverse gap weighting of a regression oracle's predictions.
 
     With the ridge regression, the default gamma is the constant of a proof, and explores far too much at usual
-    horizons. Tune it (often 300 to 3,000 for rewards in [0, 1]), or use `linucb_auto`.
+    horizons. Tune gamma (often 300 to 3,000 for rewards in [0, 1]), or use `linucb_auto`.
 
     Args:
-        gamma: Learning rate. Default: ``sqrt(K T / (Reg + R^2 log(2 / delta)))``. With an ``oracle`` and no Reg, it is
-            ``10 sqrt(K n)`` over the range of the n rewards so far.
+        gamma: Learning rate. Default: ``sqrt(K T / (Reg + R^2 log(2 / delta)))``. With an ``oracle`` and no Reg, the
+            default is ``10 sqrt(K n)`` over the range of the n rewards so far.
         regression_regret: Regret bound Reg of the regression oracle. Default:
             ``R^2 d log(1 + T L^2 / (ridge d)) + ridge S^2``.
         delta: Probability that the bound of [1] fails.

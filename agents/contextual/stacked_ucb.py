@@ -5,7 +5,7 @@ Four experts predict the mean reward of every arm, and learn from each reward at
     linear     the ridge regressions of `linucb_auto`
     process    a sparse Gaussian process on the ranks of the features, weighted by the forests (`sparse_process.py`)
     forest     extremely randomised trees, whose splits the arms share (`forest.py`)
-    rivals     deeper trees, for which a reward above the mean also counts as a low one of all other arms
+    rivals     deeper trees, for which a reward above the mean also counts as a low reward of all other arms
 
 Each expert predicts a reward before learning from it. The stack s is the experts' convex mixture with the least recent
 squared error [1]. The stack is trusted as far as a running likelihood ratio prefers it to the linear expert alone. With
@@ -220,7 +220,7 @@ class StackedUCB(SelfTuningUCB):
 
     An online stack of the model of `linucb_auto`, a sparse Gaussian process and two forests, which stays linear until
     the rewards say otherwise. The non-linear experts are refitted to the latest 20,000 rewards, so memory and the mean
-    time of a round are bounded. Its rule is this project's own, and has no regret bound.
+    time of a round are bounded. The rule is this project's own, and has no regret bound.
 
     Args:
         epsilon: Probability of a uniform choice. Above 0, each of K available arms has a propensity of at least
@@ -233,7 +233,7 @@ class StackedUCB(SelfTuningUCB):
         products, scored: The mean products of the experts' errors, (4, 4, B), and the number of these errors, (B,).
     """
 
-    former_versions: ClassVar[dict[int, type]] = {}  # it has none; 0.4.0 had this attribute
+    former_versions: ClassVar[dict[int, type]] = {}  # empty, but release 0.4.0 had this attribute
     drawn_from = "_probabilities"
     later_parameters = ("epsilon",)
     bulk = ()

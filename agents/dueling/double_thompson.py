@@ -3,7 +3,7 @@
 Of the options that may beat the most others (``won / n + sqrt(alpha log(t) / n) > 1/2``), the champion is the one that
 beats the most in a sample of the posterior, Beta(1 + won, 1 + lost) for each pair. Among the options that do not
 certainly beat the champion (``won / n - sqrt(alpha log(t) / n) <= 1/2``), the challenger has the largest probability of
-beating it in a second sample. The champion itself is one of them, with a probability of 1/2.
+beating the champion in a second sample. The champion itself is among these options, with a probability of 1/2.
 
 References:
     [1] Wu and Liu, "Double Thompson Sampling for Dueling Bandits", NeurIPS 2016.

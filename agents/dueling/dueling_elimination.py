@@ -6,14 +6,14 @@ goes on the first option, and the rest on the second (Laplace's rule). After n d
     M = 2^n won! lost! / (n + 1)!  =  integral over p from 0 to 1 of  (2 p)^won (2 - 2 p)^lost
 
 Twice the part below p = 1/2 is what a bet on losses of the first option alone would have made. If that option is at
-least as good as the other, this reaches ``(N - 1) / delta`` with probability at most ``delta / (N - 1)``, however
-long the duels go on (Ville's inequality). Where it does, the option is dropped. So the Condorcet winner is dropped with
-probability at most delta. The part above 1/2 is at most ``exp(-(n + 1) kl(won / (n + 1), 1/2))`` of the whole
-(Chernoff's bound).
+least as good as the other, that amount reaches ``(N - 1) / delta`` with probability at most ``delta / (N - 1)``,
+however long the duels go on (Ville's inequality). Once the amount reaches this threshold, the option is dropped. So the
+Condorcet winner is dropped with probability at most delta. The part above 1/2 is at most
+``exp(-(n + 1) kl(won / (n + 1), 1/2))`` of the whole (Chernoff's bound).
 
-The leader is the option with the least money against it. By default, it is compared with the others in turn. With
-``compare="all"``, all pairs that are left take turns, as in a tournament ([1] drops options there by wider bounds).
-That takes fewer duels only if some option beats the rest far more clearly than the best one does.
+The leader is the option with the least money against it. By default, the leader is compared with the others in turn.
+With ``compare="all"``, all pairs that are left take turns, as in a tournament ([1] drops options there by wider
+bounds). That takes fewer duels only if some option beats the rest far more clearly than the best one does.
 
 References:
     [1] Urvoy, Clerot, Feraud and Naamane, "Generic Exploration and K-armed Voting Bandits", ICML 2013.
@@ -121,7 +121,8 @@ class DuelingElimination(Duellist):
     """Dueling elimination: identifies the Condorcet winner with fixed confidence, and stops.
 
     The recommendation is the arm that compares this option with itself. A reward of 0.5 says that two options are
-    equally good; the proof is for votes without such ties. If there is no Condorcet winner, it still names an option.
+    equally good; the proof is for votes without such ties. If there is no Condorcet winner, the agent still names an
+    option.
 
     Args:
         delta: Largest probability of a wrong recommendation.
@@ -131,7 +132,7 @@ class DuelingElimination(Duellist):
         asked: How often each pair was compared, including duels whose winner is not known yet, shape (N, N, B).
         money: Logarithm of what a bet against a fair coin has earned on each pair, shape (N, N, B).
         active: 1 for options that are left, 0 for others, shape (N, B).
-        recommended: The answer of each replication, -1 while it is undecided, shape (B,).
+        recommended: The answer of each replication, -1 while undecided, shape (B,).
     """
 
     def __init__(

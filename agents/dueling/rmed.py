@@ -5,10 +5,10 @@ The evidence against an option is the divergence of its lost duels from a fair c
     evidence[i] = sum over j with share[i, j] <= 1/2 of   n[i, j] kl(share[i, j], 1/2)
 
 where ``share[i, j]`` is the share of the n duels that i won against j. Option i stays in play while its evidence
-exceeds the least by no more than ``log(t) + c N^1.01``. The options in play take turns. An option's opponent is the
-option with the least evidence (possibly itself) if that one beats it or none does; otherwise, the one that beats it
-most clearly. First, every pair is compared once. The regret per log T is that of comparing each option with the best
-one ([1], Theorem 3).
+exceeds the least by no more than ``log(t) + c N^1.01``. The options in play take turns. Let b be the option with the
+least evidence, possibly i itself. The opponent of i is b if b beats i or no option does; otherwise, the opponent is the
+option that beats i most clearly. First, every pair is compared once. The regret per log T is that of comparing each
+option with the best one ([1], Theorem 3).
 
 References:
     [1] Komiyama, Honda, Kashima and Nakagawa, "Regret Lower Bound and Optimal Algorithm in Dueling Bandit Problem",

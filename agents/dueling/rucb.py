@@ -5,9 +5,9 @@ An option is a candidate if it may win half of its duels with each of the others
     won / n + sqrt(alpha log(t) / n)  >=  1/2      for all others, after n duels with each
 
 The champion is a candidate, drawn at random. Once there was only one candidate, that option is the favourite for as
-long as it is a candidate, and is drawn with probability 1/2. Without candidates, the champion is any option. Its
-challenger is the option with the largest upper bound of winning against it. So the best option is soon compared with
-itself.
+long as it is a candidate, and is drawn with probability 1/2. Without candidates, the champion is any option. The
+challenger is the option with the largest upper bound of winning against the champion. So the best option is soon
+compared with itself.
 
 References:
     [1] Zoghi, Whiteson, Munos and de Rijke, "Relative Upper Confidence Bound for the K-Armed Dueling Bandit Problem",

@@ -1,7 +1,7 @@
 """Self-sparring (Sui et al., 2017): Thompson sampling twice, as if an option won equally often against any other.
 
-Two samples of every option's posterior, Beta(1 + won, 1 + lost), are drawn, and the options with the largest are
-compared. A duel of an option with itself counts as one won and one lost. This is IndSelfSparring of [1], with two
+Two samples of every option's posterior, Beta(1 + won, 1 + lost), are drawn, and the options with the largest samples
+are compared. A duel of an option with itself counts as one won and one lost. This is IndSelfSparring of [1], with two
 options at a time.
 
 References:

@@ -108,7 +108,7 @@ class DeepQAgent(TorchAgent):
         self.memory = self.replay(capacity, **fields, next_state=state, goes_on=torch.tensor(True), mask=mask)
 
     def policy(self, t: int, outputs: Tensor) -> Tensor:
-        """Return the actions (B,) of round t, from the outputs (B, M, K, outputs) in its state."""
+        """Return the actions (B,) of round t, from the outputs (B, M, K, outputs) in that round's state."""
         raise TypeError(f"{type(self).__name__} does not define policy(t, outputs)")
 
     def targets(self, t: int, outcomes: Outcomes) -> Any:
@@ -147,7 +147,7 @@ class DeepQAgent(TorchAgent):
         self.running = running
 
     def _read_context(self, context: Tensor) -> tuple[Tensor, Tensor]:
-        """Return the state of each replication as the networks take it, and whether its episode is running."""
+        """Return each replication's state as input for the networks, and whether the episode is running."""
         if self._has_vectors:
             return context[:, :-1], context[:, -1] == 0
         return context.argmax(1), context.new_ones(self.size).bool()

@@ -44,7 +44,7 @@ class QNetwork(nn.Module):
 
 
 class WithPrior(nn.Module):
-    """Sum of a trained network and a fixed random one, times a scale. Only data make two such sums agree."""
+    """Sum of a trained network and a fixed random one, times a scale. Such sums disagree where data are lacking."""
 
     def __init__(self, trained: nn.Module, prior: nn.Module, scale: float) -> None:
         super().__init__()

@@ -5,8 +5,8 @@ fixed random one,
 
     Q_m(s, a) = f_m(s, a) + prior_scale p_m(s, a)
 
-so that members disagree wherever there are no data. Each learns as `dqn` does, against its own target network. One
-member, drawn at the start of an episode, plays greedily throughout it: this is deep exploration.
+so that members disagree wherever there are no data. Each member learns as `dqn` does, against its own target network.
+One member, drawn at the start of an episode, plays greedily throughout the episode: this is deep exploration.
 
 Provenance: the papers are cited from memory. The algorithm was compared with the agent ``boot_dqn`` of bsuite, which
 by default also gives every transition to every member. That agent has 20 members with two hidden layers.
@@ -38,8 +38,8 @@ class BootstrappedDQN(DeepQAgent):
 
     Args:
         members: Size of the ensemble.
-        prior_scale: Scale of the prior networks, whose outputs have a standard deviation near 0.2. Raise it with the
-            size of the returns.
+        prior_scale: Scale of the prior networks, whose outputs have a standard deviation near 0.2. Raise the scale with
+            the size of the returns.
         mask_probability: Probability that a member ever learns from a transition. 0.5 is the double-or-nothing
             bootstrap; with 1, members differ by their priors and first weights alone.
         hidden: Hidden units of each network.
@@ -77,6 +77,6 @@ class BootstrappedDQN(DeepQAgent):
     def policy(self, t: int, outputs: Tensor) -> Tensor:
         """Play the greedy action of this episode's member."""
         first_round = t - (t - 1) % self.episode
-        member = self.noise(first_round, "member").integers(self.members, 1)  # the same draw in all its rounds
+        member = self.noise(first_round, "member").integers(self.members, 1)  # the same draw in the whole episode
         greedy = outputs[..., 0].argmax(-1)
         return greedy.gather(1, member)[:, 0]

@@ -1,6 +1,6 @@
 """Deep Q-network (Mnih et al., 2015), with epsilon-greedy exploration.
 
-Every transition (s, a, r, s') goes into a replay buffer. Gradient steps on samples from it lower
+Every transition (s, a, r, s') goes into a replay buffer. Gradient steps on samples from the buffer lower
 
     (Q(s, a) - r - discount max Q_target(s', .))^2
 

@@ -12,7 +12,7 @@ With x the visits of the first episode minus those of the second, (S K,), a vote
     E |x' (theta1 - theta2)| = 2 sqrt(x' A^-1 x / pi) > epsilon
 
 The rule is that of Wu and Sun (2023), in the form for few states. Two simpler rules are the controls: ask in the
-``first`` episodes only, or in a ``share`` of them, drawn at random.
+``first`` episodes only, or in a ``share`` of the episodes, drawn at random.
 
 Provenance: the rule is written from memory. Only the abstract of the paper could be read.
 
@@ -44,7 +44,7 @@ FAR = 2.0  # largest change of log odds in a step; longer steps can diverge
 class PreferencePSRL:
     """Preference-based PSRL: posterior sampling that learns from queried comparisons of two episodes.
 
-    It queries a preference only if all three rules below allow it.
+    The agent queries a preference only if all three rules below allow it.
 
     Args:
         epsilon: Query only if two posterior samples disagree about the episodes by more than this, in log odds.

@@ -5,8 +5,8 @@ network. Both have the same target, made of the equal mixture of their target ne
 
     Z(s, a) <- r + discount Z(s', a*)
 
-They generalise differently, so their 1-Wasserstein distance w(s, a) is large where data are few. A second such pair
-learns the sum of the bonuses w that follow, under the action a+ that the agent would play:
+The models generalise differently, so their 1-Wasserstein distance w(s, a) is large where data are few. A second such
+pair learns the sum of the bonuses w that follow, under the action a+ that the agent would play:
 
     U(s, a) <- discount (w(s', a+) + U(s', a+)),        a+ = argmax E Z(s', .) + beta (w(s', .) + E U(s', .))
 
@@ -49,9 +49,9 @@ class ProjectionEnsemble(DeepQAgent):
 
     Args:
         beta: Weight of the bonuses in the first episode.
-        final_beta: Their weight after ``beta_episodes``; it falls linearly until then.
+        final_beta: Weight of the bonuses after ``beta_episodes``; the weight falls linearly until then.
         beta_episodes: Episodes over which beta falls.
-        atoms: Atoms of each categorical model, and quantiles of each other one.
+        atoms: Atoms of each categorical model, and quantiles of each quantile model.
         return_range: Lowest and highest atom. None: the reward range, with 0, times the length of an episode.
         prior_scale: Scale of the prior networks, whose outputs have a standard deviation near 0.2.
         hidden: Hidden units of each of the four networks. With too few, the models never come to agree.

@@ -7,10 +7,10 @@ n-th play of an action
 
     rate = (H + 1) / (H + n)          bonus = c sqrt(H^3 log(t) / n)
 
-where no state is worth more than H. All values begin at H, and the largest is played. [1] proves its bound with a
-constant c that it does not name, and with ``log(S K T / delta)`` in place of ``log(t)``, as the code of [2] has it.
-(There, the old value and the target have each other's weights.) Without a bonus (c = 0), values begin at 0 and the
-agent explores with probability epsilon: the textbook's Q-learning.
+where no state is worth more than H. All values begin at H, and the largest is played. [1] proves its bound with an
+unspecified constant c, and with ``log(S K T / delta)`` in place of ``log(t)``, as in the code of [2]. (There, the old
+value and the target have each other's weights.) Without a bonus (c = 0), values begin at 0 and the agent explores with
+probability epsilon: the textbook's Q-learning.
 
 References:
     [1] Jin, Allen-Zhu, Bubeck and Jordan, "Is Q-learning Provably Efficient?", NeurIPS 2018, Algorithm 1.
@@ -57,7 +57,8 @@ class QLearning(ScorePolicy):
 
     Args:
         c: Weight of the bonus, at least 0. On `river_swim`, 0.0001 is better. If rewards are noisy, that is too small:
-            some replications then never find the best action. So is 0.1 if an episode has a single round: take 0.5.
+            some replications then never find the best action. If an episode has a single round, even 0.1 is too small:
+            take 0.5.
         epsilon: Share of the rounds in which a random action is played.
 
     Attributes:

@@ -4,10 +4,10 @@ At the start of an episode, find the best policy of the empirical MDP, where eve
 
     value[s, a] = min(left, mean reward + sum of mean transitions * values of the next states + c left sqrt(log(t) / n))
 
-``left`` counts the rounds of the episode from this one on, and n the plays of the action in this state. Without any,
-the value is ``left``. The state after the last round of an episode is not observed: if an action was played only there,
-each later round counts as worth 1. The bonus is ours, that of UCB1 for each round that is left; `ucbvi` has that of
-[1].
+``left`` counts the rounds of the episode from this one on, and n the plays of the action in this state. Without any
+play, the value is ``left``. The state after the last round of an episode is not observed: if an action was played only
+there, each later round counts as worth 1. The bonus is this project's own: UCB1's bonus for each round that is left;
+`ucbvi` has the bonus of [1].
 
 References:
     [1] Azar, Osband and Munos, "Minimax Regret Bounds for Reinforcement Learning", ICML 2017, Algorithms 1 and 3.
@@ -36,7 +36,8 @@ class PracticalUCBVI(Planner):
 
     Args:
         c: Weight of the bonus, at least 0. 0.01 is better on `river_swim`, and too little where rewards are noisy:
-            some replications then never find the best action. So is 0.1 if an episode has one or two rounds: take 0.5.
+            some replications then never find the best action. If an episode has one or two rounds, even 0.1 is too
+            little: take 0.5.
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.1) -> None:

@@ -1,8 +1,8 @@
 """UCB for bandits with knapsacks (Agrawal and Devanur, 2014): a linear program on optimistic estimates.
 
-Takes an upper confidence bound on each arm's reward, and lower confidence bounds on its costs. It draws an arm from the
-distribution that would then earn most while the budget lasts until the horizon. Each arm is played once at first. The
-confidence bounds are in ``_budgets.py``.
+Takes an upper confidence bound on each arm's reward, and lower confidence bounds on its costs. The agent draws an arm
+from the distribution that would then earn most while the budget lasts until the horizon. Each arm is played once at
+first. The confidence bounds are in ``_budgets.py``.
 
 Provenance: the formulas are from the public program [2], not from the text of [1].
 

@@ -2,11 +2,11 @@
 
 A *sample* here has the pulls and the sum of rewards of every arm, shape (2, K). With the evidence e_k of `_evidence`
 for arm k, the *similarity* of two samples is ``L(A, B) = sum over k of max(e_k(A, B), -4)``: no single arm can veto.
-From its own sample and the records of the H learners in its table, a learner does this, each time from scratch:
+From its own sample and the records of the H learners in its table, a learner takes these steps, each time from scratch:
 
-1. Fit the share p of the H learners that play its bandit, by five steps of EM. Let o be the log odds of p.
-2. Begin with pool = own. In descending order of L(own, j), learner j joins the *cluster* and its pool if
-   ``L(pool, j) + o > 0``. Let G be the number that join.
+1. Fit the share p of the H learners that play the same bandit, by five steps of EM. Let o be the log odds of p.
+2. Begin with pool = own. In descending order of L(own, j), learner j joins the *cluster* and the pool if
+   ``L(pool, j) + o > 0``. Learners with L(own, j) < -4 are not considered. Let G be the number that join.
 3. Arm k is *contested* if ``e_k(j, pool - j) < -2 - ln G`` for some j of the cluster.
 4. The weight of the robust prior is ``d = robust_weight + logistic(-L(own, pool - own) - o) + 4 c^2``, at most 1, where
    c is the share of contested arms.
@@ -40,7 +40,7 @@ _EM_STEPS = 5
 
 
 class Learner(NamedTuple):
-    """The state of a learner, beside its table. For `borrow_all`, each array has the axes (B, N) before those here.
+    """The state of a learner, beside its table. For `borrow_all`, each array has the further leading axes (B, N).
 
     Attributes:
         own: The learner's sample, (2, K).
@@ -94,7 +94,7 @@ def grow_cluster(
     pool: FloatArray,
     members: IntArray,
 ) -> int:
-    """List the cluster in ``members`` (S,), add their records (S, K) to ``pool``, and return their number (step 2).
+    """List the cluster in ``members`` (S,), add the records (S, K) to ``pool``, and return the size (step 2).
 
     The ``similarities`` (S,) are overwritten.
     """

@@ -1,7 +1,8 @@
 """Base of consensus agents: learners average their pulls and sums of rewards with their neighbours.
 
 A table of *statistics* has the shape (N, 2, K, B): for each learner, the pulls and the sum of rewards of every arm.
-Mixing keeps their sum over learners, so that a well-mixed count n of one of N learners stands for N n samples.
+Mixing preserves the sum of the tables over learners, so that a well-mixed count n of one of N learners stands for N n
+samples.
 
 A learner without a working link keeps new rewards apart until a link works again, and counts each such reward once.
 Otherwise the learner would count these rewards N times, become overconfident, and lock on to a bad arm.
@@ -37,7 +38,7 @@ def add_rewards(statistics: FloatArray, action: IntArray, reward: FloatArray) ->
 
 
 class Consensus(Family, ABC):
-    """Running consensus: after each round, every learner adds its pull and reward to its statistics, and mixes them.
+    """Running consensus: after each round, every learner records its pull and reward, and mixes its statistics.
 
     Args:
         r: Size of the groups of peers, who know that they share a bandit, and mix only with each other. Default: all
@@ -47,7 +48,7 @@ class Consensus(Family, ABC):
         statistics: Pulls and sums of rewards, shape (N, 2, K, B).
         unshared: Pulls and rewards of each learner since it was last able to mix, shape (N, 2, K, B).
         n: Number of learners that each learner averages with, including itself, shape (N, 1, 1).
-        sd: Standard deviation of Gaussian rewards, or half the width of bounded ones.
+        sd: Standard deviation of Gaussian rewards, or half the width of the range of bounded rewards.
         remarks: Warnings that are shown before the run.
     """
 
@@ -135,7 +136,7 @@ def _find_peers(design: Design, r: int | None) -> IntArray | None:
     """Return the members of each learner's group, (N, r); None if all learners are one group.
 
     Raises:
-        UnsupportedProblem: There are several bandits, and no learner is known to share one with another.
+        UnsupportedProblem: There are several bandits, and no learner is known to share a bandit with another learner.
     """
     largest_group = int(design.group_size.max())
     if r is None and design.n_bandits == 1:

@@ -1,8 +1,8 @@
 """Bayes factors between samples of rewards, under a conjugate prior that is fitted to the data (empirical Bayes).
 
-A sample is its pulls n and its sum s. Rewards are Bernoulli with a Beta prior on the mean, or Gaussian of variance 1
-with a normal prior. With m for the marginal likelihood, the *evidence* that samples A and B have one mean, and not two
-independent means, is
+A sample consists of a number of pulls n and a sum of rewards s. Rewards are Bernoulli with a Beta prior on the mean, or
+Gaussian of variance 1 with a normal prior. With m for the marginal likelihood, the *evidence* that samples A and B have
+one mean, and not two independent means, is
 
     e(A, B) = ln m(A + B) - ln m(A) - ln m(B).
 """
@@ -120,7 +120,7 @@ def _log_density_ratio(x: float, mean1: float, variance1: float, mean2: float, v
 
 @inline
 def evidence(n1: float, s1: float, n2: float, s2: float, prior: Prior) -> float:
-    """Return the log Bayes factor e of two samples; 0 if one is empty."""
+    """Return the log Bayes factor e of two samples; 0 if either sample is empty."""
     if n1 == 0.0 or n2 == 0.0:
         return 0.0
     if prior.gaussian:  # density of the second average given the first sample, divided by its prior density

@@ -1,9 +1,10 @@
-"""Base of the GosInE agents: arm recommendations, which are inserted into slots and eliminated from them.
+"""Base of the GosInE agents: learners insert recommended arms into their active sets, and eliminate other arms.
 
 A learner's active set is a list that has S sticky slots and then dynamic slots. During a phase every learner plays UCB
-on its list. At the end of phase j, round ``ceil(j^beta)``, it recommends the arm that it played most in the phase,
-keeps the most played of its dynamic arms in the first dynamic slot, and asks a partner, whose recommendation takes a
-later slot unless the list has that arm already. Statistics of an arm that leaves a list are kept for its return.
+on its list. At the end of phase j, round ``ceil(j^beta)``, the learner recommends its most played arm of the phase,
+keeps the most played dynamic arm in the first dynamic slot, and asks a partner. The partner's recommendation takes a
+later slot unless the list has that arm already. Statistics of an arm that leaves a list are kept in case the arm
+returns.
 """
 
 from __future__ import annotations

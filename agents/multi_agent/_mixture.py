@@ -1,9 +1,10 @@
 """Thompson sampling from a robust mixture prior: with borrowed statistics, or without them.
 
-Each arm has two posteriors: a *robust* one, from the learner's own rewards alone, and an *informative* one, from these
-and the borrowed ones. In every round, each arm takes the informative posterior with probability ``odds / (1 + odds)``.
-Then the sampler of `thompson_beta` or `thompson_gaussian` draws from the chosen posteriors, with the same random
-numbers as these agents. A reward multiplies the odds of its arm by its likelihood ratio, which is Bayes' rule.
+Each arm has two posteriors: a *robust* posterior, from the learner's own rewards alone, and an *informative* posterior,
+from both own and borrowed rewards. In every round, each arm takes the informative posterior with probability
+``odds / (1 + odds)``. Then the sampler of `thompson_beta` or `thompson_gaussian` draws from the chosen posteriors, with
+the same random numbers as these agents. A reward multiplies the played arm's odds by the likelihood ratio, which is
+Bayes' rule.
 
 This is a single-learner agent with L lanes, one for each learner of each replication.
 """
@@ -106,7 +107,7 @@ def update_posteriors(
 
 
 class MixtureThompson:
-    """Thompson sampling on a learner's own rewards and, at given odds, on borrowed ones.
+    """Thompson sampling on a learner's own rewards and, at given odds, on borrowed rewards.
 
     Attributes:
         gaussian: Whether rewards are Gaussian; else they lie in [0, 1].
@@ -130,7 +131,7 @@ class MixtureThompson:
             self.moments = np.tile([0.0, 1.0], (size, 1))
             self._robust = empty((2, n_arms, size))
         else:
-            self.moments = np.tile([0.5, 1.0 / 12.0], (size, 1))  # of the uniform distribution
+            self.moments = np.tile([0.5, 1.0 / 12.0], (size, 1))  # moments of the uniform distribution
             self._robust = empty((4, n_arms, size))
         write_posteriors(self.own, self.gaussian, self._robust)
         self._informative = self._robust.copy()

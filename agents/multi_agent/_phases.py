@@ -1,10 +1,11 @@
 """Base of gossip agents with UCB inside: sticky sets, phases, and the upper bound on regret.
 
-A learner's active set is a list that has S sticky slots and then dynamic ones. Phase j ends in round ``ceil(j^beta)``.
+A learner's active set is a list that has S sticky slots and then dynamic slots. Phase j ends in round ``ceil(j^beta)``.
 
-After a random time that does not grow with T, every learner holds its bandit's best arm, plays it most in each phase,
-and recommends it. From then on only a few *recurrent* arms enter its list, and UCB(alpha) pulls each of them at most
-``4 alpha scale^2 ln(T) / gap^2`` times, plus a constant. So for alpha > 3, a learner's regret is at most
+After a random time that does not grow with T, every learner holds its bandit's best arm, plays that arm most in each
+phase, and recommends it. From then on only a few *recurrent* arms enter a learner's list, and UCB(alpha) pulls each
+recurrent arm at most ``4 alpha scale^2 ln(T) / gap^2`` times, plus a constant. So for alpha > 3, a learner's regret is
+at most
 
     sum over its recurrent arms of 4 alpha scale^2 / gap * ln T,
 
@@ -162,5 +163,5 @@ class Phased(ActiveArms, ABC):
         """
 
     def _dynamic_slots(self, others: int) -> int:
-        """Return the number of dynamic slots. If it exceeds ``others``, the non-sticky arms, all arms become sticky."""
+        """Return the number of dynamic slots. If there are fewer non-sticky arms (``others``), all become sticky."""
         return self.n_dynamic

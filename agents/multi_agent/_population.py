@@ -1,11 +1,11 @@
 """Base of multi-agent algorithms: each learner plays UCB on its own active set of arms.
 
-Learner i keeps statistics of its own plays only, in slots: slot s holds arm ``arms[i, s]``. It plays the slot with
-the largest
+Learner i keeps statistics of its own plays only, in slots: slot s holds arm ``arms[i, s]``. The learner plays the slot
+with the largest
 
-    mean + scale * sqrt(alpha * log(t) / pulls),
+    mean + scale * sqrt(alpha * log(t) / pulls)
 
-the first in the list among equals, an arm that was never played before all others. ``scale`` is the width of the
+Unplayed arms come first, and ties go to the first slot. ``scale`` is the width of the
 rewards' interval, or twice the standard deviation of Gaussian rewards: alpha then means the same for both.
 """
 

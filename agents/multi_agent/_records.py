@@ -1,9 +1,10 @@
 """Versioned records of counts and sums, which learners spread by anti-entropy gossip.
 
-A *record* has the pulls and the sum of rewards of each arm, as one learner has published them. Its *version* is the
-last epoch in which it changed. Every learner has a table with the newest records that it knows of other learners. In
-each epoch it sends its versions to a partner, which replies with the entries that are newer, relayed ones included.
-New entries replace old entries. Nothing is added up, so loss, delay and repeats cannot count a reward twice.
+A *record* has the pulls and the sum of rewards of each arm, as published by one learner. A record's *version* is the
+last epoch in which the record changed. Every learner has a table with the newest known records of other learners. In
+each epoch a learner sends the versions in its table to a partner. The partner replies with all newer entries, including
+entries relayed from other learners. New entries replace old entries. Nothing is added up, so loss, delay and repeats
+cannot count a reward twice.
 
 A reply is a string of bits, so its size is what a real network would carry. With ``[x]`` for the Elias gamma code of
 x >= 1, and *steps* from one learner or arm to the next, the first from -1:
@@ -13,13 +14,13 @@ x >= 1, and *steps* from one learner or arm to the next, the first from -1:
     record     1, [step to its learner], [epoch - version + 1], the entries, 0
     entry      1, [step to its arm], [version - epoch of the entry + 1], [pulls], sum
 
-A table has S slots. If there are more learners than that, it is *bounded*: it holds the learner's own record, those of
-its cluster, and others that pass through. The request then lists the records that are held, and says how many others
-are wanted. The partner sends its freshest records whole, which replace the oldest records outside the cluster. So the
-memory, the bits and the work of a learner do not grow with N:
+A table has S slots. If there are more learners than that, the table is *bounded*, and holds the learner's own record,
+the records of the learner's cluster, and other records in transit. The request then lists the records that are held,
+and says how many others are wanted. The partner sends its freshest records whole, which replace the oldest records
+outside the cluster. So the memory, the bits and the work of a learner do not grow with N:
 
     request    [wanted + 1], [records + 1], and for each record: [step to its learner], [epoch - version + 1]
-    record     has a further bit before its entries: 1 if it is whole
+    record     has a further bit before its entries: 1 if the record is whole
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ from ._bit_strings import Bytes, gamma_length, read, read_gamma, read_statistics
 
 __all__ = ["Records", "Table", "Tables", "get_table"]
 
-# Shares of a bounded table's slots. With 64 slots and up to 400 learners, these kept the regret of unbounded tables.
+# Shares of a bounded table's slots. With 64 slots and up to 400 learners, these matched the regret of unbounded tables.
 _MOST_NEW = 3 / 8  # new records that a learner without a cluster asks for
 _FEWEST_NEW = 1 / 16  # the same for a learner with a full cluster, whose records would otherwise grow old
 _FULL_CLUSTER = 3 / 4
@@ -163,7 +164,7 @@ def count_request_bits(tables: Tables, epoch: int, wanted: IntArray, bounded: bo
 
 @kernel
 def choose_news(tables: Tables, partner: IntArray, wanted: IntArray) -> IntArray:
-    """Let each learner's partner, (N, B), compare the request with its table.
+    """Let each learner's partner, (N, B), compare the request with the partner's own table.
 
     The partner reads only the asker's authors and versions, and the number of records ``wanted``, (N, B).
 
@@ -229,7 +230,7 @@ def encode_reply(table: Table, epoch: int, since: IntArray, code: Code, message:
 
 @kernel
 def encode(tables: Tables, epoch: int, partner: IntArray, since: IntArray, code: Code, replies: Bytes) -> IntArray:
-    """Write the reply of each learner's partner (N, B) into ``replies``, (B, N, bytes), and return its bits, (N, B)."""
+    """Write the reply of each ``partner`` (N, B) into ``replies``, (B, N, bytes); return the bit counts, (N, B)."""
     bits = np.zeros(partner.shape, dtype=np.int64)
     for b in range(partner.shape[1]):
         for i in range(partner.shape[0]):
@@ -272,7 +273,7 @@ def decode_reply(table: Table, code: Code, message: Bytes) -> None:
         slot = find_slot(table.author, author)
         if code.bounded:
             is_whole, at = read(message, at, 1)
-            if slot < 0 and is_whole:  # a part is of no use if the record has been dropped since the request
+            if slot < 0 and is_whole:  # a partial record is useless if the record was dropped since the request
                 slot = free_slot(table, is_new)
                 table.author[slot] = author
                 is_new[slot] = True
@@ -303,7 +304,7 @@ def decode(tables: Tables, sender: IntArray, code: Code, replies: Bytes) -> None
 
 
 class Records:
-    """Every learner's table of records, and the gossip that keeps them up to date.
+    """Every learner's table of records, and the gossip that keeps the tables up to date.
 
     Args:
         network: The network that carries requests and replies.
@@ -378,10 +379,10 @@ class Records:
         return np.moveaxis(replies, 0, -1), bits
 
     def _forge(self, forger: int) -> None:
-        """Let a malicious learner pass off its own record as the newest one of as many learners as it can."""
+        """Let a malicious learner pass off its own record as the newest record of as many learners as possible."""
         pulls, sums, changed, version, author, _ = (values[:, forger] for values in self.tables)
         own_slot = forger
-        if self._code.bounded:  # other names in each epoch
+        if self._code.bounded:  # impersonate other learners in each epoch
             own_slot = 0
             n_learners = self._network.n_learners
             n_names = author.shape[1] - 1

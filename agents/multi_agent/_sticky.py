@@ -5,7 +5,7 @@
 - "random": independent uniform subsets of ``S = ceil(K / N_m * log(M / gamma))`` arms: some bandit's best arm is held
   by none of its learners with probability at most ``sum over m of (1 - S / K)^N_m``, which is at most gamma.
 - "global": blocks of ``S = ceil(K / N)`` arms over all learners, whatever their bandit. This suits one bandit; with
-  several, most best arms are held by a learner of another bandit, so it is a control that should fail.
+  several, most best arms are held by a learner of another bandit, so "global" is a control that should fail.
 
 Agents that keep their arms in slots need one S for all learners, and take the S of the smallest group.
 """

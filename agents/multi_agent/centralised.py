@@ -6,8 +6,8 @@ The n learners of a bandit take turns within a round, in the order of their numb
         the copy chooses the arm of learner q, as its own round (t - 1) n + q, and learns from the reward at once
 
 So the group regret of a bandit after T rounds is that of ``learner`` alone after n T rounds. With an asymptotically
-optimal learner it matches the lower bound of `collaborative` to first order. It is a reference, not an algorithm for
-the setting: it knows who shares a bandit, and sends no messages, so network faults do not affect it.
+optimal learner this regret matches the lower bound of `collaborative` to first order. The agent is a reference, not an
+algorithm for the setting: it knows who shares a bandit and sends no messages, so network faults have no effect.
 
 Where one learner arrives in each round, the copy of that learner's bandit plays.
 """
@@ -48,7 +48,7 @@ class Centralised:
     leaves_out_arms = True  # if the learner does
     later_parameters = ("pooled",)
     shares_outside_network = True
-    uses_horizon = True  # only for a learner that declares it, too
+    uses_horizon = True  # only if the learner does
 
     def __init__(
         self, problem: Problem, streams: Streams, *, learner: Spec | str = "imed", pooled: bool = False

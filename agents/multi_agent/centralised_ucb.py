@@ -1,10 +1,10 @@
 """Centralised UCB(alpha): one controller per bandit plays for all its learners and sees all their rewards.
 
-Each bandit has one table of pulls and means, which all its learners share. In every round all of them choose with the
-table as of the round's start, and so play the same arm, the first of equals; with ``stagger`` they play in turn, in the
-order of learners, and each sees the rewards of those before it. Regret per bandit is O(sum of alpha / gap * log T),
-whatever the number of its learners, plus a cost of acting at the same time. The agent `centralised` plays in turn with
-any other rule, whose logarithm then counts rewards, not rounds.
+Each bandit has one table of pulls and means, which all its learners share. In every round these learners choose with
+the table as of the round's start, and so play the same arm, the first of equals. With ``stagger`` the learners play in
+turn, in the order of their numbers, and each sees the rewards of the earlier learners. Regret per bandit is O(sum of
+alpha / gap * log T), whatever the number of learners, plus a cost of acting at the same time. The agent `centralised`
+plays in turn with any other rule, whose logarithm then counts rewards, not rounds.
 
 References:
     [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023
@@ -36,7 +36,7 @@ class CentralisedUCB:
 
     Args:
         alpha: Exploration constant.
-        stagger: Let learners play in turn within a round, each seeing the rewards of those before it.
+        stagger: Let learners play in turn within a round, each seeing the rewards of the earlier learners.
     """
 
     plays_population = True

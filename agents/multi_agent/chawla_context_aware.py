@@ -1,17 +1,17 @@
 """The partially context-aware algorithm of Chawla et al. (2023), as recalled, not checked against the text.
 
 Groups of r peers know that they share a bandit, and talk directly, outside the graph. At the end of a phase, each
-learner asks a random partner as in `chawla_context_unaware`, and tells its peers its own most played arm and the
-recommendation that it received. The peers keep a list of the M most recent distinct recommendations, sort it, and split
-it, ceil(M / r) arms each. Then
+learner asks a random partner as in `chawla_context_unaware`, and sends the peers that recommendation and the learner's
+own most played arm. The peers keep a sorted list of the M most recent distinct recommendations, and split the list into
+shares of ceil(M / r) arms. Then
 
     next active set = sticky set + the peers' most played arms + the recommendation + its share of the list.
 
 In the end the list holds the M best arms. The bound as recalled charges a learner ``4 alpha / gap * ln T`` for its
-sticky arms and for its share of the list only. But the rule as recalled goes on giving it a random bandit's best arm
-for a whole phase, so that it explores all M after all: one of the two memories must be incomplete. With
-``recommendation="if_new"`` a recommendation joins the active set only if the list lacked it, and the bound with shares
-follows. Figures draw the bound of the rule that was played.
+sticky arms and for its share of the list only. But the rule as recalled goes on giving the learner a random bandit's
+best arm for a whole phase, so that the learner explores all M best arms after all. So the recalled bound or the
+recalled rule must be incomplete. With ``recommendation="if_new"`` a recommendation joins the active set only if the
+list lacked that arm, and the bound with shares follows. Figures draw the bound of the rule that was played.
 
 Provenance: from memory of [1], but for "if_new", which is this project's reading. Of equally recent arms, the lowest
 stay in the list. Each peer has its own copy of the list, so copies can differ after a fault.
@@ -44,7 +44,7 @@ class ChawlaContextAware(ChawlaContextUnaware):
     """Partially context-aware gossip of Chawla et al. (as recalled): r peers split the latest recommendations.
 
     Args:
-        r: Size of a peer group, or all learners of a bandit if it has fewer.
+        r: Size of a peer group. A bandit with fewer learners forms one group.
         recommendation: When a recommendation joins the active set: "always", or "if_new" to the peers' list.
 
     Attributes:

@@ -1,14 +1,14 @@
 """The context-unaware algorithm of Chawla et al. (2023), as recalled, not checked against the text.
 
-A learner's context is the bandit that it learns; no learner knows which others share its own. Each plays UCB(alpha) on
-an active set, at first its sticky set. At the end of phase j, round ceil(j^beta), it asks a random partner for the arm
-that the partner played most in the phase. Then
+A learner's context is the bandit that it learns; no learner knows which others share that bandit. Each learner plays
+UCB(alpha) on an active set, at first its sticky set. At the end of phase j, round ceil(j^beta), the learner asks a
+random partner for the arm that the partner played most in the phase. Then
 
     next active set = sticky set + its own most played arm of the phase + the recommendation.
 
-Nothing else survives, but statistics are kept for an arm's return. On the complete graph, a learner's regret is at most
-the sum of ``4 alpha / gap`` over its sticky arms and the other bandits' best arms, times ln T, plus a term for
-spreading.
+All other arms are dropped, but their statistics are kept in case they return. On the complete graph, a learner's regret
+is at most the sum of ``4 alpha / gap`` over its sticky arms and the other bandits' best arms, times ln T, plus a term
+for spreading.
 
 Provenance: the algorithm and its bound are from memory of [1]. Defaults and sticky sets are those of
 `gosine_context_unaware`. A late recommendation joins the set when it arrives.

@@ -1,17 +1,17 @@
 """CLUB, online clustering of bandits (Gentile, Li and Zappella, 2014).
 
-One recommender serves N users, the learners, whose linear parameters fall into unknown clusters. It keeps a ridge
-estimate ``theta[i]`` from each user's ``n[i]`` rewards, and a graph on the users. A *cluster* is a connected component.
-For user i it plays the largest
+One recommender serves N users, the learners, whose linear parameters fall into unknown clusters. The recommender keeps
+a ridge estimate ``theta[i]`` from each user's ``n[i]`` rewards, and a graph on the users. A *cluster* is a connected
+component. For user i the recommender plays the arm with the largest
 
     x' theta + alpha * sqrt(x' V^-1 x * log(t + 1)),
 
-with theta and V from all rewards of the user's cluster. After the reward, it deletes each edge (i, j) with
+with theta and V from all rewards of the user's cluster. After the reward, each edge (i, j) is deleted if
 
     |theta[i] - theta[j]| > alpha2 * (width(n[i]) + width(n[j])),      width(n) = sqrt((1 + log(1 + n)) / (1 + n)).
 
 The first graph is complete for few users, and else random and connected, so that memory follows the number of users.
-The recommender sees all rewards without messages, so the network does not affect it.
+The recommender sees all rewards without messages, so the network has no effect.
 
 Provenance: from memory of [1], not checked against its text. The width is also in the code of [2].
 
@@ -144,7 +144,7 @@ class CLUB(LinearLearners):
 
     Args:
         alpha2: Factor on the distance at which two users are separated. 0 gives a model for each user, and a large
-            value one for all. Its best value depends on the distance between clusters: tune it.
+            value one model for all. The best value depends on the distance between clusters: tune it.
         degree: Largest number of a user's neighbours in the first graph, which is the same in all replications.
 
     Attributes:

@@ -1,17 +1,18 @@
 """Clustered Thompson sampling: decentralised learners find out who shares their bandit, and borrow their rewards.
 
-A learner knows K, N and the family of the rewards. It knows neither M, the horizon nor the assignment. In round
-``first_phase``, and after each such round t in round ``ceil(growth t)``, it
+A learner knows K, N and the family of the rewards, but not M, the horizon or the assignment. In round
+``first_phase``, and after each such round t in round ``ceil(growth t)``, the learner
 
     1. publishes its counts and sums, and asks one partner for the records that are newer than the learner's copies
        (`_records`);
     2. finds its cluster by Bayes factors between the records, and borrows statistics from the cluster (`_clusters`).
 
-In every round it plays Thompson sampling from a robust mixture prior (`_mixture`): each arm has an informative prior,
-from the borrowed statistics, and a flat one, whose weight is at least ``robust_weight``. Its own rewards update these
-weights. A learner that hears nobody plays as its copy of `thompson_beta` or `thompson_gaussian` does.
+In every round the learner plays Thompson sampling from a robust mixture prior (`_mixture`): each arm has an informative
+prior, from the borrowed statistics, and a flat prior, whose weight is at least ``robust_weight``. The learner's own
+rewards update these weights. A learner that receives no message plays as its copy of `thompson_beta` or
+`thompson_gaussian` does.
 
-The gain is one of finite horizons. If a single arm of a single learner may differ from the cluster's, only that
+The gain is limited to finite horizons. If a single arm of a single learner may differ from the cluster's, only that
 learner's own pulls can show the difference, and such pulls are rare. So such a learner finds its best arm late, and may
 do worse than alone. A larger ``robust_weight`` insures against this, and gains less. A learner holds at most 64
 records, so its memory, bits and time do not grow with N. Relays are not authenticated: a learner that forges records
@@ -56,8 +57,8 @@ class ClusteredThompson:
         robust_weight: Least prior weight, for each arm, of the flat prior that ignores the borrowed statistics.
         first_phase: Round of the first request.
         growth: Ratio of the rounds of consecutive requests, above 1.
-        republish: A learner publishes an arm's statistics anew when its pulls have grown by this factor, at least 1.
-            A larger one saves bits.
+        republish: A learner publishes an arm's statistics anew when the arm's pulls have grown by this factor (at least
+            1). A larger factor saves bits.
 
     Attributes:
         records: Each learner's table of the other learners' statistics.

@@ -4,10 +4,10 @@ After each round, a learner adds its pull and reward to its counts n and sums s,
 Among N learners a count n stands for N n samples, so each learner draws, for every arm, from
 
     Beta(1 + N s, 1 + N (n - s))        for Bernoulli rewards
-    Normal(s / n, sd^2 / (N n))         for Gaussian ones
+    Normal(s / n, sd^2 / (N n))         for Gaussian rewards
 
 and plays the largest draw. Learners draw independently, and so explore different arms in the same round. A
-learner that has heard nothing of some Gaussian arms plays one of them at random, so the group shares the first plays.
+learner that has no data on some Gaussian arms plays one of these arms at random, so the group shares the first plays.
 
 Provenance: the Gaussian rule has been compared with the authors' code [2], not with the text of [1]. That code has a
 standard normal prior. The prior here is flat, because a standard normal one stops exploring if the means are large.

@@ -1,14 +1,14 @@
 """UCB on running consensus, after coop-UCB (Landgren, Srivastava and Leonard, 2016).
 
 After each round, a learner adds its pull and reward to its counts n and sums s, and averages both with its neighbours.
-Among N learners, it plays each arm once, and then the arm with the largest
+Among N learners, each plays every arm once, and then the arm with the largest
 
     s / n + sd * sqrt(2 gamma ln(N t) / (N n))                  bonus="centralised"
     s / n + sd * sqrt(2 gamma (n + c_i) ln(t) / (N n^2))        bonus="coop"
 
-The first line is the index of one UCB that has all N n samples after N t pulls; it has no proof. The second is that of
-coop-UCB, whose guarantee needs gamma > 1: the centrality c_i allows for the noise of a learner that is far from the
-others.
+The first line is the index of one UCB that has all N n samples after N t pulls, and has no proof. The second is the
+index of coop-UCB, whose guarantee needs gamma > 1: the centrality c_i allows for the noise of a learner that is far
+from the others.
 
 Provenance: [1] is cited from memory; the second bonus is as in the code of [2]. There, c_i is a bound that depends on
 the choice of eigenvectors. Here c_i is the quantity itself, `Mixer.excess_variance`.

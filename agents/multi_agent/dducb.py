@@ -1,6 +1,6 @@
 """DDUCB, decentralised delayed UCB (Martinez-Rubio, Kanade and Rebeschini, 2019).
 
-Learners use shared statistics only once these are well mixed. After each has played every arm once, time passes in
+Learners use shared statistics only after thorough mixing. After each learner has played every arm once, time passes in
 stages of
 
     C = ceil(ln(2 N / epsilon) / sqrt(2 ln(1 / |lambda_2|)))
@@ -10,10 +10,12 @@ acceleration, which leaves every weight within a share epsilon of 1 / N. Meanwhi
 
     sum / n + sd * sqrt(2 eta ln(s) / (N n)),
 
-where n and the sum are those mixed in earlier stages, plus its own pulls of this stage divided by N, and s is the
-number of pulls that they stand for. Without acceleration, all earlier statistics go on being mixed.
+where n and the sum are the statistics mixed in earlier stages, plus the learner's own pulls of this stage divided by N,
+and s is the number of pulls that these statistics stand for. Without acceleration, all earlier statistics go on being
+mixed.
 
-With a delay, a step takes longer, and so does a stage. Acceleration is unstable where links fail, so it is then off.
+With a delay, a step takes longer, and so does a stage. Acceleration is unstable where links fail, and is then switched
+off.
 
 Provenance: stages, bonus and constants are those of [2]. That code mixes C steps in every round, divides the first
 pulls by K instead of N, and keeps a learner's own pulls when their mixed copy arrives. So its regret differs: about
@@ -68,7 +70,7 @@ class DDUCB(Consensus):
         mixed: The statistics of earlier stages, which are mixed and in use.
     """
 
-    takes_delayed_rewards = False  # its bonus counts rounds as rewards
+    takes_delayed_rewards = False  # the bonus assumes one reward for each round
 
     def __init__(
         self,

@@ -9,7 +9,7 @@ for the matrix ``V_last`` of its last synchronisation, then all N learners uploa
 sum. That is 2 N messages. The server's request is free, as in [2].
 
 Differences from [1]: alpha is a constant, as in `linucb`. Learners upload totals, not increments, so a lost or late
-message is made up by the next one. Learners may arrive one at a time, as in [2].
+message is made up for by the next upload. Learners may arrive one at a time, as in [2].
 
 Provenance: the trigger and the count of messages are those of [2]. The default threshold is from memory of [1].
 

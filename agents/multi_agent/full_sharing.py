@@ -1,10 +1,10 @@
 """Full communication: each learner sends every arm and reward to all learners of its bandit.
 
-It plays as `centralised_ucb` does, and counts the communication cost: in every round each learner receives from each
-other learner of its bandit an arm's number and a reward (a bit for rewards of 0 or 1, else 64). Malicious learners
-send false rewards; other faults do not affect it. It shows what UCB with this alpha gains from all rewards, and is no
-limit on what messages can do: Thompson sampling without any message can have less regret. Nor is it an algorithm for
-the setting of [1], where learners do not know who shares their bandit.
+The agent plays as `centralised_ucb` does, and counts the communication cost: in every round each learner receives from
+each other learner of its bandit an arm's number and a reward (a bit for rewards of 0 or 1, else 64). Malicious learners
+send false rewards; other faults have no effect. This baseline shows what UCB with this alpha gains from all rewards,
+and is no limit on what messages can do: Thompson sampling without any message can have less regret. Nor is this an
+algorithm for the setting of [1], where learners do not know who shares their bandit.
 
 References:
     [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023

@@ -3,15 +3,16 @@
 Every learner plays UCB(alpha) on S = ceil(K / N) sticky arms of its own and two more, U and L, at first consecutive
 arms from ``i S`` on. At the end of phase j, round j^3,
 
-    1. if L was played more often than U in the phase, they swap slots;
-    2. the learner asks a random neighbour for the arm that it played most in the phase, and L becomes that arm
-       unless the learner has it already.
+    1. if L was played more often than U in the phase, the two arms swap slots;
+    2. the learner asks a random neighbour for the arm that the neighbour played most in the phase, and L becomes that
+       arm unless the arm is already active.
 
 Constants and ties (the first in the list) are those of the authors' code. There, learners gossip one after the other,
-so that one may ask another whose list has changed already: ``sequential`` does the same. That changes nothing, because
-the arm played most is never the one that is dropped; by default all recommend before any list changes. With one
-bandit, regret of each learner is at most the sum of ``4 alpha / gap`` over its S + 2 arms, times log T, plus a
-constant. With several bandits most best arms stay with learners of other bandits: use `gosine_context_unaware`.
+so that a learner may ask a neighbour whose list has changed already: ``sequential`` does the same. That changes
+nothing, because the arm played most is never the one that is dropped; by default all learners recommend before any list
+changes. With one bandit, regret of each learner is at most the sum of ``4 alpha / gap`` over its S + 2 arms, times log
+T, plus a constant. With several bandits most best arms stay with learners of other bandits: use
+`gosine_context_unaware`.
 
 References:
     [1] Chawla, Sankararaman, Ganesh and Shakkottai, "The Gossiping Insert-Eliminate Algorithm for Multi-Agent

@@ -2,8 +2,8 @@
 
 As `gosine`, but phase j of a learner lasts a number of rounds drawn uniformly from the whole numbers between
 ``A_j - A_(j-1)`` and ``ceil((1 + slack) (A_j - A_(j-1)))``, with ``A_j = ceil(j^beta)``, independently over learners
-and phases. A learner that ends a phase asks a partner, which recommends the arm that it played most in its own last
-completed phase (before its first is complete: the first arm of its list).
+and phases. A learner that ends a phase asks a partner, which recommends the most played arm of the partner's last
+completed phase. A partner that has not completed a phase recommends the first arm of its list.
 
 References:
     [1] Chawla, Sankararaman, Ganesh and Shakkottai, "The Gossiping Insert-Eliminate Algorithm for Multi-Agent

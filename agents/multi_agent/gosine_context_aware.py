@@ -6,12 +6,14 @@ end of phase j, round ceil(j^beta):
 
     1. each learner recommends the arm that it played most in the phase;
     2. the arm played most among U, L and B becomes U; the others keep their slots;
-    3. each learner asks a random partner. A peer's reply comes to the learner itself; any other goes to the member of
-       its group of rank ``arm mod r``, so that another bandit's best arm is tried by one member of the group only;
-    4. each learner asks a random peer, whose recommendation replaces B unless the learner has it;
-    5. of the replies of step 3 that reached it, each learner takes one at random, which replaces L unless it has it.
+    3. each learner asks a random partner. A peer's reply comes to the learner itself; any other reply goes to the group
+       member of rank ``arm mod r``, so that another bandit's best arm is tried by one member of the group only;
+    4. each learner asks a random peer, whose recommendation replaces B unless that arm is already active;
+    5. each learner picks one of the replies received in step 3 at random, which replaces L unless that arm is already
+       active.
 
-It aims at a group regret of O((M K + M N / r) log T / gap); r = 1 is `gosine_context_unaware` with one idle arm more.
+The algorithm aims at a group regret of O((M K + M N / r) log T / gap); r = 1 is `gosine_context_unaware` with one idle
+arm more.
 
 Provenance: steps 2 to 5 are this project's own, without a proof, and another algorithm than that of [1], which
 `chawla_context_aware` has as recalled.
@@ -65,7 +67,7 @@ class GosineContextAware(Gossip):
     """Context-aware GosInE: gossip where each learner knows r - 1 peers of its own bandit.
 
     Args:
-        r: Size of a peer group, or all learners of a bandit if it has fewer.
+        r: Size of a peer group. A bandit with fewer learners forms one group.
     """
 
     n_dynamic = 3

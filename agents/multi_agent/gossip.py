@@ -7,9 +7,9 @@ Learner i runs its own copy of ``learner``, for which all arms outside its activ
         play an arm of active[i], as the copy chooses, and let the copy learn from its reward
         at the end of a phase: ask one partner j for the arm that j has played most, and add it to active[i]
 
-The first phase ends in round ``first_phase``. If one ends in round t, the next ends in round ``ceil(growth t)``, so a
-learner gets about ``log(T / first_phase) / log(growth)`` messages of one arm each. The saving comes from the arms that
-a learner never tries: only arms that are some learner's favourite spread. Frequent requests also spread more
+The first phase ends in round ``first_phase``. If a phase ends in round t, the next ends in round ``ceil(growth t)``, so
+a learner gets about ``log(T / first_phase) / log(growth)`` messages of one arm each. The saving comes from the arms
+that a learner never tries: only arms that are some learner's favourite spread. Frequent requests also spread more
 bad arms; with rare requests, a best arm is slow to reach the few learners that want it. The defaults were the best
 compromise of five schedules on two instances of `collaborative`, with 24 learners on 4 bandits and 48 on 12.
 
@@ -75,7 +75,7 @@ class GossipWrapper:
     examples = ({"first_phase": 3, "growth": 1.3},)
     plays_population = True
     takes_delayed_rewards = True  # the copies wait for their rewards
-    uses_horizon = True  # only for a learner that declares it, too
+    uses_horizon = True  # only if the learner does
 
     def __init__(
         self,

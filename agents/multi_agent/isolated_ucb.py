@@ -1,11 +1,12 @@
 """Independent UCB: each learner plays UCB(alpha) on all K arms, without communication.
 
-In multi-player bandits with collisions, this is "selfish UCB" with ``alpha=2`` and ``tie="random"`` [2]: if all broke
-ties alike, they would collide in every round.
+In multi-player bandits with collisions, this is "selfish UCB" with ``alpha=2`` and ``tie="random"`` [2]: if all players
+broke ties alike, they would collide in every round.
 
-It is the no-communication baseline: the regret of each learner is at most ``sum of 4 alpha / gap * log T`` plus a
-constant, and the group's N times that, however many share a bandit. Up to rounding of the index, it plays as the
-independent copies of ``ucb_alpha`` do, with the same alpha and, for Gaussian rewards, a ``scale`` of 2 sd.
+This is the no-communication baseline: the regret of each learner is at most ``sum of 4 alpha / gap * log T`` plus a
+constant, and the group's regret is N times that, however many learners share a bandit. Up to rounding of the index, the
+agent plays as the independent copies of ``ucb_alpha`` do, with the same alpha and, for Gaussian rewards, a ``scale`` of
+2 sd.
 
 References:
     [1] Chawla, Sankararaman, Ganesh and Shakkottai, "The Gossiping Insert-Eliminate Algorithm for Multi-Agent
@@ -35,7 +36,7 @@ class IsolatedUCB(ActiveArms):
     """Independent UCB: the no-communication baseline; selfish UCB in multi-player bandits.
 
     Args:
-        alpha: Exploration constant; 4 is that of [1].
+        alpha: Exploration constant; 4 in [1].
         tie: Among equal indices play the "first" arm, or a "random" one.
     """
 

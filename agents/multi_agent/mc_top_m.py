@@ -1,12 +1,12 @@
 """MCTopM (Besson and Kaufmann, 2018): musical chairs on the estimated best arms, for multi-player bandits.
 
 Each player knows the number of players N, and keeps the KL-UCB indices of the arms, from its rounds without a
-collision. It begins on a random arm. Then, in every round:
+collision. A player begins on a random arm. Then, in every round:
 
-- if its arm is no longer among the N with the largest indices, it moves to one of these whose index was at most that of
-  its arm in the round before;
-- else, if it has just collided and has no seat, it moves to a random one of the N;
-- else it stays, and has a seat.
+- if the current arm is no longer among the N arms with the largest indices, the player moves to one of these N arms
+  whose index in the previous round was at most the current arm's;
+- else, a player that has just collided and has no seat moves to one of the N arms at random;
+- else the player stays, and has a seat.
 
 References:
     [1] Besson and Kaufmann, "Multi-Player Bandits Revisited", ALT 2018.

@@ -1,6 +1,6 @@
 """Gossip within each bandit only: a baseline in which learners know who shares their bandit (derived from GosInE).
 
-As `gosine_context_unaware`, but a learner asks only partners who learn its own bandit, with probabilities in
+As `gosine_context_unaware`, but a learner asks only partners who learn the same bandit, with probabilities in
 proportion to its row of the gossip matrix. The difference between the two agents measures the value of this knowledge.
 
 References:

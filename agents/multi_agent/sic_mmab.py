@@ -2,15 +2,16 @@
 
 The players do not know their number. Each player uses only its own rewards and collisions:
 
-1. For ``ceil(e K log T)`` rounds it plays random arms until it is alone on one, s, and stays there.
-2. For 2 K rounds it waits on s for 2 s rounds, then goes one arm further each round. So any two players collide once.
-   A player thus counts the players, and its rank is the number of its collisions while it waited.
-3. In phase p, all go round the arms that are still open, for ``2^(p + 1)`` rounds on each, without a collision. Then
-   each sends each other player its rewards from every arm, in p + 2 bits, the lowest first: for a 1 it plays the arm on
-   which the other sits.
-4. So all players know the same means, and with n rounds on each arm, these are right to within ``sqrt(2 log(T) / n)``.
-   With N players, an arm is rejected if N others are surely better, and accepted if at most N open arms can be as
-   good. The players of the lowest ranks take the accepted arms for good, and the others go on without these arms.
+1. For ``ceil(e K log T)`` rounds a player tries random arms until it is alone on some arm s, and stays there.
+2. For 2 K rounds the player waits on s for 2 s rounds, then goes one arm further each round. So any two players collide
+   once. A player thus counts the players, and its rank is the number of collisions during the wait.
+3. In phase p, all players cycle through the arms that are still open, for ``2^(p + 1)`` rounds on each, without a
+   collision. Then each player sends each other player its rewards from every arm, in p + 2 bits, the lowest first: for
+   a 1 the sender plays the receiver's arm.
+4. So all players know the same means, and with n rounds on each arm, the means are accurate to within
+   ``sqrt(2 log(T) / n)``. With N players, an arm is rejected if N others are surely better, and accepted if at most N
+   open arms can be as good. The players of the lowest ranks take the accepted arms for good, and the others go on
+   without these arms.
 
 The first phase is ``ceil(log2 N)``, as in [2].
 
@@ -184,7 +185,7 @@ def finish_phase(players: Players, i: int, b: int, arm: int, log_horizon: float)
 
     if players.doing[i, b] == STAY:
         return
-    if n_left == 0 or n_players <= n_accepted:  # a player miscounted in the second part
+    if n_left == 0 or n_players <= n_accepted:  # a player miscounted in the COUNT stage
         players.doing[i, b] = STAY
         players.seat[i, b] = arm
         return

@@ -83,8 +83,8 @@ class CMA(OptimiserAgent):
 
     Args:
         width: Standard deviation at the start, as a share of each interval.
-        exact: Tell the package its own samples. False scales the points back, as version 0.2.0 did: the rounding
-            errors of that make the search depend on the units of the box, and slow near its bounds.
+        exact: Report the original samples to the package. False scales the points back, as version 0.2.0 did: the
+            rounding errors then make the search depend on the units of the box, and slow near the bounds.
     """
 
     former_defaults: ClassVar = {"exact": False}

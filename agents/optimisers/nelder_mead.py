@@ -38,7 +38,7 @@ class NelderMead(OptimiserAgent):
 
     @staticmethod
     def make(box: FloatArray, seed: int, width: float | None = None) -> Callable[[Any], FloatArray]:
-        """Return the minimiser: it takes a function, and returns its best point."""
+        """Return the minimiser, which takes a function and returns the best point found."""
         from scipy.optimize import minimize
 
         start = np.random.default_rng(seed).uniform(*box.T)

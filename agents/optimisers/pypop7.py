@@ -30,8 +30,8 @@ class PyPop7(OptimiserAgent):
     Args:
         method: Module and class below ``pypop7.optimizers``.
         width: Standard deviation at the start, as a share of the intervals' mean length.
-        evaluations: Budget that the method plans for; afterwards it repeats its best point. Particle swarms (``pso``)
-            lower their inertia over it, so give them the horizon; their default is a million.
+        evaluations: Budget that the method plans for; afterwards the method repeats its best point. Particle swarms
+            (``pso``) lower their inertia over this budget, so pass the horizon; a swarm's default is a million.
     """
 
     needs_each_value = True
@@ -60,7 +60,7 @@ class PyPop7(OptimiserAgent):
     def make(
         box: FloatArray, seed: int, *, method: str, width: float, evaluations: int = OF_A_SWARM
     ) -> Callable[[Any], FloatArray]:
-        """Return the minimiser: it takes a function, and returns its best point."""
+        """Return the minimiser, which takes a function and returns the best point found."""
         module, _, cls = method.rpartition(".")
         optimiser = getattr(import_optional(f"pypop7.optimizers.{module}"), cls, None)
         if optimiser is None:

@@ -6,7 +6,7 @@ An arm is drawn from p. For every arm j that the drawn arm observes, the loss ``
 
 and by 0 for the other arms. P[j] is the probability of observing j, so the estimate is unbiased.
 
-The guarantees need rewards in [0, 1]. Gaussian side observations are taken as they are, without clipping and without a
+The guarantees need rewards in [0, 1]. Gaussian side observations are used unchanged, without clipping and without a
 guarantee. A problem without side observations counts as a graph with only self-loops.
 """
 
@@ -29,7 +29,7 @@ from ._side_information import Edges
 __all__ = ["GraphLossEstimator", "compute_independence_number", "find_dominating_set"]
 
 
-_MAX_EXACT_ARMS = 32  # arms up to which the search for an independent set is exhaustive
+_MAX_EXACT_ARMS = 32  # the search for an independent set is exhaustive up to this many arms
 
 
 @kernel

@@ -20,7 +20,7 @@ _SWEEP = 32  # entries of the graph that a sweep may visit for each observation
 _REFRESHES = 8  # most arms that are brought up to date in a choice between sweeps
 _UNSEEN_PRICE = 1e100  # price of an arm that was never observed
 _HALF_DENSITY = 0.2  # phi(0) / 2
-_NEGLIGIBLE = 200.0  # z^2 from which an arm is no rival
+_NEGLIGIBLE = 200.0  # an arm with at least this z^2 is no rival of the leader
 
 # rows of `State.frozen`: the noise factor f, the leader's mean, variance, inflated variance and price, and H / t
 FROZEN_ROWS = 6
@@ -28,7 +28,7 @@ _FACTOR, _MEAN, _VARIANCE, _INFLATED, _PRICE, _WEIGHT = range(FROZEN_ROWS)
 
 
 class Graph(NamedTuple):
-    """A `FeedbackGraph` for kernels, with the precision of each edge and the probability that it fires."""
+    """A `FeedbackGraph` for kernels, with the precision and the firing probability of each edge."""
 
     start: IntArray
     seen: IntArray
@@ -45,7 +45,7 @@ class Rule(NamedTuple):
         most_distrust: Largest amount by which c may lower z^2.
         low, span: Lower end and length of the range of rewards; the span is 0 if variances do not follow the means.
         learns_noise: Whether the noise factor f is estimated.
-        weighs_count: Whether n is the effective number of observations, and not their count.
+        weighs_count: Whether n is the effective number of observations, rather than the plain count.
         awaits: Whether pending plays lower the value of further plays.
         varies: Whether the graph changes from round to round.
     """
@@ -189,7 +189,7 @@ def _repair_neighbours(graph: Graph, state: State, arm: int, b: int) -> None:
 
 @inline
 def _freeze_leader(rule: Rule, state: State, b: int) -> None:
-    """Find the leader, and freeze its terms and the noise factor. Arms never observed count as the worst."""
+    """Find the leader, and freeze its terms and the noise factor. Unobserved arms get the lowest mean."""
     leader = -1
     lowest = np.inf
     for j in range(state.mean.shape[0]):

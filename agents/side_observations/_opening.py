@@ -1,9 +1,9 @@
 """The opening of agents with pooled estimates: a few plays that observe every arm once.
 
-The opening is a greedy set cover. Arms that are the only observer of some arm come first, since no opening can do
-without them. After that, the next arm is the arm that observes the most unseen arms. An unseen arm counts in proportion
-to the precision of the edge, relative to the precision of its best observer. Ties go by a random priority of each
-replication, so the cost of the opening does not depend on how the arms are numbered.
+The opening is a greedy set cover. Arms that are the only observer of some arm come first, since every opening needs
+these arms. After that, the next arm is the arm that observes the most unseen arms. An unseen arm counts in proportion
+to the precision of the edge, relative to the precision of that arm's best observer. Ties go by a random priority of
+each replication, so the cost of the opening does not depend on how the arms are numbered.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from ._side_information import Edges, SideInformation
 
 __all__ = ["join_openings", "observe_missed_arms", "plan_greedy_opening"]
 
-_STEPS = 1024.0  # shares are whole numbers up to this, so that their sums do not depend on the order of the arms
+_STEPS = 1024.0  # the largest share; shares are integers, so that sums do not depend on the order of the arms
 
 
 @inline
@@ -81,7 +81,7 @@ def join_openings(openings: list[IntArray]) -> IntArray:
 def observe_missed_arms(
     information: FloatArray, visible: BoolArray, best_observer: IntArray, priority: FloatArray, plays: IntArray
 ) -> None:
-    """Go on with an opening that has missed arms, because edges failed: play the best observer of a missed arm.
+    """Continue an opening that has missed arms because edges failed: play the best observer of a missed arm.
 
     Only the entries of ``plays`` (B,) that are -1 are written. ``visible`` is (K,), and the other arrays are (K, B).
     """

@@ -1,7 +1,7 @@
 """Base of agents with side observations: pooled estimates, after an opening that observes every arm.
 
-Every observation of an arm counts, whichever arm was played. With a fixed weight ``w[i, j]`` of what playing i shows
-of j (0 if nothing), each lane keeps for every arm j
+Every observation of an arm counts, whichever arm was played. With a fixed weight ``w[i, j]`` for an observation of arm
+j from a play of arm i (0 without that edge), each lane keeps for every arm j
 
     information[j] = sum of w[action, j] over the rounds so far
     mean[j]        = weighted mean of the observations of j
@@ -9,7 +9,7 @@ of j (0 if nothing), each lane keeps for every arm j
 
 With ``w = sigma^-2`` the mean is the maximum-likelihood estimate, and ``width`` its standard deviation.
 
-A problem without side information but with Gaussian rewards of known noise counts as one where every arm sees itself.
+A problem without side information but with Gaussian rewards of known noise counts as a graph with only self-loops.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ from ._side_information import SideInformation, compute_precision, compute_preci
 __all__ = ["PooledPolicy", "SideInformation", "is_overpaid"]
 
 
-_FEW_ARMS = 64  # up to here, a vectorised pass over all arms is as fast as following each replication's edges
+_FEW_ARMS = 64  # up to this many arms, a vectorised pass over all arms is as fast as following each replication's edges
 
 
 class WeightedGraph(NamedTuple):
@@ -137,7 +137,7 @@ def _absorb_lists(
 
 @kernel
 def absorb_by_precision(revealed: Revealed, information: FloatArray, mean: FloatArray, width: FloatArray) -> None:
-    """Absorb the observations of a round on a time-varying graph, each with the precision that it came with."""
+    """Absorb the observations of a round on a time-varying graph, each weighted by its reported precision."""
     for b in range(revealed.count.size):
         for n in range(revealed.count[b]):
             weight = compute_precision(revealed.sd[n, b])
@@ -168,7 +168,7 @@ def count_pulls_where(seen: BoolArray, action: IntArray, pulls: IntArray) -> Non
 
 @inline
 def is_overpaid(plays: float, cost: float, width: float, t: int) -> bool:
-    """Return whether exploration has cost more than the doubt that remains could have cost in all t rounds.
+    """Return whether exploration has cost more than the remaining uncertainty could have cost in all t rounds.
 
     Two arms that do not observe themselves may be equally good, and then no number of plays of their observer tells
     them apart. The observer's ``plays`` have each cost ``cost``, and the wrong choice loses about ``width`` in a round.
@@ -240,7 +240,7 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
             self._weights = np.ascontiguousarray(self.side.matrix(self._edge_weights).T)
 
     def weigh_edges(self) -> FloatArray:
-        """Return the weight in the pooled means of an observation along each edge, (E,): its precision."""
+        """Return the weight of each edge's observations in the pooled means, (E,): the edge's precision."""
         return compute_precisions(self.side.graph.sd)
 
     def weigh(self) -> FloatArray:
@@ -266,7 +266,7 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
         """Return each lane's opening arm, (B,), or -1 if its opening is over; None if all openings are over.
 
         Openings differ in length, so `choose` may be called while some lanes are still opening. `choose` must not
-        change the state of these lanes, or a lane would depend on its batch. ``_in_opening`` marks them while
+        change the state of these lanes, or a lane would depend on its batch. ``_in_opening`` marks these lanes while
         ``_opening_goes_on`` is true.
         """
         plays: IntArray | None = self._opening[t - 1] if t <= len(self._opening) else None

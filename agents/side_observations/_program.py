@@ -53,7 +53,7 @@ def count_exploration(exploring: IntArray, explored: IntArray) -> None:
 
 
 class ProgramPolicy(PooledPolicy):
-    """Pooled estimates, and the allocation that the lower-bound LP prescribes for them.
+    """Pooled estimates, and the allocation that the lower-bound LP prescribes for these estimates.
 
     Args:
         gap_floor: Floor on the estimated gaps in the linear program, relative to the range of the means or, if that
@@ -82,7 +82,8 @@ class ProgramPolicy(PooledPolicy):
     def _choose_unit(self) -> float:
         """Return the unit of the LP's means: the largest noise level of a best observer, as a power of 2.
 
-        The solver's floor on the gaps is absolute for small means. This unit makes it independent of the user's unit.
+        The solver's floor on the gaps is absolute for small means. This unit makes the floor independent of the user's
+        unit.
         """
         precision = self.side.best_precision
         noisy = precision[(precision > 0.0) & (precision < HUGE)]
@@ -116,7 +117,7 @@ class ProgramPolicy(PooledPolicy):
         super()._update_where(t, action, feedback, seen)
 
     def _can_capture(self) -> bool:
-        return False  # the solver may stop for Python, which only a round captured with its environment allows
+        return False  # the solver may return to Python, which requires capturing the environment, too
 
     def is_capturable(self) -> bool:
         """Allow a capture after the opening, unless HiGHS solves the programs."""

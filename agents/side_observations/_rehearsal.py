@@ -1,8 +1,8 @@
-"""A test of whether a user's agent takes each update as a sample of the arm named, as `each_observation` needs.
+"""A test of whether a user's agent takes each update as a sample of the given arm, as `each_observation` needs.
 
-Spare copies of the agent get the same made-up samples. What the copies learn must not depend on the order within a
-round, as it does with a window or a discount per update. Nor may it depend on calls of ``act``, as it does with
-importance weights. The test errs on the side of refusal, which ``learns_any_arm = True`` overrules.
+Spare copies of the agent get the same made-up samples. What the copies learn must not depend on the order of samples
+within a round, which rules out a window or a discount per update. Calls of ``act`` must not matter either, which rules
+out importance weights. In doubt, the test refuses the agent; ``learns_any_arm = True`` overrules the refusal.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ Path = tuple[object, ...]
 State = dict[Path, FloatArray | bytes]
 
 _ROUNDS = 4
-_ROUNDING = 1e-7  # of the largest entry; a discount of 0.99999 still shows
+_ROUNDING = 1e-7  # tolerance, relative to the largest entry; a discount of 0.99999 is still detected
 _LEARNING_METHODS = ("update", "update_some", "learn_each", "learn", "_learn", "_see")
 _GENERATORS = (Stream, Streams, GlobalGenerators, random.Random, np.random.Generator, np.random.RandomState)
 _REMEDY = (
@@ -58,7 +58,7 @@ def find_reason_to_refuse(learner: Spec, agent: Agent, problem: Problem, size: i
 
     Args:
         learner: The agent's declaration.
-        agent: The agent of the batch, which is left as it is.
+        agent: The agent of the batch, which is not modified.
         problem: The problem that the agent plays.
         size: Number of replications B.
         is_declared: Whether the agent sets ``learns_any_arm = True``.
@@ -137,7 +137,7 @@ def _make_context(problem: Problem, size: int) -> FloatArray | None:
 
 
 def _copy_state(agent: Agent) -> State:
-    """Return an agent's numbers as arrays, and its other data as bytes, without its sources of random numbers."""
+    """Return an agent's numbers as arrays, and other data as bytes. Random generators are left out."""
     state: State = {}
     for leaf in walk_state(agent.objects_of(0)[0] if supports(agent, SupportsPlainObjects) else agent):
         is_numeric = isinstance(leaf.value, int | float | np.generic | np.ndarray)

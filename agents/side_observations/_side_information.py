@@ -27,7 +27,7 @@ __all__ = [
     "warn_of_dense_cost",
 ]
 
-LARGE = 1000  # arms from which an agent avoids K x K matrices, or warns of them
+LARGE = 1000  # from this many arms on, an agent avoids K x K matrices or warns of their cost
 
 
 class Edges(NamedTuple):
@@ -36,7 +36,7 @@ class Edges(NamedTuple):
     Attributes:
         start: Position of the first edge of each arm, and last the number of edges E, (K + 1,).
         end: The arm at the other end of each edge, increasing within a row, (E,).
-        precision: Precision of each edge, times the probability that it fires, (E,).
+        precision: Precision of each edge, times the edge's firing probability, (E,).
     """
 
     start: IntArray
@@ -45,12 +45,12 @@ class Edges(NamedTuple):
 
     @classmethod
     def by_observer(cls, graph: FeedbackGraph, edge_probability: float = 1.0) -> Edges:
-        """Return the edges with a row for each arm played, which lists the arms that it observes."""
+        """Return the edges grouped by observer: row i lists the arms that arm i observes."""
         return cls(graph.start, graph.seen, compute_precisions(graph.sd) * graph.probabilities(edge_probability))
 
     @classmethod
     def by_observed(cls, graph: FeedbackGraph, edge_probability: float = 1.0) -> Edges:
-        """Return the edges with a row for each arm observed, which lists its observers."""
+        """Return the edges grouped by observed arm: row j lists the observers of arm j."""
         order = np.argsort(graph.seen, kind="stable")
         start = np.searchsorted(graph.seen[order], np.arange(graph.n_arms + 1))
         return cls(start, graph.played[order], cls.by_observer(graph, edge_probability).precision[order])
@@ -179,14 +179,14 @@ class SideInformation:
         return best
 
     def matrix(self, values: FloatArray) -> FloatArray:
-        """Return a value of each edge (E,) as a matrix (K, K), row played and column seen, with 0 for no edge."""
+        """Return a value of each edge (E,) as a matrix (K, K), indexed by [played, seen], with 0 for no edge."""
         matrix = np.zeros(self.sees.shape)
         matrix[self.sees] = values
         return matrix
 
     @cached_property
     def sigma(self) -> FloatArray:
-        """The noise matrix (K, K), row the arm that is played, column the arm that is seen."""
+        """The noise matrix (K, K), indexed by [played arm, observed arm]."""
         return self.graph.matrix()
 
     @cached_property

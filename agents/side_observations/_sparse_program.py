@@ -30,14 +30,14 @@ class SparseSolver:
         unit: The unit of the means that `solve` gets.
 
     Attributes:
-        due: Number of rounds from which each replication solves again, (B,).
+        due: The round count at which each replication's next solution is due, (B,).
     """
 
     def __init__(self, side: SideInformation, pulls: IntArray, gap_floor: float, unit: float = 1.0) -> None:
         graph = side.graph
         with np.errstate(divide="ignore"):
             sd = side.shown.precision**-0.5 / unit
-        unseen = np.flatnonzero(~side.visible)  # a self-loop keeps their constraints feasible
+        unseen = np.flatnonzero(~side.visible)  # a self-loop keeps these arms' constraints feasible
         ends = np.append(graph.played, unseen), np.append(graph.seen, unseen)
         self._graph = FeedbackGraph.of_edges(graph.n_arms, *ends, np.append(sd, np.ones(unseen.size)))
 

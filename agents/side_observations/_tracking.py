@@ -2,7 +2,7 @@
 
 In every round after each arm has been observed once, a lane
 
-1. plays the leader, the arm with the largest mean, if the agent's certificate says that it is the best;
+1. plays the leader, the arm with the largest mean, if the agent's certificate confirms that arm as the best;
 2. else, if some arm has too few observations whatever the estimates say, plays that arm's best observer (forced
    exploration): with n rounds spent on exploration so far, arm j must have
    ``information[j] >= best_precision[j] * a n^b / K``;
@@ -11,11 +11,12 @@ In every round after each arm has been observed once, a lane
 
 A leader that does not observe itself is still played in step 3, because the program counts on its side observations;
 the exact Graves-Lai program is solved in that case. A leader that observes nothing is left out. If no arm is then short
-of pulls, the agent finds the two arms that are hardest to tell apart, and plays the best observer of the less known.
+of pulls, the agent finds the two arms that are hardest to tell apart, and plays the best observer of the less known
+arm.
 
-The leader is a candidate, and the fewest pulls decide, for this reason: a leader overestimated from a few samples is a
-candidate that has fewer pulls than its rivals, so it is tried again and falls. Rules that track the others alone, or
-the largest deficit, were measured to stall in a tenth of the replications, with linear regret.
+The leader is a candidate, and the fewest pulls decide, for this reason: a leader overestimated from a few samples has
+fewer pulls than its rivals, so the leader is tried again and its estimate falls. Rules that track only the other arms,
+or the largest deficit, were measured to stall in a tenth of the replications, with linear regret.
 """
 
 from __future__ import annotations
@@ -45,8 +46,9 @@ class Observers(NamedTuple):
     Attributes:
         best: The best observer of each arm, (K, B).
         priority: Random tie-breaker of each arm, (K, B).
-        per_look: 1 over the precision of each arm's best observer, (K,). It converts information into looks, or plays
-            of that observer. It is infinite for an unobservable arm, whose looks are then NaN and never the minimum.
+        per_look: 1 over the precision of each arm's best observer, (K,). This factor converts information into looks,
+            or plays of that observer. The factor is infinite for an unobservable arm, whose looks are then NaN and
+            never the minimum.
         mute: Arms that observe nothing, (K,).
     """
 
@@ -150,7 +152,7 @@ class TrackingPolicy(ProgramPolicy):
 
     Args:
         a: Scale of forced exploration, in (0, 1/2]. After n rounds of exploration, each arm must have the precision of
-            ``a n^b / K`` plays of its best observer, the arm that observes it with the least noise.
+            ``a n^b / K`` plays of its best observer, the observer with the least noise.
         b: Exponent of forced exploration, in (0, 1).
 
     Attributes:

@@ -4,8 +4,9 @@ Around `ucb1` this is UCB-N of [1], and around `thompson_beta` it is TS-N of [2]
 revealed arm with the context of the round. The learner is not told the graph, so it never plays an arm for what that
 arm reveals. Therefore every arm must observe itself.
 
-That is right only for a learner that takes an update as a sample of the arm named. Importance weights, and a window or
-discount that counts updates, would be wrong. Such learners are refused: see ``learns_any_arm`` of `Abilities`.
+The wrapper is correct only for a learner that takes an update as a sample of the given arm. Importance weights, and a
+window or discount that counts updates, would be wrong. Such learners are refused: see ``learns_any_arm`` of
+`Abilities`.
 
 Provenance: both references are from memory, not checked against their texts.
 
@@ -76,7 +77,7 @@ def _refuse(learner: Spec, reason: str | None) -> None:
 
 
 def _why_class_is_unsuitable(learner: Spec) -> str | None:
-    """Return the reason why a learner's class rules out further updates; None if it does not."""
+    """Return the reason why a learner's class rules out several updates in a round, or else None."""
     entry = learner.entries[0]
     abilities = entry.abilities
     if not abilities.learns_from:

@@ -4,8 +4,9 @@ The agent estimates losses as `exp3_set` does, and mixes in uniform play u on an
 
     p = (1 - gamma) softmax(-eta loss_sum) + gamma u
 
-An arm is *strongly observable* if it observes itself or all other arms observe it, and *weakly observable* if it is
-observed otherwise. With the independence number alpha, and a set D of d arms that observe all weakly observable arms:
+An arm is *strongly observable* if it observes itself or all other arms observe it, and *weakly observable* if neither
+holds but some arm observes it. With the independence number alpha, and a set D of d arms that observe all weakly
+observable arms:
 
     graph                  U           gamma                           eta            regret, up to logarithms
     strongly observable    all arms    min(sqrt(1 / (alpha T)), 1/2)   2 gamma        sqrt(alpha T)

@@ -4,11 +4,11 @@ Plays arm i with probability
 
     p[i] = exp(-eta loss_sum[i]) / sum_j exp(-eta loss_sum[j])
 
-and adds ``loss[j] / P[j]`` to the estimated cumulative loss of every arm j that it observes, where P[j] is the
+and adds ``loss[j] / P[j]`` to the estimated cumulative loss of every observed arm j, where P[j] is the
 probability of observing j. On an undirected graph with self-loops and independence number alpha, the rate
 ``eta = sqrt(2 ln(K) / (alpha T))`` gives an expected regret of at most ``sqrt(2 alpha T ln K)``, for any losses in
 [0, 1] that do not react to the actions. Without edges this is EXP3, and on the complete graph it is Hedge.
-Without self-loops its regret can be linear: use `exp3_g`.
+Without self-loops the regret can be linear: use `exp3_g`.
 
 Provenance: as recalled, not checked against the text of [1].
 

@@ -15,8 +15,8 @@ every other arm j,
 P is the precision of an edge, and u the information that pending plays will bring. The share is the part of v[j] that
 one more play removes, multiplied by the probability that the edge fires. For c = 0, price[j] is what v[j] adds
 to the expected improvement over the leader, to first order. The price falls as exp(-z^2 / 2), so the prices weigh the
-constraints of the lower-bound LP as its dual does. An arm that was never observed has an enormous price and the share
-``P / (u + P)``, which makes the first rounds a greedy cover of the graph.
+constraints of the lower-bound LP as the dual variables do. An arm that was never observed has an enormous price and the
+share ``P / (u + P)``, which makes the first rounds a greedy cover of the graph.
 
 - ``H = a t / max(1, N / 2)`` stands for the rounds that profit from the information. N estimates how many arms are
   better than the leader: the improvements of many rivals overlap.
@@ -73,8 +73,8 @@ class InformationIndex(CapturedKernels):
     """Information index: plays the arm with the largest mean plus value of its side observations.
 
     Args:
-        a: Weight of information against reward. More explores more.
-        c: Distrust of few observations: the variance of a mean of n counts ``1 + c / n`` times.
+        a: Weight of information against reward. A larger value explores more.
+        c: Distrust of few observations: the variance of a mean of n observations is multiplied by ``1 + c / n``.
         exploration: "light" lowers a and c as the number of arms grows. Mean regret is then lower with many arms or a
             short horizon, but more runs keep a wrong arm for long.
 
@@ -83,12 +83,12 @@ class InformationIndex(CapturedKernels):
         count, pulls: How often each arm was observed, and played, int64 (K, B).
         concentration: One over the effective number of each arm's observations, (K, B).
         pending: Expected information on each arm from plays whose feedback has not arrived, (K, B).
-        bonus: Each arm's index minus its mean, when it was last computed, (K, B).
+        bonus: Each arm's index minus its mean, as last computed, (K, B).
         tree: Tournament tree of the indices, int64 (2 K, B). Node n has the children 2 n and 2 n + 1; the root is 1.
         residuals: Sum of the squared standardised residuals, and their number, (2, B). The ratio is the noise factor.
         frozen, leader: The terms that only a sweep over all arms computes, (6, B), and that sweep's leader, int64 (B,).
         arm, rounds_left: The arm that is held, and for how many more rounds, int64 (B,).
-        work: Plays and edges played since the last sweep, int64 (B,).
+        work: Number of plays, plus the number of their edges, since the last sweep, int64 (B,).
         unanswered: The round of the last play if its arm has had no feedback since, else 0, int64 (B,).
     """
 

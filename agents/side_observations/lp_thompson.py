@@ -8,7 +8,7 @@ sample of the posteriors ``N(mean, 1 / information)``.
    solved at the estimates.
    - If i observes the doubtful arm, that information is free: play i, unless the LP allocates plays to a anyway. Where
      i observes that arm with seven times the noise of another arm, and all rounds so far would not have been enough to
-     tell the two apart, play a.
+     tell the two arms apart, play a.
    - If not, of the arms that have a positive allocation and observe the doubtful arm, play the one whose pulls are
      fewest in proportion to its allocation.
    - A doubtful arm that does not observe itself may be exactly as good as its rival. So i is played if that observer
@@ -23,8 +23,8 @@ The allocation only chooses among observers, so it need not be exact. From 1,000
 sparsely, and only when the number of rounds has grown by a quarter. No K x K matrix is made then.
 
 No guarantee is proved. On each of the 18 worked instances the mean regret of version 1 is within 10 % of the better of
-LP tracking and pooled Thompson sampling at T = 1e3, 1e4 and 1e5: at worst 1.10 times that (a star whose best arm is a
-leaf, at 1e3), mostly below both. The experiment ``worked_instances`` measures that.
+LP tracking and pooled Thompson sampling at T = 1e3, 1e4 and 1e5: at worst 1.10 times that regret (a star whose best arm
+is a leaf, at 1e3), mostly below both. The experiment ``worked_instances`` measures that.
 
 Provenance: this project's own algorithm.
 

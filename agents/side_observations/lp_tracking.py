@@ -12,10 +12,10 @@ Once every arm has been observed, with the exploration level
 3. otherwise the linear program of the lower bound is solved at the estimates, and the candidate with the fewest pulls
    is played. Candidates are the leader, and the arms with fewer than ``allocation (f(t) + 1 / sqrt(t))`` pulls.
 
-The program takes all that the leader observes to be free, however noisy. An edge is faint if it has less than
+The program takes all of the leader's side observations to be free, however noisy. An edge is faint if it has less than
 ``1 / f(t)^2`` of the precision p of the arm's best observer. Where a test fails, and the leader's edge to the less
-known of its two arms is faint, that arm's best observer gets an allocation of at least ``2 / (p gap^2)``. If the leader
-does not observe itself, the exact Graves-Lai program replaces the linear one. Steps 2 and 3 are in
+known of the two tested arms is faint, that arm's best observer gets an allocation of at least ``2 / (p gap^2)``. If the
+leader does not observe itself, the exact Graves-Lai program replaces the linear one. Steps 2 and 3 are in
 `agents/side_observations/_tracking.py`.
 
 If the best arm is unique and observes itself, and the program has one solution, ``limsup regret / log T`` is at most
@@ -86,7 +86,7 @@ def allocate_to_faint_arms(
 ) -> None:
     """Where a test fails for an arm that the leader sees faintly, raise the target of that arm's best observer.
 
-    ``precision`` is (K, K), row played and column seen. ``targets`` are plays per unit of the budget, (K, B).
+    ``precision`` is (K, K), indexed by [played, seen]. ``targets`` are plays per unit of the budget, (K, B).
     """
     for b in lanes:
         if b < 0:
@@ -124,7 +124,8 @@ class LPTracking(TrackingPolicy):
 
     Args:
         c: Weight of ``log(log(t))`` in the exploration level f(t). A larger c explores more.
-        always_solve: Solve the linear program in every round, even where it is not used, to measure its cost.
+        always_solve: Solve the linear program in every round, even where the solution is not used, to measure the cost
+            of solving.
     """
 
     def __init__(

@@ -4,7 +4,7 @@ Once every arm has been observed, the linear program of the lower bound is solve
 s counting the rounds of exploration so far:
 
 - if every arm i but the leader has ``pulls[i] >= (1 + gamma) allocation[i] log(t)``, play the leader;
-- otherwise add 1 to s; play the arm with the fewest pulls if they are at most ``epsilon s``, else the arm with the
+- otherwise add 1 to s; play the arm with the fewest pulls if that count is at most ``epsilon s``, else the arm with the
   smallest ``pulls[i] / allocation[i]``.
 
 The asymptotic regret is at most the constant of the lower bound times a factor that tends to 1 with epsilon and gamma.

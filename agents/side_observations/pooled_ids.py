@@ -11,7 +11,7 @@ project's.
 
 The spreads are sums over a grid. For a posterior that is narrower than a cell, such a sum is mostly the error of the
 grid, which a precise edge would magnify. The true spread is at most the variance v, and shrinks like v^2. So the spread
-is capped at ``v * v / cell^2`` there: an arm that was seen without noise has nothing more to tell.
+is capped at ``v * v / cell^2`` there: once an arm was observed without noise, further observations give no information.
 
 References:
     [1] Russo and Van Roy, "Learning to Optimize via Information-Directed Sampling", Operations Research 66 (2018).
@@ -38,7 +38,7 @@ def choose_with_capped_spreads(
     means: FloatArray, widths: FloatArray, shapes: FloatArray, precision: FloatArray,
     uniform: FloatArray, action: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Sample as `directed` does, with a cap on the spread of each posterior that is narrower than a cell."""
+    """Sample as `choose_by_ids` does, with a cap on the spread of each posterior that is narrower than a cell."""
     gain = np.empty(means.shape[0])
     for b in range(action.size):
         regret, chance, mean_if_best = weigh_best(means, widths, shapes, b)

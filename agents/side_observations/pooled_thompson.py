@@ -10,7 +10,7 @@ order. With side information, the agent is a natural baseline and not the algori
 side observations.
 
 Limit: an arm that does not observe itself is played whenever its sample is the largest, which gives no information
-about that arm. If the other arms that are played do not observe it either, its estimate is not corrected, and the
+about that arm. If no other played arm observes that arm either, the estimate is not corrected, and the
 regret may be linear.
 
 References:

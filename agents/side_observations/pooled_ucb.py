@@ -6,7 +6,7 @@ Once every arm has been observed, the agent plays the arm with the largest index
 
 where mean is the precision-weighted mean of all observations of arm j, and information the sum of their precisions.
 For Gaussian noise this is KL-UCB's index, too. With side information the agent is a natural baseline, not the algorithm
-of a paper: nothing makes it play an arm for its side observations, so its regret may stay far above the constant of the
+of a paper: no arm is played for its side observations, so the regret may stay far above the constant of the
 lower bound. Without side information, the agent is Gaussian KL-UCB, with O(sum sd^2 / gap * log T) regret.
 
 An arm that does not observe itself is played only if it is certainly the best,

@@ -14,7 +14,7 @@ The agent uses the horizon T, and assumes gaps of at most 1.
 
 Differences from [1]: for Gaussian observations r is multiplied by ``2 sigma``, sigma being the largest noise level
 (rewards in [0, 1] are sub-Gaussian with 1/2); means are plain averages of all observations; in step 2 the best observer
-stands in for an arm that does not observe itself; after the last phase the arm with the largest mean of those left is
+stands in for an arm that does not observe itself; after the last phase the remaining arm with the largest mean is
 played.
 
 Provenance: written from general knowledge of [1], not from its text. The constants are this project's choices.

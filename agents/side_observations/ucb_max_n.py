@@ -1,15 +1,15 @@
 """UCB-MaxN (Caron, Kveton, Lelarge and Bhagat, 2012): UCB-N that plays the best neighbour of the chosen arm.
 
-Let I be the arm with the largest index of UCB-N. UCB-MaxN plays the arm with the largest mean among those that I
-observes, I itself first among equals, then the lowest. On undirected graphs with self-loops its regret is O(log T),
-with constants no worse than UCB-N's ([1], Theorem 2).
+Let I be the arm with the largest index of UCB-N. UCB-MaxN plays the arm with the largest mean among the arms that I
+observes. Ties go to I, and then to the lowest arm. On undirected graphs with self-loops its regret is O(log T), with
+constants no worse than UCB-N's ([1], Theorem 2).
 
-**On other noise matrices the regret is linear in general.** The played arm can replace I because it observes I as well
-as I observes it. Where it does not, nothing new is learned about I, its index never falls, and the same play is
-repeated for ever: for instance where arm 0 observes all others and they observe only themselves. The agent is
-implemented as published, as a baseline for symmetric matrices.
+**On other noise matrices the regret is linear in general.** The played arm can replace I because the two arms observe
+each other equally well. If the played arm does not observe I, nothing new is learned about I, the index of I never
+falls, and the same play is repeated for ever: for instance where arm 0 observes all others and the others observe only
+themselves. The agent is implemented as published, as a baseline for symmetric matrices.
 
-Differences from [1]: those of `ucb_n`; and if I observes no arm, its best observer is played.
+Differences from [1]: as for `ucb_n`; and if I observes no arm, its best observer is played.
 
 References:
     [1] Caron, Kveton, Lelarge and Bhagat, "Leveraging Side Observations in Stochastic Bandits", UAI 2012.

@@ -39,11 +39,11 @@ class UCBN(PooledUCB):
     """UCB-N: UCB1 on a feedback graph, with unweighted means of all side observations.
 
     Args:
-        scale: Standard deviation of every observation. Default: for each arm, the largest noise level with which it is
-            observed; 1 for Bernoulli rewards.
+        scale: Standard deviation of every observation. Default: for each arm, the noise level of the noisiest observer;
+            1 for Bernoulli rewards.
     """
 
-    follows_graph = False  # its scale is the largest noise level of an arm, which the union of the graphs does not show
+    follows_graph = False  # the scale is an arm's largest noise level, which the union of the graphs does not show
     graph_per_replication = True
 
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, tie: Tie = "first") -> None:
@@ -60,7 +60,7 @@ class UCBN(PooledUCB):
 
 
 def _find_least_precisions(graph: FeedbackGraph) -> FloatArray:
-    """Return for each edge the precision of the noisiest observer of the arm that it reveals, (E,)."""
+    """Return for each edge i -> j the precision of arm j's noisiest observer, (E,)."""
     least = np.full(graph.n_arms, np.inf)
     np.minimum.at(least, graph.seen, compute_precisions(graph.sd))
     return least[graph.seen]

@@ -42,7 +42,7 @@ __all__ = ["WGS"]
 def certify_by_information(
     budget: float, mean: FloatArray, width: FloatArray, leader: IntArray, certain: BoolArray
 ) -> None:
-    """Write whether each arm, and the leader, was seen well enough for its gap, (B,)."""
+    """Write whether every arm, including the leader, has enough information for its gap, (B,)."""
     leader_mean = np.empty(leader.size)
     least_gap = np.full(leader.size, math.inf)
     certain.fill(True)

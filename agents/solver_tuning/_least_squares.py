@@ -3,10 +3,10 @@
 Minimise ``|F x - y|^2`` given the Gram matrix ``G = F'F`` (m, m) and ``v = F'y`` (m,), so that a fit costs the same
 however many observations went in. `solve_least_norm` finds the shortest minimiser, by Jacobi's eigenvalue method;
 `solve_in_box` the minimiser in a box around 0, by the active-set method of Stark and Parker: bounds that the solution
-should leave are freed one at a time, and steps that leave the box stop at its wall, which then holds.
+should leave are freed one at a time, and steps that leave the box stop at a bound, which then becomes active.
 
 Squaring F squares its condition number: directions in which F is below 1e-6 of its largest singular value count as
-absent, where a solver that sees F itself resolves them down to about 1e-15. Only IEEE arithmetic is used.
+absent, where a solver that sees F itself resolves directions down to about 1e-15. Only IEEE arithmetic is used.
 
 References:
     [1] Stark and Parker, "Bounded-Variable Least-Squares: an Algorithm and Applications", Computational Statistics 10

@@ -10,18 +10,19 @@ in units of ``scale``, and the arm is drawn with SquareCB's probabilities from t
     largest = max cost,    slope = (largest - least) / (high - low)
     N = 2 + 4 (high - low) (slope / largest) (1 + log m),    scale = largest N
     theta[a]: least squares of (cost - 1) / scale on phi over the rounds of arm a, of least norm; where an entry leaves
-              the box |theta[a, 0]| <= 1 / N, |theta[a, j]| <= 2 (high - low) slope / (scale j), the minimiser in it
+              the box |theta[a, 0]| <= 1 / N, |theta[a, j]| <= 2 (high - low) slope / (scale j), the box's minimiser
     alpha = (pi + (2 / pi) log(2 m + 1)) / (2 scale (m + 1)) (high - low) slope
     eta = 2 t sqrt(K t / (R - residual + 2 alpha^2 t)),    R = sum of (prediction - cost / scale)^2
 
 When scale changes all arms are fitted anew, else the one that was played. The first round is uniform play.
 
-Four habits of the authors' code are the defaults, and two parameters switch them off:
+Four quirks of the authors' code are the defaults, and two parameters switch them off:
 
 - ``least`` is 0, because the code takes the minimum of a buffer of zeros that has not filled up yet (``least="zero"``;
   "observed" takes the least cost so far);
-- ``residual`` is that of the last fit alone, 0 if that did not meet the box, and R compares predictions with cost where
-  the fit took cost - 1 (``residual="code"``; "regression" sums the residuals of all arms' fits, and takes cost - 1).
+- ``residual`` is that of the last fit alone, 0 if that fit stayed inside the box, and R compares predictions with cost
+  where the fit took cost - 1 (``residual="code"``; "regression" sums the residuals of all arms' fits, and takes
+  ``cost - 1``).
 
 What differs from the code: fits come from the normal equations, so that they cost the same in every round. Last digits
 of theta differ; and where the contexts of an arm nearly coincide, directions below 1e-6 of the largest singular value
@@ -89,7 +90,7 @@ class Fits(NamedTuple):
 def chebyshev(context: FloatArray, low: float, high: float, out: FloatArray) -> None:
     """Write the Chebyshev polynomials of ``2 (context - low) / (high - low) - 1``: context (B,), out (m, B).
 
-    A context outside the interval counts as its nearest end: polynomials explode there, and the sums never forget.
+    A context outside the interval counts as the nearest end: otherwise huge values would stay in the sums for good.
     """
     for b in range(context.size):
         x = 2.0 * (min(max(context[b], low), high) - low) / (high - low) - 1.0
@@ -119,7 +120,7 @@ def absorb(
 def refit(
     gram: FloatArray, moment: FloatArray, squares: float, scale: float, bound: FloatArray, theta: FloatArray
 ) -> tuple[float, bool]:
-    """Fit theta (m,) of one arm in one lane; return the residual sum of squares, and whether the box was met."""
+    """Fit theta (m,) of one arm in one lane; return the residual sum of squares, and whether the box was hit."""
     matrix = gram.copy()
     target = moment / scale
     x = solve_least_norm(matrix, target)

@@ -23,7 +23,7 @@ class FixedOmega:
     """Fixed-parameter baseline: plays the same value, such as a relaxation parameter, in every round.
 
     Args:
-        omega: The value; one arm must stand for it.
+        omega: The value, which must be one of the arms' values.
     """
 
     examples = ({"omega": 1.3},)

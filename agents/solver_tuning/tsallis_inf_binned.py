@@ -7,7 +7,7 @@ the least is 0 (iterations - 1 for a solver), a learner in its round t plays p:
 
     p[k] = 4 / (eta_t (loss_sum[k] / scale - x))^2,    x such that sum p = 1,    eta_t = 2 / sqrt(t)
 
-    scale = mean of the losses it has seen (1 before the first),    loss_sum[a] += loss / p[a]
+    scale = mean of the losses so far (1 before the first),    loss_sum[a] += loss / p[a]
 
 Unlike in `tsallis_inf`, losses need not lie in [0, 1]: their mean becomes the unit.
 

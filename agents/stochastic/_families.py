@@ -1,8 +1,8 @@
 """Unbounded one-parameter exponential families, as `Problem.family` names them: gamma, Poisson and Pareto.
 
 Agents average the sufficient statistic, which is usually the reward. For Pareto rewards the statistic is
-``log(reward / minimum)``: it is exponential, and its mean ranks the arms as the mean reward does. Between the means p
-and q of the statistic,
+``log(reward / minimum)``, which is exponentially distributed. The statistic's mean ranks the arms as the mean reward
+does. Between the means p and q of the statistic,
 
     gamma:    kl(p, q) = shape (p / q - 1 - log(p / q))
     Poisson:  kl(p, q) = p (q / p - 1 - log(q / p))

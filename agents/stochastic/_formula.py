@@ -10,16 +10,16 @@ The formula computes the index of one arm in one replication. Its arguments befo
 
     mean        mean reward of the arm so far
     pulls       how often the arm was played
-    variance    empirical variance of its rewards, divided by the pulls
-    square_sum  sum of the squares of its rewards
-    scale       standard deviation of its rewards if they are Gaussian, else the width of the interval that holds them
+    variance    empirical variance of the arm's rewards: the mean squared deviation from their mean
+    square_sum  sum of the squares of the arm's rewards
+    scale       standard deviation of the arm's rewards if Gaussian, else the width of the reward range
     t           the round, 1, 2, ...
     n_arms      number of arms
-    horizon     number of rounds; an agent that asks for it is played only where it is known
+    horizon     number of rounds; a formula with this argument needs a problem with a known horizon
 
 Arguments after the ``*`` are the agent's numeric parameters. Every arm is played once before the formula is used. A
 formula that also scores unplayed arms, for example with a prior, uses ``@index_policy(unplayed=True)``, and gets mean =
-0, pulls = 0 and variance = 0 for them.
+0, pulls = 0 and variance = 0 for these arms.
 
 The formula is compiled, in the subset of Python that numba knows. `bandits.numerics.kernels.log` gives the same bits on
 every machine; ``np.log`` may differ in the last bit.
@@ -74,7 +74,7 @@ def index_policy(
     Args:
         formula: Function that returns the index of one arm. It is compiled with numba. Its arguments before a ``*``
             are chosen by name from ``mean``, ``pulls``, ``variance``, ``square_sum``, ``scale``, ``t``, ``n_arms`` and
-            ``horizon``. Those after the ``*`` become the agent's numeric parameters.
+            ``horizon``. Arguments after the ``*`` become the agent's numeric parameters.
         unplayed: Whether the formula also scores unplayed arms, with mean, pulls and variance 0. By default every arm
             is played once first.
         unit_interval: Whether the formula needs rewards in [0, 1]. The agent then rejects other environments.
@@ -102,7 +102,8 @@ def index_policy(
 class FormulaPolicy(IndexPolicy):
     """Plays the arm with the largest value of the static method ``formula`` of a subclass.
 
-    `index_policy` makes such a class. Write it yourself to check parameters, or to derive them from the problem.
+    `index_policy` makes such a class. Write the class yourself to check parameters, or to derive parameters from the
+    problem.
 
     Args:
         problem: Description of the problem.

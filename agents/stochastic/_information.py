@@ -10,14 +10,14 @@ and plays arm i with probability q, or else arm j, so that
     (q regret[i] + (1 - q) regret[j])^2 / (q gain[i] + (1 - q) gain[j])
 
 is as small as possible; no mixture of more arms does better. ``gain[i]`` is the sum of ``spread`` over the arms that
-playing i shows, each divided by the variance of its noise. (This is the version with variances; the other one has the
-mutual information of A and the reward in place of ``spread``.) The code [2] has the same formulas.
+playing i shows, each divided by the variance of its noise. (This is the version with variances; the other version has
+the mutual information of A and the reward in place of ``spread``.) The code [2] has the same formulas.
 
 All expectations are sums over the values that the largest mean may have, cut into cells. Arm k has its mean in a cell
-with probability ``mass[k]``, and below its middle with probability ``below[k]``; in that case, the mean is ``under[k]``
-on average. Cells have one width for all arms. Where one posterior is a hundred times as wide as another, the cells say
-little of which of two well-known arms is the best. That costs nothing we could measure: with 400 cells, regret differed
-by 0.5 +- 0.7 from 26.8 (eight click rates of 1 to 5 %, 4000 rounds, 200 replications).
+with probability ``mass[k]``, and below the cell's middle with probability ``below[k]``; in that case, the mean is
+``under[k]`` on average. Cells have one width for all arms. Where one posterior is a hundred times as wide as another,
+the cells say little of which of two well-known arms is the best. That has no measurable cost: with 400 cells, regret
+differed by 0.5 +- 0.7 from 26.8 (eight click rates of 1 to 5 %, 4000 rounds, 200 replications).
 
 References:
     [1] Russo and Van Roy, "Learning to Optimize via Information-Directed Sampling", Operations Research 66 (2018).
@@ -196,7 +196,7 @@ def choose_by_ids(
     Args:
         means: Means of the posteriors, (K, B).
         widths: Standard deviations of the posteriors, (K, B).
-        shapes: Parameters of Beta posteriors, (2, K, B); 0 for normal ones.
+        shapes: Parameters of Beta posteriors, (2, K, B); 0 for normal posteriors.
         precision: Inverse noise variance with which playing an arm (row) reveals each arm (column), (K, K).
         uniform: A random number for each lane, (B,).
         action: Where to write the arms, (B,).

@@ -4,8 +4,9 @@ The *evidence* that arm a is not the best is
 
     pulls[a] * kl(mean[a], max of the means)
 
-with the Bernoulli divergence for rewards in [0, 1], with (p - q)^2 / (2 sd^2) for Gaussian ones, or with that of one of
-`_families`. Expanding the Bernoulli divergence leaves two logarithms per replication, not two per arm:
+with the Bernoulli divergence for rewards in [0, 1], with (p - q)^2 / (2 sd^2) for Gaussian rewards, or with the
+divergence of a family in `_families.py`. Expanding the Bernoulli divergence leaves two logarithms per replication, not
+two per arm:
 
     kl(p, q) = p log p + (1 - p) log(1 - p)  -  p log q - (1 - p) log(1 - q)
 

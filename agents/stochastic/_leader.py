@@ -42,7 +42,7 @@ __all__ = [
 
 MARGIN = 1e-13  # more than the rounding of a bound
 _UNPLAYED = 3.0  # above every index
-_PLAYED = 2.0  # an arm whose record has changed: nothing is known of its index
+_PLAYED = 2.0  # an arm whose record has changed: the index is unknown
 _ABSENT = -1.0  # below every index
 _MARK = 0.25  # where the mark lies between the second largest index and the largest
 _COMPARISONS = 4  # comparisons with marks that are tried before indices are computed
@@ -53,7 +53,7 @@ _MEMO = 64  # size of a cache of indices that lanes share in a round: early on, 
 PlainTuple = tuple[Any, ...]  # a plain tuple: numba takes microseconds in each call to type a named tuple
 
 
-LaneFunction = Callable[..., Any]  # compiled, and about one lane
+LaneFunction = Callable[..., Any]  # a compiled function that works on one lane
 
 
 class Known(NamedTuple):
@@ -125,7 +125,7 @@ def _store_bounds(known: Known, a: int, b: int, least: float, anchor: float, slo
 
 @inline
 def drop_bounds(known: Known, a: int, b: int) -> None:
-    """Drop the bounds of arm a in lane b after a play. Usually they are gone already, and a test is cheaper."""
+    """Drop the bounds of arm a in lane b after a play. Usually the bounds are gone, so a test saves the writes."""
     if known.anchor[b, a] != _PLAYED:
         _store_bounds(known, a, b, 0.0, _PLAYED, 0.0)
 
@@ -177,16 +177,16 @@ def build_lazy_kernels(
     lead_type: Any, get_level: LaneFunction, holds: LaneFunction, follow: LaneFunction, near: LaneFunction,
     compare: LaneFunction, compute_index: LaneFunction, begin_lead: LaneFunction, end_lead: LaneFunction,
 ) -> tuple[Any, Any]:  # fmt: skip  # arguments in rows that belong together
-    """Make the kernels ``act`` and ``learn`` of an agent, from compiled functions about one lane.
+    """Make the kernels ``act`` and ``learn`` of an agent, from compiled functions that work on one lane.
 
     One comparison says whether an index exceeds a mark, and otherwise bounds the index. Computing the index costs
     several comparisons, and is done only where comparisons do not separate the largest indices. Below, ``total`` is
     the sum of an arm's rewards, and ``arm_level`` is the common level plus the arm's offset.
 
     Args:
-        lead_type: Named tuple of six or seven rows (B,) that say why the leader leads. It has ``mark``, ``total``,
+        lead_type: Named tuple of six or seven rows (B,) that certify the leader. The rows include ``mark``, ``total``,
             ``pulls``, ``limit`` (the level up to which the other indices stay below the mark, -HUGE if there is none),
-            and ``offset`` if arms have one.
+            and ``offset`` if arms have offsets.
         get_level: ``(t, parameter)`` returns the common level.
         holds: ``(lead, b, level)`` says whether the leader of lane b is still above its mark.
         follow: ``(lead, b, reward)`` absorbs a reward of the leader.
@@ -283,7 +283,7 @@ def build_lazy_kernels(
         for i in range(m):
             lane = unsigned(lanes[i])
             a = unsigned(action[lane])
-            if behind[0]:  # not in a service: a policy saves no marks, so the bounds that it saves must not use them
+            if behind[0]:  # false when serving: a policy saves no marks, so saved bounds must not rely on marks
                 _store_record(record, known, a, lane, lead.total[lane], lead.pulls[lane])
                 anchor, rise = end_lead(lead, lane, level)
                 if lead.limit[lane] > -HUGE and 0.0 < rise < HUGE:

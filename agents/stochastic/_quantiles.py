@@ -1,6 +1,6 @@
 """Upper quantiles of Beta and standard normal distributions, from IEEE arithmetic alone: same bits on any machine.
 
-A tail probability is given by its *level*, ``-log(probability)``: what Bayes-UCB compares is log t.
+A tail probability is given by its *level*, ``-log(probability)``: Bayes-UCB uses the level log t.
 
 References:
     [1] DiDonato and Morris, "Significant digit computation of the incomplete beta function ratios", ACM TOMS 18
@@ -169,7 +169,7 @@ def beta_upper_quantile(a: float, b: float, level: float, normal: float) -> tupl
 
     Returns:
         The quantile x, and ``anchor`` and ``slope`` such that the quantile of any level is at most
-        ``anchor + slope * level``: a tangent of a concave function lies above it.
+        ``anchor + slope * level``: a tangent lies above a concave function.
     """
     x = near_beta_quantile(a, b, normal)
     anchor = 0.0

@@ -1,7 +1,7 @@
 """The range and noise scale of the rewards, as given by the problem.
 
-An interval is a promise about extremes. Agents whose proof is for bounded rewards, such as `ucb1`, rely on it, whatever
-its width. Agents that have a model of the rewards need the level of their noise: see `NoiseLevel`.
+An interval bounds the extreme rewards. Agents whose proof is for bounded rewards, such as `ucb1`, use the interval,
+however wide. Agents with a reward model need the noise level: see `NoiseLevel`.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def build_reward_error(problem: Problem, needs: str, remedy: str = "") -> Unsupp
 
 
 def warn_of_unknown_scale(problem: Problem, agent: object, remedy: str = "pass scale=") -> None:
-    """Warn if the problem gives no scale to an agent that then takes 1, as released versions did."""
+    """Warn if the problem gives no scale, so that the agent assumes the scale 1, as released versions did."""
     if problem.noise_sd is None and problem.reward_range is None:
         warnings.warn(
             f"{type(agent).__name__} assumes that rewards have the scale 1, got {_describe_rewards(problem)}, and "
@@ -134,13 +134,13 @@ class NoiseLevel:
         level^2 = min(variance + ridge mean^2, (width / 2)^2)
 
     The model's prior has the variance ``level^2 / ridge``. So the last term makes the prior as wide as rewards are
-    large, and an agent tries arms of which it knows nothing. Until there is a reward other than 0, the level is half
+    large, and an agent tries unknown arms. Until there is a reward other than 0, the level is half
     the width: no reward in the interval has a larger standard deviation.
 
     Attributes:
-        level: One number, or one for each replication, (B,), where it is learnt.
+        level: One number, or an array (B,) if the level is learnt.
         learnt: Whether the level is learnt.
-        ridge: Lambda of the model; the model sets it.
+        ridge: Lambda, as set by the model.
         first, count, mean, squares: First reward of each replication, number and mean of all rewards, and the sum of
             their squared distances from the mean, (B,).
     """
@@ -201,7 +201,7 @@ def _describe_rewards(problem: Problem) -> str:
 
 
 def _suggest_remedy(problem: Problem, remedy: str) -> str:
-    """Return the remedy and suitable agents. These agents ignore contexts, so with contexts they are a last resort."""
+    """Return the remedy and suitable agents. These agents ignore contexts, so with contexts the remedy is preferred."""
     if remedy and problem.context is not None:
         return remedy
     return f"{remedy}{', or ' * bool(remedy)}use {_name_suitable_agents(problem)}"

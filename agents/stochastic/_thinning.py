@@ -1,23 +1,23 @@
 """Exact thinning: sample the argmax of K independent Beta variables without drawing them all.
 
-Draw one variable only, the *leader* (that of the largest mean): its value is m. Another variable X matters only
-if it exceeds m, and late in a run that is rare. For a, b >= 1 the log-density of Beta(a, b) is concave, so it
-lies below its tangent at m,
+Draw one variable only, the *leader* (the variable with the largest mean), and call its value m. Another variable X
+matters only if it exceeds m, and late in a run that is rare. For a, b >= 1 the log-density of Beta(a, b) is concave, so
+it lies below its tangent at m,
 
     f(x) <= f(m) exp(-rate (x - m)),    rate = (b - 1) / (1 - m) - (a - 1) / m,
 
-and for rate > 0 the mass under this envelope right of m is ``reach = f(m) / rate``. That gives X, as far as it
-matters, exactly:
+and for rate > 0 the mass under this envelope right of m is ``reach = f(m) / rate``. This gives an exact sample of X
+wherever X exceeds m:
 
-1. with probability ``1 - reach`` it stays below m;
-2. else it is a *candidate*, x = m + Exponential(rate), accepted with probability f(x) / envelope(x), and never for
+1. with probability ``1 - reach``, X stays below m;
+2. else X is a *candidate*, x = m + Exponential(rate), accepted with probability f(x) / envelope(x), and never for
    x >= 1. An accepted x has the density ``reach * (envelope / reach) * (f / envelope) = f`` right of m.
 
 Where the tangent rises, or ``reach`` is above 1/2, X is drawn in full. One uniform u serves all arms of a lane:
 no arm is a candidate if and only if ``u < product of (1 - reach)``, so most lanes are finished with that
-comparison. For the others the product is built up again, arm by arm. The first arm whose partial product falls to u
-or below is a candidate (given that those before it are not, this has probability ``reach``), and the arms behind
-it start over with a fresh uniform.
+comparison. For the other lanes the product is built up again, arm by arm. The first arm whose partial product falls to
+u or below is a candidate (given that the earlier arms are not, this has probability ``reach``), and the later arms
+start over with a fresh uniform.
 
 What happens in a lane depends on that lane alone, so results do not depend on the batch. "Exactly" means up to
 rounding: f is evaluated as ``exp(a log m + b log(1 - m) - log B(a, b))``, whose relative error is about
@@ -265,7 +265,7 @@ class BetaRace:
         Args:
             t: Round.
             shapes: Parameters a and b, shape (2, K, B).
-            mean: Means, which choose the leader: they decide the time taken, not the law. Shape (K, B).
+            mean: Means, which choose the leader. The means affect the speed, but not the distribution. Shape (K, B).
             log_norm: ``log B(a, b)``, shape (K, B).
 
         Returns:

@@ -1,10 +1,10 @@
 """The Bayes-optimal policy for two Bernoulli arms and a short horizon, by dynamic programming.
 
-With a Beta(a, b) prior on both means, the state after n plays is how often each arm was played and won. Its value is
-the number of wins that can still be expected. The value is 0 after the last round, and earlier it is the value of the
-better arm:
+With a Beta(a, b) prior on both means, the state after n plays is how often each arm was played and won. A state's value
+is the number of wins that can still be expected. The value is 0 after the last round, and earlier it is the value of
+the better arm:
 
-    win[k] (1 + value after arm k won) + (1 - win[k]) value after it lost
+    win[k] (1 + value after arm k won) + (1 - win[k]) value after arm k lost
     win[k] = (a + wins[k]) / (a + b + plays[k])
 
 No agent has a higher mean reward over means that are drawn from the prior, which makes this policy a benchmark.
@@ -90,7 +90,7 @@ class BayesOptimal(CountingPolicy):
         b: Second parameter of the prior.
     """
 
-    learns_any_arm = False  # its table is for one reward a round
+    learns_any_arm = False  # the plan assumes one reward a round
     uses_horizon = True
     leaves_out_arms = False
 

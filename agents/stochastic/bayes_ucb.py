@@ -8,10 +8,10 @@ with a uniform prior on the mean of rewards in [0, 1], posterior Beta(1 + sum, 1
 Gaussian rewards of known noise, posterior N(mean, sd^2 / pulls). For Bernoulli rewards and c >= 5 the regret
 matches the Lai-Robbins bound ([1], Theorem 1); c = 0 is what [1] plays.
 
-`_leader` says how the largest quantile is found without computing all of them. The leader's quantile is above a mark as
-long as its mean exceeds the mark with a large enough probability. A reward changes this probability by one term. The
-tail of a Beta distribution with parameters of at least 1 is log-concave, so quantiles are concave functions of the
-level.
+`_leader` says how the largest quantile is found without computing every quantile. The leader's quantile is above a mark
+as long as the leader's mean exceeds the mark with a large enough probability. A reward changes this probability by one
+term. The tail of a Beta distribution with parameters of at least 1 is log-concave, so quantiles are concave functions
+of the level.
 
 Differences from [1]: an arm that was never played comes first; non-binary rewards in [0, 1] count as fractions.
 

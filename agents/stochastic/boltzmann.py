@@ -6,8 +6,8 @@ Plays every arm once, and then the arm with the largest
     mean[k] + scale[k] / sqrt(pulls[k]) * z[k]                                Boltzmann-Gumbel exploration [1]
 
 with a standard Gumbel variable z for each arm. With one temperature for all arms, arm k is then played with a
-probability in proportion to ``exp(mean[k] / temperature)``: what textbooks call softmax. It never stops exploring, so
-its regret is linear; no temperature that only falls over time is good on every instance [1]. With a temperature for
+probability in proportion to ``exp(mean[k] / temperature)``: what textbooks call softmax. Softmax never stops exploring,
+so its regret is linear; no temperature that only falls over time is good on every instance [1]. With a temperature for
 each arm the regret is O(K log(T)^2 / gap) [1].
 
 References:
@@ -46,8 +46,8 @@ class Softmax(IndexPolicy):
     """Softmax (Boltzmann) exploration: plays arms in proportion to ``exp(mean / temperature)``.
 
     Args:
-        temperature: Near 0 the agent plays the best arm so far. Larger values explore more. It counts in units of the
-            reward: the default suits means between 0 and 1.
+        temperature: Near 0 the agent plays the best arm so far. Larger values explore more. The temperature is in units
+            of the reward: the default suits means between 0 and 1.
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, temperature: float = _TEMPERATURE) -> None:

@@ -1,14 +1,14 @@
 """UCB for delayed conversions, which may be censored after a window (Vernade, Cappe and Perchet, 2017).
 
-A play either converts, after an exponential delay, or it does not, which is never reported. For a play n rounds ago, a
+A play either converts after an exponential delay, or fails. Failures are never reported. For a play n rounds ago, a
 conversion would be known with probability ``tau(n) = 1 - exp(-(n + 1) / mean_delay)``, or ``tau(window)`` once the
-window has closed. With N[a] plays of an arm, S[a] conversions so far and ``seen[a] = sum of tau`` over its plays, the
+window has closed. With N[a] plays of an arm, S[a] conversions so far and ``seen[a] = sum of tau`` over these plays, the
 agent plays the arm with the largest
 
     S[a] / seen[a] + sqrt(N[a] / seen[a]) * sqrt(log(t) / (2 seen[a]))
 
 The second term is Hoeffding's inequality for a sum of N variables, divided by ``seen`` ([1], Section 5). So fresh plays
-count little, where an ordinary agent waits for the window to close, or takes them for failures.
+count little, where an ordinary agent waits for the window to close, or counts fresh plays as failures.
 
 Differences from [1]: the threshold is log(t) itself, an arm that was never played comes first, and delays are
 exponential.

@@ -11,14 +11,14 @@ comes first. For rewards in [0, 1] and ``changes`` changes of the means up to ro
     gamma = 1 - sqrt(changes / T) / 4
 
 makes the regret O(sqrt(changes T) log T) ([1], Section 4.1). ``scale`` is the width of the interval that holds the
-rewards, or twice the standard deviation of Gaussian ones (both are twice the sub-Gaussian constant). Unlike in [1], the
-discount does not depend on the scale, and so not on the unit of the rewards.
+rewards, or twice the standard deviation of Gaussian rewards (both are twice the sub-Gaussian constant). Unlike in [1],
+the discount does not depend on the scale, and so not on the unit of the rewards.
 
 Every arm's two sums are multiplied by gamma in every round, K products for one play: this is exact, and costs less
 than the K roots of the index. Rounding errors decay like the sums themselves, so they do not pile up.
 
 Delayed rewards count from the round in which they arrive, and the past is discounted up to the latest reward: by gamma
-for each round, however many rewards it brings.
+for each round, however many rewards arrive in that round.
 
 References:
     [1] Garivier and Moulines, "On Upper-Confidence Bound Policies for Switching Bandit Problems", ALT 2011,

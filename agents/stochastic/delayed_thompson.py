@@ -5,9 +5,9 @@ Each round draws one sample per arm and plays the arm with the largest:
     sample[k] ~ Beta(a + successes[k] + m[k] outstanding[k], b + failures[k] + (1 - m[k]) outstanding[k])
 
 where m is the posterior mean from the rewards that have arrived. So an arm is sampled as if its outstanding rewards had
-come in as expected: the mean stays, and the spread shrinks with each play. `thompson_beta` leaves them out and explores
-a whole batch with the spread of its beginning, which is safe but costs more where batches are long. The idea is that of
-[1] for Gaussian processes; no regret bound is known to us.
+come in as expected: the mean stays, and the spread shrinks with each play. `thompson_beta` ignores outstanding plays,
+and keeps the same spread for a whole batch, which is safe but costs more where batches are long. The idea is that of
+[1] for Gaussian processes; no regret bound is known.
 
 If rewards can be lost, set ``longest_delay``, or play `thompson_beta`. Otherwise, plays whose reward is lost stay
 outstanding for ever, and the spread shrinks too soon: the agent can play a worse arm to the end.

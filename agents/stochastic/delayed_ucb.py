@@ -4,14 +4,14 @@ Plays the arm with the largest index
 
     mean[a] + scale[a] * sqrt(c * log(t) / (pulls[a] + outstanding[a]))
 
-where ``mean`` and ``pulls`` count the rewards that have arrived. `ucb1` itself leaves out ``outstanding``; with delayed
-rewards it is the Delayed-UCB1 of [1], whose regret grows by at most the sum over arms of gap times the expected largest
-number of outstanding plays. But until the next reward arrives its indices hardly move, so it plays one arm for a whole
-batch. Here the width of an arm shrinks with each play, as if a reward equal to the mean had arrived. That is the idea
-of [2], who prove it for Gaussian processes; for this index no bound is known to us.
+where ``mean`` and ``pulls`` count the rewards that have arrived. `ucb1` itself leaves out ``outstanding``. With delayed
+rewards, `ucb1` is the Delayed-UCB1 of [1], whose regret grows by at most the sum over arms of gap times the expected
+largest number of outstanding plays. But until the next reward arrives the indices hardly move, so `ucb1` plays one arm
+for a whole batch. Here the width of an arm shrinks with each play, as if a reward equal to the mean had arrived. That
+is the idea of [2], who prove it for Gaussian processes; for this index no bound is known.
 
-If rewards can be lost, their plays stay outstanding for ever, and the agent explores less than UCB1 does: it can play a
-worse arm for very long. To prevent this, set ``longest_delay``.
+If rewards can be lost, their plays stay outstanding for ever. The agent then explores less than UCB1 does, and can play
+a worse arm for very long. To prevent this, set ``longest_delay``.
 
 References:
     [1] Joulani, Gyorgy and Szepesvari, "Online Learning under Delayed Feedback", ICML 2013, Section 4.

@@ -8,7 +8,7 @@ After every round, successes and failures of all arms are multiplied by gamma, a
 posterior of an arm that is not played returns to the prior, and the arm is tried again. With gamma = 1 this is Thompson
 sampling. A reward r between 0 and 1 counts as r successes and 1 - r failures.
 
-[1] chooses gamma by hand. The default here is that of `d_ucb`. Delayed rewards count as they do there.
+[1] chooses gamma by hand. The default here is that of `d_ucb`. Delayed rewards count as in `d_ucb`.
 
 References:
     [1] Raj and Kalyani, "Taming Non-stationary Bandits: A Bayesian Approach", arXiv:1707.09727 (2017), Algorithm 1.

@@ -6,13 +6,14 @@ joins the *next* list if
     pulls[a] * kl(mean[a], max of the means) <= log(t)                     DMED
     pulls[a] * kl(mean[a], max of the means) <= log(t) - log(pulls[a])     DMED+ (plus=True)
 
-and when the list is used up the next one takes its place. The best arm always joins, so no list is empty. The
+and when the list is used up the next list replaces it. The best arm always joins, so no list is empty. The
 regret matches the Lai-Robbins bound to first order for Bernoulli rewards.
 
-The names are those of Garivier and Cappe [2]: the algorithm of [1] itself is the one that [2] and we call DMED+.
+The names are those of Garivier and Cappe [2]: the algorithm of [1] itself is called DMED+, in [2] and here.
 
 Differences from [1]: the first list holds every arm, and playing it is the initialisation; for non-binary rewards
-in [0, 1] it takes the Bernoulli divergence, which is smaller than the infimum over all distributions that [1] uses.
+in [0, 1] the agent takes the Bernoulli divergence, which is smaller than the infimum over all distributions that [1]
+uses.
 
 References:
     [1] Honda and Takemura, "An Asymptotically Optimal Bandit Algorithm for Bounded Support Models", COLT 2010.

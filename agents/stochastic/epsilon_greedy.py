@@ -8,12 +8,12 @@ whose regret is O(log T) if d is at most the smallest gap and c > 5 ([1], Theore
 fixed epsilon the regret is linear: ``epsilon * mean gap * T`` at least. Exploring is uniform over the arms that
 are present; K counts all arms.
 
-An arm's estimate Q is the mean of its rewards. With ``step_size`` it is their recency-weighted mean ([2], Section 2.5):
+An arm's estimate Q is the mean of its rewards. With ``step_size``, Q is the recency-weighted mean ([2], Section 2.5):
 
     Q += step_size (reward - Q)
 
-Differences from the sources: when it does not explore, an arm that was never played counts as the best one, and its
-first reward is its estimate. With ``initial``, estimates start at that value instead, as in [2].
+Differences from the sources: when the agent exploits, an unplayed arm counts as the best, and an arm's first reward
+becomes its estimate. With ``initial``, estimates start at that value instead, as in [2].
 
 References:
     [1] Auer, Cesa-Bianchi and Fischer, "Finite-time Analysis of the Multiarmed Bandit Problem", Machine Learning 47
@@ -101,7 +101,7 @@ class EpsilonGreedy(IndexPolicy):
         tie: Among equal means play the "first" arm, or a "random" one.
         initial: Estimate of an arm that was never played: 0 in [2], or larger for optimistic initial values. By
             default, each arm is tried first.
-        step_size: Constant step of the estimates, in (0, 1]. By default, they are sample averages.
+        step_size: Constant step of the estimates, in (0, 1]. By default, estimates are sample averages.
     """
 
     later_parameters = ("initial", "step_size")

@@ -1,7 +1,7 @@
 """The Gittins index for Bernoulli rewards with a Beta prior (Gittins, 1979).
 
-Plays the arm with the largest index: the least reward that, if it were sure in every round, would make us leave the arm
-for good. If a reward in n rounds is worth ``discount^n`` of one now, no agent has a higher expected sum ([1]).
+Plays the arm with the largest index: the least sure reward per round for which an optimal player would abandon the arm.
+If a reward in n rounds is worth ``discount^n`` of one now, no agent has a higher expected sum ([1]).
 
 With a sure reward r, a state with mean m is worth
 
@@ -9,10 +9,10 @@ With a sure reward r, a state with mean m is worth
 
 and the index is the r at which both terms are equal. The index is tabulated from 500 values of r. Only the table's
 first half is used, because later rows look too few rounds ahead. Beyond these N plays little is left to learn: the
-index is the mean plus N / plays times its excess over the mean after N plays. After 2 N plays this excess is 12 to 17 %
-too small (discounts 0.99 and 0.999).
+index is the mean plus N / plays times the index's excess over the mean after N plays. After 2 N plays this excess is 12
+to 17 % too small (discounts 0.99 and 0.999).
 
-In the long run the policy stops exploring, so that its regret is linear; the larger the discount, the later.
+In the long run the policy stops exploring, so the regret is linear. A larger discount explores longer.
 
 References:
     [1] Gittins, "Bandit Processes and Dynamic Allocation Indices", J. of the Royal Statistical Society B 41 (1979).

@@ -110,7 +110,8 @@ def choose(
 
     The statistics are (K, B), and ``bound`` is scratch (K,).
 
-    ``action``, (B,), holds the arms of the last round. Their indices changed, but mostly are the largest still.
+    ``action``, (B,), holds the arms of the last round. These arms' indices have changed, but are usually still the
+    largest.
     """
     known = Known(*known)
     oldest = compute_budget(t, weight, extra)
@@ -231,7 +232,7 @@ class GLRKLUCB(IndexPolicy):
         every: Rewards of an arm per test. [1] uses 1 in its theorems, and [2] uses 10.
         restart: Forget the "arm" that has changed, or "all" arms.
         budget: Exploration level: that of the "paper", ``log(n) + 3 log(log(n))``; of its "code", ``log(n)``; or of the
-            "thesis", ``3 log(n)``. A smaller one loses less where means rarely change, and more where they often do.
+            "thesis", ``3 log(n)``. A smaller budget loses less where means rarely change, and more where they often do.
 
     Attributes:
         pulls, mean: Plays and empirical mean of each arm since it was forgotten, shape (K, B).

@@ -5,7 +5,7 @@ posterior, the agent plays the arm with the largest
 
     E max(0, m[k] + s[k] Z - f) = s[k] E max(0, Z - (f - m[k]) / s[k]),    Z standard normal
 
-where f is the largest m of the arms that were tried (of all, before the first reward). It aims at the final
+where f is the largest m of the arms that were tried (of all arms, before the first reward). The agent aims at the final
 recommendation (simple regret), not at the cumulative reward. With noise, it overrates lucky arms: see `gp_kg`.
 
 References:

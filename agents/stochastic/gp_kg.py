@@ -5,8 +5,8 @@ reward of arm k moves all means by ``slope Z`` with a standard normal Z, and the
 
     E max_i (m[i] + slope[i] Z) - max_i m[i],    slope[i] = C[i, k] / sqrt(C[k, k] + noise[k]^2)
 
-Like `gp_ei`, it aims at the final recommendation, but it accounts for the noise of rewards. A round takes time in
-proportion to K^3, so it is for tens of arms.
+Like `gp_ei`, the agent aims at the final recommendation, but also accounts for the noise of rewards. A round takes time
+in proportion to K^3, so the agent suits tens of arms.
 
 References:
     Frazier, Powell and Dayanik, "The Knowledge-Gradient Policy for Correlated Normal Beliefs", INFORMS Journal on

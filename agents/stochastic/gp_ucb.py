@@ -10,7 +10,7 @@ where mean, sd and covariance are those of the posterior. If the prior and the n
 at most ``sqrt(C T beta gamma)`` with a probability of 1 - delta, for c = 1 and a number gamma that grows slowly with T
 ([1], Theorem 1). With c = 1 GP-UCB explores a lot; [1] divides beta by 5 in its experiments, which is c = 0.45.
 
-If ``length`` is too long, both agents can be sure of arms that they hardly played, and stay on a wrong one.
+If ``length`` is too long, both agents can be sure of arms that they hardly played, and stay on a wrong arm.
 
 The covariance is kept as a square root S with ``S S' = covariance``. A reward of arm a changes S by Potter's update,
 so that rounding never makes a variance negative:
@@ -119,13 +119,13 @@ class SmoothPolicy(ScorePolicy):
     the differences from that reward, and the covariance is in units of the squared level.
 
     Args:
-        positions: Positions of the arms, such as prices. Default: the numbers they stand for, if any, or equal steps.
+        positions: Positions of the arms, such as prices. Default: the arms' numeric values, if any, or equal steps.
         length: Length scale of the kernel: the distance over which means are similar, as a share of the range of the
             positions.
         center: Mean of the prior. Default: the middle of the rewards' interval.
         spread: Standard deviation of the prior. Default: half the width of the interval.
         scale: Standard deviation of one reward. Default: the noise level, or half the width of the interval. If the
-            interval is not 1 to 2 wide, the defaults of all three are learnt from the rewards.
+            interval is not 1 to 2 wide, the defaults of center, spread and scale are learnt from the rewards.
 
     Attributes:
         mean: Mean of the posterior, shape (K, B).
@@ -265,7 +265,7 @@ class GPUCB(SmoothPolicy):
 class GPThompson(SmoothPolicy):
     """GP Thompson sampling: Bayesian optimisation with samples from a Gaussian process over the arms.
 
-    There is no rule for ties: samples are continuous, and equal ones have probability zero.
+    There is no rule for ties: samples are continuous, and ties have probability zero.
     """
 
     def __init__(

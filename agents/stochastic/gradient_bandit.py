@@ -6,7 +6,7 @@ Plays arm k with probability ``p[k] = exp(H[k]) / sum_j exp(H[j])``, and after a
     H[k] -= rate (r - baseline) p[k]            for the other arms
 
 where the baseline is the mean of the earlier rewards, or 0 with ``baseline=False``. This is stochastic gradient ascent
-on the expected reward. It can stay at a wrong arm for a very long time.
+on the expected reward. The agent can stay at a wrong arm for a very long time.
 
 References:
     Sutton and Barto, "Reinforcement Learning", 2nd edition, MIT Press (2018), Section 2.8.

@@ -9,8 +9,8 @@ For Bernoulli rewards the regret matches the Lai-Robbins bound, with a finite-ti
 of known noise, and exponential, gamma, Poisson or Pareto rewards, the index uses that family's divergence; [1] does not
 treat these families.
 
-Differences from [1]: for non-binary rewards in [0, 1] it takes the Bernoulli divergence, which is smaller than the
-infimum over all distributions that [1] uses; the policy stays consistent but explores more.
+Differences from [1]: for non-binary rewards in [0, 1] the agent takes the Bernoulli divergence, which is smaller than
+the infimum over all distributions that [1] uses; the policy stays consistent but explores more.
 
 References:
     [1] Honda and Takemura, "Non-Asymptotic Analysis of a New Bandit Algorithm for Semi-Bounded Rewards", JMLR 16

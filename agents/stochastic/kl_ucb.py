@@ -8,12 +8,12 @@ Plays the arm with the largest index: the largest q that the observations leave 
     budget = log(t / pulls[a])                                     KL-UCB+ [1, Section 5]
     budget = log+(y (1 + log+(y)^2)),  y = T / (K pulls[a])        KL-UCB++ [2]; log+ is max(0, log)
 
-kl is the Bernoulli divergence for rewards in [0, 1] (valid for non-binary ones too), and (p - q)^2 / (2 sd^2) for
+kl is the Bernoulli divergence for rewards in [0, 1] (valid for non-binary rewards too), and (p - q)^2 / (2 sd^2) for
 Gaussian rewards, where the index is ``mean + sd sqrt(2 budget / pulls)``. The regret matches the Lai-Robbins bound
 for Bernoulli rewards ([1], Theorem 2), and that of KL-UCB++ is of order sqrt(K T) besides ([2], Theorem 1).
 Exponential, gamma, Poisson and Pareto rewards have their own divergence: see `_families`.
 
-`_leader` says how the largest Bernoulli index is found without computing all of them. An index is above a mark m as
+`_leader` says how the largest Bernoulli index is found without computing every index. An index is above a mark m as
 long as the *information* ``pulls[a] * kl(mean[a], m)`` is below the budget. The index is a concave function of the
 budget.
 

@@ -129,7 +129,7 @@ class RBSDA:
         phase: Number of the current phase, (B,).
     """
 
-    learns_any_arm = False  # its leader is the arm with the most rewards, which on a graph may be a bad one
+    learns_any_arm = False  # the leader is the most observed arm, which on a graph may be a bad arm
     ignores_context = True
     remembers = ()
 

@@ -4,21 +4,21 @@ Plays the arm with the largest index
 
     mean_w[a] + scale[a] * sqrt(xi * log(min(t, window)) / pulls_w[a])
 
-where ``mean_w`` and ``pulls_w`` count the last ``window`` rounds only; an arm that was not played in them comes
+where ``mean_w`` and ``pulls_w`` count the last ``window`` rounds only; an arm that was not played in the window comes
 first. For rewards in [0, 1] and ``changes`` changes of the means up to round T, the window
 
     window = 2 sqrt(T log(T) / changes)
 
 makes the regret O(sqrt(changes T log T)) ([1], Section 4.2). ``scale`` is the width of the interval that holds the
-rewards, or twice the standard deviation of Gaussian ones (both are twice the sub-Gaussian constant).
+rewards, or twice the standard deviation of Gaussian rewards (both are twice the sub-Gaussian constant).
 
 The rewards of the window are kept in a ring: 16 bytes per round of the window and replication. What leaves the window
 is subtracted from a running sum, whose rounding error starts again from 0 whenever an arm leaves the window altogether.
 
-Differences from [1]: the window does not grow with the width of the interval, so that it is the same whatever the unit
-of the rewards, and not too short for all arms where there is little noise. The window is rounded up and kept between 2
-and T. A delayed reward counts from the round in which it arrives. The window ends with the latest reward, so it is
-never empty, and holds at most ``window`` plays.
+Differences from [1]: the window does not grow with the width of the interval, so that the window is the same whatever
+the unit of the rewards, and not too short for all arms where there is little noise. The window is rounded up and kept
+between 2 and T. A delayed reward counts from the round in which it arrives. The window ends with the latest reward, so
+it is never empty, and holds at most ``window`` plays.
 
 References:
     [1] Garivier and Moulines, "On Upper-Confidence Bound Policies for Switching Bandit Problems", ALT 2011,
@@ -111,7 +111,7 @@ class SWUCB(FormulaPolicy):
 
     Attributes:
         pulls: Plays within the window, shape (K, B).
-        mean: Empirical means in the window, 0 for arms without plays in it, shape (K, B).
+        mean: Empirical means in the window, 0 for arms without such plays, shape (K, B).
     """
 
     learns_any_arm = False  # its window has room for one reward a round

@@ -8,10 +8,10 @@ A reward r strictly between 0 and 1 counts as a success with probability r ([1],
 Bernoulli arms is at most ``(1 + eps) sum gap / kl(mean, best mean) * log T + O(K / eps^2)`` ([2], Theorem 1):
 the Lai-Robbins bound to first order.
 
-The samples themselves are not needed, only the arm of the largest. By default that is drawn by exact thinning
-(see ``_thinning.py``): it has the same law as drawing every sample, and with ten arms it takes half of the time over
-a thousand rounds, a third over ten thousand. ``sampler="plain"`` draws every sample. The two agree to the bit as
-long as every posterior is drawn in full.
+The samples themselves are not needed, only the arm of the largest sample. By default that arm is drawn by exact
+thinning (see ``_thinning.py``). Thinning has the same law as drawing every sample, and with ten arms takes half of the
+time over a thousand rounds, a third over ten thousand. ``sampler="plain"`` draws every sample. The two samplers agree
+to the bit as long as every posterior is drawn in full.
 
 References:
     [1] Agrawal and Goyal, "Analysis of Thompson Sampling for the Multi-armed Bandit Problem", COLT 2012.
@@ -95,7 +95,7 @@ def draw_successes(key: Key, t: int, reward: FloatArray, out: FloatArray) -> Non
 class ThompsonBeta(CapturedKernels):
     """Thompson sampling with Beta posteriors, for rewards in [0, 1].
 
-    There is no rule for ties: samples are continuous, and equal ones have probability zero.
+    There is no rule for ties: samples are continuous, and ties have probability zero.
 
     Args:
         a: First parameter of the Beta prior of every arm, positive; a = b = 1 is uniform.

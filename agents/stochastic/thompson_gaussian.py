@@ -4,9 +4,10 @@ Plays every arm once, in order, and then the arm with the largest sample of its 
 
     sample[k] ~ N(mean[k], scale[k]^2 / pulls[k])
 
-``scale`` is the known standard deviation of Gaussian rewards. For rewards in an interval it is half the
-interval's width: they are sub-Gaussian with that constant (Hoeffding), and the posterior is then a device, not a
-belief. The regret is O(sum scale^2 / gap * log T); for Gaussian rewards the constant is that of Lai and Robbins.
+``scale`` is the known standard deviation of Gaussian rewards. For rewards in an interval, ``scale`` is half the
+interval's width: such rewards are sub-Gaussian with that constant (Hoeffding), and the posterior is then only a means
+of exploration. The regret is O(sum scale^2 / gap * log T); for Gaussian rewards the constant is that of Lai and
+Robbins.
 
 References:
     [1] Agrawal and Goyal, "Further Optimal Regret Bounds for Thompson Sampling", AISTATS 2013, Section 2 (which
@@ -79,7 +80,7 @@ def absorb(
 class ThompsonGaussian(CapturedKernels):
     """Thompson sampling with Gaussian posteriors.
 
-    There is no rule for ties: samples are continuous, and equal ones have probability zero.
+    There is no rule for ties: samples are continuous, and ties have probability zero.
 
     Args:
         scale: Standard deviation of one reward. Default: the known noise level of each arm, or else half

@@ -7,7 +7,7 @@ Plays every arm once, and then the arm with the largest sample of its posterior 
     Pareto                as exponential, of log(reward / minimum)
 
 The regret matches the Lai-Robbins bound ([1], Theorem 1; cited from memory). For Bernoulli rewards this algorithm is
-``thompson_beta(a=0.5, b=0.5)``, and for Gaussian ones ``thompson_gaussian``.
+``thompson_beta(a=0.5, b=0.5)``, and for Gaussian rewards ``thompson_gaussian``.
 
 References:
     [1] Korda, Kaufmann and Munos, "Thompson Sampling for 1-Dimensional Exponential Family Bandits", NIPS 2013.
@@ -46,7 +46,7 @@ class ThompsonJeffreys(IndexPolicy):
         """Write a sample of every arm's posterior."""
         n = np.maximum(self.pulls, 1.0)
         shape = self._family.shape
-        # 1e12 is the largest shape that can be drawn; larger shapes keep its relative width of a millionth
+        # 1e12 is the largest shape that can be drawn; larger shapes keep the relative width of a millionth
         shapes = np.clip(n * shape if shape else self.reward_sum + 0.5, 0.01, None)
         drawn = np.minimum(shapes, 1e12)
         gammas = np.maximum(self._stream.gammas(t, drawn) * (shapes / drawn), 1e-40)

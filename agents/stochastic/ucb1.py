@@ -5,7 +5,7 @@ Plays the arm with the largest optimistic index
     mean[a] + scale[a] * sqrt(c * log(t) / pulls[a])
 
 where t is the current round. ``scale`` is the standard deviation of Gaussian rewards, or the width of the interval
-that holds bounded ones. Regret is O(log T).
+that holds bounded rewards. Regret is O(log T).
 
 References:
     [1] Auer, Cesa-Bianchi and Fischer, "Finite-time Analysis of the Multiarmed Bandit Problem", Machine Learning 47

@@ -4,7 +4,7 @@ Plays the arm with the largest index
 
     mean + sqrt(2 mean budget / pulls) + 2 budget / pulls,    budget = log(t) / 2
 
-where t is the current round. It is a closed form close to `kl_ucb` where means are small.
+where t is the current round. The index is a closed form close to `kl_ucb` where means are small.
 
 References:
     [1] Chapelle and Li, "An Empirical Evaluation of Thompson Sampling", NeurIPS 2011, equation (1) with delta =

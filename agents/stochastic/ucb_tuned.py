@@ -4,9 +4,9 @@ Plays the arm with the largest index
 
     mean[a] + sqrt(log(t) / pulls[a] * min(1/4, variance[a] + sqrt(2 log(t) / pulls[a])))
 
-for rewards in [0, 1]; 1/4 is the largest variance that such rewards can have. ``variance`` is the empirical one.
-[1] has no proof of a regret bound for it, but reports that it beats UCB1 in practice. Rewards in another interval
-are rescaled.
+for rewards in [0, 1]; 1/4 is the largest variance that such rewards can have. ``variance`` is the empirical variance.
+[1] has no proof of a regret bound for this index, but reports that it beats UCB1 in practice. Rewards in another
+interval are rescaled.
 
 References:
     [1] Auer, Cesa-Bianchi and Fischer, "Finite-time Analysis of the Multiarmed Bandit Problem", Machine Learning 47

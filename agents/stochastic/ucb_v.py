@@ -4,7 +4,7 @@ Plays the arm with the largest index
 
     mean[a] + sqrt(2 variance[a] zeta log(t) / pulls[a]) + 3 c reward_width zeta log(t) / pulls[a]
 
-where ``variance`` is the empirical one, divided by the pulls. The empirical Bernstein bound behind it makes the
+where ``variance`` is the empirical variance, with the pulls as divisor. The empirical Bernstein bound makes the
 regret grow with the variances of the arms: at most ``10 sum (variance / gap + 2 reward_width) log(T)`` for zeta =
 1.2 and c = 1 ([1], Section 3), the sum over the suboptimal arms with their true variances.
 

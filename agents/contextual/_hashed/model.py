@@ -35,20 +35,20 @@ __all__ = [
 ]
 
 # Prior variances, as multiples of the variance of a crossed weight.
-NOISE_VARIANCES = (0.3, 0.1, 3.0, 30.0)  # of each model; the first also learns of rivals
+NOISE_VARIANCES = (0.3, 0.1, 3.0, 30.0)  # of each model; the first model also updates the rival arm
 SHARED_VARIANCES = (0.0, 0.0, 0.5, 0.5)
 LEVEL_VARIANCE = 10.0
-CONSTANT_SQUARE = 0.05  # of the constant feature, which carries the weights of the arms' features alone
+CONSTANT_SQUARE = 0.05  # square of the constant feature, which carries the weights of the arms' features alone
 WIDTH = 2.0  # standard deviations in the upper bound
 FEW = 4  # non-zeros; normalising so few numbers would lose much of their information, and all for a single number
 LONGEST = 3.0  # such a vector may get this length at most, so that an outlier cannot drown the others
 
 # The rows of a tally. The first reward is subtracted from all rewards.
-COUNT, FIRST, MEAN, N_LOW, LOW = range(5)  # LOW is the mean of those rewards that were not above the MEAN before them
+COUNT, FIRST, MEAN, N_LOW, LOW = range(5)  # LOW is the mean of the rewards that did not exceed the MEAN at the time
 TALLY_ROWS = 5
 OF_CONTEXT, OF_ARM = range(2)  # the rows of the sizes
 
-_CONSTANT_INDEX = -2  # which no feature has
+_CONSTANT_INDEX = -2  # no real feature has this index
 
 
 class Setting(NamedTuple):
@@ -122,7 +122,7 @@ def count_needed_rows(context: Entries, b: int, arm: int) -> int:
     for i in range(count_entries(context, b)):
         n_shared += context[i, b]["arm"] == SHARED
         n_own += context[i, b]["arm"] == arm
-    return (n_shared + 1) * (max(n_own, 2) + 1)  # without features: those of the arm and of its rival
+    return (n_shared + 1) * (max(n_own, 2) + 1)  # without features: the weights of the arm and of the rival
 
 
 @inline
@@ -193,7 +193,7 @@ def add_moments(table: Table, b: int, x: Features, offset: int, z: float, moment
     for j in range(x.values.size):
         row = find_row(table.slots, b, (x.hashes[j] + offset) & table.mask)
         u = x.values[j]
-        if table.slots[unsigned(b), row] == 0:  # the prior; to read it from a large table would miss the cache
+        if table.slots[unsigned(b), row] == 0:  # the prior; reading the empty row of a large table would miss the cache
             v0, v1, v2, v3 = v0 + u * u, v1 + u * u, v2 + u * u, v3 + u * u
             continue
         weight = table.values[unsigned(b), row]
@@ -356,7 +356,7 @@ def learn(
         indices[0] = arm
         z[0] = 1.0
 
-    moments[:3] = 0.0  # of the shared weights, of the arm's, and of its rival's
+    moments[:3] = 0.0  # rows: the shared weights, the arm's weights, and the rival's weights
     add_moments(table, b, x, 0, 1.0, moments, 0)
     for k in range(n_own):
         add_moments(table, b, x, 1 + indices[k], z[k], moments, 1)
@@ -381,7 +381,7 @@ def learn(
 
     if rival < 0:
         return
-    share = -1.0 / (setting.n_arms - 1)  # what the arm lacks is spread over the others
+    share = -1.0 / (setting.n_arms - 1)  # the played arm's shortfall is spread over the other arms
     if is_high:  # as if the rival had been played, and had got a low reward
         add_moments(table, b, x, 1 + rival, 1.0, moments, 2)
         errors[0] = tally[LOW, b] - former_level - moments[2, 0]

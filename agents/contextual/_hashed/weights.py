@@ -1,8 +1,8 @@
 """Hashed weights of several diagonal Bayesian regressions, where only updated weights take memory.
 
 A pair of features has one of 2^bits slots, by its hash, and pairs that collide share their weights. Only slots that
-were updated are stored, in a hash table with open addressing that doubles when it is half full. With 2^bits rows it is
-a plain array, in which each slot has its own row, and grows no more. The table's size never changes a result.
+were updated are stored, in a hash table with open addressing that doubles when it is half full. With 2^bits rows the
+table is a plain array, in which each slot has its own row, and grows no more. The table's size never changes a result.
 """
 
 from __future__ import annotations

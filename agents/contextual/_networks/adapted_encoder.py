@@ -16,7 +16,7 @@ from bandits.problem import Preparation
 
 __all__ = ["AdaptedEncoder", "check_encoder"]
 
-# Under Adam, a factor on a layer's output is one on its learning rate. Embeddings of length 1 need large weights.
+# Under Adam, a factor on a layer's output also scales the learning rate. Embeddings of length 1 need large weights.
 _OUTPUT_SCALE = 25.0
 _BATCH_SIZE = 32  # texts in a forward pass
 

@@ -25,7 +25,7 @@ from .network import Network, draw_initial_network
 
 __all__ = ["NeuralPolicy"]
 
-_MIN_INTERVAL = 20  # observations between two trainings, at least
+_MIN_INTERVAL = 20  # fewest observations between two trainings
 _LANES_PER_TRAINING = 32  # replications that are trained at once: the units of all their observations take memory
 
 
@@ -168,7 +168,7 @@ class NeuralPolicy(ScorePolicy):
         self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
 
     def _observation(self, action: IntArray) -> tuple[FloatArray, IntArray]:
-        """Return the features (d, B) of the arms that were played, and which prediction (B,) belongs to them."""
+        """Return the features (d, B) of the played arms, and the index of each arm's prediction, (B,)."""
         take(self._x, action, self._chosen)
         model = action if self._n_models > 1 else np.zeros_like(action)
         return self._chosen, model

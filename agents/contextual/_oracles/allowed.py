@@ -1,6 +1,6 @@
 """The allow-list of oracle texts: the one place that decides what a text may name, call and set.
 
-A text comes from the command line, a study file, a run folder or a saved policy, so it is data. It may hold:
+A text comes from the command line, a study file, a run folder or a saved policy, so it is data. A text may hold:
 
 - classes: estimators, Gaussian process kernels and splitters of scikit-learn; estimators of an installed package that
   depends on scikit-learn, by their path; subclasses of ``BaseEstimator`` that the program or a plug-in has defined;
@@ -9,12 +9,13 @@ A text comes from the command line, a study file, a run folder or a saved policy
 - numbers, booleans, None, slices and NumPy's number types, for any parameter but the `LOCATIONS`: LightGBM takes a
   number there for the name of a file;
 - strings, only for parameters that choose among options or label steps. A path, an address or a command is a string,
-  so no parameter that takes one can be set, whatever its name.
+  so no parameter that takes such a value can be set, whatever its name.
 
 Every key of a dictionary counts as a parameter: ``{"step__memory": [...]}`` in a grid is judged as ``memory=...``. A
 number cannot start processes either, because models are fitted within `bandits.numerics.seeding.reproducibly`.
 
-Classes of the program or of a plug-in are trusted, as its agents are: parameters of their own take any string.
+Classes of the program or of a plug-in are trusted, like the user's agents: the parameters that these classes add take
+any string.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ from bandits.errors import did_you_mean, in_one_line
 from bandits.text.installing import import_optional
 
 MAX_CHARACTERS = 100_000
-MAX_NESTING = 8  # estimators in each other: scikit-learn's own checks take a time that is exponential in this
+MAX_NESTING = 8  # depth of nested estimators: scikit-learn's own checks take a time that is exponential in this
 MAX_PARTS = 200  # estimators, kernels, splitters and distributions in one text
 
 DISTRIBUTIONS = ("beta", "expon", "gamma", "geom", "lognorm", "loguniform", "norm", "poisson", "randint", "uniform")
@@ -268,7 +269,7 @@ def _list_free_names(target: Any, parts: list[Any]) -> set[str]:
     """Return the names that take any string in a call: parameters of the user's own classes, and labels of steps.
 
     A search sets parameters of parts that other entries of its grid may have replaced by then. So a name is free only
-    if no part, at any depth, can have it from a library.
+    if no part, at any depth, can have a library's parameter of that name.
     """
     kinds = [target, *map(type, parts)]
     library_parameters = [
@@ -280,7 +281,7 @@ def _list_free_names(target: Any, parts: list[Any]) -> set[str]:
     ]
 
     names = set(inspect.signature(target).parameters)
-    if all(parameter.kind != parameter.VAR_KEYWORD for parameter in library_parameters):  # else one takes every name
+    if all(parameter.kind != parameter.VAR_KEYWORD for parameter in library_parameters):  # **kwargs takes any name
         names.update(key for part in parts for key in part.get_params())
     return names - {parameter.name for parameter in library_parameters}
 

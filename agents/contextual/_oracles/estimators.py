@@ -2,7 +2,7 @@
 
 An agent's parameters are plain data: they are hashed into the key of a cell, stored, and sent to workers. So an
 estimator is written as a call with its non-default parameters, and built again from that text. The text
-is parsed, not evaluated, and `allowed.py` decides what it may hold.
+is parsed, not evaluated, and `allowed.py` decides what the text may hold.
 """
 
 from __future__ import annotations
@@ -195,7 +195,7 @@ def _read_value(node: ast.expr) -> Any:
         case ast.Name() | ast.UnaryOp() if ast.unparse(node) in _CONSTANTS:
             return _CONSTANTS[ast.unparse(node)]
         case ast.Name(word) if word.islower() and word not in _allowed.list_known_names():
-            return word  # as in the parameters of an agent, it needs no quotes
+            return word  # as in the parameters of an agent, a word needs no quotes
         case ast.Name() | ast.Attribute():
             target = _allowed.resolve_name(ast.unparse(node))
             if isinstance(target, type) and target not in _allowed.NUMBER_TYPES.values():

@@ -1,12 +1,12 @@
 """Regression oracles from scikit-learn: any regressor or classifier, refitted on a geometric schedule.
 
-The agent keeps every observation. A model is a seeded clone of the estimator, fitted to its first n rows, where n
-advances whenever the model's rows have grown by the share ``refit``. So models are a function of plain arrays, and are
-fitted only on demand: a saved policy holds the rows, and no pickle.
+The agent keeps every observation. A model is a seeded clone of the estimator, fitted to the model's first n rows, where
+n advances whenever the model's rows have grown by the share ``refit``. So models are a function of plain arrays, and
+are fitted only on demand: a saved policy holds the rows, and no pickle.
 
 A classifier takes the values of the reward as its classes, and predicts their mean under ``predict_proba``, if it has
-that method. While a model's rewards are all equal, or too few for the estimator, the model predicts their mean with one
-more reward, the largest so far. So an arm is not given up for its first zeros.
+that method. While a model's rewards are all equal, or too few for the estimator, the model predicts their mean after
+adding one optimistic reward, the largest so far. So an arm is not abandoned because its first rewards were zero.
 """
 
 from __future__ import annotations
@@ -109,9 +109,8 @@ class Model:
         return np.asarray(self._values[np.ravel(self._estimator.predict(x))])
 
 
-_fitted_models: WeakValueDictionary[Any, Model] = (
-    WeakValueDictionary()
-)  # keyed by data, so copies of an agent share fits
+# Keyed by the data, so that copies of an agent share their fits.
+_fitted_models: WeakValueDictionary[Any, Model] = WeakValueDictionary()
 
 
 class _Models:
@@ -241,8 +240,8 @@ class OraclePolicy(LinearPolicy):
 
     Args:
         oracle: A scikit-learn regressor or classifier in place of the ridge regression, as an object or as text:
-            ``"RandomForestRegressor(n_estimators=20)"``. Each model is a clone, seeded by the replication. It runs in
-            the worker's own thread, whatever its ``n_jobs``.
+            ``"RandomForestRegressor(n_estimators=20)"``. Each model is a clone, seeded by the replication. A model runs
+            in the worker's own thread, whatever the estimator's ``n_jobs``.
         refit: Refit a model of the oracle when its data have grown by this share; 0 for after every reward.
 
     Attributes:

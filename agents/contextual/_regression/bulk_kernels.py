@@ -12,7 +12,7 @@ from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.vectors import load, store
 from bandits.protocol import FloatArray, IntArray
 
-TILE = 32  # vectors: four registers of eight. The number N of vectors is a multiple of it
+TILE = 32  # vectors: four registers of eight. The number N of vectors is a multiple of TILE
 ROWS = 32  # rows that are added to a gram in one pass
 
 

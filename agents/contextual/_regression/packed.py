@@ -116,7 +116,7 @@ def sherman_morrison(
 def cholesky(gram: FloatArray, d: int, ridge: float, lower: FloatArray) -> None:
     """Factorise one model: lower lower' = gram, both (n, B).
 
-    No pivot is less than the ridge, except by rounding; there the ridge takes its place.
+    No pivot is less than the ridge, except by rounding; such a pivot is replaced by the ridge.
     """
     size = gram.shape[1]
     for j in range(d):

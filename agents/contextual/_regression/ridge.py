@@ -9,9 +9,9 @@ Each model has seen features x with rewards r and weights w, and holds
 An observation changes the inverse by the formula of Sherman and Morrison; every 1000 rounds inverse, theta and log_det
 are computed afresh from gram and moment, by Cholesky's factorisation, so that rounding errors do not pile up.
 
-Matrices are packed as in `_packed`, n = d (d + 1) / 2 numbers each, in arrays of shape (M, n, B). With few features,
-kernels run over all lanes at once (`_packed`). From `WIDE` features on, they run along the features (`_wide`), and the
-lane is the outermost axis in memory. Shapes are the same, and so are the bits of a `Ridge`.
+Matrices are packed as in `packed.py`, n = d (d + 1) / 2 numbers each, in arrays of shape (M, n, B). With few features,
+kernels run over all lanes at once (`packed.py`). From `WIDE` features on, they run along the features (`wide.py`), and
+the lane is the outermost axis in memory. Shapes are the same, and so are the bits of a `Ridge`.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ __all__ = ["FreshPosterior", "Posterior", "Ridge", "check_ridge", "cholesky"]
 
 REFRESH = 1000  # rounds between factorisations
 WIDE = 32  # features; another number would change the last bits of a `Posterior`
-_SMALL_BATCH = 32  # lanes; with more, loops over them are as fast as sums in registers, which have the same bits
+_SMALL_BATCH = 32  # lanes; with more, loops over lanes are as fast as sums in registers, which have the same bits
 
 
 @kernel
@@ -193,7 +193,7 @@ class Posterior(Ridge):
     """Ridge regressions with the Cholesky factors of their grams, to draw parameters from N(theta, v^2 gram^-1).
 
     With few features a factor is computed afresh after each observation. From `WIDE` features on, the observation is
-    rotated into it, in O(d^2).
+    rotated into the factor, in O(d^2).
 
     Attributes:
         lower: Factors, ``lower lower' = gram``, shape (M, n, B).

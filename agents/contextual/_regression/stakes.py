@@ -1,16 +1,16 @@
 """Exploration where much is at stake, for rewards that are either nothing or an amount, such as sales at a price.
 
 In such problems a high price fails in most contexts, and is best in the few where much can be earned. Optimism tries
-the high price where all arms earn little, since it is then close to the best, and these plays meet its quota of forced
-exploration. So the price's model stays flat, and the price is never tried where it would pay. Two rules prevent this.
-With v the largest predicted mean of a context, and the running mean and standard deviation of v:
+the high price where all arms earn little, since that price is then close to the best, and these plays meet the price's
+quota of forced exploration. So the price's model stays flat, and the price is never tried where it would pay. Two rules
+prevent this. With v the largest predicted mean of a context, and the running mean and standard deviation of v:
 
 - A context is *rich* if v exceeds the mean by a standard deviation. Of n rich contexts, each of K arms must get
   ``sqrt(n / K)`` plays: the drawn arm is played if it has fewer.
-- Widths are multiplied by ``(v - lowest) / (mean - lowest)``, within [1, 5], as the noise of an amount grows with it.
+- Widths are multiplied by ``(v - lowest) / (mean - lowest)``, within [1, 5], as larger amounts are noisier.
 
-Both rules skip an arm whose amount is known and at most v, since that arm cannot be the best. They apply only while
-`payouts.py` finds that rewards are amounts: on ratings and counts, they would add regret.
+Both rules skip an arm whose amount is known and at most v, since that arm cannot be the best. The rules apply only
+while `payouts.py` finds that rewards are amounts: on ratings and counts, they would add regret.
 """
 
 from __future__ import annotations

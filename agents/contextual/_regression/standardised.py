@@ -1,8 +1,9 @@
 """Online standardisation for ridge regression: a prior that follows the location and scale of features and rewards.
 
 Models see each feature as ``u = (x - origin) / unit``, followed by a constant 1, and each reward minus the first
-reward. The origin is the feature's first value, and the unit its first step away from it. Neither changes again, so the
-sums in the models stay valid, and are the same in any units. Standardisation is left to the prior, which minimises
+reward. The origin is the feature's first value, and the unit is the first step away from the origin. Neither changes
+again, so the sums in the models stay valid, and are the same in any units. Standardisation is left to the prior, which
+minimises
 
     sum of (r - u' theta)^2  +  lambda sum over i of (s[i] theta[i])^2  +  POOLING f^2 (mean' theta - centre)^2
 
@@ -17,8 +18,8 @@ sums in the models stay valid, and are the same in any units. Standardisation is
   the others on the contexts that it was played in could otherwise meet the centre only by being far worse on the rest,
   and would never be tried there. One model for all arms has f = 1.
 
-A new prior costs O(d^3) for each model. It is set after 1, 2, 4, 8, ... rewards, and whenever their range has doubled
-or the scale of a feature has grown eightfold.
+A new prior costs O(d^3) for each model. It is set after 1, 2, 4, 8, ... rewards, and whenever the range of rewards has
+doubled or the scale of a feature has grown eightfold.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ __all__ = ["FADING", "FLAT", "FeatureScales", "Moments", "Prior", "observe"]
 
 RIDGE = 0.5
 POOLING = 20.0  # rewards
-FADING = 50.0  # rewards of a model, at which its pooling has a quarter of that weight
+FADING = 50.0  # after this many rewards, a model's pooling has a quarter of its initial weight
 FLAT = 1e-9  # the ridge of a model that has no prior yet
 _NO_STEP = 1e-100  # a smaller step, as of a probability that underflows, would make later squares overflow
 _INDICATOR = 0.5  # the scale of a 0/1 column, and so of a feature that has not varied yet
@@ -111,7 +112,7 @@ class FeatureScales:
 
     Attributes:
         count, n_varying: Numbers of contexts, and of features that have varied, (B,).
-        origin, unit: First value of each feature and first step from it, which is 0 until there is one, (d, B).
+        origin, unit: First value of each feature and first step from that value (0 until the feature varies), (d, B).
         mean, squares, deviations: Mean of u, and the sums of e^2 and of |e|, (d, B).
         scale: s, as `settle` last computed it, (d, B).
     """
@@ -128,7 +129,7 @@ class FeatureScales:
         self._grown = np.zeros(size, np.bool_)
 
     def arrays(self) -> tuple[FloatArray, ...]:
-        """Return the fields of `Moments`, as a plain tuple: a named one is slower to pass from Python to a kernel."""
+        """Return the fields of `Moments`, as a plain tuple: a named tuple is slower to pass from Python to a kernel."""
         return self.count, self.n_varying, self.origin, self.unit, self.mean, self.squares, self.deviations, self.scale
 
     def encode(self, x: FloatArray, out: FloatArray) -> None:
@@ -155,11 +156,11 @@ class FeatureScales:
 class Prior:
     """The prior that is part of the gram and moment of M models.
 
-    Each model has its own copy, because an arm that is added later begins without one.
+    Each model has its own copy, because an arm that is added later begins without a prior.
 
     Attributes:
         penalty, anchor: ``lambda s^2``, and f times the mean context with its constant, (d + 1, M, B).
-        centre: The reward that is expected at the anchor, which is f times that at the mean context, (M, B).
+        centre: The reward that is expected at the anchor, which is f times the reward at the mean context, (M, B).
         is_set: Whether the model has a prior, (M, B).
     """
 
@@ -198,7 +199,7 @@ class Prior:
         inner_products(self.anchor, models.theta, predicted)
         models.squares(self.anchor, variance)
 
-        share = np.where(self.is_set, POOLING * variance, 1.0)  # of the centre in the prediction
+        share = np.where(self.is_set, POOLING * variance, 1.0)  # weight of the centre in the prediction
         fade = np.where(self.is_set, self.anchor[-1], 1.0)
         return _sum_in_order((predicted - share * self.centre) / fade) / np.maximum(_sum_in_order(1.0 - share), FLAT)
 

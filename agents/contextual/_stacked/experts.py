@@ -212,7 +212,7 @@ def _draw_landmark_order(error: FloatArray, draws: Draws) -> IntArray:
 
 
 def _compute_metric(z: FloatArray, importance: FloatArray) -> FloatArray:
-    """Return the factors (d,) on ranks for the process: their squares are half equal, half the importances.
+    """Return the factors (d,) on ranks for the process: the squares are half uniform, half set by importance.
 
     Two rows are at a mean squared distance of 4.
     """

@@ -30,11 +30,11 @@ from bandits.protocol import FloatArray, IntArray
 __all__ = ["MOST_NODES", "TREES", "Draws", "Forest", "add_to_leaves", "predict_by_forest"]
 
 TREES = 12
-MOST_NODES = 4096  # of a tree; it grows level by level, so that this limit prunes it evenly
+MOST_NODES = 4096  # per tree; trees grow level by level, so this limit prunes evenly
 _MOST_CUTS = 16
-_STEPS = 2**24  # from 0 to 1
+_STEPS = 2**24  # quantisation steps of a feature between 0 and 1
 _LEAF = -1  # in place of a feature
-_ROUNDING = 1e-9  # share of a node's sum of squares below which a gain is none
+_ROUNDING = 1e-9  # share of a node's sum of squares below which a gain counts as zero
 
 Grid = NDArray[np.int32]  # features in whole steps
 
@@ -162,7 +162,7 @@ def partition(z: Grid, feature: int, cut: float, rows: IntArray) -> int:
 
 @kernel
 def grow(sample: Sample, growth: Growth, draws: Draws, tree: Nodes, importance: FloatArray) -> int:
-    """Grow one tree, with a value and a weight for each of its nodes; return their number.
+    """Grow one tree, with a value and a weight for each node; return the number of nodes.
 
     Each split adds its gain to the ``importance`` (d,) of its feature, less what noise alone would gain.
     """
@@ -309,7 +309,7 @@ class Forest:
         feature, cut: A node sends z to its second child if ``z[feature] > cut``.
         link: The offset from a node to its first child, which the second child follows. For a leaf, the leaf's number.
         value, weight: The predicted reward and its weight in rows, for each leaf and model, (leaves, M).
-        mean, low: At the last fit, the mean reward, and the mean of the rewards that did not exceed it.
+        mean, low: At the last fit, the mean reward, and the mean of the rewards that did not exceed that mean.
     """
 
     def __init__(self, n_models: int, shrinkage: float, fewest: int, *, rivals: bool) -> None:

@@ -1,7 +1,7 @@
 """Sparse Gaussian processes for M models, updated with each reward: the projected process on a few landmarks.
 
 The kernel is Matern 3/2, ``k = (1 + r) exp(-r)``, of the distance r between features that are multiplied by a metric.
-With ``L L'`` the kernel matrix of a model's landmarks (inducing points), and k the similarities of z to them,
+With ``L L'`` the kernel matrix of a model's landmarks (inducing points), and k the similarities of z to the landmarks,
 
     reward = level + phi' w + noise,        phi = L^-1 k,        w ~ N(0, signal^2 I).
 
@@ -31,7 +31,7 @@ from .._regression.panels import add_outer, cholesky, invert_factor, product, so
 __all__ = ["LANDMARKS", "Process", "SparseProcess", "add_deviations", "condition", "predict_by_process"]
 
 LANDMARKS = 128  # of each model; a multiple of 8
-_NOVEL = 1e-4  # least variance outside the span for a new landmark: closer ones would make L singular
+_NOVEL = 1e-4  # least variance outside the span for a new landmark: closer points would make L singular
 _NOISES = (0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0, 10.0, 30.0, 100.0)  # variances, as multiples of the signal's
 _USUAL_NOISE = 0.3  # the initial noise, and the median of a log-normal prior
 
@@ -240,7 +240,7 @@ class SparseProcess:
         metric: Factor of each feature, (d,).
         landmarks, sizes: Each model's landmarks times the metric, (M, d, capacity), and their number, (M,).
         lower, covariance: L, and the posterior covariance of ``w / signal``, packed, one row for each model.
-        mean, dual: The posterior mean of w, and ``L'^-1`` times it, (M, capacity).
+        mean, dual: The posterior mean of w, and ``L'^-1`` times that mean, (M, capacity).
         level, signal, noise: The prior's mean and standard deviation, and the noise variance over ``signal^2``.
     """
 
@@ -286,7 +286,7 @@ class SparseProcess:
         fits = [self._fit_hyperparameters(grams, moments, reward, noise) for noise in _NOISES[max(at - 1, 0) : at + 2]]
         _, self.noise, signal, level, factors = min(fits, key=lambda fit: fit.loss)
         # No variable deviates by more than half its range. The likelihood explains a jump in the mean by a far larger
-        # signal, and the share of it that lies outside the span would be explored for ever.
+        # signal, and the share of that signal that lies outside the span would be explored for ever.
         self.signal = min(signal, 0.5 * float(np.ptp(reward)))
         self.level = 0.5 * (level + low)
 

@@ -36,7 +36,7 @@ def mean_squared_error(products: FloatArray, weights: FloatArray, b: int) -> flo
 
 @lean_kernel
 def restack(errors: FloatArray, count: float, products: FloatArray, weights: FloatArray, b: int) -> None:
-    """Learn from the experts' errors on one reward of lane b, and move its weights towards the best mixture.
+    """Learn from the experts' errors on one reward of lane b, and move the lane's weights towards the best mixture.
 
     Args:
         errors: Each expert's prediction minus the reward, (P,).
