@@ -347,7 +347,7 @@ class RunFolder(Folder):
         if overlapping := [part.path for part in parts if part.first > part.file_first]:
             raise RunFolderError(
                 f"{self.place}: {overlapping[0]} overlaps another, because two processes wrote to the run: "
-                f"'bandits resume{self.place}' repairs it"
+                f"'bandits resume {self.place}' repairs it"
             )
 
         partitioning = dataset.partitioning(pa.schema([("cell", pa.string())]), flavor="hive")
