@@ -229,6 +229,7 @@ class GLRKLUCB(IndexPolicy):
         delta: Probability that the test gives a false alarm. Default: ``1 / sqrt(K changes T)``.
         exploration: Share of the rounds in which all arms are played in turn. Default:
             ``sqrt(K changes log(T) / T) / 20``. If all arms are forgotten, both formulas are without K.
+            With sleeping arms, there is no such exploration.
         every: Rewards of an arm per test. [1] uses 1 in its theorems, and [2] uses 10.
         restart: Forget the "arm" that has changed, or "all" arms.
         budget: Exploration level: that of the "paper", ``log(n) + 3 log(log(n))``; of its "code", ``log(n)``; or of the

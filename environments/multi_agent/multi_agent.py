@@ -87,6 +87,9 @@ class MultiAgent(Team):
     @staticmethod
     def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
         """Replace a graph by its gossip matrix, and the arrays in ``per_bandit`` by lists."""
+        if isinstance(parameters.get("learner_names"), Mapping):
+            raise ValueError("learner_names must be a list, with the name of each learner")
+
         resolved = resolve(parameters, default_size=None)
         if (table := to_plain_data(parameters.get("per_bandit"))) is not None:
             if not isinstance(table, Mapping) or not all(isinstance(row, list) and row for row in table.values()):

@@ -34,8 +34,8 @@ def imported(name):
 def takes(thing, arguments: list[str]) -> bool:
     """Whether these arguments can be given by name, by position, and without those that had a default."""
     function = thing.__init__ if inspect.isclass(thing) else thing
-    is_wrapped = inspect.isfunction(function) and "how" in function.__code__.co_freevars
-    how = inspect.getclosurevars(function).nonlocals["how"] if is_wrapped else {}
+    is_wrapped = inspect.isfunction(function) and "adapter" in function.__code__.co_freevars
+    how = inspect.getclosurevars(function).nonlocals["adapter"] if is_wrapped else {}
     if is_wrapped and takes(function.__wrapped__, arguments):
         return True
     if isinstance(how, str):
@@ -88,7 +88,12 @@ def test_all_entries_of_the_tables_lead_somewhere():
 def test_a_command_starts_without_adapters():
     code = "import sys, bandits.cli; print(*sorted(name for name in sys.modules if 'bandits._compat' in name))"
     loaded = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout
-    assert loaded.split() == ["bandits._compat", "bandits._compat.moves", "bandits._compat.tables"]
+    assert loaded.split() == [
+        "bandits._compat",
+        "bandits._compat.moves",
+        "bandits._compat.new_names",
+        "bandits._compat.tables",
+    ]
 
 
 def test_a_kernel_can_use_a_former_name():
