@@ -57,7 +57,8 @@ def test_replications_are_not_copies_of_each_other(spec: Spec):
 def test_a_job_does_not_depend_on_its_batches(spec: Spec):
     problem = build(spec).problem
     special = {problem.feedback == "label": "leverage_sampling", problem.box is not None: "random_search"}
-    player = agent(special.get(True, "uniform" if problem.n_learners is None else "isolated_ucb"))
+    all_learners_play = problem.n_learners is not None and problem.arriving_learner is None
+    player = agent(special.get(True, "isolated_ucb" if all_learners_play else "uniform"))
     cell = Cell(spec, player, SEED, tuple(range(1, HORIZON + 1)), 20, ("pulls",))
     whole = SimulationJob(cell, 20).run(0, 20).combine_chunks()
     for batch, first, n in ((1, 0, 2), (1, 19, 1), (2, 13, 5), (7, 0, 20), (None, 0, 20)):
