@@ -142,11 +142,19 @@ def test_it_stays_as_it_is_where_it_learns_nothing(entry):
 def test_it_plays_on_with_rewards_that_are_late_or_missing(entry):
     """The same arms in any batch."""
     problem = cells_of(entry.name)[0].build_environment(Streams(SEED, 2)).problem
-    if any(reason is not None for reason in (problem.n_learners, problem.episode, problem.budgets)):
+    can = entry.abilities
+    if can.plays_population and (can.plays_in_turn or not can.takes_delayed_rewards):
+        with pytest.raises(UnsupportedProblem, match="delayed"):
+            build(cells_of(entry.name, missing=0.2)[0], 2)
+        return
+    if problem.episode is not None or problem.budgets is not None:
         with pytest.raises(BadParameter, match="cannot be delayed"):
             build(cells_of(entry.name, missing=0.2)[0], 2)
         return
-    for cell in cells_of(entry.name, delay="exponential:5", missing=0.2, batch_every=2):
+
+    delays_messages = cells_of(entry.name)[0].environment.takes("delay")
+    late = {} if delays_messages else {"delay": "exponential:5"}
+    for cell in cells_of(entry.name, missing=0.2, batch_every=2, **late):
 
         def play(size: int, first: int, cell=cell):
             env, player = build(cell, size, first)
