@@ -76,7 +76,6 @@ def restarted(spec, world):
 USES = [simulated, delayed, with_lost_rewards, served, restarted]
 REFUSALS = {
     ("as_learner", delayed): "it has its own parameter 'delay'",
-    ("as_learner", with_lost_rewards): "multi-agent environments do not support it",
     ("as_learner", served): "a policy",
     ("as_learner", restarted): "a policy",
     ("as_optimiser", served): "a policy",
