@@ -118,6 +118,8 @@ class MixtureThompson:
         moments: Mean and variance of the empirical prior that predicts rewards, (L, 2).
     """
 
+    remembers = ()  # a delayed reward needs no context
+
     def __init__(self, problem: Problem, streams: Streams) -> None:
         n_arms, size = problem.n_arms, streams.size
         sd = noise_or_unit_interval(problem)
