@@ -73,6 +73,14 @@ def blocks(document: Path) -> list[Block]:
     return found
 
 
+def pair_figures(document: Path, folder: Path) -> Iterator[tuple[Path, Path]]:
+    """Yield each figure that a document's snippets drew in a folder, with the stored figure of the same name."""
+    for link in re.findall(r"!\[[^]]*\]\((\S+?)\)", document.read_text()):
+        shown = (document.parent / link).resolve()
+        if (folder / shown.name).exists():
+            yield folder / shown.name, shown
+
+
 class Reader:
     """One who follows a document in an empty folder.
 

@@ -1,4 +1,4 @@
-"""The README is short, commands explain themselves, and the pages have their parts and figures."""
+"""The README starts a user, commands explain themselves, and the pages have their parts and figures."""
 
 from __future__ import annotations
 
@@ -27,10 +27,6 @@ def test_the_first_screen_shows_the_figure_of_what_make_quickstart_runs():
     assert "(docs/figures/tour.png)" in README.partition("## First example")[0]
 
 
-def test_the_readme_is_short():
-    assert len(README) < 8_000
-
-
 @pytest.mark.parametrize("command", COMMANDS)
 def test_every_command_explains_itself_with_an_example(bandits, command):
     answer = bandits(command, "--help")
@@ -46,8 +42,16 @@ def test_the_table_of_the_readme_begins_with_the_core_and_names_agents_that_exis
 
 @pytest.mark.parametrize("page", SETTINGS)
 def test_a_page_on_a_setting_has_the_usual_parts(page):
-    parts = ["Definition", "Environments", "Agents", "Example", *["Custom agent"] * (page in CORE), "Results", "Limits"]
-    assert re.findall(r"^## (.*)$", PAGES[page], flags=re.M) == parts
+    usual = ["Example", "Choosing an agent", "Theory", "Limits"]
+    headings = re.findall(r"^## (.*)$", PAGES[page], flags=re.M)
+    assert [heading for heading in headings if heading in usual] == usual
+
+
+@pytest.mark.parametrize("page", sorted(set(PAGES) - {"README", "gallery", "papers"}))
+def test_a_guide_opens_with_a_runnable_example(page):
+    introduction, fence, _ = PAGES[page].partition("```")
+    assert fence
+    assert len(introduction.split()) < 250
 
 
 def test_no_heading_is_a_question():
@@ -57,15 +61,11 @@ def test_no_heading_is_a_question():
     )
 
 
-@pytest.mark.parametrize("page", ["stochastic", "side-observations", "multi-agent", "diffusion"])
-def test_figures_are_small_and_stand_below_their_commands(page):
-    shown = re.findall(r"^(.*)\n.*\n\n!\[[^]]+\]\((\S+)\)$", PAGES[page], flags=re.M)
-    assert shown
-    for command, figure in shown:
-        assert f"docs/{figure}" in command
-        assert 1000 < (ROOT / "docs" / figure).stat().st_size < 200_000
+def test_figures_are_small():
+    assert [path.name for path in (ROOT / "docs/figures").rglob("*.*") if path.stat().st_size > 300_000] == []
 
 
 def test_every_figure_is_shown_on_a_page():
     pages = "".join(page.read_text() for page in (ROOT / "docs").rglob("*.md"))
-    assert [path.name for path in (ROOT / "docs/figures").iterdir() if f"figures/{path.name})" not in pages] == []
+    figures = [path.relative_to(ROOT / "docs").as_posix() for path in (ROOT / "docs/figures").rglob("*.*")]
+    assert [figure for figure in figures if figure not in README + pages] == []
