@@ -111,7 +111,7 @@ def test_methods_of_deepinverse(ran):
     methods = ("deepinv_dps", "deepinv_diffpir", "dps")
     trials = [trial("restore_mnist", method=method, steps=3, training=0.001) for method in methods]
     trials += [trial("restore_mnist", method="dps", operator="deepinv_blur", steps=3, training=0.001)]
-    log = ran("deepinv_methods.py", *trials, replications=2, page=snippets.ROOT / "docs/diffusion.md")
+    log = ran("deepinv_methods.py", *trials, replications=2, page=snippets.ROOT / "docs/reference/diffusion-models.md")
     calls = log.to_pandas("nfe_forward")
     assert (calls["value"] == 3).all()
     assert len(calls) == 8
@@ -121,7 +121,7 @@ def test_methods_of_deepinverse(ran):
 def test_the_file_for_deepinverse_imports_names_that_exist():
     """The test above is skipped where deepinv is not installed; this one is not."""
     pytest.importorskip("torch", reason="torch is not installed")
-    blocks = snippets.blocks(snippets.ROOT / "docs/diffusion.md")
+    blocks = snippets.blocks(snippets.ROOT / "docs/reference/diffusion-models.md")
     (text,) = [block.text for block in blocks if block.file == "deepinv_methods.py"]
     imports = [line for line in text.splitlines() if line.startswith("from bandits")]
     assert imports
