@@ -1,4 +1,4 @@
-"""The files of docs/distributed.md, as far as they can be checked without the machines that they are for."""
+"""The cluster files of the manual, as far as they can be checked without the machines that they are for."""
 
 from __future__ import annotations
 
@@ -13,7 +13,8 @@ from bandits import load
 
 pytestmark = pytest.mark.slow
 
-FILES = {block.file: block.text for block in snippets.blocks(snippets.ROOT / "docs/distributed.md")}
+PAGES = [snippets.ROOT / "docs/distributed.md", snippets.ROOT / "docs/reference/clusters.md"]
+FILES = {block.file: block.text for page in PAGES for block in snippets.blocks(page)}
 
 
 def test_ray_accepts_the_file_of_its_launcher():
