@@ -4,8 +4,8 @@
     python benchmarks/peers/run.py river coba    # some of them, beside what was measured before
     python benchmarks/peers/run.py --wide        # only LinUCB with d = 384
 
-Each peer gets a virtual environment of its own in .venv/peers/, with what its script asks for. A peer that cannot be
-installed is listed as such.
+Each peer gets a virtual environment of its own with what its script asks for, in .venv/peers/ or in the folder that
+the variable PEER_VENVS names. A peer that cannot be installed is listed as such.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from typing import Any
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 RESULTS, PAGE = HERE / "results.json", ROOT / "docs" / "results" / "other-packages.md"
+VENVS = Path(os.environ.get("PEER_VENVS", ROOT / ".venv" / "peers"))
 ALGORITHMS = ("UCB1", "Thompson sampling", "LinUCB")
 WIDE = "LinUCB, d = 384"  # has a table of its own, with the packages whose script plays it
 
@@ -80,7 +81,7 @@ def install(name: str, script: Path) -> str:
     if header is None:
         return sys.executable
     wanted = tomllib.loads(re.sub("^# ", "", header[1], flags=re.MULTILINE))["dependencies"]
-    folder = ROOT / ".venv" / "peers" / name
+    folder = VENVS / name
     python = str(folder / "bin" / "python")
     if not folder.exists():
         run([sys.executable, "-m", "venv", folder])
@@ -115,7 +116,7 @@ def page(results: Facts) -> str:
             wide.append([title, speed(facts, ours, WIDE), regret(facts, ours, WIDE)])
         if not facts["measured"].keys() & ALGORITHMS:
             continue
-        waits = f"{again:.1f}" if first < again + 1 else f"{again:.1f}; the very first {first:.1f}"
+        waits = f"{again:.1f}" if first < again + 1 else f"{again:.1f} ({first:.1f} with an empty cache)"
         speeds.append([title, *(speed(facts, ours, name) for name in ALGORITHMS), waits])
         regrets.append([title, *(regret(facts, ours, name) for name in ALGORITHMS), facts["workers"] or "-"])
         notes += [

@@ -16,7 +16,7 @@ from typing import Any
 from bandits import agent, environment, simulate
 
 CASES = {
-    "readme": ("bernoulli", {"means": [0.5, 0.8, 0.9]}, ["ucb1", "kl_ucb", "thompson_beta"]),
+    "stochastic": ("bernoulli", {"means": [0.5, 0.8, 0.9]}, ["ucb1", "kl_ucb", "thompson_beta"]),
     "lp_tracking": ("gaussian_side_observations", {"means": [0.5, 1, 0.8, 0.8], "graph": "revealing"}, ["lp_tracking"]),
 }
 

@@ -1,4 +1,4 @@
-"""Linear agents with 117, 384 and 768 features beside NumPy loops with BLAS: the table of docs/performance.md.
+"""Linear agents with 117, 384 and 768 features beside NumPy loops with BLAS.
 
     OMP_NUM_THREADS=1 python benchmarks/speed/many_features.py        # two minutes
 

@@ -63,7 +63,7 @@ def main(n: int = 10_000, d: int = 100, n_arms: int = 10) -> None:
         batch = rng.standard_normal((n, d)), rng.integers(n_arms, size=n), rng.integers(2, size=n).astype(float)
         for name, play in players.items():
             times[name].append(play(*batch))
-    print("| ms | choose | update | warm start |\n|---|--:|--:|--:|")
+    print("| agent | choose | update | warm start |\n|---|--:|--:|--:|")
     for name, measured in times.items():
         print(f"| {name} | {' | '.join(f'{ms:.0f}' for ms in np.mean(measured[1:], axis=0))} |")
 

@@ -1,4 +1,4 @@
-"""Sweeps of small cells beside the NumPy loop that a user would write: rows of docs/performance.md.
+"""Sweeps of small cells beside the NumPy loop that a user would write.
 
     python benchmarks/speed/small_cells.py                 # 2,000 cells, two minutes
     python benchmarks/speed/small_cells.py 10              # 10 instances in place of 100

@@ -1,4 +1,4 @@
-"""The cost of shuffled arms and of delays, beside the plain run: a table of docs/performance.md.
+"""The cost of shuffled arms and of delays, beside the plain run.
 
     python benchmarks/speed/wrappers.py                    # all rows, a minute
     python benchmarks/speed/wrappers.py ucb1 pooled_ucb    # the rows of these agents
