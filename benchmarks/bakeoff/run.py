@@ -114,7 +114,7 @@ def outcomes(table: Table, replications: int, done: set[str]) -> Iterator[Outcom
             yield f"{rival}, tuned", setting, [candidates[setting](rows) for rows in passes]
 
 
-def bake_off(table: Table, replications: int, out: Path) -> pd.DataFrame:
+def bake_off(table: Table, replications: int, out: Path, skipped: set[str]) -> pd.DataFrame:
     """Add to the file ``out`` what it lacks of a table's runs, and return them all."""
     if not out.exists():
         pd.DataFrame(columns=COLUMNS).to_csv(out, index=False)
@@ -122,7 +122,7 @@ def bake_off(table: Table, replications: int, out: Path) -> pd.DataFrame:
     runs = saved[saved["table"] == table.name]
     if not runs.empty and (runs["rounds"].max(), runs["replication"].max() + 1) != (table.rounds, replications):
         sys.exit(f"{out} has other rounds or replications of {table.name}: give another --out")
-    for method, setting, played in outcomes(table, replications, set(runs["method"])):
+    for method, setting, played in outcomes(table, replications, set(runs["method"]) | skipped):
         rows = [(table.name, table.kind, table.rounds, method, setting, b, *run) for b, run in enumerate(played)]
         pd.DataFrame(rows).to_csv(out, mode="a", header=False, index=False)
         print(f"{table.name}: {method}: {np.mean(played, axis=0)[0]:,.0f} errors", file=sys.stderr)
@@ -137,10 +137,12 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=4_000, help="at most so many rows (default: %(default)s)")
     parser.add_argument("--replications", type=int, default=5, help="row orders (default: %(default)s)")
     parser.add_argument("--out", type=Path, default=Path("bakeoff.csv"), help="all runs (default: %(default)s)")
+    parser.add_argument("--no-lightgbm", action="store_true", help="leave out LightGBM, which takes most of the time")
     arguments = parser.parse_args()
     if arguments.replications < 2:
         parser.error("an interval needs at least 2 replications")
 
+    skipped = {"LightGBM, tuned"} if arguments.no_lightgbm else set()
     results = []
     for file in sorted(arguments.folder.glob("*")):
         if {".csv", ".parquet", ".arff"}.isdisjoint(file.suffixes) or file.resolve() == arguments.out.resolve():
@@ -150,7 +152,7 @@ def main() -> None:
         except UsageError as error:
             print(f"left out {file.name}: {error}", file=sys.stderr)
             continue
-        results.append(bake_off(table, arguments.replications, arguments.out))
+        results.append(bake_off(table, arguments.replications, arguments.out, skipped))
     if not results:
         parser.error(f"{arguments.folder} has no table that can be played")
     for kind, runs in pd.concat(results).groupby("kind"):

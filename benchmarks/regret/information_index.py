@@ -8,7 +8,6 @@ mean regret, half the width of its 95 % interval, and in brackets a high quantil
 
 import sys
 from collections.abc import Iterable
-from dataclasses import replace
 from typing import Any
 
 import networkx
@@ -23,8 +22,7 @@ from bandits.simulation.specs import Spec
 
 SEED = 2026
 INDEX = "information_index"
-FORMER_INDEX = replace(agent(INDEX), version=1)
-CORNER_DRAWS = (401, 402)  # not used while the index was mended
+CORNER_DRAWS = (401, 402)  # these instances had no part in the design of the index
 MOST_ARMS_FOR_IDS = 12  # its rounds take time of the order K^2
 
 
@@ -98,7 +96,8 @@ def held_out_at(horizon: int, replications: int, quantile: float, rivals: list[s
     title = f"T = {horizon:,}, {replications} replications, {quantile:.0%} quantile"
     header(title, "instance", [f"`{name}`" for name in (INDEX, *rivals)])
     random = np.random.default_rng(SEED)
-    to_controls: dict[str, list[tuple[float, FloatArray]]] = {"`lp_thompson`": [], "version 1": []}
+    ratios = []
+    resampled = []
     for name, world in held_out_instances().items():
         ours = regret(world, agent(INDEX), horizon, replications)
         others = {}
@@ -109,13 +108,11 @@ def held_out_at(horizon: int, replications: int, quantile: float, rivals: list[s
                 others[rival] = regret(world, agent(rival), horizon, replications // 4)
         cells = [cell(others[rival], quantile) if rival in others else "" for rival in rivals]
         row([name, cell(ours, quantile), *cells])
-        former = regret(world, FORMER_INDEX, horizon, replications)
-        for ratios, control in zip(to_controls.values(), (others["lp_thompson"], former), strict=True):
-            ratios.append((ours.mean() / control.mean(), resampled_ratios(ours, control, random)))
-    for control_name, ratios in to_controls.items():
-        of_means, resampled = zip(*ratios, strict=True)
-        mean_ratio = with_interval(stats.gmean(of_means), stats.gmean(resampled))
-        print(f"\nGeometric mean of the ratio to {control_name}: {mean_ratio}")
+        ratios.append(ours.mean() / others["lp_thompson"].mean())
+        resampled.append(resampled_ratios(ours, others["lp_thompson"], random))
+
+    mean_ratio = with_interval(stats.gmean(ratios), stats.gmean(resampled))
+    print(f"\nGeometric mean of the ratio to `lp_thompson`: {mean_ratio}")
 
 
 def held_out() -> None:
@@ -183,17 +180,17 @@ def corner_instances(draw: int) -> dict[str, Spec]:
 
 
 def corners() -> None:
-    """The index beside its version 1 and two controls, where it once failed. Each row has two instances."""
-    columns = [f"`{INDEX}`", "its version 1", "`lp_thompson`", "Thompson without the graph"]
+    """The index beside two controls, on the problems of `corner_instances`. Each row has two instances."""
+    columns = [f"`{INDEX}`", "`lp_thompson`", "Thompson without the graph"]
     header("T = 5,000, 2 instances, 32 replications", "problem", [*columns, "ratio to the better control"])
     random = np.random.default_rng(SEED)
     families = [corner_instances(draw) for draw in CORNER_DRAWS]
     for name, first in families[0].items():
         plain = "thompson_beta" if first.name.startswith("bernoulli") else "thompson_gaussian"
-        players = [agent(INDEX), FORMER_INDEX, agent("lp_thompson"), agent(plain)]
+        players = [agent(INDEX), agent("lp_thompson"), agent(plain)]
         regrets = [np.mean([regret(one[name], player, 5000, 32) for one in families], axis=0) for player in players]
         ours = regrets[0]
-        best = min(regrets[2:], key=np.mean)
+        best = min(regrets[1:], key=np.mean)
         row([name, *map(cell, regrets), with_interval(ours.mean() / best.mean(), resampled_ratios(ours, best, random))])
 
 

@@ -1,30 +1,33 @@
-"""The rule for prices of `linucb_auto` and `hashed_ucb`, against both former versions of each agent.
+"""Regret of `linucb_auto` and `hashed_ucb` on posted prices, ratings and counts, beside default and tuned LinUCB.
 
     python benchmarks/regret/prices.py [DIAMONDS]
 
-The oldest version has no such rule. The next one applies it wherever two arms have had exactly the same lowest reward.
 DIAMONDS is the table `diamonds` of ggplot2 as a CSV file. On tables, regret is against the best arm of each row, which
-no agent can know, so ratios are nearer to 1. Three minutes on one core.
+no agent can know, so ratios are nearer to 1. A cell has the mean regret over that of the tuned control, its paired 95 %
+interval, and in parentheses the agent's 90 % quantile over its own mean. Three minutes on one core.
 """
 
 import sys
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 
 import numpy as np
 import pandas as pd
 from scipy.special import expit, ndtr
-from self_tuning import DESIGN, HELD_OUT
 from sklearn.datasets import load_diabetes
-from tuned_controls import Sample, compare_means, measure_regret
+from tuned_controls import LINUCB_FAMILIES, Sample, compare_means, find_best, measure_all, measure_regret, tune_width
 
 from bandits import Context, Feedback, Problem, agent, environment, register_environment
 from bandits.simulation.specs import Spec
 
-SAMPLE = Sample(horizon=4000, replications=24, seed=6200)  # the seed had no part in the design of the rule
-VERSIONS = {"linucb_auto": (4, 3, 2), "hashed_ucb": (3, 2, 1)}
+SAMPLE = Sample(horizon=4000, replications=24, seed=6200)  # the seed had no part in the design of the agents
+AGENTS = ("linucb_auto", "hashed_ucb", "linucb_disjoint")
 QUANTILE = 0.9
 N_FEATURES = 6
+
+
+def add_constant(features: np.ndarray) -> np.ndarray:
+    """Append a feature of 1 to contexts (d, B), because plain LinUCB has no intercept."""
+    return np.vstack([features, np.ones_like(features[:1])])
 
 
 @register_environment("posted_prices")
@@ -55,14 +58,14 @@ class PostedPrices:
         self.sd = sd
         self.fee = fee
         self.most_units = most_units
-        n_features = N_FEATURES if segments is None else len(segments)
+        n_features = N_FEATURES + 1 if segments is None else len(segments)
         self.problem = Problem(n_arms=len(prices), context=Context(n_features=n_features, per_arm=False))
 
     def observe(self, t):
         if self.segments is None:
             x = self.streams.context.normals(t, N_FEATURES)
             self.log_worth = 3.0 + x[0] + 0.5 * x[1]
-            return x
+            return add_constant(x)
         segment = self.streams.context.integers(t, len(self.segments))
         self.log_worth = np.log(self.segments)[segment]
         return 1.0 * (np.arange(len(self.segments))[:, None] == segment)
@@ -90,12 +93,12 @@ class BinomialCounts:
         normals = streams.instance.normals(0, (N_FEATURES + 1) * n_arms).reshape(N_FEATURES + 1, n_arms, -1)
         self.levels = level + 0.6 * normals[0]
         self.weights = 0.2 * normals[1:]
-        self.problem = Problem(n_arms=n_arms, context=Context(n_features=N_FEATURES, per_arm=False))
+        self.problem = Problem(n_arms=n_arms, context=Context(n_features=N_FEATURES + 1, per_arm=False))
 
     def observe(self, t):
         x = self.streams.context.normals(t, N_FEATURES)
         self.rates = expit(self.levels + sum(self.weights * x[:, None]))
-        return x
+        return add_constant(x)
 
     def step(self, t, action):
         rate = self.rates[action, np.arange(action.size)]
@@ -125,22 +128,30 @@ def list_problems(diamonds: str | None) -> Iterator[tuple[str, Spec]]:
     yield "star ratings", environment("binomial_counts")
     yield "counts", environment("binomial_counts", n_arms=8, trials=12, level=-2.0)
     yield "rare counts", environment("binomial_counts", n_arms=8, trials=12, level=-5.5)
-    for name in ("routing", "weather", "phishing"):
-        declare, *_ = (DESIGN | HELD_OUT)[name]
-        yield name, declare()
+
+
+def measure_tuned_control(problem: Spec) -> np.ndarray:
+    """Tune the width of LinUCB for each of two ridges, and return the regrets of the better agent."""
+    mean_gap = measure_regret(problem, agent("uniform"), SAMPLE).mean() / SAMPLE.horizon  # where the search starts
+    controls = [tune_width(problem, family, mean_gap, SAMPLE) for family in LINUCB_FAMILIES]
+    regrets = measure_all(problem, controls, SAMPLE)
+    return regrets[find_best(regrets)]
+
+
+def format_tail(regret: np.ndarray) -> str:
+    return f"({np.quantile(regret, QUANTILE) / regret.mean():.1f})"
 
 
 def main() -> None:
-    """Print today's mean regret, its ratios to those of the former versions, and a high quantile of each version."""
-    problems = dict(list_problems(sys.argv[1] if len(sys.argv) > 1 else None))
-    for name, versions in VERSIONS.items():
-        ratios = " | ".join(f"over version {version}" for version in versions[1:])
-        print(f"\n| `{name}` | regret | {ratios} | {100 * QUANTILE:g} % quantiles |\n|---|--:|--:|--:|--:|")
-        for title, problem in problems.items():
-            today, *former = (measure_regret(problem, replace(agent(name), version=v), SAMPLE) for v in versions)
-            ratios = " | ".join(str(compare_means(today, regret)) for regret in former)
-            tails = " / ".join(f"{np.quantile(regret, QUANTILE) / today.mean():.2f}" for regret in (today, *former))
-            print(f"| {title} | {today.mean():,.0f} | {ratios} | {tails} |", flush=True)
+    print("| problem | tuned LinUCB, regret |", " | ".join(f"`{name}`" for name in AGENTS), "|")
+    print("|---|--:|" + "--:|" * len(AGENTS))
+    for title, problem in list_problems(sys.argv[1] if len(sys.argv) > 1 else None):
+        control = measure_tuned_control(problem)
+        cells = [title, f"{control.mean():,.0f} {format_tail(control)}"]
+        for name in AGENTS:
+            regret = measure_regret(problem, agent(name), SAMPLE)
+            cells.append(f"{compare_means(regret, control)} {format_tail(regret)}")
+        print("|", " | ".join(cells), "|", flush=True)
 
 
 if __name__ == "__main__":

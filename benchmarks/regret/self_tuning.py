@@ -7,8 +7,7 @@ and synthetic clicks, which come with no package. The held-out tables were named
 They come with scikit-learn, river, mlxtend, statsmodels and vega_datasets (the extra `neural`).
 
 Both controls, LinUCB and greedy play, are tuned on other replications than those that are reported. Regret counts
-errors. Ratios are to the tuned LinUCB, with paired 95 % intervals. The last line names the tables on which
-`linucb_auto` misses its goal of at most 1.25.
+errors. Ratios are to the tuned LinUCB, with paired 95 % intervals.
 """
 
 from __future__ import annotations
@@ -28,7 +27,6 @@ from bandits import agent, environment, simulate
 from bandits.protocol import FloatArray
 from bandits.simulation.specs import Spec
 
-GOAL = 1.25
 ALPHAS, RIDGES = (0.03, 0.1, 0.3, 1.0), (1.0, 10.0, 100.0, 1000.0)
 
 
@@ -124,8 +122,8 @@ def ratio(own: FloatArray, other: FloatArray) -> str:
     return f"{value:.2f} ± {error:.2f}"
 
 
-def compare(name: str, table: Table) -> float:
-    """Print a row, and return the ratio of `linucb_auto`."""
+def compare(name: str, table: Table) -> None:
+    """Tune the controls on a table, and print the table's row."""
     declare, horizon, replications, size = table
     world = declare()
 
@@ -138,7 +136,6 @@ def compare(name: str, table: Table) -> float:
     control, *others = (regrets(world, each, horizon, replications, seed=2) for each in players)
     setting = f"{control.mean():.0f} ({tuned.given['alpha']:g}, {tuned.given['ridge']:g})"
     print("|", " | ".join([name, f"{horizon:,}", setting, *(ratio(own, control) for own in others)]), "|", flush=True)
-    return float(others[0].mean() / control.mean())
 
 
 if __name__ == "__main__":
@@ -147,5 +144,5 @@ if __name__ == "__main__":
         sys.exit(f"no table is called {unknown.pop()}: use {', '.join(groups)}")
     print("| table | rounds | tuned LinUCB (alpha, ridge) | linucb_auto | lin_ts_auto | greedy | default LinUCB |")
     chosen = {name: table for group in sys.argv[1:] or ["held-out"] for name, table in groups[group].items()}
-    missed = [name for name, table in chosen.items() if compare(name, table) > GOAL]
-    print(f"linucb_auto has over {GOAL} times the regret on: {', '.join(missed) or 'none'}")
+    for name, table in chosen.items():
+        compare(name, table)

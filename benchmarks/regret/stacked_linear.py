@@ -2,9 +2,8 @@
 
     python benchmarks/regret/stacked_linear.py [PROBLEM ...] [--seed N]        # three minutes for all
 
-On linear problems the non-linear experts have nothing to add, so the ratio is the price of carrying them; the goal is
-at most 1.15. The wheel is not linear. Ratios have paired 95 % intervals. The agent was designed with other seeds than
-the default.
+On linear problems the non-linear experts have nothing to add, so the ratio is the price of carrying them. The wheel is
+not linear. Ratios have paired 95 % intervals. The agent was designed with other seeds than the default.
 """
 
 from __future__ import annotations

@@ -54,9 +54,12 @@ MULTI_AGENT_FAMILIES: tuple[Family, ...] = (
     *INDEPENDENT_FAMILIES,
     lambda width: agent("gossip", learner=agent("ucb1", scale=width)),
 )
-CONTEXTUAL_FAMILIES: tuple[Family, ...] = (
+LINUCB_FAMILIES: tuple[Family, ...] = (
     lambda width: agent("linucb_disjoint", alpha=4 * width, ridge=1.0),  # 4 is about the sqrt(2 ln t) of `ucb1`
     lambda width: agent("linucb_disjoint", alpha=4 * width, ridge=0.001),
+)
+CONTEXTUAL_FAMILIES: tuple[Family, ...] = (
+    *LINUCB_FAMILIES,
     lambda width: agent("lin_ts", scale=width, ridge=0.001, disjoint=True),
 )
 
