@@ -66,7 +66,7 @@ def blocks(document: Path) -> list[Block]:
             assert found and not before, f"{document.name}:{line}: no block stands directly above this output"
             found[-1].expected = inside
             continue
-        name = re.search(r"`([\w.]+)`:$", before)
+        name = re.search(r"`(\w+\.(?:py|sh|sbatch|csv|toml|yaml))`:$", before)
         assert name or language in {"python", "sh"}, f"{document.name}:{line}: data without the name of its file"
         assert language != "yaml" or yaml.safe_load(inside)
         found.append(Block(language, inside, line, name[1] if name else None))

@@ -25,7 +25,6 @@ every_document = pytest.mark.parametrize(
 )
 
 SMALLER = {  # what these pages do in minutes, in seconds
-    snippets.ROOT / "README.md": {"bandits run quickstart": "bandits run quickstart --smoke"},
     snippets.ROOT / "docs/neural-agents.md": {
         "bandits run digits.py": "bandits run digits.py --horizon 5 --replications 2 --agents boltzmann --workers 1"
     },

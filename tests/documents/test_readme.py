@@ -35,7 +35,7 @@ def test_every_command_explains_itself_with_an_example(bandits, command):
 
 
 def test_the_table_of_the_readme_begins_with_the_core_and_names_agents_that_exist():
-    rows = [line for line in README.splitlines() if line.startswith("| ")][1:]
+    rows = [line for line in README.partition("## Settings")[2].splitlines() if line.startswith("| ")][1:]
     assert [re.search(r"docs/([\w-]+)", row)[1] for row in rows[:5]] == [*CORE, "distributed", "neural"]
     assert [name for name in re.findall(r"`(\w+)`", "".join(rows)) if find("agent", name) is None] == []
 
