@@ -10,7 +10,19 @@ from typing import Any
 import bandits
 from bandits._compat.tables import RENAMED
 
-__all__ = ["anchor", "described", "exported", "inline", "items", "names_of", "parts", "prose", "shown", "signature"]
+__all__ = [
+    "anchor",
+    "described",
+    "exported",
+    "inline",
+    "items",
+    "names_of",
+    "parts",
+    "prose",
+    "reference_list",
+    "shown",
+    "signature",
+]
 
 WIDTH = 100  # of a signature on one line
 SECTION = re.compile(r"^(Args|Attributes(?: for .+)?|Returns|Raises|References|Yields|Example):$", flags=re.M)
@@ -65,7 +77,7 @@ def described(text: str) -> Iterator[str]:
     yield prose(sections.pop(""))
     for name, body in sections.items():
         if name == "References":
-            yield references(body)
+            yield f"References:\n\n{reference_list(body)}"
         elif name == "Example":
             yield f"Example:\n\n```pycon\n{body}\n```"
         elif name == "Returns":
@@ -75,10 +87,10 @@ def described(text: str) -> Iterator[str]:
             yield f"{'Arguments' if name == 'Args' else name}:\n\n" + "\n".join(listed)
 
 
-def references(body: str) -> str:
+def reference_list(body: str) -> str:
     """References as a list: one begins with a number in brackets, or after a full stop."""
     listed = re.split(r"(?<=\.)\n(?=\S)|\n(?=\[)", body)
-    return "References:\n\n" + "\n".join(f"- {inline(' '.join(one.split()))}" for one in listed)
+    return "\n".join(f"- {inline(' '.join(one.split()))}" for one in listed)
 
 
 def anchor(heading: str) -> str:

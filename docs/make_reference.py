@@ -2,7 +2,7 @@
 
 One page for each kind of thing that is registered, one for the Python interface, one for the command line. Each exists
 twice: `lists` makes the pages that are committed, with the names that ``bandits`` exports in full and a line for each
-other name; `pages` makes the full ones, which only the site has.
+other name; `pages` makes the full ones, which only the site has, and a page for each agent and environment.
 """
 
 from __future__ import annotations
@@ -12,24 +12,32 @@ import importlib
 import inspect
 import re
 import textwrap
-import typing
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from docstrings import anchor, described, exported, inline, items, names_of, parts, prose, shown, signature
+from docstrings import anchor, described, exported, inline, items, names_of, parts, prose, signature
+from entry_pages import (
+    KINDS,
+    code_path,
+    escape_cell,
+    format_declarations,
+    format_entry_page,
+    list_built_in,
+    page_name,
+    tabulate_parameters,
+)
+from reference_index import REFERENCE, index_page
 
 import bandits
 from bandits import interfaces
 from bandits.cli.catalogue import group_by_setting
 from bandits.cli.help import COMMAND_GROUPS
 from bandits.neural.experiment import NeuralExperiment
-from bandits.registry import Entry, listed_entries
+from bandits.registry import Entry
 from bandits.simulation.specs import Spec
-
-REFERENCE = Path(__file__).resolve().parent / "reference"
 
 MODULES: Mapping[str, Sequence[str] | None] = {  # what the page on Python shows of each: its names, or all in __all__
     "bandits": None,
@@ -68,31 +76,22 @@ def lists() -> dict[str, str]:
         "python.md": python_list(),
         "command-line.md": command_line_list(),
     }
-    return {"README.md": index_page(texts), **texts}
+    return {"README.md": index_page(), **texts}
 
 
 @cache
 def pages() -> dict[str, str]:
-    """Return the full pages by their file names."""
+    """Return the full pages by their paths below reference/."""
     texts = {
-        "agents.md": registered_page("agent", "Agents"),
-        "environments.md": registered_page("environment", "Environments"),
+        "agents.md": registered_index("agent", "Agents"),
+        "environments.md": registered_index("environment", "Environments"),
         "experiments.md": experiments_page(),
-        "trials.md": registered_page("trial", "Trials"),
+        "trials.md": trials_page(),
         "python.md": python_page(),
         "command-line.md": command_line_page(),
     }
-    texts["README.md"] = index_page(texts)
+    texts |= {page_name(entry): format_entry_page(entry) for kind in KINDS for entry in list_built_in(kind)}
     return {name: re.sub(r"\n{3,}", "\n\n", text).strip() + "\n" for name, text in texts.items()}
-
-
-def index_page(made: Iterable[str]) -> str:
-    """Return the index of the reference: the pages made here, then those that are written by hand."""
-    made = list(made)
-    by_hand = sorted({page.name for page in REFERENCE.glob("*.md")} - {*made, "README.md"})
-    listed = "\n".join(f"- [{name.removesuffix('.md').replace('-', ' ').capitalize()}]({name})" for name in made)
-    others = "\n".join(f"- [{name.removesuffix('.md').replace('-', ' ').capitalize()}]({name})" for name in by_hand)
-    return f"# Reference\n\nWritten by `make docs` from the docstrings:\n\n{listed}\n\nFormats and terms:\n\n{others}\n"
 
 
 # --- a line for each name
@@ -108,7 +107,12 @@ def registered_list(kind: Any, title: str) -> str:
             for entry in members
         ]
         blocks.append(f"## {setting}\n\n" * bool(setting) + "\n".join(lines))
-    how = f"`bandits list {kind}s NAME` explains one, with its parameters; any other word searches them."
+    how = (
+        f"Each name links to its code. `bandits list {kind}s NAME` prints the description and the parameters,\n"
+        f"and `bandits list {kind}s WORDS` searches the list."
+    )
+    if kind in KINDS:
+        how += f"\nThe site that `make docs` builds has a page for each {kind}, with a runnable example."
     return "\n\n".join([f"# {title}", how, *blocks]) + "\n"
 
 
@@ -167,32 +171,29 @@ def command_line_list() -> str:
 # --- what is registered
 
 
-LATE = (
-    "Every environment also takes `delay`, `batch_every`, `missing` and `window`: "
-    "see [delayed feedback](../delayed-feedback.md)."
-)
+def registered_index(kind: Any, title: str) -> str:
+    """List agents or environments by setting, with links to their pages on the site."""
+    blocks = [f"# {title}", f"Each {kind} has a page with a runnable example, its parameters and its sources."]
+    for setting, members in group_by_setting(list_built_in(kind)).items():
+        rows = [f"| [`{entry.name}`]({page_name(entry)}) | {escape_cell(inline(entry.summary))} |" for entry in members]
+        blocks += [f"## {setting}", "\n".join([f"| {kind} | summary |", "|---|---|", *rows])]
+    return "\n\n".join(blocks)
 
 
-def registered_page(kind: Any, title: str) -> str:
-    """Describe all agents, environments or trials: the docstring of each file, and the parameters of each name."""
+def trials_page() -> str:
+    """Describe all trials: the docstring of each file, and the parameters of each name."""
+    trials = list_built_in("trial")
     by_file: dict[str, list[Entry]] = {}
-    for entry in list_built_in(kind):
+    for entry in trials:
         by_file.setdefault(entry.target.__module__, []).append(entry)
-    blocks = [LATE] if kind == "environment" else []
+
+    blocks = ["# Trials", format_contents(entry.name for entry in trials)]
     for module, together in by_file.items():
-        blocks += [
-            f"## {', '.join(entry.name for entry in together)}",
-            *module_text(module, results=False),
-            code_link(module),
-        ]
+        names = ", ".join(entry.name for entry in together)
+        blocks += [f"## {names}", *module_text(module, results=False), code_link(module)]
         for entry in together:
             blocks += [f"### {entry.name}" if len(together) > 1 else "", *describe_entry(entry)]
-    return "\n\n".join([f"# {title}", format_contents(entry.name for entry in list_built_in(kind)), *blocks])
-
-
-def list_built_in(kind: Any) -> list[Entry]:
-    """Return the entries that the package itself registers."""
-    return [entry for entry in listed_entries(kind) if entry.origin.startswith("bandits.")]
+    return "\n\n".join(blocks)
 
 
 def format_contents(headings: Iterable[str]) -> str:
@@ -206,11 +207,6 @@ def code_link(module: str) -> str:
     return f"Code: [`{path}`](../../{path})"
 
 
-def code_path(module: str) -> str:
-    """Return the path in the repository of a module of agents, environments or experiments."""
-    return f"{module.removeprefix('bandits.').replace('.', '/')}.py"
-
-
 def module_text(module: str, *, results: bool = True) -> Iterator[str]:
     """Yield the docstring of a module as Markdown, with or without its results."""
     text = importlib.import_module(module).__doc__ or ""
@@ -222,48 +218,7 @@ def describe_entry(entry: Entry) -> Iterator[str]:
     sections = parts(inspect.getdoc(entry.target) or "")
     yield prose(sections[""]) + (f" Source: {inline(entry.source)}." if entry.source else "")
     yield tabulate_parameters(entry.target, items(sections.get("Args", "")))
-    if examples := getattr(entry.target, "examples", ()):
-        yield "For example:\n\n" + "\n".join(
-            f"    {format_example(entry.kind, entry.name, given)}" for given in examples
-        )
-    if (log := getattr(entry.target, "log", None)) is not None:
-        yield f"Adds to the log: {inline(' '.join(parts(inspect.getdoc(log) or '')[''].split()))}"
-
-
-def tabulate_parameters(target: Any, meanings: Mapping[str, str]) -> str:
-    """Return a table of the keyword-only parameters of a constructor."""
-    accepted = [p for p in inspect.signature(target).parameters.values() if p.kind is p.KEYWORD_ONLY]
-    hints = typing.get_type_hints(target.__init__)
-    rows = []
-    for p in accepted:
-        equals = "needed" if p.default is p.empty else f"`{shown(p.default)}`"
-        row = (f"`{p.name}`", f"`{format_type(p, hints)}`", equals, inline(find_meaning(p.name, meanings)))
-        rows.append("| " + " | ".join(escape_cell(cell) for cell in row) + " |")
-    head = ["| parameter | type | default | meaning |", "|---|---|---|---|"]
-    return "\n".join(head + rows) if rows else "It has no parameters."
-
-
-def format_type(parameter: inspect.Parameter, hints: Mapping[str, Any]) -> str:
-    """Return a parameter's annotation, or the allowed words of a ``Literal``."""
-    hint = hints.get(parameter.name)
-    if typing.get_origin(hint) is typing.Literal:
-        return " or ".join(f'"{word}"' for word in typing.get_args(hint))
-    return str(parameter.annotation)
-
-
-def find_meaning(name: str, meanings: Mapping[str, str]) -> str:
-    """Return the meaning of a parameter, also where several share one entry."""
-    return next((text for names, text in meanings.items() if name in re.split(r",\s*", names)), "")
-
-
-def escape_cell(text: str) -> str:
-    """Escape text for a table's cell."""
-    return text.replace("|", "\\|")
-
-
-def format_example(kind: str, name: str, given: Mapping[str, Any]) -> str:
-    """Format an example as the call that specifies it."""
-    return f'{kind}("{name}"{"".join(f", {key}={value!r}" for key, value in given.items())})'
+    yield format_declarations(entry)
 
 
 def experiments_page() -> str:

@@ -1,7 +1,8 @@
 """Build the documentation site: `make docs`, or ``python docs/make_site.py``.
 
 The pages are those of docs/, as they are read beside the code. Made here is what only the site needs: the navigation,
-from the headings and links of docs/README.md, and a page for each file outside docs/ that a page links to.
+from the headings and links of docs/README.md, a page for each agent, environment and example, and a page for each file
+outside docs/ that a page links to.
 """
 
 from __future__ import annotations
@@ -13,11 +14,17 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
 from typing import Any
 
+import make_gallery
 import make_reference
+from entry_pages import KINDS, list_built_in, page_name
 from latex2mathml.converter import convert
+from reference_index import REFERENCE
+
+from bandits.cli.catalogue import group_by_setting
 
 DOCS = Path(__file__).resolve().parent
 ROOT = DOCS.parent
@@ -27,6 +34,7 @@ LINK = re.compile(r"\]\((?!\w+:|#)([^)#\s]+)")  # to a file: not to an address, 
 CODE_OR_FORMULA = re.compile(
     r"^```.*?^```|`[^`\n]*`|^\$\$\n(?P<block>.*?)\n\$\$$|\$(?P<inline>[^\s$][^$\n]*?)(?<! )\$(?!\d)", re.M | re.S
 )
+CODE_OR_TABLE = re.compile(r"^```.*?^```|(?P<table>(?:^\|[^\n]*\n)+)", re.M | re.S)
 UNSEARCHED = "---\nsearch:\n  exclude: true\n---\n\n"  # at the top of a page
 
 SETTINGS: dict[str, Any] = {  # of Zensical: https://zensical.org/docs/setup/basics/
@@ -41,7 +49,10 @@ SETTINGS: dict[str, Any] = {  # of Zensical: https://zensical.org/docs/setup/bas
             "content.code.copy",
             "navigation.footer",
             "navigation.indexes",
+            "navigation.path",
+            "navigation.prune",  # else every page would hold the links to all agents
             "navigation.sections",
+            "navigation.tabs",
             "navigation.top",
         ],
         "palette": [
@@ -58,19 +69,34 @@ SETTINGS: dict[str, Any] = {  # of Zensical: https://zensical.org/docs/setup/bas
 
 
 def main() -> int:
-    """Write the reference and build the site; a link that leads nowhere ends it with an error."""
+    """Write the reference and the gallery, and build the site; a link that leads nowhere ends it with an error."""
     make_reference.main()
+    make_gallery.main()
     shutil.rmtree(BUILD / "pages", ignore_errors=True)
     write_pages()
-    settings = SETTINGS | {"nav": ["README.md", *navigation(DOCS / "README.md")]}
+    settings = SETTINGS | {"nav": [{"Home": "README.md"}, *navigation(DOCS / "README.md")]}
     (BUILD / "zensical.toml").write_text(f"project = {toml(settings)}\n")
     command = [sys.executable, "-m", "zensical", "build", "--strict", "--clean", "--config-file", "zensical.toml"]
     return subprocess.run(command, cwd=BUILD).returncode
 
 
+@cache
+def generate_pages() -> dict[Path, str]:
+    """Return the pages that only the site has, or has in another form, by their place in the repository."""
+    pages = {REFERENCE / name: text for name, text in make_reference.pages().items()}
+    pages |= {script: make_gallery.format_example(script) for script in make_gallery.SCRIPTS}
+    return pages | {make_gallery.GALLERY: make_gallery.format_gallery(make_gallery.format_list)}
+
+
+def is_page(file: Path) -> bool:
+    """Return whether `markdown` can read a file."""
+    return file.suffix in (".md", ".ipynb") or file in make_gallery.SCRIPTS
+
+
 def write_pages() -> None:
     """Every file of docs/ but its code, and every file that one of the pages links to."""
     waiting = [path for path in DOCS.rglob("*") if path.is_file() and path.suffix not in (".py", ".pyc")]
+    waiting += generate_pages().keys() - waiting
     reached = set(waiting)
     while waiting:
         file = waiting.pop()
@@ -90,22 +116,22 @@ def page_path(file: Path) -> Path:
     """Where a file of the repository lies among the pages of the site."""
     if file.is_relative_to(DOCS):
         inside = file.relative_to(DOCS)
-        return inside.with_suffix(".md") if file.suffix == ".ipynb" else inside
+        return inside.with_suffix(".md") if file.suffix in (".ipynb", ".py") else inside
     inside = file.relative_to(ROOT)
     return Path("project", inside if inside.suffix == ".md" else f"{inside}.md")
 
 
 def linked(file: Path) -> Iterator[Path]:
     """The files that a page links to."""
-    if file.suffix in (".md", ".ipynb"):
+    if is_page(file):
         for target in LINK.findall(markdown(file)):
             yield (file.parent / target).resolve()
 
 
 def markdown(file: Path) -> str:
-    """A page as it is read beside the code, but the full reference; of a notebook, its text, code and outputs."""
-    if file.parent == make_reference.REFERENCE and file.name in make_reference.pages():
-        return make_reference.pages()[file.name]
+    """Return a generated page, a Markdown file, or the text, code and outputs of a notebook."""
+    if file in generate_pages():
+        return generate_pages()[file]
     if file.suffix == ".md":
         return file.read_text()
     blocks = []
@@ -126,7 +152,7 @@ def shown(output: dict[str, Any]) -> str:
 
 def text_of(file: Path) -> str:
     """A page with its links as the site needs them; of code, a page that shows it."""
-    if file.suffix not in (".md", ".ipynb"):
+    if not is_page(file):
         return f"{UNSEARCHED}# {file.relative_to(ROOT)}\n\n````python\n{file.read_text()}````\n"
 
     def moved(link: re.Match[str]) -> str:
@@ -136,7 +162,30 @@ def text_of(file: Path) -> str:
         return f"]({os.path.relpath(page_path(target), page_path(file).parent)}"
 
     text = re.sub(r"`[^`\n]*`", lambda code: code[0].replace(r"\|", "|"), markdown(file))  # GitHub needs the "\"
-    return LINK.sub(moved, text)
+    return link_names(LINK.sub(moved, text), page_path(file))
+
+
+def link_names(text: str, page: Path) -> str:
+    """Link the names of agents and environments to their pages, in table columns headed by that kind or "name".
+
+    Other columns stay as they are, because a word such as `uniform` or `budget` is also a value or a parameter.
+    """
+
+    def link_cell(cell: str, heading: str) -> str:
+        for name in set(re.findall(r"`(\w+)`", cell)) if "](" not in cell else ():
+            targets = [REFERENCE / f"{kind}s/{name}.md" for kind in KINDS if re.search(f"{kind}|name", heading)]
+            if target := next((target for target in targets if target in generate_pages()), None):
+                cell = cell.replace(f"`{name}`", f"[`{name}`]({os.path.relpath(page_path(target), page.parent)})")
+        return cell
+
+    def link_table(found: re.Match[str]) -> str:
+        if not found["table"]:
+            return found[0]
+        head, *rows = (line.split(" | ") for line in found["table"].splitlines())
+        rows = [list(map(link_cell, row, head)) if len(row) == len(head) else row for row in rows]
+        return "".join(" | ".join(row) + "\n" for row in (head, *rows))
+
+    return CODE_OR_TABLE.sub(link_table, text)
 
 
 def typeset_formulas(text: str) -> str:
@@ -154,22 +203,47 @@ def typeset_formulas(text: str) -> str:
     return CODE_OR_FORMULA.sub(typeset, text)
 
 
-def navigation(page: Path) -> list[Any]:
-    """Sections of a page that lists others: its headings, and below each the links that begin a line of a list."""
-    _, *sections = re.split(r"^## (.*)\n", page.read_text(), flags=re.M)
-    return [{title: entries(page, text)} for title, text in zip(sections[::2], sections[1::2], strict=True)]
+def navigation(index: Path) -> list[Any]:
+    """Return the menu of an index page: its headings, and below each the links that begin an item of a list.
+
+    Scripts and pages of the reference appear below their own index, even if docs/README.md lists them too.
+    """
+    return read_menu(index, index.read_text(), level=2)
 
 
-def entries(page: Path, text: str) -> list[Any]:
-    """Title and path of each page that a list names; of one that only lists others, these."""
+def read_menu(index: Path, text: str, level: int) -> list[Any]:
+    """Return the pages that a part of an index lists, followed by its sections with headings of the given level."""
+    opening, *sections = re.split(rf"^{'#' * level} (.*)\n", text, flags=re.M)
     menu: list[Any] = []
-    for title, target in re.findall(r"^- \[(.+?)\]\((.+?)\)", text, flags=re.M):
-        file = (page.parent / target).resolve()
-        if file.name == "README.md":
-            menu += [str(page_path(file)), *entries(file, file.read_text())]
-        else:
-            menu.append({title: str(page_path(file))})
+    for title, target in re.findall(r"^- \[(.+?)\]\(([^)#:]+)\)", opening, flags=re.M):
+        file = (index.parent / target).resolve()
+        has_own_index = file.parent != index.parent and file.parent in (REFERENCE, make_gallery.EXAMPLES)
+        if file.name == "README.md" or not has_own_index:
+            menu += list_menu_items(title, file)
+
+    for title, section in zip(sections[::2], sections[1::2], strict=True):
+        if items := read_menu(index, section, level + 1):
+            menu.append({title: items})
     return menu
+
+
+def list_menu_items(title: str, file: Path) -> list[Any]:
+    """Return the menu's item for a page, and for an index also the items of the pages that it lists."""
+    path = str(page_path(file))
+    if file.name == "README.md":
+        return [path, *navigation(file)]
+
+    if file == make_gallery.GALLERY:
+        scripts = [{card.title: str(page_path(script))} for script, card in make_gallery.SCRIPTS.items()]
+        return [{title: path}, {"Scripts": scripts}]
+
+    if file.parent == REFERENCE and (kind := file.stem.removesuffix("s")) in KINDS:
+        settings = [
+            {setting: [{entry.name: f"reference/{page_name(entry)}"} for entry in members]}
+            for setting, members in group_by_setting(list_built_in(kind)).items()
+        ]
+        return [{title: [{f"All {kind}s": path}, *settings]}]
+    return [{title: path}]
 
 
 def toml(value: Any) -> str:

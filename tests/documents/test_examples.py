@@ -5,21 +5,44 @@ import subprocess
 import sys
 from pathlib import Path
 
+import make_gallery
 import pytest
+import snippets
 
 SCRIPTS = sorted((Path(__file__).parents[2] / "docs" / "examples").glob("*.py"))
+# tests/pretrained/test_gallery.py runs the scripts that download a model
+SIMULATIONS = [script for script in SCRIPTS if "from_pretrained" not in script.read_text()]
 every_script = pytest.mark.parametrize("script", SCRIPTS, ids=lambda script: script.stem)
 
 
 @pytest.mark.slow
-@every_script
+@pytest.mark.parametrize("script", SIMULATIONS, ids=lambda script: script.stem)
 def test_an_example_runs_and_draws_a_figure(script, tmp_path):
     result = subprocess.run([sys.executable, script], cwd=tmp_path, capture_output=True, text=True, check=False)
 
     assert result.returncode == 0, result.stderr
     assert "warning" not in result.stderr.lower()
     assert "regret" in result.stdout
-    assert [path for path in tmp_path.iterdir() if path.suffix in (".png", ".svg", ".pdf")]
+    assert (tmp_path / f"{script.stem}.png").exists()
+
+    if "np.linalg" not in script.read_text():  # whose rounding depends on the machine, and can break a tie
+        saved = (make_gallery.OUTPUT / f"{script.stem}.txt").read_text()
+        assert snippets.matches(saved, result.stdout), f"run 'python docs/make_gallery.py docs/examples/{script.name}'"
+
+
+def test_the_gallery_shows_every_script_and_the_current_figures():
+    assert set(make_gallery.SCRIPTS) == set(SCRIPTS), "a script needs a card in docs/make_gallery.py"
+    advice = "run 'python docs/make_gallery.py'"
+    assert not make_gallery.list_stale_cards(), advice
+    assert make_gallery.GALLERY.read_text() == make_gallery.format_gallery(make_gallery.format_tables), advice
+
+
+@every_script
+def test_the_page_of_an_example_has_its_figure_and_code(script):
+    page = make_gallery.format_example(script)
+    assert f"(output/{script.stem}.png)" in page
+    assert f"run `python {script.name}`" in page
+    assert script.read_text().endswith(page.partition("```python\n")[2].removesuffix("```\n"))
 
 
 @every_script

@@ -2,9 +2,29 @@
 
 import json
 import re
+from pathlib import Path
 
+import entry_pages
+import example_calls
 import make_reference
 import make_site
+import pytest
+
+ENTRIES = [entry for kind in entry_pages.KINDS for entry in entry_pages.list_built_in(kind)]
+PACKAGES = example_calls.split_names(
+    {
+        "cma": "cma",
+        "pypop7": "pypop7",
+        "nsga2 tpe": "optuna",
+        "gymnasium": "gymnasium",
+        "bootstrapped_dqn dqn learned_sampling projection_ensemble": "torch",
+    }
+)
+NEEDS_DOWNLOAD = "lora_linucb"  # tests/pretrained/test_gallery.py runs its example
+
+
+def read_page(entry):
+    return make_reference.pages()[entry_pages.page_name(entry)]
 
 
 def test_the_reference_is_what_the_docstrings_say():
@@ -24,8 +44,7 @@ def test_the_reference_groups_optional_methods_by_setting_without_internal_ones(
 
 
 def test_every_parameter_in_the_reference_says_what_it_means():
-    for kind in ("agent", "environment"):
-        page = make_reference.pages()[f"{kind}s.md"]
+    for page in map(read_page, ENTRIES):
         assert not re.findall(r"^\| `\w+` .*\|\s*\|$", page, flags=re.M)
 
 
@@ -33,15 +52,56 @@ def test_the_navigation_of_the_site_names_every_page():
     """It is made from docs/README.md: a new page needs a line there."""
     named = set(re.findall(r"[\w/-]+\.md", str(make_site.navigation(make_site.DOCS / "README.md"))))
     pages = {str(make_site.page_path(page)) for kind in ("md", "ipynb") for page in make_site.DOCS.rglob(f"*.{kind}")}
+    pages |= {str(make_site.page_path(page)) for page in make_site.generate_pages()}
     assert pages - named == {"README.md"}
+
+
+def test_subsections_of_the_index_are_nested_and_reference_pages_are_not_repeated():
+    text = "## Guide\n- [A](a.md): see [B](b.md)\n### More\n- [C](c.md)\n- [Terms](reference/glossary.md)\n## Empty\n"
+    menu = make_site.read_menu(make_site.DOCS / "README.md", text, level=2)
+    assert menu == [{"Guide": [{"A": "a.md"}, {"More": [{"C": "c.md"}]}]}]
+
+
+def test_names_become_links_only_in_columns_of_their_kind():
+    table = "| agent | prior |\n|---|---|\n| `uniform`, `c` | `uniform` |\n"
+    linked = make_site.link_names(table, Path("results/a.md"))
+    assert linked.endswith("| [`uniform`](../reference/agents/uniform.md), `c` | `uniform` |\n")
+    for text in (linked, f"```text\n{table}```\n"):
+        assert make_site.link_names(text, Path("results/a.md")) == text
+
+
+def test_the_page_of_an_agent_has_its_guide_provenance_and_references():
+    description, sources = make_reference.pages()["agents/lp_tracking.md"].split("## Provenance and references")
+    assert "(../../side-observations.md)" in description
+    assert "Provenance:" not in description
+    assert "this project's own" in sources
+    assert "- [1] Atsidakou" in sources
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("entry", [entry for entry in ENTRIES if entry.name != NEEDS_DOWNLOAD], ids=lambda e: e.name)
+def test_the_example_of_a_page_runs_without_a_warning(entry, tmp_path, monkeypatch, capsys):
+    """Else: give the name a suitable study in docs/example_calls.py."""
+    if entry.name in PACKAGES:
+        pytest.importorskip(PACKAGES[entry.name])
+    monkeypatch.chdir(tmp_path)
+
+    code = re.search(r"^## Example\n\n```python\n(.*?)^```", read_page(entry), flags=re.M | re.S)[1]
+    exec(code, {"__name__": "__main__"})
+
+    assert re.search(rf"^ *{entry.name}\b", capsys.readouterr().out, flags=re.M)
+    assert max(map(len, code.splitlines())) < 100
 
 
 def test_the_site_has_the_full_reference_with_pages_that_show_the_code():
     page = make_site.DOCS / "reference/agents.md"
     assert "(../../agents/stochastic/ucb1.py)" in page.read_text()
     assert "| parameter | type | default |" not in page.read_text()
+    assert "[`ucb1`](agents/ucb1.md)" in make_site.text_of(page)
+
+    page = make_site.DOCS / "reference/agents/ucb1.md"
     assert "| parameter | type | default |" in make_site.text_of(page)
-    assert "(../project/agents/stochastic/ucb1.py.md)" in make_site.text_of(page)
+    assert "(../../project/agents/stochastic/ucb1.py.md)" in make_site.text_of(page)
     code = make_site.ROOT / "agents/stochastic/ucb1.py"
     assert str(make_site.page_path(code)) == "project/agents/stochastic/ucb1.py.md"
     assert "def write_index(" in make_site.text_of(code)
