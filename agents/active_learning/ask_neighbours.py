@@ -54,12 +54,16 @@ class AskNeighbours(ScorePolicy):
         checks.at_least("against", against, 0)
         need_unit_interval(problem)
         super().__init__(problem, streams)
-        values = positions_in_a_row(problem.n_arms) if problem.arm_values is None else problem.arm_values
+        if problem.arm_values is None:
+            values = positions_in_a_row(problem.n_arms)
+        else:
+            values = problem.arm_values
+        # the nearest neighbours of each item
         self._near = nearest(np.asarray(values, dtype=np.float64).reshape(problem.n_arms, -1), neighbours)
         self.luck = luck
         self.against = against
         self._stream = streams.agent
-        self.heat = zeros((problem.n_arms, streams.size))
+        self.heat = zeros((problem.n_arms, streams.size))  # the sum of nearby rewards and penalties, (K, B)
         self._lane = np.arange(streams.size)
 
     def act(self, t: int, context: Any = None) -> IntArray:

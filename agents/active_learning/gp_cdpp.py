@@ -37,8 +37,9 @@ from ..stochastic._rewards import need_unit_interval
 
 __all__ = ["GPCDPP"]
 
-ERROR, FINISHED = 100.0, 10  # the target value of an error, and how many linked errors finish a pattern
-SHARP = 2e-12  # delta^2 of [1], from which the widths of the kernel follow
+ERROR_TARGET = 100.0  # the regression target of an error
+PATTERN_SIZE = 10  # number of linked errors that complete a pattern
+DELTA_SQUARED = 2e-12  # delta^2 of [1], from which the widths of the kernel follow
 
 
 @register_agent("gp_cdpp", source="Nguyen and Nguyen (2023)")
@@ -62,7 +63,10 @@ class GPCDPP:
         checks.at_least("neighbours", neighbours, 1)
         need_unit_interval(problem)
 
-        values = positions_in_a_row(problem.n_arms) if problem.arm_values is None else problem.arm_values
+        if problem.arm_values is None:
+            values = positions_in_a_row(problem.n_arms)
+        else:
+            values = problem.arm_values
         x = np.asarray(values, dtype=np.float64).reshape(problem.n_arms, -1)
         x = (x - x.mean(axis=0)) / np.where(x.std(axis=0) > 0, x.std(axis=0), 1.0)
         self._kernel = _compute_similarity(x)
@@ -73,9 +77,10 @@ class GPCDPP:
         self._links = link_neighbours(x, neighbours)
         self._problem = problem
         self._stream = streams.ties
-        self.known, self.mean = zeros((2, problem.n_arms, streams.size))  # 1 for an error, -1 for none; m
-        self.used = zeros(streams.size)  # labels that m reflects; labels that arrive together update m once
-        self._open: list[Any] = [None] * streams.size  # unchecked items, and L: made when they are needed
+        # known: 1 for an error, -1 for a correct prediction, 0 if unchecked. mean: the posterior mean m.
+        self.known, self.mean = zeros((2, problem.n_arms, streams.size))
+        self.used = zeros(streams.size)  # number of labels in m; labels that arrive together update m once
+        self._open: list[Any] = [None] * streams.size  # each lane's unchecked items and matrix L, computed lazily
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Choose the next item to query, given the items whose labels are pending."""
@@ -91,7 +96,8 @@ class GPCDPP:
                 self._learn(b)
 
             score = self.mean[:, b].copy()  # the fallback if only checked items are available
-            items, matrix = self._open[b] = self._open[b] or self._build_dpp_matrix(b)
+            self._open[b] = self._open[b] or self._build_dpp_matrix(b)
+            items, matrix = self._open[b]
             if len(items) and not absent[items, b].all():
                 pending = absent[items, b]
                 score[:] = -np.inf
@@ -111,9 +117,9 @@ class GPCDPP:
     def _learn(self, b: int) -> None:
         """Update the posterior mean of the unchecked items in lane b."""
         checked = self.known[:, b] != 0.0
-        labels = ERROR * self.known[:, b]
+        labels = ERROR_TARGET * self.known[:, b]
         for group in group_errors(self._links, self.known[:, b] > 0.0):
-            labels[group] = -ERROR if len(group) >= FINISHED else ERROR
+            labels[group] = -ERROR_TARGET if len(group) >= PATTERN_SIZE else ERROR_TARGET
         weights = np.linalg.solve(self._build_gram(checked), (labels - self.mean[:, b])[checked])
         self.mean[~checked, b] += (self._kernel[np.ix_(~checked, checked)] * weights).sum(axis=1)
         self.used[b] = checked.sum()
@@ -125,11 +131,11 @@ class GPCDPP:
     def _build_dpp_matrix(self, b: int) -> tuple[IntArray, FloatArray]:
         """Return the unchecked items of lane b, and their matrix L."""
         checked = self.known[:, b] != 0.0
-        across = self._kernel[np.ix_(checked, ~checked)]
+        cross_block = self._kernel[np.ix_(checked, ~checked)]
         m = self.mean[~checked, b]
         covariance = self._kernel[np.ix_(~checked, ~checked)]
         if checked.any():
-            covariance = covariance - across.T @ np.linalg.solve(self._build_gram(checked), across)
+            covariance = covariance - cross_block.T @ np.linalg.solve(self._build_gram(checked), cross_block)
 
         a = 1 / (1 + np.exp(-np.clip(m, -500, 500)))
         v = a + covariance @ (a * (1 - a) * (1 - 2 * a)) / 2
@@ -140,9 +146,9 @@ def _compute_gains(matrix: FloatArray, pending: BoolArray) -> FloatArray:
     """Return the factor by which each item would multiply the determinant of L on the pending items."""
     if not pending.any():
         return np.diag(matrix).copy()
-    across = matrix[pending]
-    among = across[:, pending] + 1e-10 * np.eye(int(pending.sum()))
-    gains: FloatArray = np.diag(matrix) - (across * np.linalg.solve(among, across)).sum(axis=0)
+    cross_block = matrix[pending]
+    pending_block = cross_block[:, pending] + 1e-10 * np.eye(int(pending.sum()))
+    gains: FloatArray = np.diag(matrix) - (cross_block * np.linalg.solve(pending_block, cross_block)).sum(axis=0)
     return gains
 
 
@@ -152,13 +158,15 @@ def _compute_similarity(points: FloatArray) -> FloatArray:
 
     squares = cdist(points, points, "sqeuclidean")
     n = len(points)
-    width = squares.sum() / max(n * (n - 1), 1) / (np.log(max(n - 1, 1) / SHARP) / 2)
-    kernel: FloatArray = np.exp(-squares / (2 * width)) if width > 0 else np.ones((n, n))
-    return kernel
+    width = squares.sum() / max(n * (n - 1), 1) / (np.log(max(n - 1, 1) / DELTA_SQUARED) / 2)
+    if width > 0:
+        kernel: FloatArray = np.exp(-squares / (2 * width))
+        return kernel
+    return np.ones((n, n))
 
 
 def _group_moments(x: FloatArray, groups: IntArray) -> FloatArray:
-    """Return the mean and covariance of each item's group in the two main directions, (K, 6)."""
+    """Return the mean and covariance of each item's group in the first two principal components, (K, 6)."""
     centred = x - x.mean(axis=0)
     projected = centred @ np.linalg.svd(centred, full_matrices=False)[2][:2].T
     out = np.empty((len(x), projected.shape[1] * (1 + projected.shape[1])))

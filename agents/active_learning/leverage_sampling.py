@@ -28,7 +28,7 @@ from bandits.registry import register_agent
 
 __all__ = ["LeverageSampling"]
 
-MOST_TERMS = 2000
+MAX_TERMS = 2000
 
 
 @register_agent("leverage_sampling", source="Shimizu et al. (2024)")
@@ -63,32 +63,33 @@ class LeverageSampling:
                 "needs items with features, and a horizon (the number of labels): use the environment labels"
             )
         points = problem.arm_values.reshape(problem.n_arms, -1)
-        if degree < 1 or comb(points.shape[1] + degree, degree) > MOST_TERMS:
-            raise ValueError(f"degree must be at least 1, and give at most {MOST_TERMS:,} terms, got {degree}")
+        if degree < 1 or comb(points.shape[1] + degree, degree) > MAX_TERMS:
+            raise ValueError(f"degree must be at least 1, and give at most {MAX_TERMS:,} terms, got {degree}")
 
         self._terms = polynomials(points, degree)
         n_labels = min(problem.horizon, problem.n_arms)
         leverage = leverages(self._terms)
-        self._chance = chances(leverage if scores == "leverage" else np.ones(len(points)), n_labels)
+        weights = leverage if scores == "leverage" else np.ones(len(points))
+        self._chance = chances(weights, n_labels)  # the inclusion probability of each item
 
         order = tree_order(points)
         uniforms = streams.agent.uniforms(1, 2 * problem.n_arms)
         self._items = np.zeros((problem.horizon, streams.size), dtype=np.int64)
         for b in range(streams.size):
-            for_draw, for_order = np.split(uniforms[:, b], 2)
+            draw_uniforms, order_uniforms = np.split(uniforms[:, b], 2)
             if draw == "volume":
-                drawn = volume(self._terms, n_labels, for_draw)
+                drawn = volume(self._terms, n_labels, draw_uniforms)
             elif draw == "independent":
-                drawn = np.flatnonzero(for_draw < self._chance)
+                drawn = np.flatnonzero(draw_uniforms < self._chance)
             else:
-                drawn = pivotal(self._chance, order, for_draw)
-            drawn = drawn[np.argsort(for_order[drawn], kind="stable")]
+                drawn = pivotal(self._chance, order, draw_uniforms)
+            drawn = drawn[np.argsort(order_uniforms[drawn], kind="stable")]
             if len(drawn):  # independent draws can be too few: then some are asked again
                 self._items[:, b] = np.resize(drawn, problem.horizon)
 
         if draw == "volume":
             self._chance = leverage
-        self.labels, self.known = zeros((2, problem.n_arms, streams.size))
+        self.labels, self.known = zeros((2, problem.n_arms, streams.size))  # known is 1 for labelled items
 
     def act(self, t: int, context: Any = None) -> IntArray:
         item: IntArray = self._items[min(t, len(self._items)) - 1]
@@ -105,6 +106,6 @@ class LeverageSampling:
         for b in range(out.shape[1]):
             items = np.flatnonzero(self.known[:, b])
             weight = 1 / np.sqrt(self._chance[items])
-            fit = np.linalg.lstsq(self._terms[items] * weight[:, None], self.labels[items, b] * weight, rcond=None)[0]
-            out[:, b] = (self._terms * fit).sum(axis=1)
+            theta = np.linalg.lstsq(self._terms[items] * weight[:, None], self.labels[items, b] * weight, rcond=None)[0]
+            out[:, b] = (self._terms * theta).sum(axis=1)
         return out

@@ -54,7 +54,7 @@ def exponential_weights(loss_sum: FloatArray, rate: float, mixing: float, p: Flo
 def draw(p: FloatArray, uniform: FloatArray, action: IntArray) -> None:
     """Draw by the inverse CDF: the last arm with p > 0 whose interval begins at or below ``uniform * sum(p)``."""
     n_arms, size = p.shape
-    target, below = np.zeros(size), np.zeros(size)
+    target, cumulative = np.zeros(size), np.zeros(size)
     action.fill(0)
     for k in range(n_arms):
         for b in range(size):
@@ -64,9 +64,9 @@ def draw(p: FloatArray, uniform: FloatArray, action: IntArray) -> None:
 
     for k in range(n_arms):
         for b in range(size):
-            here = (p[k, b] > 0.0) & (below[b] <= target[b])
-            action[b] = k if here else action[b]
-            below[b] += p[k, b]
+            is_candidate = (p[k, b] > 0.0) & (cumulative[b] <= target[b])
+            action[b] = k if is_candidate else action[b]
+            cumulative[b] += p[k, b]
 
 
 @kernel

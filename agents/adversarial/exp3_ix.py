@@ -43,7 +43,9 @@ class EXP3IX(LossEstimator):
         super().__init__(problem, streams)
         self.eta = default_rate(problem, eta)
         checks.at_least("gamma", gamma, 0, "leave it out for eta / 2", optional=True)
-        self.gamma = self.bias = self.eta / 2.0 if gamma is None else gamma
+        if gamma is None:
+            gamma = self.eta / 2.0
+        self.gamma = self.bias = gamma
 
     def distribution(self, t: int) -> None:
         exponential_weights(self.loss_sum, self.eta, 0.0, self.p)

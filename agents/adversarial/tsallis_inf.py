@@ -42,23 +42,23 @@ from ._adversarial import LossEstimator, least_loss
 
 __all__ = ["TsallisINF"]
 
-_MOST_STEPS = 50
+_MAX_NEWTON_STEPS = 50
 
 
 @kernel
 def solve(loss_sum: FloatArray, eta: float, z: FloatArray, p: FloatArray) -> None:
     """Solve for z by Newton's method, from the previous round's z, and write the probabilities p."""
     n_arms, size = loss_sum.shape
-    least = least_loss(loss_sum)
+    min_loss = least_loss(loss_sum)
     total = np.empty(size)
     slope = np.empty(size)
     moving = np.ones(size)
 
     for k in range(n_arms):
         for b in range(size):
-            p[k, b] = 0.5 * eta * (loss_sum[k, b] - least[b])  # g, for now
+            p[k, b] = 0.5 * eta * (loss_sum[k, b] - min_loss[b])  # g, for now
 
-    for _ in range(_MOST_STEPS):
+    for _ in range(_MAX_NEWTON_STEPS):
         for b in range(size):
             total[b] = -1.0
             slope[b] = 0.0
@@ -111,7 +111,8 @@ class TsallisINF(LossEstimator):
 
     def eta(self, t: int) -> float:
         """Return the learning rate of round t."""
-        return (2.0 if self.estimator == "importance" else 4.0) / float(np.sqrt(t))
+        scale = 2.0 if self.estimator == "importance" else 4.0
+        return scale / float(np.sqrt(t))
 
     def distribution(self, t: int) -> None:
         solve(self.loss_sum, self.eta(t), self.z, self.p)

@@ -70,8 +70,8 @@ class FixedBudget(Identifier):
 
     def largest(self, scores: FloatArray) -> IntArray:
         """Return the arm with the largest score (K, B); ties go to the first in ``order``."""
-        place = np.take_along_axis(scores, self.order, axis=0).argmax(axis=0)
-        arm: IntArray = np.take_along_axis(self.order, place[None], axis=0)[0]
+        rank = np.take_along_axis(scores, self.order, axis=0).argmax(axis=0)
+        arm: IntArray = np.take_along_axis(self.order, rank[None], axis=0)[0]
         return arm
 
     def leading(self) -> IntArray:

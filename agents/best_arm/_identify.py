@@ -61,7 +61,7 @@ def evidence_between(p: float, n: float, q: float, u: float, sd: float) -> float
 
 @inline
 def find_leader(mean: FloatArray, b: int) -> int:
-    """Return the arm with the largest mean in lane b, the lowest of equals."""
+    """Return the arm with the largest mean in lane b; ties go to the lowest index."""
     best = 0
     for k in range(1, mean.shape[0]):
         best = k if mean[k, b] > mean[best, b] else best
@@ -78,18 +78,18 @@ def count_samples(pulls: FloatArray, b: int) -> float:
 
 
 @kernel
-def apply_stopping_rule(mean: FloatArray, pulls: FloatArray, sd: float, needed: float, answer: IntArray) -> None:
-    """Recommend the leader in the lanes where the evidence against every other arm exceeds ``needed``."""
+def apply_stopping_rule(mean: FloatArray, pulls: FloatArray, sd: float, threshold: float, answer: IntArray) -> None:
+    """Recommend the leader in the lanes where the evidence against every other arm exceeds ``threshold``."""
     for b in range(answer.size):
         if answer[b] >= 0:
             continue
         best = find_leader(mean, b)
-        least = np.inf
+        min_evidence = np.inf
         for k in range(mean.shape[0]):
             if k != best:
                 evidence = evidence_between(mean[best, b], pulls[best, b], mean[k, b], pulls[k, b], sd)
-                least = evidence if evidence < least else least
-        if least > needed:
+                min_evidence = evidence if evidence < min_evidence else min_evidence
+        if min_evidence > threshold:
             answer[b] = best
 
 
@@ -111,7 +111,8 @@ class Identifier(Family):
         self.pulls = zeros(shape)
         self.reward_sum = zeros(shape)
         self.mean = zeros(shape)
-        self.recommended = full(size, -1 if self.n_arms > 1 else 0, np.int64)
+        initial_answer = -1 if self.n_arms > 1 else 0
+        self.recommended = full(size, initial_answer, np.int64)
         self._action = empty(size, np.int64)
 
     def answer(self) -> IntArray:

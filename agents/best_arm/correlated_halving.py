@@ -44,24 +44,24 @@ def item_schedule(n_arms: int, budget: int, n_items: int) -> list[tuple[int, int
     def count_items(share: int) -> list[int]:
         return [min(max(total, 1), n_items) for total in accumulate(share // size for size in sizes)]
 
-    def list_phases(seen: list[int]) -> list[tuple[int, int]]:
-        return [
-            (size, now - before) for size, now, before in zip(sizes, seen, [0, *seen], strict=False) if now > before
-        ]
+    def list_phases(totals: list[int]) -> list[tuple[int, int]]:
+        """Convert cumulative item counts to (arms, new items) for each phase that adds items."""
+        steps = zip(sizes, totals, [0, *totals], strict=False)
+        return [(size, after - before) for size, after, before in steps if after > before]
 
-    def compute_cost(seen: list[int]) -> int:
-        return sum(size * new for size, new in list_phases(seen))
+    def compute_cost(totals: list[int]) -> int:
+        return sum(size * n_new for size, n_new in list_phases(totals))
 
     share = bisect_right(range(budget + 1), budget, key=lambda share: compute_cost(count_items(share))) - 1
-    seen = count_items(share)
+    totals = count_items(share)
 
     for r in range(len(sizes)):  # the budget left by rounding goes to the earliest phases that it can pay for
-        while seen[r] < n_items:
-            extended = seen[:r] + [max(n, seen[r] + 1) for n in seen[r:]]
+        while totals[r] < n_items:
+            extended = totals[:r] + [max(n, totals[r] + 1) for n in totals[r:]]
             if compute_cost(extended) > budget:
                 break
-            seen = extended
-    return list_phases(seen)
+            totals = extended
+    return list_phases(totals)
 
 
 @register_agent("correlated_halving", source="after Baharav and Tse (2019)")
@@ -90,11 +90,11 @@ class CorrelatedHalving(Identifier):
 
         super().__init__(problem, streams)
         phases = item_schedule(problem.n_arms, budget, problem.n_items or budget)
-        self.phases = [size * new for size, new in phases]
+        self.phases = [size * n_new for size, n_new in phases]
         self._sizes = [size for size, _ in phases] + [1]
         self._starts = [0, *accumulate(self.phases)]
         self.order = streams.ties.permutation(0, problem.n_arms)
-        self._lot = np.argsort(self.order, axis=0)  # ties go to the arm with the lower lot
+        self._lot = np.argsort(self.order, axis=0)  # each arm's random rank; ties go to the lower rank
         self.phase = 0
         self.round = 0
 

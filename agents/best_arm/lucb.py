@@ -50,7 +50,7 @@ class Rule(NamedTuple):
 
 @kernel
 def next_of_pair(pulls: FloatArray, pair: IntArray, action: IntArray) -> None:
-    """Play the next arm of the pair (2, B), where -1 marks a played arm; without a pair, the least played arm."""
+    """Play the pending arm of the pair (2, B), where -1 marks a played arm; without a pair, the least played arm."""
     for b in range(action.size):
         action[b] = pair[0, b] if pair[0, b] >= 0 else pair[1, b]
         if action[b] < 0:
@@ -92,21 +92,21 @@ def choose_pair(
 
         steps[b] += 1.0
         t = steps[b]
-        proved = log(factor * t * t * t * t)
-        evidence = practical_evidence(count_samples(pulls, b), rule.delta) if rule.practical else proved
+        proved_evidence = log(factor * t * t * t * t)
+        evidence = practical_evidence(count_samples(pulls, b), rule.delta) if rule.practical else proved_evidence
         spread = scale * np.sqrt(0.5 * evidence)
 
         best = find_leader(mean, b)
         rival = -1
-        top = -np.inf
+        rival_bound = -np.inf
         for k in range(mean.shape[0]):
             bound = mean[k, b] + spread / np.sqrt(pulls[k, b])
-            if k != best and bound > top:
-                rival, top = k, bound
+            if k != best and bound > rival_bound:
+                rival, rival_bound = k, bound
 
         pair[0, b] = best
         pair[1, b] = rival
-        answer[b] = best if top - mean[best, b] + spread / np.sqrt(pulls[best, b]) < rule.epsilon else -1
+        answer[b] = best if rival_bound - mean[best, b] + spread / np.sqrt(pulls[best, b]) < rule.epsilon else -1
 
 
 @inline

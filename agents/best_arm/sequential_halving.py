@@ -70,9 +70,9 @@ class SequentialHalving(Identifier):
     ) -> None:
         budget = sample_budget(problem, budget)
         phases = schedule(problem.n_arms, budget)
-        least = sum(size for size, _ in phases)
-        if budget < least:
-            raise UnsupportedProblem(f"needs at least {least} samples for {problem.n_arms} arms, got {budget}")
+        min_budget = sum(size for size, _ in phases)
+        if budget < min_budget:
+            raise UnsupportedProblem(f"needs at least {min_budget} samples for {problem.n_arms} arms, got {budget}")
 
         super().__init__(problem, streams)
         self.mean[:] = -HUGE  # an arm whose rewards are all late or lost comes last
@@ -108,15 +108,19 @@ class SequentialHalving(Identifier):
 
     def leading(self) -> IntArray:
         """Return the surviving arm that looks best so far, (B,)."""
-        survivors = self.order[: self._sizes[self.phase]] if self.phase < len(self._sizes) else self.order[:1]
+        n_survivors = 1
+        if self.phase < len(self._sizes):
+            n_survivors = self._sizes[self.phase]
+        survivors = self.order[:n_survivors]
         means = np.take_along_axis(np.where(self.pulls > 0, self.mean, -np.inf), survivors, axis=0)
         best: IntArray = np.take_along_axis(survivors, means.argmax(axis=0)[None], axis=0)[0]
         return best
 
-    def _halve(self, left: int) -> None:
+    def _halve(self, n_survivors: int) -> None:
         """Sort the arms of a phase by their means, and begin the next phase."""
-        means = np.take_along_axis(self.mean, self.order[:left], axis=0)
-        self.order[:left] = np.take_along_axis(self.order[:left], np.argsort(-means, axis=0, kind="stable"), axis=0)
+        means = np.take_along_axis(self.mean, self.order[:n_survivors], axis=0)
+        ranks = np.argsort(-means, axis=0, kind="stable")
+        self.order[:n_survivors] = np.take_along_axis(self.order[:n_survivors], ranks, axis=0)
         if not self.keep_samples:
             self.pulls[:] = 0.0
             self.reward_sum[:] = 0.0

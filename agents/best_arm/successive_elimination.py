@@ -36,7 +36,7 @@ __all__ = ["SuccessiveElimination"]
 
 @kernel
 def next_in_turn(pulls: FloatArray, active: FloatArray, action: IntArray) -> None:
-    """Choose the active arm with the fewest pulls, the lowest of equals; ``pulls`` and ``active`` are (K, B)."""
+    """Choose the first active arm with the fewest pulls; ``pulls`` and ``active`` are (K, B)."""
     fewest = np.empty(action.size)
     for b in range(action.size):
         action[b] = 0
@@ -69,12 +69,12 @@ def eliminate(
 
         evidence = practical_evidence(samples, delta) if practical else log(factor * n * n)
         width = 2.0 * scale * np.sqrt(evidence / (2.0 * n))
-        left, first = 0, 0
+        n_active, survivor = 0, 0
         for k in range(mean.shape[0]):
             active[k, b] = 0.0 if best - mean[k, b] >= width else active[k, b]
-            first = k if left == 0 and active[k, b] > 0.0 else first
-            left += active[k, b] > 0.0
-        answer[b] = first if left == 1 else -1
+            survivor = k if n_active == 0 and active[k, b] > 0.0 else survivor
+            n_active += active[k, b] > 0.0
+        answer[b] = survivor if n_active == 1 else -1
 
 
 @register_agent("successive_elimination", source="Even-Dar, Mannor and Mansour (2006), Alg. 3")
@@ -106,5 +106,6 @@ class SuccessiveElimination(FixedConfidence):
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         super().update(t, action, feedback)
-        limits = self._c, self.delta, self.threshold == "practical", 2.0 * self._sd or 1.0
-        eliminate(self.mean, self.pulls, self.active, action, *limits, self.recommended)
+        practical = self.threshold == "practical"
+        scale = 2.0 * self._sd or 1.0
+        eliminate(self.mean, self.pulls, self.active, action, self._c, self.delta, practical, scale, self.recommended)

@@ -40,15 +40,15 @@ def challenge(mean: FloatArray, pulls: FloatArray, sd: float, coin: FloatArray, 
             continue
 
         leader = action[b]
-        rival = -1
-        least = np.inf
+        challenger = -1
+        min_cost = np.inf
         p, n = mean[leader, b], pulls[leader, b]
         for k in range(mean.shape[0]):
             q, u = mean[k, b], pulls[k, b]
             cost = evidence_between(p, n, q, u, sd) if q < p else 0.0
-            if k != leader and (cost < least or (cost == least and u < pulls[rival, b])):
-                rival, least = k, cost
-        action[b] = rival if rival >= 0 else leader
+            if k != leader and (cost < min_cost or (cost == min_cost and u < pulls[challenger, b])):
+                challenger, min_cost = k, cost
+        action[b] = challenger if challenger >= 0 else leader
 
 
 @register_agent("top_two_thompson", source="Russo (2016); Shang et al. (2020), T3C")

@@ -33,7 +33,7 @@ from ._identify import FixedConfidence, Threshold, count_samples, evidence_neede
 
 __all__ = ["Threshold", "TrackAndStop", "evidence_needed"]
 
-_PRECISION = 1e-4  # of the weights; one more sample moves the estimates by more
+_PRECISION = 1e-4  # tolerance of the weights; one more sample moves the estimates by more
 
 
 @kernel
@@ -42,14 +42,14 @@ def track(pulls: FloatArray, weights: FloatArray, action: IntArray) -> None:
     n_arms = pulls.shape[0]
     for b in range(action.size):
         samples = count_samples(pulls, b)  # not t: with late rewards, arms of small weight would hardly be played
-        fewest = 0
-        behind = 0
-        forced = np.sqrt(samples) - 0.5 * n_arms
+        least_played = 0
+        lagging = 0
+        min_pulls = np.sqrt(samples) - 0.5 * n_arms
         for k in range(1, n_arms):
-            fewest = k if pulls[k, b] < pulls[fewest, b] else fewest
-            lag = samples * (weights[k, b] - weights[behind, b]) - pulls[k, b] + pulls[behind, b]
-            behind = k if lag > 0.0 else behind
-        action[b] = fewest if pulls[fewest, b] < forced or pulls[fewest, b] == 0.0 else behind
+            least_played = k if pulls[k, b] < pulls[least_played, b] else least_played
+            lag = samples * (weights[k, b] - weights[lagging, b]) - pulls[k, b] + pulls[lagging, b]
+            lagging = k if lag > 0.0 else lagging
+        action[b] = least_played if pulls[least_played, b] < min_pulls or pulls[least_played, b] == 0.0 else lagging
 
 
 @register_agent("track_and_stop", source="Garivier and Kaufmann (2016), D-tracking")
@@ -65,7 +65,7 @@ class TrackAndStop(FixedConfidence):
     ) -> None:
         super().__init__(problem, streams, delta, threshold)
         self.weights = np.full_like(self.mean, 1.0 / problem.n_arms)
-        self._x = np.empty(problem.n_arms)
+        self._x = np.empty(problem.n_arms)  # scratch space for `optimal_weights`
 
     def act(self, t: int, context: Any = None) -> IntArray:
         track(self.pulls, self.weights, self._action)

@@ -35,8 +35,8 @@ class CTS(ListPolicy):
         return self._best(t, self._stream.betas(t, self.won, self.lost))
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        arm, shown, lane = feedback.seen(action)
-        success = self._stream.bernoulli(t, shown, lane)
+        arm, outcome, lane = feedback.seen(action)
+        success = self._stream.bernoulli(t, outcome, lane)
         self.won[arm, lane] += success
         self.lost[arm, lane] += 1 - success
 

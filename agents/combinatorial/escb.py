@@ -74,13 +74,17 @@ class ESCB(ListPolicy):
         all_slates = combinations(range(problem.n_arms), slate_size)
 
         self.c = c
-        self._lists = np.array([*all_slates]) if problem.lists is None else problem.lists
+        if problem.lists is None:
+            self._lists = np.array([*all_slates])
+        else:
+            self._lists = problem.lists
         self._action = np.zeros((slate_size, streams.size), dtype=np.int64)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         rate = np.where(self.seen > 0.0, 1.0 / np.maximum(self.seen, 1.0), HUGE)
-        absent = None if self._problem.absent is None else self._problem.absent(t)
-        mean = self.mean if absent is None else np.where(absent, AWAY, self.mean)
+        mean = self.mean
+        if self._problem.absent is not None:
+            mean = np.where(self._problem.absent(t), AWAY, mean)
         choose(mean, rate, 0.5 * self.c * log(max(t, 2)), self._lists, self._action)
         return self._action
 

@@ -82,7 +82,8 @@ class MNLUCB(ListPolicy):
         if self._problem.absent is not None:
             absent = np.broadcast_to(self._problem.absent(t), attractions.shape)
             attractions[absent] = 0.0
-            goes_on = goes_on & ~(np.take_along_axis(absent, self.offered, axis=0) & (self.offered >= 0)).any(axis=0)
+            lacks_item = (np.take_along_axis(absent, self.offered, axis=0) & (self.offered >= 0)).any(axis=0)
+            goes_on = goes_on & ~lacks_item
         return np.where(goes_on, self.offered, best_assortment(attractions, self._prices, len(self.offered)))
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:

@@ -49,7 +49,11 @@ class PBMUCB(ListPolicy):
         super().__init__(problem, streams)
         self.c = c
         self.looked = np.zeros_like(self.seen)
-        self._looks = np.ones(problem.n_places or 1) if problem.looks is None else problem.looks
+        # The examination probability of each position.
+        if problem.looks is None:
+            self._looks = np.ones(problem.n_places or 1)
+        else:
+            self._looks = problem.looks
 
     def act(self, t: int, context: Any = None) -> IntArray:
         looked = np.where(self.seen > 0.0, self.looked, 1.0)

@@ -61,12 +61,12 @@ def form_blocks(better: BoolArray, block: IntArray, b: int) -> None:
     """Form blocks by repeatedly peeling off the items that no remaining item beats."""
     n_arms = block.shape[0]
     level = 0
-    left = block.shape[0]
+    n_unassigned = block.shape[0]
     for k in range(n_arms):
         block[k, b] = n_arms  # in no block yet
 
-    while left > 0:
-        before = left
+    while n_unassigned > 0:
+        n_before = n_unassigned
         for j in range(n_arms):
             if block[j, b] == n_arms:
                 beaten = False
@@ -74,11 +74,11 @@ def form_blocks(better: BoolArray, block: IntArray, b: int) -> None:
                     beaten |= better[i, j, b] and block[i, b] >= level
                 if not beaten:
                     block[j, b] = level
-                    left -= 1
-        if left == before:  # a cycle, which is very unlikely: the remaining items share a block
+                    n_unassigned -= 1
+        if n_unassigned == n_before:  # a cycle, which is very unlikely: the remaining items share a block
             for k in range(n_arms):
                 block[k, b] = min(block[k, b], level)
-            left = 0
+            n_unassigned = 0
         level += 1
 
 
@@ -113,6 +113,6 @@ class TopRank(ListPolicy):
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Learn from the clicks on a slate (M, B); unobserved items count as not clicked."""
         clicks = np.zeros(self.seen.shape)
-        arm, shown, lane = feedback.seen(action)
-        clicks[arm, lane] = shown
+        arm, outcome, lane = feedback.seen(action)
+        clicks[arm, lane] = outcome
         compare(clicks, self._horizon, self.lead, self.count, self.better, self.block)

@@ -45,7 +45,7 @@ def choose_champion(wins: FloatArray, budget: float, sample: FloatArray, tie: Fl
             beaten[0, i] = 0.0
             beaten[1, i] = tie[i, b]
 
-        pair, most = 0, 0.0
+        pair, max_beaten = 0, 0.0
         for i in range(n):
             for j in range(i + 1, n):
                 won, lost = wins[i, j, b], wins[j, i, b]
@@ -53,11 +53,11 @@ def choose_champion(wins: FloatArray, budget: float, sample: FloatArray, tie: Fl
                 beaten[0, j] += 1.0 if bound_win_rate(lost, won, budget) > 0.5 else 0.0
                 beaten[1, i if sample[pair, b] > 0.5 else j] += 1.0
                 pair += 1
-            most = max(most, beaten[0, i])
+            max_beaten = max(max_beaten, beaten[0, i])
 
         champion[b] = -1
         for i in range(n):
-            if beaten[0, i] == most and (champion[b] < 0 or beaten[1, i] > beaten[1, champion[b]]):
+            if beaten[0, i] == max_beaten and (champion[b] < 0 or beaten[1, i] > beaten[1, champion[b]]):
                 champion[b] = i
     return champion
 

@@ -1,7 +1,7 @@
 """Fixed-confidence identification of the Condorcet winner: eliminate clear losers until one option is left.
 
-For each pair, imagine a bet against a fair coin: before each duel, the share ``(won + 1) / (n + 2)`` of the money
-goes on the first option, and the rest on the second (Laplace's rule). After n duels there is M times as much:
+Each pair has a test martingale, a bet against a fair coin. Before each duel, a share ``(won + 1) / (n + 2)`` of the
+money goes on the first option, and the rest on the second (Laplace's rule). After n duels there is M times as much:
 
     M = 2^n won! lost! / (n + 1)!  =  integral over p from 0 to 1 of  (2 p)^won (2 - 2 p)^lost
 
@@ -52,7 +52,7 @@ def count_asked(asked: FloatArray, action: IntArray) -> None:
 def choose_pair(
     wins: FloatArray, asked: FloatArray, money: FloatArray, active: FloatArray, only_leader: bool, action: IntArray
 ) -> None:
-    """Choose the pair of active options that was compared least often, the first of equals.
+    """Choose the pair of active options that was compared least often; ties go to the first pair.
 
     With ``only_leader``, the leader is one of the two. `DuelingElimination` explains the arrays.
     """
@@ -72,20 +72,20 @@ def choose_pair(
         for i in range(n):
             for j in range(n):
                 duels = max(asked[i, j, b], wins[i, j, b] + wins[j, i, b])
-                wanted = i == leader if only_leader else i < j
-                if wanted and i != j and active[i, b] * active[j, b] > 0.0 and duels < fewest:
+                is_eligible = i == leader if only_leader else i < j
+                if is_eligible and i != j and active[i, b] * active[j, b] > 0.0 and duels < fewest:
                     action[b] = i * n + j
                     fewest = duels
 
 
 @kernel
 def bet(
-    wins: FloatArray, money: FloatArray, active: FloatArray, enough: float,
+    wins: FloatArray, money: FloatArray, active: FloatArray, threshold: float,
     action: IntArray, reward: FloatArray, lanes: IntArray | None, answer: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Learn from duels, drop an option that clearly loses, and recommend the last remaining option.
 
-    ``enough`` is the logarithm of the money that drops an option.
+    ``threshold`` is the logarithm of the money that drops an option.
     """
     n = wins.shape[0]
     for k in range(action.size):
@@ -103,17 +103,17 @@ def bet(
         loser = i if wins[i, j, b] < wins[j, i, b] else j
         won = min(wins[i, j, b], wins[j, i, b])
         lost = max(wins[i, j, b], wins[j, i, b])
-        both = active[i, b] * active[j, b] > 0.0  # so that one option always remains
-        if both and money[i, j, b] >= enough - LOG_2 and won < lost:
+        both_active = active[i, b] * active[j, b] > 0.0  # so that one option always remains
+        if both_active and money[i, j, b] >= threshold - LOG_2 and won < lost:
             other_side = exp(-compute_evidence(won, lost + 1.0))
-            if money[i, j, b] + log(2.0 - 2.0 * other_side) >= enough:
+            if money[i, j, b] + log(2.0 - 2.0 * other_side) >= threshold:
                 active[loser, b] = 0.0
 
-        left, last = 0, 0
+        n_active, survivor = 0, 0
         for option in range(n):
-            left += 1 if active[option, b] > 0.0 else 0
-            last = option if active[option, b] > 0.0 else last
-        answer[b] = last * n + last if left == 1 else -1
+            n_active += 1 if active[option, b] > 0.0 else 0
+            survivor = option if active[option, b] > 0.0 else survivor
+        answer[b] = survivor * n + survivor if n_active == 1 else -1
 
 
 @register_agent("dueling_elimination", source="derived: a bet by Laplace's rule; Ville's inequality")
@@ -144,16 +144,17 @@ class DuelingElimination(Duellist):
         self.money = np.zeros_like(self.wins)
         self.active = np.ones((self.n_options, streams.size))
         self._only_leader = compare == "leader"
-        self._enough = log(max(self.n_options - 1, 1) / delta)
-        self.recommended = np.full(streams.size, -1 if self.n_options > 1 else 0)
+        self._enough = log(max(self.n_options - 1, 1) / delta)  # the log-wealth at which an option is eliminated
+        initial_answer = -1 if self.n_options > 1 else 0
+        self.recommended = np.full(streams.size, initial_answer)
 
     def answer(self) -> IntArray:
         return self.recommended
 
     def leading(self) -> IntArray:
         """Return the option that looks best so far, as the arm that compares it with itself, (B,)."""
-        against_it = np.where(self.wins < self.wins.swapaxes(0, 1), self.money, 0.0).max(axis=1)
-        best: IntArray = np.where(self.active > 0, against_it, np.inf).argmin(axis=0)
+        evidence_against = np.where(self.wins < self.wins.swapaxes(0, 1), self.money, 0.0).max(axis=1)
+        best: IntArray = np.where(self.active > 0, evidence_against, np.inf).argmin(axis=0)
         return best * self.n_options + best
 
     def act(self, t: int, context: Any = None) -> IntArray:

@@ -50,14 +50,14 @@ def choose_pair(wins: FloatArray, evidence: FloatArray, waiting: FloatArray, act
             continue
 
         rival = best
-        least = 2.0
+        min_share = 2.0
         beaten = False
         for j in range(n):
             if j != first:
                 share = wins[first, j, b] / (wins[first, j, b] + wins[j, first, b])
                 beaten |= share <= 0.5
-                if share < least:
-                    rival, least = j, share
+                if share < min_share:
+                    rival, min_share = j, share
 
         best_wins = best != first and wins[first, best, b] <= wins[best, first, b]
         action[b] = first * n + (best if best_wins or not beaten else rival)
@@ -84,16 +84,16 @@ def take_turns(
                 evidence[i, b] += compute_evidence(wins[i, j, b], wins[j, i, b])
 
         waiting[first, b] = 0.0
-        least = np.inf
-        left = 0.0
+        min_evidence = np.inf
+        n_waiting = 0.0
         for i in range(n):
-            least = min(least, evidence[i, b])
+            min_evidence = min(min_evidence, evidence[i, b])
         for i in range(n):
-            if evidence[i, b] <= least + budget and waiting[i, b] == 0.0:
+            if evidence[i, b] <= min_evidence + budget and waiting[i, b] == 0.0:
                 coming[i, b] = 1.0
-            left += waiting[i, b]
+            n_waiting += waiting[i, b]
 
-        if left == 0.0:
+        if n_waiting == 0.0:
             for i in range(n):
                 waiting[i, b] = coming[i, b]
                 coming[i, b] = 0.0
@@ -108,8 +108,8 @@ class RMED1(Duellist):
 
     Attributes:
         evidence: Evidence against each option, shape (N, B).
-        waiting: 1 for options whose turn in this round of turns is yet to come, shape (N, B).
-        coming: The same for the next round of turns.
+        waiting: 1 for options that have yet to play in the current pass over the options, shape (N, B).
+        coming: 1 for options that will play in the next pass, shape (N, B).
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.3) -> None:

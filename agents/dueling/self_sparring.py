@@ -61,8 +61,10 @@ class SelfSparring(Duellist):
         self._stream = streams.agent
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        both = np.tile(1.0 + self.won, (2, 1)), np.tile(1.0 + self.lost, (2, 1))
-        first, second = self._stream.betas(t, *both).reshape(2, self.n_options, -1).argmax(axis=1)
+        alpha = np.tile(1.0 + self.won, (2, 1))
+        beta = np.tile(1.0 + self.lost, (2, 1))
+        samples = self._stream.betas(t, alpha, beta).reshape(2, self.n_options, -1)
+        first, second = samples.argmax(axis=1)
         action: IntArray = first * self.n_options + second
         return action
 

@@ -52,6 +52,7 @@ class DeepQAgent(TorchAgent):
     Attributes:
         online: The Q-networks. They map states and times (B, n, ...) to (B, M, n, K, outputs).
         target: A copy of the Q-networks, at most ``target_every`` rounds old.
+        descent: The optimiser of the Q-networks.
         memory: The replay buffer.
         pending: The last round, which enters the buffer once its next state is known.
         running: Whether the episode of each replication was still running in that round, (B,).
@@ -160,9 +161,8 @@ class DeepQAgent(TorchAgent):
         next_step = batch["step"] + 1
         discount = self.discount * (batch["goes_on"] & (next_step < self.episode))
         with torch.no_grad():
-            targets = self.targets(
-                t, Outcomes(batch["reward"], discount, batch["next_state"], next_step / self.episode)
-            )
+            outcomes = Outcomes(batch["reward"], discount, batch["next_state"], next_step / self.episode)
+            targets = self.targets(t, outcomes)
 
         outputs = self.online(batch["state"], batch["step"] / self.episode)
         losses = self.loss(select_outputs(outputs, batch["action"]), targets)

@@ -10,4 +10,4 @@ from .ucbvi_practical import PracticalUCBVI
 
 @former_version(1, of=UCBVI, last_release="0.1.0")
 class UCBVIV1(PracticalUCBVI):
-    """This name meant today's `ucbvi_practical`."""
+    """Version 1 of `ucbvi`, which is today's `ucbvi_practical`."""

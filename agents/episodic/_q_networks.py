@@ -22,12 +22,12 @@ class QNetwork(nn.Module):
 
     def __init__(self, states: Context, n_arms: int, hidden: int, outputs: int) -> None:
         super().__init__()
-        self.of_state: nn.Embedding | nn.Linear
+        self.of_state: nn.Embedding | nn.Linear  # the first layer, for the state
         if states.shape is None:
             self.of_state = nn.Embedding(states.n_features, hidden)  # a linear layer on one-hot vectors, but faster
         else:
             self.of_state = nn.Linear(states.n_features - 1, hidden)
-        self.of_time = nn.Parameter(torch.zeros(hidden))
+        self.of_time = nn.Parameter(torch.zeros(hidden))  # the first layer's weights for the time
         self.head = nn.Linear(hidden, n_arms * outputs)
         self.n_arms = n_arms
 

@@ -53,7 +53,7 @@ def find_state(context: FloatArray, state: IntArray) -> None:
 @kernel
 def count_round(
     visits: FloatArray, reward_sum: FloatArray, moves: FloatArray,
-    state: IntArray, action: IntArray, reward: FloatArray, before: IntArray, first: bool,
+    state: IntArray, action: IntArray, reward: FloatArray, previous: IntArray, first: bool,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Count this round's reward and, except in the ``first`` round of an episode, the transition that led here."""
     for b in range(state.size):
@@ -61,9 +61,9 @@ def count_round(
         visits[s, a, b] += 1.0
         reward_sum[s, a, b] += reward[b]
         if not first:
-            moves[unsigned(before[0, b]), unsigned(before[1, b]), s, b] += 1.0
-        before[0, b] = state[b]
-        before[1, b] = action[b]
+            moves[unsigned(previous[0, b]), unsigned(previous[1, b]), s, b] += 1.0
+        previous[0, b] = state[b]
+        previous[1, b] = action[b]
 
 
 @kernel
@@ -74,27 +74,27 @@ def plan_ahead(rewards: FloatArray, transitions: FloatArray, bonus: FloatArray, 
         rewards: Mean rewards, (S, K, B).
         transitions: Probability of each next state, (S, K, S, B).
         bonus: Bonus added to the value of an action for each round that is left, (S, K, B).
-        policy: The best action, the lowest of equals, for each round of the episode, (H, S, B).
+        policy: Output: the first best action for each round of the episode, (H, S, B).
     """
     episode, n_states, size = policy.shape
     n_arms = rewards.shape[1]
-    values = np.zeros((2, n_states, size))  # of the states in this round and in the next, in turn
-    for left in range(1, episode + 1):
-        h = unsigned(episode - left)
-        now = unsigned(left % 2)
-        later = unsigned((left + 1) % 2)
+    values = np.zeros((2, n_states, size))  # state values of this round and the next; the two rows alternate
+    for rounds_left in range(1, episode + 1):
+        h = unsigned(episode - rounds_left)
+        row = unsigned(rounds_left % 2)
+        next_row = unsigned((rounds_left + 1) % 2)
         for s in range(n_states):
             for b in range(size):
-                values[now, s, b] = -1.0
+                values[row, s, b] = -1.0
                 policy[h, s, b] = 0
             for a in range(n_arms):
                 for b in range(size):
-                    value = rewards[s, a, b] + left * bonus[s, a, b]
-                    for other in range(n_states):
-                        value += transitions[s, a, other, b] * values[later, other, b]
-                    value = value if value < left else float(left)
-                    better = value > values[now, s, b]
-                    values[now, s, b] = value if better else values[now, s, b]
+                    value = rewards[s, a, b] + rounds_left * bonus[s, a, b]
+                    for next_state in range(n_states):
+                        value += transitions[s, a, next_state, b] * values[next_row, next_state, b]
+                    value = value if value < rounds_left else float(rounds_left)
+                    better = value > values[row, s, b]
+                    values[row, s, b] = value if better else values[row, s, b]
                     policy[h, s, b] = a if better else policy[h, s, b]
 
 
@@ -123,7 +123,7 @@ class Planner:
         self.moves = np.zeros((*shape, n_states, size))
         self.policy = np.zeros((episode, n_states, size), dtype=np.int64)
         self._state = np.zeros(size, dtype=np.int64)
-        self._before = np.zeros((2, size), dtype=np.int64)
+        self._before = np.zeros((2, size), dtype=np.int64)  # the state and action of the previous round
         self._lane = np.arange(size)
 
     def plan(self, t: int) -> None:

@@ -36,8 +36,8 @@ from ._tabular import find_state, require_finite_states
 
 __all__ = ["PreferencePSRL"]
 
-STEPS = 8  # largest number of Newton steps
-FAR = 2.0  # largest change of log odds in a step; longer steps can diverge
+MAX_NEWTON_STEPS = 8  # largest number of Newton steps
+MAX_LOGIT_STEP = 2.0  # largest change of log odds in a step; longer steps can diverge
 
 
 @register_agent("preference_psrl", source="Wu and Sun (2023), PR-TS")
@@ -63,30 +63,30 @@ class PreferencePSRL:
         if problem.episode is None or problem.n_options is None:
             raise UnsupportedProblem("needs preferences between episodes: use the environment preferred_episodes")
 
-        pairs, rounds = require_finite_states(problem)
+        n_state_pairs, rounds = require_finite_states(problem)
         self.epsilon = epsilon
         self.first = first
         self.share = share
         self._stream = streams.agent
-        self._n_states = round(pairs**0.5)
+        self._n_states = round(n_state_pairs**0.5)
         self._n_arms = problem.n_options
-        self._ends = rounds - 1
+        self._ends = rounds - 1  # the number of moves in an episode; the query comes after them
 
         size = streams.size
         d = self._n_states * self._n_arms
-        self.moves = np.zeros((self._n_states, self._n_arms, self._n_states, size))
+        self.moves = np.zeros((self._n_states, self._n_arms, self._n_states, size))  # transition counts
         self.theta = np.zeros((d, size))
         self.precision = np.repeat(np.eye(d)[None], size, axis=0)
-        self.visits = np.zeros((2, d, size))  # of the episodes under way
+        self.visits = np.zeros((2, d, size))  # state-action counts of the two current episodes
 
         self._policy = np.zeros((2, self._ends, self._n_states, size), dtype=np.int64)
         self._pair = np.zeros(size, dtype=np.int64)
         self._lane = np.arange(size)
         self._states = np.zeros((2, size), dtype=np.int64)
-        self._before = np.zeros((2, 2, size), dtype=np.int64)
+        self._before = np.zeros((2, 2, size), dtype=np.int64)  # each episode's previous state and action
 
         self._n_votes = 0
-        self._x = np.zeros((64, d, size))
+        self._x = np.zeros((64, d, size))  # the history of queries: x, the vote y, and whether the lane asked
         self._y = np.zeros((64, size))
         self._asked = np.zeros((64, size))
 
@@ -113,8 +113,8 @@ class PreferencePSRL:
         """Learn only in the replications that ``seen`` marks."""
         h = (t - 1) % (self._ends + 1)
         if h > 0:
-            for state, (before, last_action) in zip(self._states, self._before, strict=True):
-                self.moves[before, last_action, state, self._lane] += seen
+            for state, (last_state, last_action) in zip(self._states, self._before, strict=True):
+                self.moves[last_state, last_action, state, self._lane] += seen
         if h == 0:
             self.visits = np.where(seen, 0.0, self.visits)
 
@@ -141,41 +141,40 @@ class PreferencePSRL:
         size = len(self._lane)
         key = 5 * t + 2 * i
         root = np.linalg.cholesky(np.linalg.inv(self.precision)).transpose(1, 2, 0)
-        drawn = self.theta + (root * self._stream.normals(key, len(self.theta))).sum(axis=1)
-        rewards = drawn.reshape(self._n_states, self._n_arms, size)
+        theta_sample = self.theta + (root * self._stream.normals(key, len(self.theta))).sum(axis=1)
+        rewards = theta_sample.reshape(self._n_states, self._n_arms, size)
 
-        shares = self._stream.gammas(key + 1, (1.0 + self.moves).reshape(-1, size)).reshape(self.moves.shape)
-        shares /= shares.sum(axis=2, keepdims=True)
+        transitions = self._stream.gammas(key + 1, (1.0 + self.moves).reshape(-1, size)).reshape(self.moves.shape)
+        transitions /= transitions.sum(axis=2, keepdims=True)
 
         value = np.zeros((self._n_states, size))
         for h in reversed(range(self._ends)):
-            worth = rewards + (shares * value).sum(axis=2)
-            self._policy[i, h], value = worth.argmax(axis=1), worth.max(axis=1)
+            q_values = rewards + (transitions * value).sum(axis=2)
+            self._policy[i, h], value = q_values.argmax(axis=1), q_values.max(axis=1)
 
     def _is_worth_asking(self, t: int) -> BoolArray:
         """Return whether all three rules allow a query, (B,)."""
         x = self.visits[0] - self.visits[1]
-        spread = (x * np.linalg.solve(self.precision, x.T[:, :, None])[:, :, 0].T).sum(axis=0)
-        unsure = 2 * np.sqrt(np.maximum(spread, 0.0) / np.pi) > self.epsilon
-        in_time = self.first is None or t <= self.first * (self._ends + 1)
-        is_worth: BoolArray = unsure & in_time & (self._stream.uniform(5 * t + 4) < self.share)
-        return is_worth
+        variance = (x * np.linalg.solve(self.precision, x.T[:, :, None])[:, :, 0].T).sum(axis=0)
+        unsure = 2 * np.sqrt(np.maximum(variance, 0.0) / np.pi) > self.epsilon
+        is_early = self.first is None or t <= self.first * (self._ends + 1)
+        should_query: BoolArray = unsure & is_early & (self._stream.uniform(5 * t + 4) < self.share)
+        return should_query
 
     def _fit(self, active: BoolArray) -> None:
         """Find the most likely theta after all votes by Newton's method, in the ``active`` replications."""
         x, y, asked = (history[: self._n_votes] for history in (self._x, self._y, self._asked))
-        for _ in range(STEPS):
+        for _ in range(MAX_NEWTON_STEPS):
             p = 1 / (1 + np.exp(-(x * self.theta).sum(axis=1)))
-            slope = (x * (asked * (y - p))[:, None]).sum(axis=0) - self.theta
+            gradient = (x * (asked * (y - p))[:, None]).sum(axis=0) - self.theta
             weighted = x * (asked * p * (1 - p))[:, None]
             curvature = np.stack([(weighted * x[:, i : i + 1]).sum(axis=0) for i in range(x.shape[1])])  # (d, d, B)
             precision = np.eye(x.shape[1]) + curvature.transpose(2, 0, 1)
 
-            step = np.linalg.solve(precision, slope.T[:, :, None])[:, :, 0].T
+            step = np.linalg.solve(precision, gradient.T[:, :, None])[:, :, 0].T
             change = (np.abs((x * step).sum(axis=1)) * asked).max(axis=0)
-            self.theta = np.where(
-                active, self.theta + step * np.minimum(1.0, FAR / np.maximum(change, 1e-9)), self.theta
-            )
+            damping = np.minimum(1.0, MAX_LOGIT_STEP / np.maximum(change, 1e-9))
+            self.theta = np.where(active, self.theta + step * damping, self.theta)
             self.precision = np.where(active[:, None, None], precision, self.precision)
             active = active & (change > 1e-6)
             if not active.any():

@@ -115,9 +115,9 @@ class ProjectionEnsemble(DeepQAgent):
         exploring = optimistic.argmax(-1)
         next_bonus = bonus.gather(-1, exploring[..., None])[..., 0]
 
-        later = self.target(outcomes.next_state, outcomes.next_time)
-        returns = self._returns.mixture(select_outputs(later[:, Z], greedy))
-        bonuses = self._bonuses.mixture(select_outputs(later[:, U], exploring))
+        next_outputs = self.target(outcomes.next_state, outcomes.next_time)
+        returns = self._returns.mixture(select_outputs(next_outputs[:, Z], greedy))
+        bonuses = self._bonuses.mixture(select_outputs(next_outputs[:, U], exploring))
         return (
             returns.affine(outcomes.reward, outcomes.discount),
             bonuses.affine(outcomes.discount * next_bonus, outcomes.discount),
@@ -138,11 +138,11 @@ class ProjectionEnsemble(DeepQAgent):
         return value, bonus, value + self.beta_at(t) * (bonus + future_bonus)
 
 
-def _return_range(given: Sequence[float] | None, problem: Problem) -> tuple[float, float]:
-    """Return the ends of the atoms: those given, or else bounds on the rewards of any part of an episode."""
+def _return_range(return_range: Sequence[float] | None, problem: Problem) -> tuple[float, float]:
+    """Return the lowest and highest atom: ``return_range``, or else bounds on the return of any part of an episode."""
     _, episode = require_episodes(problem)
-    if given is not None:
-        ends = checks.vector("return_range", given, "end")
+    if return_range is not None:
+        ends = checks.vector("return_range", return_range, "end")
         if len(ends) != 2 or ends[0] >= ends[1]:
             raise ValueError(f"return_range must be [low, high] with low < high, got {ends.tolist()}")
         return float(ends[0]), float(ends[1])

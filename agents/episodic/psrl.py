@@ -47,5 +47,5 @@ class PSRL(Planner):
         won = 1.0 + self.reward_sum
         lost = 1.0 + self.visits - self.reward_sum
         rewards = self._stream.betas(2 * t, won.reshape(-1, size), lost.reshape(-1, size)).reshape(won.shape)
-        shares = self._stream.gammas(2 * t + 1, (self.prior + self.moves).reshape(-1, size)).reshape(self.moves.shape)
-        plan_ahead(rewards, shares / shares.sum(axis=2, keepdims=True), self._bonus, self.policy)
+        gammas = self._stream.gammas(2 * t + 1, (self.prior + self.moves).reshape(-1, size)).reshape(self.moves.shape)
+        plan_ahead(rewards, gammas / gammas.sum(axis=2, keepdims=True), self._bonus, self.policy)

@@ -39,15 +39,15 @@ __all__ = ["QLearning"]
 @kernel
 def learn(
     values: FloatArray, plays: FloatArray, h: int, state: IntArray, action: IntArray, reward: FloatArray,
-    following: FloatArray, weight: float,
+    next_value: FloatArray, weight: float,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Update the values (H, S, K, B) of round h, where ``following`` (B,) is the best value of the next state."""
+    """Update the values (H, S, K, B) of round h, where ``next_value`` (B,) is the best value of the next state."""
     episode = float(values.shape[0])
     for b in range(state.size):
         s, a = unsigned(state[b]), unsigned(action[b])
         plays[h, s, a, b] += 1.0
         n = plays[h, s, a, b]
-        target = reward[b] + following[b] + weight * np.sqrt(1.0 / n)
+        target = reward[b] + next_value[b] + weight * np.sqrt(1.0 / n)
         values[h, s, a, b] += (episode + 1.0) / (episode + n) * (target - values[h, s, a, b])
 
 
@@ -77,19 +77,20 @@ class QLearning(ScorePolicy):
         self.epsilon = epsilon
         self._stream = streams.agent
         self.plays = np.zeros((episode, n_states, problem.n_arms, size))
-        self.values = np.full_like(self.plays, episode if c > 0.0 else 0.0)
+        initial_value = episode if c > 0.0 else 0.0
+        self.values = np.full_like(self.plays, initial_value)
         self._lane = np.arange(size)
         self._state = np.zeros(size, dtype=np.int64)
-        self._before = np.zeros((2, size), dtype=np.int64)
+        self._before = np.zeros((2, size), dtype=np.int64)  # the state and action of the previous round
         self._reward = np.zeros(size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         find_state(context, self._state)
-        here = self.values[(t - 1) % len(self.values), self._state, :, self._lane]  # (B, K)
-        action = self.largest(t, np.ascontiguousarray(here.T))
+        q_values = self.values[(t - 1) % len(self.values), self._state, :, self._lane]  # (B, K)
+        action = self.largest(t, np.ascontiguousarray(q_values.T))
         if self.epsilon:
-            explores, which = self._stream.uniforms(t, 2)
-            action[:] = np.where(explores < self.epsilon, which * here.shape[1], action)
+            explore_draw, arm_draw = self._stream.uniforms(t, 2)
+            action[:] = np.where(explore_draw < self.epsilon, arm_draw * q_values.shape[1], action)
         return action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
@@ -98,9 +99,9 @@ class QLearning(ScorePolicy):
         h = (t - 1) % episode
         weight = self.c * np.sqrt(episode**3 * log(t))
         if h > 0:
-            following = np.minimum(self.values[h, self._state, :, self._lane].max(axis=1), episode)
+            next_value = np.minimum(self.values[h, self._state, :, self._lane].max(axis=1), episode)
             state, played = self._before
-            learn(self.values, self.plays, h - 1, state, played, self._reward, following, weight)
+            learn(self.values, self.plays, h - 1, state, played, self._reward, next_value, weight)
         if h == episode - 1:
             learn(self.values, self.plays, h, self._state, action, feedback.reward, np.zeros(action.size), weight)
 

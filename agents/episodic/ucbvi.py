@@ -46,29 +46,29 @@ def lower_values(
         moves: How often each next state was seen, (S, K, S, B).
         bonus: Bonus added to each value, (S, K, B).
         values: Optimistic value of each action, (H, S, K, B).
-        policy: The best action, the lowest of equals, (H, S, B).
+        policy: Output: the first best action, (H, S, B).
     """
     episode, n_states, n_arms, size = values.shape
-    best = np.empty((2, n_states, size))  # value of each state in this round and in the next, in turn
-    for left in range(1, episode + 1):
-        h = unsigned(episode - left)
-        now = unsigned(left % 2)
-        later = unsigned((left + 1) % 2)
+    best = np.empty((2, n_states, size))  # state values of this round and the next; the two rows alternate
+    for rounds_left in range(1, episode + 1):
+        h = unsigned(episode - rounds_left)
+        row = unsigned(rounds_left % 2)
+        next_row = unsigned((rounds_left + 1) % 2)
         for s in range(n_states):
             for b in range(size):
-                best[now, s, b] = -1.0
+                best[row, s, b] = -1.0
                 policy[h, s, b] = 0
                 for a in range(n_arms):
-                    seen, following = 0.0, 0.0
-                    if left > 1:
-                        for other in range(n_states):
-                            seen += moves[s, a, other, b]
-                            following += moves[s, a, other, b] * best[later, other, b]
-                        following = following / seen if seen > 0.0 else np.inf
-                    value = rewards[s, a, b] + bonus[s, a, b] + following
+                    n_moves, next_value = 0.0, 0.0
+                    if rounds_left > 1:
+                        for next_state in range(n_states):
+                            n_moves += moves[s, a, next_state, b]
+                            next_value += moves[s, a, next_state, b] * best[next_row, next_state, b]
+                        next_value = next_value / n_moves if n_moves > 0.0 else np.inf
+                    value = rewards[s, a, b] + bonus[s, a, b] + next_value
                     values[h, s, a, b] = value if value < values[h, s, a, b] else values[h, s, a, b]
-                    if values[h, s, a, b] > best[now, s, b]:
-                        best[now, s, b] = values[h, s, a, b]
+                    if values[h, s, a, b] > best[row, s, b]:
+                        best[row, s, b] = values[h, s, a, b]
                         policy[h, s, b] = a
 
 

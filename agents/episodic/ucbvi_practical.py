@@ -48,9 +48,9 @@ class PracticalUCBVI(Planner):
     def plan(self, t: int) -> None:
         """Solve the empirical MDP with bonuses."""
         n = np.maximum(self.visits, 1.0)
-        followed = self.moves.sum(axis=2)
+        n_transitions = self.moves.sum(axis=2)
         rewards = np.where(self.visits > 0.0, self.reward_sum / n, 1.0)
         bonus = self.c * math.sqrt(log(t)) / np.sqrt(n)
-        transitions = self.moves / np.maximum(followed, 1.0)[:, :, None]
-        unknown = followed == 0.0  # all rounds after this one are worth 1 each: as many as are left, less 1
+        transitions = self.moves / np.maximum(n_transitions, 1.0)[:, :, None]
+        unknown = n_transitions == 0.0  # without an observed transition, each remaining round is worth 1
         plan_ahead(rewards - unknown, transitions, bonus + unknown, self.policy)

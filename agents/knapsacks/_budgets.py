@@ -42,7 +42,7 @@ class BudgetPolicy:
     def __init__(self, problem: Problem, streams: Streams) -> None:
         if problem.budgets is None:
             raise UnsupportedProblem("needs an environment with a budget, such as 'budget': without one, use ucb1")
-        low, self._most = reward_interval(problem)
+        low, self._most = reward_interval(problem)  # _most is the largest possible reward
         if low < 0:
             raise UnsupportedProblem(f"needs rewards of at least 0, got a lower limit of {low:g}")
 
@@ -68,15 +68,18 @@ class BudgetPolicy:
     def _optimistic(self, t: int, c: float) -> tuple[FloatArray, FloatArray]:
         """Return upper confidence bounds on rewards, (K - 1, B), and lower bounds on costs, (D, K - 1, B)."""
         n = np.maximum(self.pulls[:-1], 1.0)
-        paid = self.paid[:-1] / n
+        reward = self.paid[:-1] / n
         cost = self.cost[:, :-1] / n
         factor = c * log(t + 1)
-        upper = np.minimum(paid + np.sqrt(factor * paid / n) + factor / n, 1.0)
+        upper = np.minimum(reward + np.sqrt(factor * reward / n) + factor / n, 1.0)
         lower = np.maximum(cost - np.sqrt(factor * cost / n) - factor / n, 0.0)
         return upper, lower
 
     def _follow_plan(self, t: int, value: FloatArray, cost: FloatArray) -> IntArray:
-        """Draw an arm from the plan that would last to the end and pay most: (K - 1, B) and (D, K - 1, B) to (B,)."""
+        """Draw an arm (B,) from the LP solution that maximises the reward within the remaining budget.
+
+        ``value`` (K - 1, B) and ``cost`` (D, K - 1, B) are the estimated reward and costs of each arm.
+        """
         rounds = max(self._horizon - t + 1, 1)  # a service can get more requests than its horizon
         plan = best_plan(value, cost, np.maximum(self.left, 1e-9) / rounds)
         return self._stream.categorical(t, np.vstack([plan, np.maximum(1.0 - plan.sum(axis=0), 0.0)]))

@@ -50,10 +50,10 @@ class PrimalDualBwK(BudgetPolicy):
         checks.positive("c", c, "with c <= 0 it never explores")
         super().__init__(problem, streams)
         self.c = c
-        least = self.left[:, :1].min()
-        self._unit = least / self.left[:, :1, None]  # of each resource, (D, 1, 1)
-        self._rate = least / self._horizon
-        self._step = log(1.0 + np.sqrt(log(len(self.left) + 1) / least))
+        min_budget = self.left[:, :1].min()
+        self._unit = min_budget / self.left[:, :1, None]  # rescales each budget to the smallest, (D, 1, 1)
+        self._rate = min_budget / self._horizon  # the time cost of a round, B / T
+        self._step = log(1.0 + np.sqrt(log(len(self.left) + 1) / min_budget))
         self.spent = np.zeros((len(self.left) + 1, streams.size))
 
     def _costs(self, t: int) -> tuple[FloatArray, FloatArray]:
@@ -71,9 +71,9 @@ class PrimalDualBwK(BudgetPolicy):
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         if t >= len(self.pulls):
             skips = action == len(self.pulls) - 1  # skipping costs only time
-            used = self._costs(t)[1][:, np.where(skips, 0, action), self._lane]
-            used[:-1, skips] = 0.0
-            self.spent += used
+            consumption = self._costs(t)[1][:, np.where(skips, 0, action), self._lane]
+            consumption[:-1, skips] = 0.0
+            self.spent += consumption
         else:
             self.spent[-1] += self._rate
         super().update(t, action, feedback)

@@ -24,7 +24,7 @@ from ._packages import import_optional
 
 __all__ = ["CMA"]
 
-WIDEST = 1 / 3  # the package's limit of a standard deviation, as a share of the interval
+MAX_SD = 1 / 3  # the package's limit of a standard deviation, as a share of the interval
 
 
 class _Generations:
@@ -56,7 +56,7 @@ class _Generations:
                 self._search.tell(*map(list, zip(*self._evaluated, strict=True)))
                 self._evaluated = []
             if len(self._box) == 1:
-                self._search.sigma *= min(1.0, WIDEST / self._search.stds[0])
+                self._search.sigma *= min(1.0, MAX_SD / self._search.stds[0])
             self._waiting = self._search.ask()
 
         sample = self._waiting.pop()
@@ -74,7 +74,9 @@ class _Generations:
         sample = self._asked[key].pop(0)
         if not self._asked[key]:
             del self._asked[key]
-        self._evaluated.append((sample if self._exact else (point - self._low) / self._side, value))
+        if not self._exact:
+            sample = (point - self._low) / self._side
+        self._evaluated.append((sample, value))
 
 
 @register_agent("cma", source="Hansen (2016); package cma")

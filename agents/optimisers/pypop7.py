@@ -19,8 +19,9 @@ from ._packages import import_optional
 
 __all__ = ["PyPop7"]
 
-ENDLESS = 10**9  # evaluations
-OF_A_SWARM = 10**6  # a swarm stores an inertia weight for each generation of its budget, which is 1 GB for `ENDLESS`
+UNLIMITED_BUDGET = 10**9  # a number of evaluations that is never reached
+# A swarm stores an inertia weight for each generation of its budget, which is 1 GB for `UNLIMITED_BUDGET`.
+SWARM_BUDGET = 10**6
 
 
 @register_agent("pypop7", source="Duan et al. (2024); package pypop7")
@@ -44,7 +45,7 @@ class PyPop7(OptimiserAgent):
         *,
         method: str = "es.maes.MAES",
         width: float = 0.3,
-        evaluations: int = ENDLESS,
+        evaluations: int = UNLIMITED_BUDGET,
     ) -> None:
         checks.positive("width", width)
         checks.positive("evaluations", evaluations)
@@ -54,11 +55,13 @@ class PyPop7(OptimiserAgent):
     def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
         """Add a swarm's default budget to the parameters: the budget changes results, so the cell's key needs it."""
         is_swarm = str(given.get("method")).startswith("pso.")
-        return {**given, "evaluations": given.get("evaluations", OF_A_SWARM)} if is_swarm else dict(given)
+        if is_swarm:
+            return {**given, "evaluations": given.get("evaluations", SWARM_BUDGET)}
+        return dict(given)
 
     @staticmethod
     def make(
-        box: FloatArray, seed: int, *, method: str, width: float, evaluations: int = OF_A_SWARM
+        box: FloatArray, seed: int, *, method: str, width: float, evaluations: int = SWARM_BUDGET
     ) -> Callable[[Any], FloatArray]:
         """Return the minimiser, which takes a function and returns the best point found."""
         module, _, cls = method.rpartition(".")

@@ -20,7 +20,7 @@ from ._optuna import OptunaAgent, Study
 
 __all__ = ["TPE"]
 
-RANDOM_POINTS = 10  # before the densities are estimated
+RANDOM_POINTS = 10  # number of random points before the densities are estimated
 CANDIDATES = 24  # drawn from the density of the good points; the one with the largest ratio is tried
 
 

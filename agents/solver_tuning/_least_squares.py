@@ -23,8 +23,8 @@ from bandits.protocol import FloatArray
 __all__ = ["residual_sum", "solve_in_box", "solve_least_norm"]
 
 NEGLIGIBLE = 1e-12  # eigenvalues of G below this share of the largest count as 0
-MOST_SWEEPS = 30  # of Jacobi's method, which needs some six
-TOLERANCE = 1e-11  # of the gradient, in units of the largest entry of v
+MAX_SWEEPS = 30  # limit for Jacobi's method, which needs about six sweeps
+TOLERANCE = 1e-11  # gradient tolerance, in units of the largest entry of v
 
 
 @inline
@@ -44,13 +44,13 @@ def _diagonalise(matrix: FloatArray) -> FloatArray:
     for i in range(m):
         vectors[i, i] = 1.0
 
-    for _ in range(MOST_SWEEPS):
-        off, on = 0.0, 0.0
+    for _ in range(MAX_SWEEPS):
+        off_diagonal, diagonal = 0.0, 0.0
         for i in range(m):
-            on += matrix[i, i] * matrix[i, i]
+            diagonal += matrix[i, i] * matrix[i, i]
             for j in range(i):
-                off += matrix[i, j] * matrix[i, j]
-        if off <= 1e-34 * on:
+                off_diagonal += matrix[i, j] * matrix[i, j]
+        if off_diagonal <= 1e-34 * diagonal:
             break
 
         for p in range(m - 1):
@@ -80,12 +80,12 @@ def solve_least_norm(gram: FloatArray, moment: FloatArray) -> FloatArray:
 
     for i in range(m):
         if matrix[i, i] > NEGLIGIBLE * largest:
-            share = 0.0
+            coefficient = 0.0
             for j in range(m):
-                share += vectors[j, i] * moment[j]
-            share /= matrix[i, i]
+                coefficient += vectors[j, i] * moment[j]
+            coefficient /= matrix[i, i]
             for j in range(m):
-                x[j] += share * vectors[j, i]
+                x[j] += coefficient * vectors[j, i]
     return x
 
 
@@ -102,9 +102,9 @@ def _descent(gram: FloatArray, moment: FloatArray, x: FloatArray, i: int) -> flo
 def solve_in_box(gram: FloatArray, moment: FloatArray, bound: FloatArray, x: FloatArray) -> int:
     """Move x (m,) from any start to the minimiser with ``|x[j]| <= bound[j]``; return the number of steps taken."""
     m = moment.size
-    part = np.empty(gram.shape)
+    free_gram = np.empty(gram.shape)
     descent = np.empty(moment.size)
-    state = np.empty(m)  # -1 at the lower wall, 0 free, 1 at the upper wall
+    state = np.empty(m)  # -1 at the lower bound, 0 free, 1 at the upper bound
     scale = 0.0
     for j in range(m):
         scale = abs(moment[j]) if abs(moment[j]) > scale else scale
@@ -116,35 +116,35 @@ def solve_in_box(gram: FloatArray, moment: FloatArray, bound: FloatArray, x: Flo
         for i in range(m):  # only free coordinates move
             for j in range(m):
                 free = state[i] == 0.0 and state[j] == 0.0
-                part[i, j] = gram[i, j] if free else 0.0
+                free_gram[i, j] = gram[i, j] if free else 0.0
             descent[i] = _descent(gram, moment, x, i) if state[i] == 0.0 else 0.0
-        step = solve_least_norm(part, descent)
+        step = solve_least_norm(free_gram, descent)
 
-        length, wall = 1.0, -1
+        length, blocking = 1.0, -1
         for j in range(m):
             if state[j] == 0.0 and abs(x[j] + step[j]) > bound[j]:
-                room = (bound[j] if step[j] > 0.0 else -bound[j]) - x[j]
-                if room / step[j] < length:
-                    length = room / step[j]
-                    wall = j
+                distance = (bound[j] if step[j] > 0.0 else -bound[j]) - x[j]
+                if distance / step[j] < length:
+                    length = distance / step[j]
+                    blocking = j
         for j in range(m):
             if state[j] == 0.0:
                 x[j] += length * step[j]
 
-        if wall >= 0:
-            state[wall] = 1.0 if step[wall] > 0.0 else -1.0
-            x[wall] = state[wall] * bound[wall]
-            if wall == freed and length <= 0.0:
+        if blocking >= 0:
+            state[blocking] = 1.0 if step[blocking] > 0.0 else -1.0
+            x[blocking] = state[blocking] * bound[blocking]
+            if blocking == freed and length <= 0.0:
                 return steps
             continue
 
-        worst = TOLERANCE * scale
+        max_violation = TOLERANCE * scale
         freed = -1
         for i in range(m):
             if state[i] != 0.0 and bound[i] > 0.0:
-                pull = -state[i] * _descent(gram, moment, x, i)  # towards the inside
-                if pull > worst:
-                    worst, freed = pull, i
+                violation = -state[i] * _descent(gram, moment, x, i)  # towards the inside
+                if violation > max_violation:
+                    max_violation, freed = violation, i
         if freed < 0:
             return steps
         state[freed] = 0.0

@@ -94,11 +94,11 @@ def chebyshev(context: FloatArray, low: float, high: float, out: FloatArray) -> 
     """
     for b in range(context.size):
         x = 2.0 * (min(max(context[b], low), high) - low) / (high - low) - 1.0
-        before = x
-        now = 1.0
+        previous = x
+        current = 1.0
         for j in range(out.shape[0]):
-            out[j, b] = now
-            before, now = now, 2.0 * x * now - before
+            out[j, b] = current
+            previous, current = current, 2.0 * x * current - previous
 
 
 @kernel
@@ -176,14 +176,14 @@ def learn(
         state[4, b] += y * y
         state[5, b] += y * target
         state[6, b] += target * target
-        fitted = state[3, b]
+        fit_residual = state[3, b]
         if not settings.as_code:
-            fitted = 0.0
+            fit_residual = 0.0
             for k in range(n_arms):
-                fitted += fits.residual[k, b]
+                fit_residual += fits.residual[k, b]
 
         alpha = settings.logs[1] / (2.0 * scale * (m + 1)) * settings.width * slope
-        denominator = state[4, b] - 2.0 * state[5, b] / scale + state[6, b] / (scale * scale) - fitted
+        denominator = state[4, b] - 2.0 * state[5, b] / scale + state[6, b] / (scale * scale) - fit_residual
         denominator += 2.0 * alpha * alpha * t
         eta[b] = 2.0 * t * np.sqrt(n_arms * t / (denominator if denominator > 1e-12 else 1e-12))
 
@@ -221,7 +221,7 @@ class ChebCB(ScorePolicy):
             )
 
         super().__init__(problem, streams)
-        self._top = problem.reward_range[1]
+        self._top = problem.reward_range[1]  # the best possible reward
         n_arms = problem.n_arms
         size = streams.size
         m = features
@@ -239,7 +239,7 @@ class ChebCB(ScorePolicy):
         self.moment = np.zeros((n_arms, m, size))
         self.sums = np.zeros((n_arms, 2, size))
         self.residual = np.zeros((n_arms, size))
-        self.state = np.zeros((7, size))
+        self.state = np.zeros((7, size))  # running statistics: see `learn`
         self.state[1] = np.inf
 
     def act(self, t: int, context: Any = None) -> IntArray:

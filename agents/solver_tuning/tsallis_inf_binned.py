@@ -1,7 +1,7 @@
 """Tsallis-INF for costs of unknown scale, one copy for each bin of a scalar context (Khodak et al., 2024).
 
 The interval [low, high] of contexts is cut into ``bins``, with centres ``low + (high - low) (i + 1/2) / bins``; a
-context belongs to the nearest centre, the lower of equals, and every bin has a learner of its own. With one bin this
+context belongs to the nearest centre, the lower in a tie, and every bin has a learner of its own. With one bin this
 is the variant of Tsallis-INF of [1], which needs no context. With ``loss = best possible reward - reward``, so that
 the least is 0 (iterations - 1 for a solver), a learner in its round t plays p:
 
@@ -48,7 +48,7 @@ _SUM_TOLERANCE = 1e-8  # how far a sum may be from 1 to pass for a distribution
 
 @kernel
 def find_nearest_bin(context: FloatArray, centres: FloatArray, out: IntArray) -> None:
-    """Write the index of the nearest centre, the lower of equals: context (B,), centres (m,), out (B,)."""
+    """Write the index of the nearest centre, the lower in a tie: context (B,), centres (m,), out (B,)."""
     for b in range(context.size):
         best = abs(context[b] - centres[0])
         chosen = 0
@@ -93,9 +93,9 @@ def repair_distributions(p: FloatArray, out: FloatArray) -> None:
         total = 0.0
         for k in range(p.shape[0]):
             total += p[k, b]
-        sound = abs(total - 1.0) <= _SUM_TOLERANCE
+        is_valid = abs(total - 1.0) <= _SUM_TOLERANCE
         for k in range(p.shape[0]):
-            out[k, b] = p[k, b] if sound else 1.0
+            out[k, b] = p[k, b] if is_valid else 1.0
 
 
 @kernel
@@ -140,10 +140,14 @@ class TsallisINFBinned:
                 "needs rewards in a known interval, got none: losses are measured from its upper end"
             )
 
-        self._top = problem.reward_range[1]
-        low, high = require_scalar_context(problem) if bins > 1 else (0.0, 1.0)
+        self._top = problem.reward_range[1]  # the best possible reward
+        if bins > 1:
+            low, high = require_scalar_context(problem)
+        else:
+            low, high = (0.0, 1.0)
         self.centres = low + (high - low) * (np.arange(bins) + 0.5) / bins
-        n_arms, size = problem.n_arms, streams.size
+        n_arms = problem.n_arms
+        size = streams.size
         self._stream = streams.agent
         self.newton = newton
 
