@@ -63,7 +63,9 @@ class Situation:
     def algorithms(self) -> list[Spec]:
         """The algorithms that are compared by default."""
         can_plan = self.arms == 2 and self.visitors <= _MAX_PLANNING_HORIZON and not self.late and self.batch_every == 1
-        return [*([agent("bayes_optimal")] if can_plan else []), *ALGORITHMS]
+        if can_plan:
+            return [agent("bayes_optimal"), *ALGORITHMS]
+        return list(ALGORITHMS)
 
     def experiment(self, agents: Sequence[Spec] | None, replications: int, seed: int) -> Experiment:
         """Build the experiment that plays these agents, or else `algorithms`, on random instances."""
@@ -74,12 +76,15 @@ class Situation:
                 "agents that minimise regret"
             )
 
-        delay = {"delay": f"exponential:{self.late:g}"} if self.late else {}
-        batches = {"batch_every": self.batch_every} if self.batch_every > 1 else {}
+        feedback: dict[str, Any] = {}
+        if self.late:
+            feedback["delay"] = f"exponential:{self.late:g}"
+        if self.batch_every > 1:
+            feedback["batch_every"] = self.batch_every
         prior = "uniform:{:g},{:g}".format(*self.rates)
         return Experiment(
             name="choose",
-            environments=[environment("bernoulli", prior=prior, n_arms=self.arms, **delay, **batches)],
+            environments=[environment("bernoulli", prior=prior, n_arms=self.arms, **feedback)],
             agents=agents,
             horizon=self.visitors,
             replications=replications,
@@ -89,13 +94,16 @@ class Situation:
 
     def ranking(self, log: Log) -> dict[str, Any]:
         """Rank the algorithms by the log of `experiment`, in the format of ``bandits choose --json``."""
+        pairs = []
+        if len(log.cells) > 1:
+            pairs = [pair.as_row() for pair in log.comparisons()]
         return {
             "arms": self.arms,
             "rates": list(self.rates),
             "visitors": self.visitors,
             "problems": log.cells[0].replications,
             "algorithms": _summarise_regret(log),
-            "pairs": [pair.as_row() for pair in log.comparisons()] if len(log.cells) > 1 else [],
+            "pairs": pairs,
         }
 
 
@@ -142,13 +150,13 @@ def verdict(ranking: Mapping[str, Any]) -> str:
         return f"{best} loses {ranking['algorithms'][0]['lost']:.2f} clicks per 1,000 visitors."
 
     worse = {pair["other"] for pair in ranking["pairs"] if pair["separated"] and pair["agent"] == best}
-    close = [name for name in others if name not in worse]
-    beaten = any(pair["other"] == "uniform" and pair["separated"] for pair in ranking["pairs"])
-    if "uniform" in (best, *close) and not beaten:
+    tied = [name for name in others if name not in worse]
+    uniform_is_beaten = any(pair["other"] == "uniform" and pair["separated"] for pair in ranking["pairs"])
+    if "uniform" in (best, *tied) and not uniform_is_beaten:
         return (
             "No algorithm is clearly better than showing arms at random: there are too few visitors for so many arms, "
             "the rates are too close, or more --replications would show it."
         )
-    if close:
-        return f"{best} loses least here, but {join_names(close, 'and')} may be as good."
+    if tied:
+        return f"{best} loses least here, but {join_names(tied, 'and')} may be as good."
     return f"{best} loses least here."

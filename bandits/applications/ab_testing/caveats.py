@@ -10,7 +10,7 @@ from ..design.design import Design
 from ..design.estimates import Sample
 from ..design.totals import list_key_columns
 
-LEAST_VISITORS = 30  # visitors that a variant needs before one visitor can count as an outlier
+MIN_VISITORS = 30  # visitors that a variant needs before one visitor can count as an outlier
 REVERSAL_Z = 3.5  # standard errors by which the leader is behind in a segment
 
 
@@ -31,9 +31,10 @@ def _warn_of_outlier(sample: Sample, outcome: str) -> list[str]:
 
     scatter = sample.scatter(np.array([group.mean for group in sample.groups])[sample.variant])
     row = int(scatter.argmax())
-    k, value = sample.variant[row], sample.total[row]
+    k = sample.variant[row]
+    value = sample.total[row]
     group = sample.groups[k]
-    if group.n < LEAST_VISITORS or scatter[row] <= scatter.sum() / 2 or np.count_nonzero(sample.total) < 10:
+    if group.n < MIN_VISITORS or scatter[row] <= scatter.sum() / 2 or np.count_nonzero(sample.total) < 10:
         return []
 
     mean_without_outlier = (group.n * group.mean - value) / (group.n - 1)
@@ -54,8 +55,9 @@ def _warn_of_reversal(design: Design) -> list[str]:
 
     leader = int(np.argmax([sign * group.mean for group in sample.groups]))
     for name in list_key_columns(rows):
-        segmented = replace(sample, stratum=rows.levels(name))
-        variance = np.array([group.spread**2 for group in sample.groups])[:, None] / np.maximum(segmented.seen, 1e-9)
+        segmented = replace(sample, stratum=rows.factorise(name))
+        per_visitor = np.array([group.spread**2 for group in sample.groups])
+        variance = per_visitor[:, None] / np.maximum(segmented.visitors, 1e-9)
         z = sign * (segmented.means - segmented.means[leader]) / np.sqrt(variance + variance[leader] + 1e-300)
         k, segment = np.unravel_index(np.nan_to_num(z).argmax(), z.shape)
         if z[k, segment] > REVERSAL_Z:
@@ -69,7 +71,8 @@ def _warn_of_reversal(design: Design) -> list[str]:
 
 def _warn_of_missing_visitors(design: Design, outcome: str) -> list[str]:
     """Warn if rows are periods without visitor counts, because a period's total grows with its traffic."""
-    unit, period = design.unit, design.period
+    unit = design.unit
+    period = design.period
     if design.rows.are_totals or not unit or not period or unit.column != period.column or unit.is_nested:
         return []
     return [f"Rows are periods without numbers of visitors: if {outcome} is a total, the split must have been equal"]

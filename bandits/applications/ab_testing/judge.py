@@ -30,7 +30,7 @@ from .outcomes import Outcomes, summarise_outcomes
 from .verdict import Variant, Verdict
 from .z_test import check_alpha, sample_size_factor
 
-LEAST_SHARE = 0.1  # a variant below this share of the next smallest variant's visitors may be a stray label
+MIN_SHARE = 0.1  # a variant below this share of the next smallest variant's visitors may be a stray label
 
 
 def abtest(
@@ -88,7 +88,7 @@ def abtest(
     verdict = judge(summarise_outcomes(design), split=split, days=days, alpha=alpha)
 
     for doubt in design.rows.doubts:
-        alternative = judge(summarise_outcomes(find_design(table, doubt.other)), alpha=alpha)
+        alternative = judge(summarise_outcomes(find_design(table, doubt.alternative)), alpha=alpha)
         if alternative.winner != verdict.winner:
             raise design.rows.ask_about_doubt(doubt, verdict.winner or "no variant", alternative.winner or "no variant")
     if table.remarks:
@@ -97,7 +97,7 @@ def abtest(
             _ask_for_sheets(workbook, reading, verdict, alpha)
 
     smallest, *others = sorted(verdict.variants, key=lambda variant: variant.visitors)
-    is_stray = len(others) > 1 and smallest.visitors < LEAST_SHARE * others[0].visitors
+    is_stray = len(others) > 1 and smallest.visitors < MIN_SHARE * others[0].visitors
     if is_stray and smallest.name == verdict.winner and split is None and verdict.doubt is None:
         raise BadParameter(
             f"{table.name}: {smallest.name} has only {smallest.visitors:,} visitors, and may be no variant. Remove its "
@@ -143,7 +143,8 @@ def judge(
     else:
         pairs = [outcomes.pair(leader, k) for k in range(n_variants)]
     leads = [difference(*pair, level, n_variants) for pair in pairs]
-    chance, risk = best_of(_prepare_for_ranking(groups, (groups[leader], groups[runner_up]), pairs[runner_up], sign))
+    ranking_groups = _prepare_for_ranking(groups, (groups[leader], groups[runner_up]), pairs[runner_up], sign)
+    p_best, risk = best_of(ranking_groups)
 
     variants = []
     for k, group in enumerate(groups):
@@ -166,7 +167,7 @@ def judge(
                 lead_low=lead.low,
                 lead_high=lead.high,
                 p=p,
-                chance=float(chance[k]),
+                chance=float(p_best[k]),
                 risk=float(risk[k]),
             )
         )
@@ -179,8 +180,9 @@ def judge(
     if more_visitors and days:
         more_days = math.ceil(more_visitors * days / sum(visitors))
 
+    winner = None if rivals else outcomes.names[leader]
     return Verdict(
-        winner=None if rivals else outcomes.names[leader],
+        winner=winner,
         leader=outcomes.names[leader],
         variants=tuple(variants),
         unit=outcomes.unit,
@@ -221,7 +223,9 @@ def _get_planned_split(outcomes: Outcomes, assigned: Sequence[int], split: str |
 
 def _prepare_for_ranking(groups: Sequence[Group], best: Pair, tested: Pair, sign: int) -> list[Group]:
     """Prepare groups for `best_of`: higher means are better, and the best two have the standard error of their test."""
-    factor = compute_standard_error(tested) / compute_standard_error(best) if compute_standard_error(best) > 0 else 1.0
+    factor = 1.0
+    if compute_standard_error(best) > 0:
+        factor = compute_standard_error(tested) / compute_standard_error(best)
     prepared = []
     for group in groups:
         if group.sd is not None:

@@ -17,7 +17,7 @@ from ...numerics.arrays import FloatArray, IntArray
 from .traffic import History, Plan, Split, equal_split, play, thompson, top_two
 from .z_test import always_valid, group_sequential, visitors_needed
 
-_MOST_DAYS = 10**9
+_MAX_DAYS = 10**9
 
 
 def _look_at_end(plan: Plan, alpha: float) -> FloatArray:
@@ -127,9 +127,9 @@ def days_needed(plan: Plan, first: float, second: float, alpha: float) -> int | 
     """
 
     def is_enough(days: int) -> bool:
-        known = plan.share_known(days)
+        share_arrived = plan.share_known(days)
         visitors = days * plan.visitors / len(plan.rates)
-        return visitors_needed(known * first, known * second, alpha) <= visitors
+        return visitors_needed(share_arrived * first, share_arrived * second, alpha) <= visitors
 
-    days = bisect_left(range(1, _MOST_DAYS), True, key=is_enough) + 1
-    return days if days < _MOST_DAYS else None
+    days = bisect_left(range(1, _MAX_DAYS), True, key=is_enough) + 1
+    return days if days < _MAX_DAYS else None

@@ -72,25 +72,31 @@ def read_outcomes(table: Table, columns: Mapping[str, str | None]) -> Outcomes:
 
 def summarise_outcomes(design: Design) -> Outcomes:
     """Add up the rows of each variant, and compare each pair."""
-    rows, sample = design.rows, design.sample
+    rows = design.rows
+    sample = design.sample
     n_variants = len(sample.names)
     outcome = rows.columns[rows.outcome]
     comparisons = {pair: compare(sample, *pair) for pair in combinations(range(n_variants), 2)}
     groups = _summarise_variants(sample, comparisons)
     pairs = {}
     for (i, j), comparison in comparisons.items():
-        pairs[i, j] = comparison.test if comparison else (groups[i], groups[j])
+        if comparison:
+            pairs[i, j] = comparison.test
+        else:
+            pairs[i, j] = (groups[i], groups[j])
 
     assigned = None
     if design.unit and design.unit.is_nested:
         assigned = tuple(map(int, np.bincount(sample.variant, design.assigned).round()))
 
     notes = [rows.read(), *rows.notes, *_describe_revenue(design)]
+    unit = None if sample.within is None else outcome
+    days = design.period.days if design.period else None
     return Outcomes(
         names=sample.names,
         groups=groups,
-        unit=None if sample.within is None else outcome,
-        days=design.period.days if design.period else None,
+        unit=unit,
+        days=days,
         doubt=design.drift,
         remarks=tuple(dict.fromkeys([*rows.table.remarks, *notes])),
         goal=design.goal,
@@ -109,9 +115,10 @@ def _summarise_variants(sample: Sample, comparisons: Mapping[tuple[int, int], Co
     comparable = np.zeros((len(sample.names),) * 2)
     for (i, j), comparison in comparisons.items():
         comparable[i, j] = comparable[j, i] = comparison is not None
-    widest = int(np.lexsort(((sample.seen > 0) @ sample.seen.sum(axis=0), comparable.sum(axis=0)))[-1])
-    shared = (sample.seen[widest] > 0) & ((sample.seen > 0).sum(axis=0) > 1)
-    weight = sample.seen.sum(axis=0) * shared
+    coverage = (sample.visitors > 0) @ sample.visitors.sum(axis=0)
+    widest = int(np.lexsort((coverage, comparable.sum(axis=0)))[-1])
+    shared = (sample.visitors[widest] > 0) & ((sample.visitors > 0).sum(axis=0) > 1)
+    weight = sample.visitors.sum(axis=0) * shared
     reference_mean = float(sample.means[widest] @ weight / max(weight.sum(), 1))
 
     groups = [replace(group, sd=math.nan) for group in sample.groups]  # the NaN stays for variants without a comparison
@@ -120,7 +127,7 @@ def _summarise_variants(sample: Sample, comparisons: Mapping[tuple[int, int], Co
             continue
         reference = comparison.sides[pair.index(widest)]
         for k, side in zip(pair, comparison.sides, strict=True):
-            n = int(sample.seen[k, shared].sum())
+            n = int(sample.visitors[k, shared].sum())
             sd = side.spread * math.sqrt(n / side.n)
             if k != widest or not sd >= groups[k].spread:
                 groups[k] = Group(n, reference_mean + side.mean - reference.mean, sd)

@@ -19,7 +19,9 @@ def simulate_forecast(plan: Plan, replications: int, seed: int) -> dict[str, Any
     null_plan = plan.without_difference()
     control_rate = plan.rates[0]
     alpha = plan.alpha / (len(plan.rates) - 1)
-    rival_rate = max(plan.rates) if max(plan.rates) > control_rate else min(plan.rates)
+    rival_rate = max(plan.rates)
+    if rival_rate <= control_rate:
+        rival_rate = min(plan.rates)
     methods = []
     if plan != null_plan:
         methods = compare_methods(plan, replications, seed)

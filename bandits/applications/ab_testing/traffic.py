@@ -109,16 +109,16 @@ def equal_split(conversions: IntArray, visitors: IntArray) -> tuple[FloatArray, 
 
 def thompson(conversions: IntArray, visitors: IntArray) -> tuple[FloatArray, IntArray]:
     """Thompson sampling (1933): a variant's share is the probability that it is the best."""
-    chance = chance_best(1 + conversions, 1 + visitors - conversions)
-    return chance, chance.argmax(axis=0) * conversions.any(axis=0)  # without a conversion, the control stays
+    p_best = chance_best(1 + conversions, 1 + visitors - conversions)
+    return p_best, p_best.argmax(axis=0) * conversions.any(axis=0)  # without a conversion, the control stays
 
 
 def top_two(conversions: IntArray, visitors: IntArray) -> tuple[FloatArray, IntArray]:
     """Top-two Thompson sampling (Russo, 2020): half of the time, draw again until another variant is the best."""
-    chance, leader = thompson(conversions, visitors)
-    others = (1 - np.eye(len(chance))) @ chance  # 1 - chance, without its rounding: it may be 1e-30
-    odds = chance / np.maximum(others, 1e-300)
-    share = 0.5 * chance + 0.5 * chance * (odds.sum(axis=0) - odds)
+    p_best, leader = thompson(conversions, visitors)
+    p_others = (1 - np.eye(len(p_best))) @ p_best  # 1 - p_best, without its rounding: it may be 1e-30
+    odds = p_best / np.maximum(p_others, 1e-300)
+    share = 0.5 * p_best + 0.5 * p_best * (odds.sum(axis=0) - odds)
     lanes = np.arange(leader.size)
     means = (1 + conversions) / (2 + visitors)
     means[leader, lanes] = 0
@@ -149,7 +149,8 @@ def play(plan: Plan, split: Split, replications: int, seed: int = 0) -> History:
         arrived = pending
         if plan.late:
             arrived = binomials(streams.delay.uniforms(day, len(rates)), pending, 1 / (1 + plan.late))
-        conversions, pending = conversions + arrived, pending - arrived
+        conversions = conversions + arrived
+        pending = pending - arrived
 
         lost = lost + (factor * (rates.max() - rates) * today).sum(axis=0)
         share, leader = split(conversions, visitors)
@@ -164,9 +165,8 @@ def _draw_multinomial(uniforms: FloatArray, visitors: int, share: FloatArray) ->
     visitors_left = np.full(share.shape[1], visitors)
     share_left = np.ones(share.shape[1])
     for k, uniform in enumerate(uniforms):
-        today[k] = binomials(uniform[None], visitors_left, np.minimum(share[k] / np.maximum(share_left, 1e-300), 1.0))[
-            0
-        ]
+        probability = np.minimum(share[k] / np.maximum(share_left, 1e-300), 1.0)
+        today[k] = binomials(uniform[None], visitors_left, probability)[0]
         visitors_left = visitors_left - today[k]
         share_left = share_left - share[k]
     today[-1] = visitors_left

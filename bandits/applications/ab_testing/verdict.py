@@ -11,8 +11,8 @@ from ...text.numbers import for_json, round_up
 from ...text.tables import Parts, TextTable
 from ...text.wording import MOST_NAMED, count, join_first_names, join_names
 
-LEAST_P = 0.001  # below this p-value, there is a sample ratio mismatch
-MOST_TIMES = 20  # a test that needs over this many times its visitors so far is not worth continuing
+MISMATCH_P = 0.001  # below this p-value, there is a sample ratio mismatch
+MAX_SIZE_FACTOR = 20  # a test that needs over this many times its visitors so far is not worth continuing
 
 
 @dataclass(frozen=True)
@@ -89,7 +89,7 @@ class Verdict:
     @property
     def split_as_planned(self) -> bool:
         """Whether the numbers of visitors fit the planned split; False means a sample ratio mismatch."""
-        return self.split_p >= LEAST_P
+        return self.split_p >= MISMATCH_P
 
     def __str__(self) -> str:
         return "\n".join(_describe_verdict(self))
@@ -201,7 +201,7 @@ def _warn_of_ramp_up(verdict: Verdict) -> list[str]:
     """Warn that an unequal split may be the average of a ramp-up, which a table without periods cannot show."""
     if not verdict.design or verdict.design["period"] or verdict.doubt or verdict.design["paired"]:
         return []
-    if split_p(verdict.assigned, [1] * len(verdict.assigned)) >= LEAST_P:
+    if split_p(verdict.assigned, [1] * len(verdict.assigned)) >= MISMATCH_P:
         return []
     return [
         "This holds only if the split never changed during the test. If it did, bring a row for each day and variant."
@@ -210,7 +210,9 @@ def _warn_of_ramp_up(verdict: Verdict) -> list[str]:
 
 def _get_harmful_outcome(verdict: Verdict) -> str | None:
     """Return the outcome's name if less is better, and None otherwise."""
-    return str(verdict.design.get("outcome", "events")) if verdict.goal == "min" else None
+    if verdict.goal == "min":
+        return str(verdict.design.get("outcome", "events"))
+    return None
 
 
 def _get_gain_unit(verdict: Verdict) -> str:
@@ -245,14 +247,14 @@ def _describe_gain(verdict: Verdict, best: Variant, second: Variant) -> str:
     low = _format_number(1000 * second.lead_low, width)
     high = _format_number(1000 * second.lead_high, width)
     if verdict.goal == "max":
-        more = "more"
+        comparative = "more"
     elif verdict.unit:
-        more = "less"
+        comparative = "less"
     else:
-        more = "fewer"
+        comparative = "fewer"
 
     return (
-        f"Showing {best.name} to everybody brings {low} to {high} {more} {_get_gain_unit(verdict)} per 1,000 "
+        f"Showing {best.name} to everybody brings {low} to {high} {comparative} {_get_gain_unit(verdict)} per 1,000 "
         f"visitors than {second.name} ({100 * (1 - verdict.alpha):g} % interval). It is the best with a probability of "
         f"{_format_probability(best.chance)}."
     )
@@ -264,33 +266,32 @@ def _advise_on_sample_size(verdict: Verdict, rival: Variant) -> list[str]:
         return []
     visitors = f"{round_up(verdict.more_visitors):,} more visitors"
     days = verdict.more_days
-    if verdict.more_visitors > MOST_TIMES * sum(variant.visitors for variant in verdict.variants):
+    if verdict.more_visitors > MAX_SIZE_FACTOR * sum(variant.visitors for variant in verdict.variants):
         return [
-            f"If {verdict.leader} and {rival.name} differ as little as it looks, it takes over {MOST_TIMES} times as "
-            "many visitors to see which is better. Choose between them on other grounds."
+            f"If {verdict.leader} and {rival.name} differ as little as it looks, it takes over {MAX_SIZE_FACTOR} "
+            "times as many visitors to see which is better. Choose between them on other grounds."
         ]
 
-    time = f"{visitors} will show it (--days, the days so far, says how long that takes)"
+    forecast = f"{visitors} will show it (--days, the days so far, says how long that takes)"
     if days is not None:
-        time = f"{round_up(days):,} more days at this traffic will show it ({visitors})"
-    return [f"If {verdict.leader} is as far ahead as it looks, about {time}. Look again then, not every day."]
+        forecast = f"{round_up(days):,} more days at this traffic will show it ({visitors})"
+    return [f"If {verdict.leader} is as far ahead as it looks, about {forecast}. Look again then, not every day."]
 
 
 def _describe_mismatch(verdict: Verdict) -> str:
     """Format the warning of a sample ratio mismatch."""
     visitors = verdict.assigned or [variant.visitors for variant in verdict.variants]
-    observed = join_names(
-        [f"{n:,} with {variant.name}" for n, variant in zip(visitors, verdict.variants, strict=True)], "and"
-    )
-    usual = [_round_to_usual_share(n / sum(visitors)) for n in visitors]
+    counts = [f"{n:,} with {variant.name}" for n, variant in zip(visitors, verdict.variants, strict=True)]
+    observed = join_names(counts, "and")
+    round_shares = [_round_to_usual_share(n / sum(visitors)) for n in visitors]
     check = "redirects and tracking before you trust the result"
 
     planned = " : ".join(f"{100 * share:.3g}" for share in verdict.split)
     mismatch = (
         f"Sample ratio mismatch: planned {planned}, observed {observed} (chi-squared test, {p_text(verdict.split_p)})."
     )
-    if sum(usual) == 100 and split_p(visitors, usual) > 0.01:
-        shares = ":".join(map(str, usual))
+    if sum(round_shares) == 100 and split_p(visitors, round_shares) > 0.01:
+        shares = ":".join(map(str, round_shares))
         return (
             f"{mismatch} If the observed split was planned, add --split {shares} (in Python split=); if not, check "
             f"{check}."
@@ -301,7 +302,9 @@ def _describe_mismatch(verdict: Verdict) -> str:
 def _round_to_usual_share(share: float) -> int:
     """Round a share to a percentage that people plan: a whole number near 0 or 100, else a multiple of 5."""
     percent = 100 * share
-    return round(percent) if min(percent, 100 - percent) < 7.5 else 5 * round(percent / 5)
+    if min(percent, 100 - percent) < 7.5:
+        return round(percent)
+    return 5 * round(percent / 5)
 
 
 def _format_mean(verdict: Verdict, variant: Variant) -> str:
@@ -330,7 +333,9 @@ def _format_lead(verdict: Verdict, variant: Variant) -> str:
         _format_in_unit(verdict, value, variant.lead_high - variant.lead_low)
         for value in (variant.lead, variant.lead_low, variant.lead_high)
     )
-    return lead if math.isnan(variant.lead_low) else f"{lead} ({low} to {high})"
+    if math.isnan(variant.lead_low):
+        return lead
+    return f"{lead} ({low} to {high})"
 
 
 def _find_largest_width(verdict: Verdict) -> float:
@@ -348,7 +353,8 @@ def _format_number(value: float, width: float) -> str:
     """Format a number with the decimals that show two significant digits of its interval's half-width."""
     if not 0 < width < math.inf:
         return f"{value:,.4g}"
-    return f"{value:z,.{max(0, 1 - math.floor(math.log10(width / 2)))}f}"
+    decimals = max(0, 1 - math.floor(math.log10(width / 2)))
+    return f"{value:z,.{decimals}f}"
 
 
 def _format_risk(variant: Variant) -> str:
@@ -363,19 +369,21 @@ def _format_risk(variant: Variant) -> str:
     return f"{risk:,.0f}"
 
 
-def _format_probability(chance: float) -> str:
+def _format_probability(probability: float) -> str:
     """Format a probability in percent."""
-    if math.isnan(chance):
+    if math.isnan(probability):
         return "?"
-    if chance > 0.999:
+    if probability > 0.999:
         return "over 99.9 %"
-    if chance < 0.001:
+    if probability < 0.001:
         return "under 0.1 %"
-    if 0.01 <= chance <= 0.99:
-        return f"{100 * chance:.0f} %"
-    return f"{100 * chance:.1f} %"
+    if 0.01 <= probability <= 0.99:
+        return f"{100 * probability:.0f} %"
+    return f"{100 * probability:.1f} %"
 
 
 def p_text(p: float) -> str:
     """Format a p-value without powers of ten."""
-    return "p < 0.0001" if p < 0.0001 else f"p = {p:.2g}"
+    if p < 0.0001:
+        return "p < 0.0001"
+    return f"p = {p:.2g}"

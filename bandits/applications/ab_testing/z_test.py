@@ -60,7 +60,9 @@ def sample_size_factor(gap: float, error: float, tail: float) -> float:
 
     The gap must reach ``z_tail + z_power`` standard errors, and the error shrinks with the square root of the visitors.
     """
-    return float((ndtri(POWER) - ndtri(tail)) * error / gap) ** 2 if gap > 0 else math.inf
+    if gap > 0:
+        return float((ndtri(POWER) - ndtri(tail)) * error / gap) ** 2
+    return math.inf
 
 
 def group_sequential(looks: FloatArray, alpha: float = 0.05) -> FloatArray:
@@ -84,8 +86,8 @@ def _probability_within(c: float, looks: FloatArray, nodes: FloatArray, weights:
 
     positions, weights = c * nodes, c * weights
     density = norm.pdf(positions, scale=math.sqrt(looks[0]))
-    for wait in np.diff(looks):
-        density = norm.pdf(positions[:, None] - positions, scale=math.sqrt(wait)) @ (weights * density)
+    for time_step in np.diff(looks):
+        density = norm.pdf(positions[:, None] - positions, scale=math.sqrt(time_step)) @ (weights * density)
     return float(weights @ density)
 
 

@@ -156,12 +156,14 @@ def failures(
     table = read_table(data, choose_digest(data, [label, guess, right, features]), decimal)
     guesses = read_guesses(table, label, guess, right, features)
     checked = np.flatnonzero(guesses.checked)
+    patterns = tuple(_find_patterns(guesses, checked))
+    next_rows = _choose_rows_to_check(guesses, min(next, len(guesses.wrong) - checked.size))
     return FailureResult(
         answers=len(guesses.wrong),
         checked=checked.size,
         errors=int(np.nansum(guesses.wrong)),
-        kinds=tuple(_find_patterns(guesses, checked)),
-        next=tuple((_choose_rows_to_check(guesses, min(next, len(guesses.wrong) - checked.size)) + 1).tolist()),
+        kinds=patterns,
+        next=tuple((next_rows + 1).tolist()),
         note=guesses.note,
     )
 
@@ -174,10 +176,10 @@ def _find_patterns(guesses: Guesses, checked: IntArray) -> list[Kind]:
         return []
 
     links = link_neighbours(features, NEIGHBOURS)
-    chance_size = most_by_chance(links, wrong)
+    critical_size = most_by_chance(links, wrong)
     kinds = []
     for group in group_errors(links, wrong):
-        if len(group) <= chance_size:
+        if len(group) <= critical_size:
             break
 
         nearby = np.unique(np.concatenate([group, links[group].indices]))
@@ -185,13 +187,14 @@ def _find_patterns(guesses: Guesses, checked: IntArray) -> list[Kind]:
         if guesses.mistakes:
             mistake = Counter(guesses.mistakes[k] for k in checked[group]).most_common(1)[0][0]
         examples = checked[find_typical_items(features, group)]
+        text = None if guesses.texts is None else guesses.texts[examples[0]]
         kinds.append(
             Kind(
                 errors=len(group),
                 checked=len(nearby),
                 mistake=mistake,
                 rows=tuple((examples + 1).tolist()),
-                text=None if guesses.texts is None else guesses.texts[examples[0]],
+                text=text,
             )
         )
     return kinds

@@ -12,7 +12,7 @@ from ...io.tables.table import Table
 from ...protocol import FloatArray
 from ...text.wording import join_first_names
 
-MOST_CATEGORIES = 20
+MAX_CATEGORIES = 20
 
 
 def text_columns(table: Table, names: Sequence[str]) -> list[str]:
@@ -21,23 +21,24 @@ def text_columns(table: Table, names: Sequence[str]) -> list[str]:
 
 
 def extract_features(
-    table: Table, others: Sequence[str], named: Sequence[str] | None, *, categories: bool = False
+    table: Table, candidates: Sequence[str], selected: Sequence[str] | None, *, categories: bool = False
 ) -> tuple[FloatArray, str | None]:
     """Return the features (K, n), and a note on what was assumed or left out.
 
     Args:
         table: The table.
-        others: The columns without another role. By default, all but texts and identifiers are features.
-        named: The columns that the user chose.
+        candidates: The columns without another role. By default, all but texts and identifiers are features.
+        selected: The columns that the user chose.
         categories: Whether a chosen column may be categorical. Each category but the first gives a 0/1 feature.
     """
-    words = text_columns(table, others if named is None else named)
-    categorical = [name for name in words if categories and _holds_categories(table.column(name))]
-    if named is None:
-        numeric, left_out = drop_identifiers(table, [name for name in others if name not in words])
-        notes = [table.note, left_out]
-        if words:
-            notes.append(f"Columns of words are left out of the features: {join_first_names(words, 'and')}.")
+    considered = candidates if selected is None else selected
+    text_names = text_columns(table, considered)
+    categorical = [name for name in text_names if categories and _holds_categories(table.column(name))]
+    if selected is None:
+        numeric, identifier_note = drop_identifiers(table, [name for name in candidates if name not in text_names])
+        notes = [table.note, identifier_note]
+        if text_names:
+            notes.append(f"Columns of words are left out of the features: {join_first_names(text_names, 'and')}.")
         if categorical:
             notes.append(
                 f"To use {join_first_names(categorical, 'or')} as categories, name all features with --features."
@@ -46,9 +47,9 @@ def extract_features(
 
     indicators: dict[str, Any] = {}
     for name in categorical:
-        kinds, code = table.choices(name, "category")
-        indicators |= {f"{name} is {kind}": 1.0 * (code == k) for k, kind in enumerate(kinds) if k}
-    names = [*(name for name in named if name not in categorical), *indicators]
+        levels, code = table.choices(name, "category")
+        indicators |= {f"{name} is {level}": 1.0 * (code == k) for k, level in enumerate(levels) if k}
+    names = [*(name for name in selected if name not in categorical), *indicators]
     return replace(table, frame=table.frame.assign(**indicators)).features(names), table.note
 
 
@@ -56,4 +57,4 @@ def _holds_categories(column: Any) -> bool:
     """Whether a column holds a few distinct words, rather than numbers with some typing errors."""
     import pandas as pd
 
-    return bool(1 < column.nunique() <= MOST_CATEGORIES and pd.to_numeric(column, errors="coerce").isna().mean() >= 0.5)
+    return bool(1 < column.nunique() <= MAX_CATEGORIES and pd.to_numeric(column, errors="coerce").isna().mean() >= 0.5)

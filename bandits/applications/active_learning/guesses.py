@@ -55,13 +55,14 @@ def read_guesses(
         if not np.isin(wrong[~np.isnan(wrong)], (0.0, 1.0)).all():
             raise BadParameter(f"{table.name}: column '{right}' must hold 1 for right and 0 for wrong")
     elif right is None and label is not None and guess is not None:
-        true, guessed = _read_class_columns(table, label, guess)
-        if None in guessed:
-            row = guessed.index(None) + 1
+        labels, predictions = _read_class_columns(table, label, guess)
+        if None in predictions:
+            row = predictions.index(None) + 1
             raise BadParameter(f"{table.name}: column '{guess}', row {row} is empty, expected a guess")
-        guesses = np.unique([as_text(cell) for cell in guessed], return_inverse=True)[1].astype(np.int64)
-        wrong = np.array([np.nan if a is None else float(a != b) for a, b in zip(true, guessed, strict=True)])
-        mistakes = [f"{as_text(b)} instead of {as_text(a)}" for a, b in zip(true, guessed, strict=True)]
+        guesses = np.unique([as_text(cell) for cell in predictions], return_inverse=True)[1].astype(np.int64)
+        pairs = list(zip(labels, predictions, strict=True))
+        wrong = np.array([np.nan if truth is None else float(truth != prediction) for truth, prediction in pairs])
+        mistakes = [f"{as_text(prediction)} instead of {as_text(truth)}" for truth, prediction in pairs]
         if (wrong == 1.0).any() and not (wrong == 0.0).any():
             raise BadParameter(
                 f"{table.name}: no prediction in '{guess}' equals its label in '{label}'. Check that both columns "
@@ -73,12 +74,12 @@ def read_guesses(
             "column that is 1 where the prediction is correct (right)"
         )
 
-    others = table.others(label, guess, right)
-    words = text_columns(table, others)
+    other_columns = table.others(label, guess, right)
+    text_names = text_columns(table, other_columns)
     texts = None
-    if words:
-        texts = [as_text(cell) for cell in _read_cells(table, words[0])]
-    points, note = extract_features(table, others, features)
+    if text_names:
+        texts = [as_text(cell) for cell in _read_cells(table, text_names[0])]
+    points, note = extract_features(table, other_columns, features)
     return Guesses(points, wrong, mistakes, texts, guesses, note)
 
 

@@ -78,9 +78,9 @@ class Prediction:
 
     def as_json(self) -> dict[str, Any]:
         """Return all but the table as plain data."""
-        named = ("known", "next", "degree", "terms", "error", "spread", "note")
+        fields = ("known", "next", "degree", "terms", "error", "spread", "note")
         values = None if self.predicted is None else self.predicted.tolist()
-        return {name: getattr(self, name) for name in named} | {"predicted": values}
+        return {name: getattr(self, name) for name in fields} | {"predicted": values}
 
 
 def predict(

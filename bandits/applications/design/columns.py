@@ -14,10 +14,10 @@ from . import names
 from .names import GOALS, USUAL, guess_role, normalise_heading, normalise_name
 from .questions import Reading
 
-OUTCOMES = ("conversions", "rate", "mean", "revenue")  # of several, the first is judged
+OUTCOMES = ("conversions", "rate", "mean", "revenue")  # outcome roles; the first that a table has is tested
 MOST_VARIANTS = 50
-MOST_CODES = 4  # different numbers in a column that may number the variants
-MOST_VISITS = 20  # largest mean number of rows per visitor
+MAX_CODES = 4  # most distinct values of a numeric column that may encode the variants
+MAX_VISITS = 20  # largest mean number of rows per visitor
 MIN_AGREEMENT = 0.95  # share of the rows in which two equivalent columns must agree
 YES_NO = {"yes", "no", "y", "n", "true", "false", "t", "f", "1", "0", "1.0", "0.0"}
 # Scores for a column's name: the name always, usually or sometimes denotes the variant.
@@ -41,16 +41,16 @@ def find_columns(table: Table, named: Mapping[str, str | None]) -> dict[str, str
         if role not in USUAL:
             raise BadParameter(f"unknown column role '{role}': choose from {', '.join(USUAL)}")
 
-    given = {role: name for role, name in named.items() if name not in (None, "none") and role != "stratum"}
-    columns = {role: table.find(name) for role, name in given.items() if name}
+    user_columns = {role: name for role, name in named.items() if name not in (None, "none") and role != "stratum"}
+    columns = {role: table.find(name) for role, name in user_columns.items() if name}
     closed_roles = {"variant", *named}  # roles that no usual name may fill
     if columns.keys() & set(OUTCOMES):
         closed_roles.update(OUTCOMES[:3])  # these roles would be judged in place of the outcome that was named
     by_key = _index_by_key(list_unused_columns(table, columns))
     for role in USUAL.keys() - closed_roles:
-        usual = next((by_key[key] for key in USUAL[role].split() if key in by_key), None)
-        if usual:
-            columns[role] = usual
+        match = next((by_key[key] for key in USUAL[role].split() if key in by_key), None)
+        if match:
+            columns[role] = match
 
     for role, fits in (("user", _are_ids), ("visitors", _are_counts), ("date", _are_periods)):
         if role in columns and role not in named and not fits(table, columns[role]):
@@ -62,7 +62,7 @@ def find_columns(table: Table, named: Mapping[str, str | None]) -> dict[str, str
         columns["variant"] = _find_variant_column(table, list_unused_columns(table, columns), Reading(named))
     if "visitors" in columns:
         _find_summaries(table, columns, closed_roles)
-    if "conversions" not in columns and not given.keys() & set(OUTCOMES):
+    if "conversions" not in columns and not user_columns.keys() & set(OUTCOMES):
         columns |= _find_outcome_column(table, columns, Reading(named))
     return columns
 
@@ -85,24 +85,25 @@ def _holds_lists(column: Any) -> bool:
 def variant_evidence(table: Table, name: str) -> int | None:
     """Score the evidence, from name and entries, that a column is the variant; None if it cannot be."""
     column = table.frame[name]
-    usual = USUAL["variant"].split()
+    usual_names = USUAL["variant"].split()
     evidence = 0
-    if normalise_name(name) in usual:
-        rank = usual.index(normalise_name(name))
-        if rank < usual.index("group"):
+    if normalise_name(name) in usual_names:
+        rank = usual_names.index(normalise_name(name))
+        if rank < usual_names.index("group"):
             evidence = CERTAIN
-        elif rank < usual.index("experience"):
+        elif rank < usual_names.index("experience"):
             evidence = LIKELY
         else:
             evidence = POSSIBLE
     elif names.ASSIGNMENT.search(normalise_heading(name)):
         evidence = POSSIBLE
 
-    labels = (table.as_written(name) if evidence else column).dropna().unique()
+    cells = table.as_written(name) if evidence else column
+    labels = cells.dropna().unique()
     if not 1 < len(labels) <= MOST_VARIANTS:
         return evidence if evidence == CERTAIN else None
     if is_number(column) or is_yes_no(column):
-        is_code = len(labels) <= MOST_CODES and 2 * len(labels) <= len(column) and not names.is_outcome(name)
+        is_code = len(labels) <= MAX_CODES and 2 * len(labels) <= len(column) and not names.is_outcome(name)
         return evidence if evidence or is_code else None
     if not evidence and (names.is_outcome(name) or parse_numbers(map(str, labels)) or holds_times(table, name)):
         return None  # such as 1.250, which can mean two things
@@ -126,9 +127,8 @@ def _find_variant_column(table: Table, candidates: list[str], reading: Reading) 
         flags = [name for name in rivals if is_yes_no(frame[name])]
         if len(flags) == 1 and not any(map(names.is_outcome, frame.columns)) and not _select_amounts(table, candidates):
             rivals.remove(flags[0])  # no other column can be the outcome
-        has_control = any(
-            names.CONTROL.search(normalise_heading(label)) for label in frame[best].unique()[:MOST_VARIANTS]
-        )
+        labels = frame[best].unique()[:MOST_VARIANTS]
+        has_control = any(names.CONTROL.search(normalise_heading(label)) for label in labels)
         if evidence[best] > LIKELY or (evidence[best] == LIKELY and (has_control or guess_role(best) == "variant")):
             rivals = [name for name in rivals if evidence[name] == evidence[best]]
         elif evidence[best] == POSSIBLE:  # "page" beside "device" is the variant; beside "new_button" it may not be
@@ -141,20 +141,20 @@ def _find_variant_column(table: Table, candidates: list[str], reading: Reading) 
     numeric = [name for name in candidates if is_number(frame[name]) and not is_id(table, name)]
     if len(numeric) > 1:  # each of these columns may hold the outcomes of one variant
         sizes = frame[numeric].astype(float).abs().max()
-        are_alike = len({is_yes_no(frame[name]) for name in numeric}) == 1 and sizes.max() <= 100 * sizes.min()
-        if are_alike and set(ranked) <= set(numeric) and len(numeric) <= MOST_CODES:
+        are_similar = len({is_yes_no(frame[name]) for name in numeric}) == 1 and sizes.max() <= 100 * sizes.min()
+        if are_similar and set(ranked) <= set(numeric) and len(numeric) <= MAX_CODES:
             answers.append(reading.with_columns(variant="+".join(numeric)))
     raise _ask_which(table, "says which variant a visitor saw", ranked, reading, answers)
 
 
-def _find_summaries(table: Table, columns: dict[str, str], closed: set[str]) -> None:
+def _find_summaries(table: Table, columns: dict[str, str], closed_roles: set[str]) -> None:
     """Add the columns with a mean and a standard deviation, in a table of totals."""
     numbers = [name for name in list_unused_columns(table, columns) if is_number(table.frame[name])]
     spreads = [name for name in numbers if names.SD.search(normalise_heading(name))]
     means = [name for name in numbers if names.MEAN.search(normalise_heading(name)) and name not in spreads]
-    if len(spreads) == 1 and "sd" not in closed:
+    if len(spreads) == 1 and "sd" not in closed_roles:
         columns["sd"] = spreads[0]
-    if len(means) == 1 and "mean" not in closed and ("sd" in columns or "revenue" not in columns):
+    if len(means) == 1 and "mean" not in closed_roles and ("sd" in columns or "revenue" not in columns):
         columns["mean"] = means[0]
     elif "revenue" in columns and "mean" not in columns and names.MEAN.search(normalise_heading(columns["revenue"])):
         columns["mean"] = columns.pop("revenue")
@@ -191,27 +191,31 @@ def _find_outcome_column(table: Table, columns: Mapping[str, str], reading: Read
         if not (amounts and per_visitor):
             description = "says who converted"
 
-    roles = [("conversions" if name in goals + flags else "revenue", name) for name in candidates]
+    roles = []
+    for name in candidates:
+        role = "conversions" if name in goals + flags else "revenue"
+        roles.append((role, name))
     if len(roles) == 1:
         return dict(roles)
 
     example = next(iter(_select_amounts(table, unassigned)), "NAME")
-    open_roles = ["conversions", "revenue"] if per_visitor else ["conversions", "revenue", "mean"]
+    open_roles = ["conversions", "revenue"]
+    if not per_visitor:
+        open_roles.append("mean")
     if example != "NAME" and (frame[example] % 1 > 0).any():  # fractions are no counts
         open_roles = [role for role in reversed(open_roles) if role != "conversions"]
         description = "is the metric of the test"
     roles = roles or [(role, example) for role in open_roles]
-    raise _ask_which(
-        table, description, candidates, reading, [reading.with_columns(**{role: name}) for role, name in roles]
-    )
+    answers = [reading.with_columns(**{role: name}) for role, name in roles]
+    raise _ask_which(table, description, candidates, reading, answers)
 
 
 def _ask_which(
-    table: Table, what: str, candidates: list[str], reading: Reading, answers: list[Reading]
+    table: Table, description: str, candidates: list[str], reading: Reading, answers: list[Reading]
 ) -> BadParameter:
     """Build the question that asks which column has a role."""
     listed = ", ".join((candidates or list(table.frame.columns))[:10])
-    return reading.question(table.name, f"cannot tell which column {what} (candidates: {listed})", answers)
+    return reading.question(table.name, f"cannot tell which column {description} (candidates: {listed})", answers)
 
 
 def _is_constant_in_a_variant(frame: Any, columns: Mapping[str, str], name: str) -> bool:
@@ -222,8 +226,8 @@ def _is_constant_in_a_variant(frame: Any, columns: Mapping[str, str], name: str)
 def are_equivalent(first: Any, second: Any) -> bool:
     """Whether two columns determine each other, like a variant's name and number."""
     counts = first.to_frame("first").assign(second=second).value_counts()
-    agree = min(counts.groupby(level=level).max().sum() for level in (0, 1))
-    return bool(len(first) > len(counts) and agree >= MIN_AGREEMENT * len(first))
+    n_agreeing = min(counts.groupby(level=level).max().sum() for level in (0, 1))
+    return bool(len(first) > len(counts) and n_agreeing >= MIN_AGREEMENT * len(first))
 
 
 def _select_amounts(table: Table, candidates: list[str]) -> list[str]:
@@ -238,16 +242,15 @@ def is_id(table: Table, name: str) -> bool:
     if column.dtype.kind not in "iu" or is_yes_no(column):
         return False
     counts = column.value_counts()
-    is_consecutive = counts.nunique() == 1 and column.max() - column.min() + 1 == len(counts) > MOST_CODES
-    return bool(
-        names.IDENTIFIER.search(normalise_heading(name)) or is_consecutive or (column.is_unique and len(column) > 1000)
-    )
+    is_consecutive = counts.nunique() == 1 and column.max() - column.min() + 1 == len(counts) > MAX_CODES
+    is_named_id = names.IDENTIFIER.search(normalise_heading(name))
+    return bool(is_named_id or is_consecutive or (column.is_unique and len(column) > 1000))
 
 
 def _are_ids(table: Table, name: str) -> bool:
     """Whether a column identifies visitors. A column "customer" may instead be a flag or a customer type."""
     column = table.frame[name]
-    return bool(column.nunique() > column.count() / MOST_VISITS)
+    return bool(column.nunique() > column.count() / MAX_VISITS)
 
 
 def _are_counts(table: Table, name: str) -> bool:

@@ -47,11 +47,12 @@ class Design:
     def as_dict(self) -> dict[str, Any]:
         """Return the column of each part of the design, and a description in ``words``."""
         columns = self.rows.columns
+        unit_column = self.unit.column if self.unit else columns.get("user")
         return {
             "variant": columns["variant"],
             "outcome": columns[self.rows.outcome],
             "goal": self.goal,
-            "unit": self.unit.column if self.unit else columns.get("user"),
+            "unit": unit_column,
             "paired": self.unit is not None and not self.unit.is_nested and not self.rows.are_totals,
             "period": self.period and self.period.column,
             "strata": list(self.strata),
@@ -67,7 +68,10 @@ class Design:
             f"outcome '{outcome}', {self._describe_direction()}",
             f"unit {self._describe_unit()}",
         ]
-        parts.append(f"period '{self.period.column}'" if self.period else "no period")
+        if self.period:
+            parts.append(f"period '{self.period.column}'")
+        else:
+            parts.append("no period")
         if self.strata:
             parts.append(f"compared within {join_names([repr(name) for name in self.strata], 'and')}")
         return f"Design: {'; '.join(parts)}."
@@ -99,17 +103,17 @@ class Design:
         if not self.strata:
             return None
 
-        seen = self.sample.seen[:, self.sample.seen.any(axis=0)]
+        visitors = self.sample.visitors[:, self.sample.visitors.any(axis=0)]
         by_day = self.period is not None and self.strata == (self.period.column,) and self.period.days is not None
         columns = join_names([repr(name) for name in self.strata], "and")
         part = "day" if by_day else f"entry of {columns}"
-        if (seen > 0).sum(axis=0).max() < 2:
+        if (visitors > 0).sum(axis=0).max() < 2:
             return (
                 f"No {part} had visitors of several variants, so a difference may be one between these. Show all "
                 "variants at the same time"
             )
 
-        shares = 100 * seen / seen.sum(axis=0)
+        shares = 100 * visitors / visitors.sum(axis=0)
         k = int(np.ptp(shares, axis=1).argmax())
         spread = f"{self.sample.names[k]} had between {shares[k].min():.0f} % and {shares[k].max():.0f} %"
         if by_day:
@@ -142,7 +146,8 @@ def find_design(table: Table, reading: Reading) -> Design:
 def build_design(rows: Rows, sample: Sample, goal: Goal, *, stratify: bool = True) -> Design:
     """Find the units, periods and strata of cleaned rows. Turn ``stratify`` off if propensities correct the split."""
     period = find_period(rows, sample)
-    unit = find_unit(rows, sample, period.column if period else None)
+    period_column = period.column if period else None
+    unit = find_unit(rows, sample, period_column)
     if unit is None and period is not None and is_switchback(period, sample):
         unit = Unit(period.column, period.number, is_nested=True)
 
@@ -160,7 +165,8 @@ def build_design(rows: Rows, sample: Sample, goal: Goal, *, stratify: bool = Tru
     sample = replace(sample, stratum=combine_levels(levels))
 
     if unit is None and rows.are_totals:
-        unit = find_unit_of_totals(rows, sample, (period.column, period.number) if period else None)
+        period_levels = (period.column, period.number) if period else None
+        unit = find_unit_of_totals(rows, sample, period_levels)
     if unit is not None:
         sample = replace(sample, unit=unit.number)
     return Design(rows, sample, goal, unit, period, tuple(strata), assigned)
@@ -175,30 +181,29 @@ def _count_assigned_units(sample: Sample, unit: Unit | None) -> FloatArray:
 
 def _prepare_rows(table: Table, reading: Reading) -> Rows:
     """Bring a table into long format, and find the roles of its columns."""
-    named = dict(reading.columns)
-    variant = named.get("variant")
+    user_columns = dict(reading.columns)
+    variant = user_columns.get("variant")
     if variant and "+" in variant and variant not in table.frame.columns:
         table = melt_variants(table, variant.split("+"))
-        named = named | {"variant": "variant", "revenue": "value"}
-    elif "variant" not in named:
+        user_columns = user_columns | {"variant": "variant", "revenue": "value"}
+    elif "variant" not in user_columns:
         long_table = to_long_format(table)
         if long_table is not table and "value" in long_table.frame.columns:
-            named = {"revenue": "value", "visitors": None} | named
+            user_columns = {"revenue": "value", "visitors": None} | user_columns
         table = long_table
 
-    if "visitors" not in named:
+    if "visitors" not in user_columns:
         table = convert_contingency_table(table)
-    return build_labelled_rows(table, find_columns(table, named), reading)
+    return build_labelled_rows(table, find_columns(table, user_columns), reading)
 
 
 def build_labelled_rows(table: Table, columns: dict[str, str], reading: Reading) -> Rows:
     """Build `Rows` whose variants and ids keep their original spelling, so that 2.1 and 2.10 stay distinct."""
     labels = [columns[role] for role in ("variant", "user", "unit") if role in columns]
-    labels += [
-        name for name in list_unused_columns(table, columns) if names.IDENTIFIER.search(names.normalise_heading(name))
-    ]
+    unused = list_unused_columns(table, columns)
+    labels += [name for name in unused if names.IDENTIFIER.search(names.normalise_heading(name))]
     if "visitors" in columns:  # parts of a test, such as releases
-        spelt = [name for name in list_unused_columns(table, columns) if name in table.labels]
-        labels += [name for name in spelt if table.as_written(name).nunique() > table.frame[name].nunique()]
+        label_columns = [name for name in list_unused_columns(table, columns) if name in table.labels]
+        labels += [name for name in label_columns if table.as_written(name).nunique() > table.frame[name].nunique()]
     frame = table.frame.assign(**{name: table.as_written(name) for name in labels})
     return Rows(replace_frame(table, frame), columns, reading=reading)

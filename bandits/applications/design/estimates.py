@@ -26,7 +26,7 @@ from .rows import cross_tabulate
 Pair = tuple[Group, Group]
 
 UNEQUAL_RATIO = 1.4  # ratio of two groups' sizes from which they count as unequal
-MOST_SKEW = 0.05  # largest skewness of a difference of means at which Welch's test keeps its level
+MAX_SKEW = 0.05  # largest skewness of a difference of means at which Welch's test keeps its level
 
 
 @dataclass(frozen=True, eq=False)
@@ -54,17 +54,19 @@ class Sample:
     @cached_property
     def strata(self) -> IntArray:
         """The stratum of each row, all 0 if there are no strata."""
-        return np.zeros_like(self.variant) if self.stratum is None else self.stratum
+        if self.stratum is None:
+            return np.zeros_like(self.variant)
+        return self.stratum
 
     @cached_property
-    def seen(self) -> FloatArray:
+    def visitors(self) -> FloatArray:
         """Visitors of each variant in each stratum, (K, S)."""
         return cross_tabulate(self.strata, self.variant, self.size)
 
     @cached_property
     def means(self) -> FloatArray:
         """Mean outcome of each variant in each stratum, (K, S); 0 where there are no visitors."""
-        return cross_tabulate(self.strata, self.variant, self.total) / np.maximum(self.seen, 1)
+        return cross_tabulate(self.strata, self.variant, self.total) / np.maximum(self.visitors, 1)
 
     def scatter(self, mean: FloatArray) -> FloatArray:
         """Return each row's sum of squared deviations of the visitors' outcomes from ``mean`` (n,)."""
@@ -106,33 +108,34 @@ def compute_standard_error(pair: Pair) -> float:
 
 def compare(sample: Sample, first: int, second: int) -> Comparison | None:
     """Compare two variants; None if no stratum has both."""
-    both = [first, second]
+    variants = [first, second]
     groups = (sample.groups[first], sample.groups[second])
     if sample.unit is None and sample.stratum is None:
-        return _compare_independent(sample, both, groups)
+        return _compare_independent(sample, variants, groups)
 
-    shared = (sample.seen[both] > 0).all(axis=0)
+    shared = (sample.visitors[variants] > 0).all(axis=0)
     if not shared.any():
         return None
 
-    weight = sample.seen.sum(axis=0) * shared / sample.seen[:, shared].sum()
-    seen = np.maximum(sample.seen[both], 1)
-    mean = sample.means[both] @ weight
-    n = (seen * shared).sum(axis=1)
-    variance = np.array([group.spread**2 for group in groups]) * (1 / seen @ weight**2)
+    weight = sample.visitors.sum(axis=0) * shared / sample.visitors[:, shared].sum()
+    visitors = np.maximum(sample.visitors[variants], 1)
+    mean = sample.means[variants] @ weight
+    n = (visitors * shared).sum(axis=1)
+    variance = np.array([group.spread**2 for group in groups]) * (1 / visitors @ weight**2)
     if sample.stratum is not None and variance.sum() > 0:  # a variant may be rare just where outcomes vary most
-        variance *= max(1.0, _pool_variances(sample, both) * (1 / seen).sum(axis=0) @ weight**2 / variance.sum())
+        pooled = _pool_variances(sample, variants) * (1 / visitors).sum(axis=0) @ weight**2
+        variance *= max(1.0, pooled / variance.sum())
 
     if sample.unit is not None:
-        return _compare_clustered(sample, sample.unit, both, weight, mean, variance)
-    return _compare_independent(sample, both, _build_pair(n, mean, variance))
+        return _compare_clustered(sample, sample.unit, variants, weight, mean, variance)
+    return _compare_independent(sample, variants, _build_pair(n, mean, variance))
 
 
-def _compare_independent(sample: Sample, both: list[int], sides: Pair) -> Comparison:
+def _compare_independent(sample: Sample, variants: list[int], sides: Pair) -> Comparison:
     """Compare two variants whose visitors are independent. The test of amounts allows for their skewness."""
     if sample.within is None:
         return Comparison(sides, sides)
-    return Comparison(sides, _adjust_for_skewness(sides, _estimate_skewness(sample, both)))
+    return Comparison(sides, _adjust_for_skewness(sides, _estimate_skewness(sample, variants)))
 
 
 def _build_pair(n: FloatArray, mean: FloatArray, variance: FloatArray) -> Pair:
@@ -141,31 +144,29 @@ def _build_pair(n: FloatArray, mean: FloatArray, variance: FloatArray) -> Pair:
     return first, second
 
 
-def _pool_variances(sample: Sample, both: list[int]) -> FloatArray:
+def _pool_variances(sample: Sample, variants: list[int]) -> FloatArray:
     """Return the pooled variance of a visitor's outcome under two variants, for each stratum: (S,)."""
-    n = np.maximum(sample.seen[both].sum(axis=0), 1)
-    mean = (sample.seen * sample.means)[both].sum(axis=0) / n
-    return np.asarray(
-        cross_tabulate(sample.strata, sample.variant, sample.scatter(mean[sample.strata]))[both].sum(axis=0) / n
-    )
+    n = np.maximum(sample.visitors[variants].sum(axis=0), 1)
+    mean = (sample.visitors * sample.means)[variants].sum(axis=0) / n
+    squares = cross_tabulate(sample.strata, sample.variant, sample.scatter(mean[sample.strata]))
+    return np.asarray(squares[variants].sum(axis=0) / n)
 
 
 def _compare_clustered(
-    sample: Sample, unit: IntArray, both: list[int], weight: FloatArray, mean: FloatArray, independent: FloatArray
+    sample: Sample, unit: IntArray, variants: list[int], weight: FloatArray, mean: FloatArray, independent: FloatArray
 ) -> Comparison:
     """Compare two variants by the residuals of their units, from a model with an effect of each variant and stratum."""
     k = sample.variant
     s = sample.strata
     effect = np.zeros(len(sample.names))
-    effect[both] = mean
-    stratum_effect = (sample.seen * (sample.means - effect[:, None]))[both].sum(axis=0)
-    stratum_effect /= np.maximum(sample.seen[both].sum(axis=0), 1)
+    effect[variants] = mean
+    stratum_effect = (sample.visitors * (sample.means - effect[:, None]))[variants].sum(axis=0)
+    stratum_effect /= np.maximum(sample.visitors[variants].sum(axis=0), 1)
 
-    visitor_weight = weight[s] / np.maximum(sample.seen[k, s], 1)
-    residual = cross_tabulate(unit, k, visitor_weight * (sample.total - sample.size * (stratum_effect[s] + effect[k])))[
-        both
-    ]
-    share = cross_tabulate(unit, k, visitor_weight * sample.size)[both]
+    visitor_weight = weight[s] / np.maximum(sample.visitors[k, s], 1)
+    row_residual = sample.total - sample.size * (stratum_effect[s] + effect[k])
+    residual = cross_tabulate(unit, k, visitor_weight * row_residual)[variants]
+    share = cross_tabulate(unit, k, visitor_weight * sample.size)[variants]
     if (share > 0).sum(axis=1).min() < 2:
         unknown = _build_pair(np.ones(2), mean, np.full(2, np.nan))
         return Comparison(unknown, unknown)
@@ -183,8 +184,8 @@ def _compare_clustered(
 
     paired = float(((residual[1] - residual[0]) ** 2 / (1 - share.mean(axis=0))).sum())
     test = _build_pair(np.full(2, n.min()), mean, np.array([paired, 0.0]))
-    if sample.within is None and cross_tabulate(unit, k, sample.size)[both].max() == 1:
-        test = _match_mcnemar(test, cross_tabulate(unit, k, sample.total)[both][:, (share > 0).all(axis=0)])
+    if sample.within is None and cross_tabulate(unit, k, sample.size)[variants].max() == 1:
+        test = _match_mcnemar(test, cross_tabulate(unit, k, sample.total)[variants][:, (share > 0).all(axis=0)])
     return Comparison(sides, test, _compute_dispersion(paired, independent.sum()))
 
 
@@ -197,11 +198,11 @@ def _compute_dispersion(variance: float, independent: float) -> float:
     return 1.0
 
 
-def _match_mcnemar(test: Pair, yes: FloatArray) -> Pair:
+def _match_mcnemar(test: Pair, outcomes: FloatArray) -> Pair:
     """Widen the error of paired binary outcomes (2, units) until the t test gives McNemar's exact p-value."""
     from scipy.special import bdtr, stdtrit
 
-    wins = int((yes[0] > yes[1]).sum()), int((yes[1] > yes[0]).sum())
+    wins = int((outcomes[0] > outcomes[1]).sum()), int((outcomes[1] > outcomes[0]).sum())
     tail = float(bdtr(min(wins), sum(wins), 0.5))
     first, second = test
     if not 0 < tail < 0.49:
@@ -210,18 +211,22 @@ def _match_mcnemar(test: Pair, yes: FloatArray) -> Pair:
     return replace(first, sd=error * math.sqrt(first.n)), second
 
 
-def _estimate_skewness(sample: Sample, both: list[int]) -> float:
+def _estimate_skewness(sample: Sample, variants: list[int]) -> float:
     """Estimate the skewness of amounts. For totals, take twice the least skewness that positive amounts can have."""
-    rows = np.isin(sample.variant, both)
+    rows = np.isin(sample.variant, variants)
     if (sample.size[rows] == 1).all():
         return _compute_skewness((sample.total - sample.means[sample.variant, sample.strata])[rows])
-    spreads = [group.spread / group.mean for group in (sample.groups[k] for k in both) if group.spread > group.mean > 0]
+    groups = (sample.groups[k] for k in variants)
+    spreads = [group.spread / group.mean for group in groups if group.spread > group.mean > 0]
     return max((2 * (spread - 1 / spread) for spread in spreads), default=0.0)
 
 
 def _compute_skewness(residuals: FloatArray) -> float:
     variance = float((residuals**2).mean())
-    return float((residuals**3).mean()) / variance**1.5 if variance > 0 else 0.0
+    if variance > 0:
+        skewness: float = float((residuals**3).mean()) / variance**1.5
+        return skewness
+    return 0.0
 
 
 def _adjust_for_skewness(pair: Pair, skew: float) -> Pair:
@@ -232,9 +237,11 @@ def _adjust_for_skewness(pair: Pair, skew: float) -> Pair:
     """
     small, large = sorted(pair, key=lambda group: group.n)
     skew_of_difference = skew * (small.n**-2 - large.n**-2) / (1 / small.n + 1 / large.n) ** 1.5
-    if abs(skew_of_difference) <= MOST_SKEW or large.n < UNEQUAL_RATIO * small.n or not small.spread < large.spread:
+    if abs(skew_of_difference) <= MAX_SKEW or large.n < UNEQUAL_RATIO * small.n or not small.spread < large.spread:
         return pair
 
     pooled = math.sqrt(sum(group.n * group.spread**2 for group in pair) / (small.n + large.n))
     wider = replace(small, sd=pooled)
-    return (wider, large) if small is pair[0] else (large, wider)
+    if small is pair[0]:
+        return (wider, large)
+    return (large, wider)

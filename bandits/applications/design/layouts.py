@@ -20,7 +20,7 @@ from .names import guess_role, normalise_heading, split_name
 from .rows import replace_frame
 
 UNNAMED_OUTCOME = "outcome"  # has the role of conversions, but does not say that more is better
-MOST_NUMBERS = 100  # limit on the rows of a transposed table, whose first column names the measures
+MAX_MEASURES = 100  # limit on the rows of a transposed table, whose first column names the measures
 
 
 def to_long_format(table: Table) -> Table:
@@ -31,13 +31,13 @@ def to_long_format(table: Table) -> Table:
     if frame.shape[1] < 2:
         return table
 
-    row_labels = [str(cell) for cell in frame.iloc[:MOST_NUMBERS, 0]]
-    yes_and_no = (
+    row_labels = [str(cell) for cell in frame.iloc[:MAX_MEASURES, 0]]
+    has_binary_rows = (
         len(row_labels) == 2
         and names.find_positive_label(row_labels) is not None
         and not any(map(guess_role, frame.columns[1:]))
     )
-    if len(frame) < MOST_NUMBERS and frame.shape[1] > 2 and (_has_visitors_and_outcome(row_labels) or yes_and_no):
+    if len(frame) < MAX_MEASURES and frame.shape[1] > 2 and (_has_visitors_and_outcome(row_labels) or has_binary_rows):
         long_form = frame.iloc[:, 1:].T.set_axis(row_labels, axis=1).infer_objects()
         return _build_long_table(table, long_form.reset_index(names="variant"))
 
@@ -55,9 +55,10 @@ def to_long_format(table: Table) -> Table:
     if len(parts) < 2:
         return table
 
-    keys = frame[
-        [name for name in table.others(*measure_columns) if guess_role(name) == "date" or not is_number(frame[name])]
+    key_columns = [
+        name for name in table.others(*measure_columns) if guess_role(name) == "date" or not is_number(frame[name])
     ]
+    keys = frame[key_columns]
     long_form = [keys.assign(variant=variant, **part) for variant, part in parts.items()]
     return _build_long_table(table, pd.concat(long_form, ignore_index=True))
 
@@ -74,17 +75,18 @@ def convert_contingency_table(table: Table) -> Table:
     """Convert a contingency table, with columns such as "click" and "no click", to visitors and conversions."""
     frame = table.frame
     counts = [name for name in frame.columns if frame[name].dtype.kind in "iu" and not is_yes_no(frame[name])]
-    yes: Any = names.find_positive_label(counts)
-    coded = {normalise_heading(name): name for name in counts}
+    positive_column: Any = names.find_positive_label(counts)
+    by_heading = {normalise_heading(name): name for name in counts}
     for zero, one in (("0", "1"), ("false", "true")):  # as pandas.crosstab names its columns
-        if table.named and coded.keys() == {zero, one}:
-            yes = coded[one]
-    if yes is None:
+        if table.named and by_heading.keys() == {zero, one}:
+            positive_column = by_heading[one]
+    if positive_column is None:
         return table
 
     frame = frame.drop(columns=counts).assign(visitors=frame[counts].sum(axis=1))
-    is_named = guess_role(str(yes)) or names.is_outcome(str(yes))
-    frame[yes if is_named else UNNAMED_OUTCOME] = table.frame[yes]
+    is_named = guess_role(str(positive_column)) or names.is_outcome(str(positive_column))
+    outcome = positive_column if is_named else UNNAMED_OUTCOME
+    frame[outcome] = table.frame[positive_column]
     return replace_frame(table, frame, f"took {' plus '.join(counts)} for visitors")
 
 
@@ -104,9 +106,11 @@ def _find_variant_columns(table: Table) -> list[str]:
     if names.are_variants(numbers) and all(map(names.is_variant, numbers)):
         return numbers
 
-    alike = len({(is_yes_no(frame[name]), frame[name].max() <= 1) for name in numbers}) == 1
+    have_same_scale = len({(is_yes_no(frame[name]), frame[name].max() <= 1) for name in numbers}) == 1
     has_role = any(guess_role(name) or names.is_outcome(name) or variant_evidence(table, name) for name in numbers)
-    return numbers if names.TEST_ITEM.search(normalise_heading(first)) and alike and not has_role else []
+    if names.TEST_ITEM.search(normalise_heading(first)) and have_same_scale and not has_role:
+        return numbers
+    return []
 
 
 def _build_long_table(table: Table, frame: Any, remark_suffix: str = "") -> Table:

@@ -17,7 +17,7 @@ from .questions import Doubt, Goal
 from .rows import Rows
 from .totals import list_key_columns
 
-FEW_ROWS = 20
+FEW_ROWS = 20  # a table with at most this many rows may hold totals
 MANY_SUCCESSES = 5  # mean number of successes per row from which rows may be totals
 
 
@@ -45,8 +45,10 @@ def find_goal(rows: Rows) -> Goal:
 
 def is_surely_a_gain(rows: Rows) -> bool:
     """Whether the outcome's name, and its positive label if any, leave no doubt that more is better."""
-    yes = names.find_positive_label(rows.column(rows.outcome).dropna().unique()[:3])
-    is_plain_yes = yes is None or str(yes).lower() in YES_NO or names.has_direction(str(yes))
+    positive_label = names.find_positive_label(rows.column(rows.outcome).dropna().unique()[:3])
+    is_plain_yes = (
+        positive_label is None or str(positive_label).lower() in YES_NO or names.has_direction(str(positive_label))
+    )
     return is_plain_yes and names.has_direction(rows.columns[rows.outcome])
 
 
@@ -110,7 +112,8 @@ def _build_sample_from_visitors(rows: Rows, labels: tuple[str, ...], variant: In
         if names.names_a_gain(name):
             rows.notes.append(f"{name} is above 0 in every row: if visitors without it are missing, add them")
 
-    within = None if np.isin(values, (0, 1)).all() else np.zeros(len(values))
+    is_binary = np.isin(values, (0, 1)).all()
+    within = None if is_binary else np.zeros(len(values))
     return Sample(labels, variant, np.ones(len(values)), values, within)
 
 
@@ -123,7 +126,7 @@ def ask_if_totals(rows: Rows, values: FloatArray) -> None:
     if not (values % 1 == 0).all():
         return
 
-    for name in rows.others():
+    for name in rows.list_other_columns():
         if frame[name].dtype.kind in "iu" and (frame[name] >= values).all() and not is_id(rows.table, name):
             ambiguity = f"cannot tell whether each row is one visitor, or '{name}' counts visitors"
             totals = rows.reading.with_columns(visitors=name)
@@ -139,14 +142,13 @@ def _ask_if_frequencies(rows: Rows, variant: IntArray, values: FloatArray) -> No
         return
     counts = [
         name
-        for name in rows.others()
+        for name in rows.list_other_columns()
         if rows.table.frame[name].dtype.kind in "iu" and name not in list_key_columns(rows)
     ]
     if counts and _are_frequencies(rows, variant, values):
         ambiguity = f"cannot tell whether each row is one visitor, or '{counts[-1]}' counts visitors"
-        raise rows.question(
-            ambiguity, rows.reading.with_columns(visitors=counts[-1]), rows.reading.with_columns(visitors="none")
-        )
+        as_totals = rows.reading.with_columns(visitors=counts[-1])
+        raise rows.question(ambiguity, as_totals, rows.reading.with_columns(visitors="none"))
 
 
 def _build_sample_from_totals(rows: Rows, labels: tuple[str, ...], variant: IntArray) -> Sample:
@@ -160,16 +162,18 @@ def _build_sample_from_totals(rows: Rows, labels: tuple[str, ...], variant: IntA
 
     if rows.outcome in ("mean", "revenue"):
         return Sample(labels, variant, size, *_read_amounts(rows, size))
-    conversions = np.round(_read_rates(rows) * size) if rows.outcome == "rate" else rows.numbers("conversions")
+    if rows.outcome == "rate":
+        conversions = np.round(_read_rates(rows) * size)
+    else:
+        conversions = rows.numbers("conversions")
     if rows.outcome == "conversions" and is_yes_no(rows.column("conversions")):
         if _are_frequencies(rows, variant, conversions):
             conversions = conversions * size
         elif len(size) > 10 * len(labels) and "visitors" not in rows.reading.columns:
             name = rows.columns["visitors"]
             ambiguity = f"cannot tell whether each row is one visitor, or '{name}' counts visitors"
-            raise rows.question(
-                ambiguity, rows.reading.with_columns(visitors="none"), rows.reading.with_columns(visitors=name)
-            )
+            as_visitors = rows.reading.with_columns(visitors="none")
+            raise rows.question(ambiguity, as_visitors, rows.reading.with_columns(visitors=name))
 
     converted = np.bincount(variant, conversions)
     if (converted > visitors).any():
@@ -181,11 +185,11 @@ def _build_sample_from_totals(rows: Rows, labels: tuple[str, ...], variant: IntA
     return Sample(labels, variant, size, conversions, None)
 
 
-def _are_frequencies(rows: Rows, variant: IntArray, yes: FloatArray) -> bool:
+def _are_frequencies(rows: Rows, variant: IntArray, converted: FloatArray) -> bool:
     """Whether each variant has, in each part of the test, one row for converted visitors and one for the rest."""
-    cell = np.unique(rows.levels(*list_key_columns(rows)) * (variant.max() + 1) + variant, return_inverse=True)[1]
-    n_yes_rows = np.bincount(cell, yes)
-    n_no_rows = np.bincount(cell, 1 - yes)
+    cell = np.unique(rows.factorise(*list_key_columns(rows)) * (variant.max() + 1) + variant, return_inverse=True)[1]
+    n_yes_rows = np.bincount(cell, converted)
+    n_no_rows = np.bincount(cell, 1 - converted)
     return bool(max(n_yes_rows.max(), n_no_rows.max()) == 1 and (n_yes_rows == n_no_rows).mean() > 0.5)
 
 
@@ -208,10 +212,10 @@ def _read_amounts(rows: Rows, size: FloatArray) -> tuple[FloatArray, FloatArray]
 
 def _look_like_means(values: FloatArray, size: FloatArray) -> bool:
     """Whether the rows' visitor counts differ widely, but the amounts do not grow with the counts."""
-    known = (values > 0) & (size > 0)
-    amounts = np.log(values[known])
-    visitors = np.log(size[known])
-    return bool(known.any() and np.ptp(visitors) > np.log(1.5) and amounts.std() < (amounts - visitors).std() / 2)
+    is_positive = (values > 0) & (size > 0)
+    amounts = np.log(values[is_positive])
+    visitors = np.log(size[is_positive])
+    return bool(is_positive.any() and np.ptp(visitors) > np.log(1.5) and amounts.std() < (amounts - visitors).std() / 2)
 
 
 def _read_rates(rows: Rows) -> FloatArray:

@@ -36,7 +36,9 @@ GOALS = (
     "registrations registered subscriptions subscribed leads goals goal installs installed clicks click clicked "
     "responses responded replies opens opened bookings booked downloads completed outcome sum"
 )
+# words that `normalise_name` drops
 FILLERS = {"total", "number", "of", "unique", "the", "num", "no", "distinct", "all"}
+# Words for outcomes of which more is better
 GAINS = {*f"{GOALS} {USUAL['conversions']} {USUAL['revenue']} reward correct retained retention".split()}
 VAGUE = {"value", "outcome", "sum", "rate", "amount"}  # these may measure anything
 # Words that do not change the direction of a gain: has_purchased, revenue_per_user_usd
@@ -59,9 +61,10 @@ LESS_IS_BETTER = _compile_words(
     r"|(?:load|loading|response|run|render) ?time"
 )
 MEAN = _compile_words(r"mean|avg|average|arpu|aov|rpv|per")
+# outcomes that cannot be summed
 NO_SUM = _compile_words(r"mean|avg|average|score|rating|rate|ratio|share|percent|accuracy")
 SD = _compile_words(r"sd|std|stdev|stddev|standard deviation")
-RUNNING = _compile_words(r"cum|cumul\w*|running|to date|so far")
+RUNNING = _compile_words(r"cum|cumul\w*|running|to date|so far")  # running totals
 ASSIGNMENT = _compile_words(r"variant|variation|treatment|treat|treated|trt|arm|group|bucket")
 SEVERAL_TESTS = re.compile(r"(?:.* )?(?:experiment|test|metric|kpi|event|goal|feature flag)(?: ?(?:name|id|key|slug))?")
 ROW_NUMBER = re.compile(r"(?:row )?(?:number|no|nr|n|i|index|idx)|row|unnamed.*|")
@@ -73,6 +76,7 @@ NEGATION = re.compile(r"(?:did |does )?(?:not|non|no|didn t|without|un)\s?(?=\w)
 NEGATED = _compile_words(
     rf"not|non|no(?! of\b)|never|without|zero|didn ?t|(?:un|non|not|no)(?:{'|'.join(sorted(GAINS))})"
 )
+# Words for a covariate that was measured before the test
 EARLIER = _compile_words(r"prior|prev|previous\w*|past|pre|before|histor\w*|existing|last|ever|already")
 NO = {"no", "none", "nein", "non", "não", "nee", "nej", "nie", "нет"}
 TOTAL_LABEL = re.compile(r"(?:grand )?totals?|overall|all")
@@ -101,9 +105,8 @@ def guess_role(name: str) -> str | None:
 
 def is_gain(name: str) -> bool:
     """Whether a name denotes conversions or money."""
-    return guess_role(name) in ("conversions", "rate", "revenue") or not GAINS.isdisjoint(
-        normalise_heading(name).split()
-    )
+    words = normalise_heading(name).split()
+    return guess_role(name) in ("conversions", "rate", "revenue") or not GAINS.isdisjoint(words)
 
 
 def has_direction(name: str) -> bool:
@@ -146,9 +149,9 @@ def find_positive_label(labels: Iterable[object]) -> object | None:
     names = {normalise_heading(label): label for label in labels}
     if len(names) != 2:
         return None
-    for yes, no in (names, reversed(names)):
-        negation = NEGATION.match(no)
-        negated = negation and no[negation.end() :][:3] == yes[:3]
-        if negated or no in NO or (yes.startswith(("succe", "pass")) and no.startswith("fail")):
-            return names[yes]
+    for positive, negative in (names, reversed(names)):
+        negation = NEGATION.match(negative)
+        negated = negation and negative[negation.end() :][:3] == positive[:3]
+        if negated or negative in NO or (positive.startswith(("succe", "pass")) and negative.startswith("fail")):
+            return names[positive]
     return None

@@ -39,7 +39,7 @@ class Reading:
         """Return a copy with more columns named."""
         return replace(self, columns={**self.columns, **columns})
 
-    def question(self, file: str, what: str, answers: Sequence[Reading]) -> BadParameter:
+    def question(self, file: str, ambiguity: str, answers: Sequence[Reading]) -> BadParameter:
         """Build the error that states an ambiguity, and the options that select each answer."""
         changes = [
             {name: value for name, value in vars(answer).items() if value != getattr(self, name)}
@@ -47,7 +47,7 @@ class Reading:
         ]
         flags = " or ".join(" ".join(_format_flag(*option) for option in change.items()) for change in changes)
         keywords = ", ".join(f"{name}={value!r}" for name, value in changes[0].items())
-        return BadParameter(f"{file}: {what}. Add {flags} (in Python {keywords})")
+        return BadParameter(f"{file}: {ambiguity}. Add {flags} (in Python {keywords})")
 
 
 @dataclass(frozen=True)
@@ -55,19 +55,21 @@ class Doubt:
     """A second way to read a table. The user is asked only if this reading gives another verdict.
 
     Attributes:
-        what: The ambiguity, worded as the beginning of the question.
-        taken: The reading that was followed.
-        other: The alternative reading.
+        ambiguity: What is unclear, worded as the beginning of the question.
+        assumed: The reading that was followed.
+        alternative: The other possible reading.
     """
 
-    what: str
-    taken: Reading
-    other: Reading
+    ambiguity: str
+    assumed: Reading
+    alternative: Reading
 
 
 def _format_flag(name: str, value: Any) -> str:
     if isinstance(value, bool):
-        return f"--{name}" if value else f"--no-{name}"
+        if value:
+            return f"--{name}"
+        return f"--no-{name}"
     if isinstance(value, Mapping):
         value = ",".join(f"{role}={column or 'none'}" for role, column in value.items())
     return f"--{name} {shlex.quote(value)}"

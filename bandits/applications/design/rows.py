@@ -48,30 +48,33 @@ class Rows:
         """Whether a row stands for several visitors."""
         return "visitors" in self.columns
 
-    def others(self) -> list[str]:
+    def list_other_columns(self) -> list[str]:
         """List the date column and the columns without a role, except constant columns."""
         roles = {role: name for role, name in self.columns.items() if role != "date"}
-        return [
-            name for name in list_unused_columns(self.table, roles) if self.table.frame[name].nunique(dropna=False) > 1
-        ]
+        unused = list_unused_columns(self.table, roles)
+        return [name for name in unused if self.table.frame[name].nunique(dropna=False) > 1]
 
-    def levels(self, *names: str) -> IntArray:
+    def factorise(self, *names: str) -> IntArray:
         """Return an integer code for each row's combination of values in these columns. Empty cells get a code, too."""
         codes = combine_levels([self.table.frame[name].factorize(use_na_sentinel=False)[0] for name in names])
-        return np.zeros(len(self.table), dtype=np.int64) if codes is None else codes
+        if codes is None:
+            return np.zeros(len(self.table), dtype=np.int64)
+        return codes
 
     def is_label(self, name: str) -> bool:
         """Whether a column may hold labels, that is, has no fractional numbers."""
         column = self.table.frame[name]
         return column.dtype.kind != "f" or bool((column.dropna() % 1 == 0).all())
 
-    def question(self, what: str, *answers: Reading) -> BadParameter:
+    def question(self, ambiguity: str, *answers: Reading) -> BadParameter:
         """Build the error that states an ambiguity, and the options that select each answer."""
-        return self.reading.question(self.table.name, what, answers)
+        return self.reading.question(self.table.name, ambiguity, answers)
 
     def ask_about_doubt(self, doubt: Doubt, first: str, second: str) -> BadParameter:
         """Build the error for a doubt whose two readings have the different winners ``first`` and ``second``."""
-        return self.question(f"{doubt.what}. That decides whether {first} or {second} wins", doubt.taken, doubt.other)
+        return self.question(
+            f"{doubt.ambiguity}. That decides whether {first} or {second} wins", doubt.assumed, doubt.alternative
+        )
 
     def column(self, role: str) -> Any:
         """Return the column that has a role."""
@@ -90,11 +93,12 @@ class Rows:
         column = self.column(role)
         table = self.table
         if not is_number(column) and is_yes_no(column):
-            yes = find_positive_label(column.dropna().unique())
-            if yes is not None:
-                table = replace(table, frame=(column == yes).astype(float).where(column.notna()).to_frame())
+            positive_label = find_positive_label(column.dropna().unique())
+            if positive_label is not None:
+                table = replace(table, frame=(column == positive_label).astype(float).where(column.notna()).to_frame())
 
-        values = table.numbers(name, "results", whole=whole, empty=0.0 if empty_is_0 else None)
+        fill = 0.0 if empty_is_0 else None
+        values = table.numbers(name, "results", whole=whole, empty=fill)
         n_empty = int(column.isna().sum())
         note = f"counted {count(n_empty, 'empty cell')} of '{name}' as 0"
         if n_empty and note not in self.notes:

@@ -57,8 +57,8 @@ def read_matching_sheets(data: Any, decimal: str | None) -> dict[str, Table]:
     """Read the sheets of a workbook that have the first sheet's columns; empty unless there are at least two."""
     sheets = read_sheets(data, decimal)
     columns = [set(sheet.frame.columns) for sheet in sheets.values()]
-    alike = {name: sheet for name, sheet in sheets.items() if set(sheet.frame.columns) == columns[0]}
-    return alike if len(alike) > 1 else {}
+    matching = {name: sheet for name, sheet in sheets.items() if set(sheet.frame.columns) == columns[0]}
+    return matching if len(matching) > 1 else {}
 
 
 def stack_all_sheets(data: Any, decimal: str | None, variant: str | None) -> Table | None:

@@ -19,16 +19,16 @@ from ...analysis.statistics.groups import split_p
 from ...io.tables.columns import is_number
 from ...numerics.arrays import FloatArray, IntArray
 from . import names
-from .columns import MIN_AGREEMENT, MOST_CODES, holds_times, time_readings
+from .columns import MAX_CODES, MIN_AGREEMENT, holds_times, time_readings
 from .estimates import Sample, compare, compute_standard_error
 from .questions import Doubt
 from .rows import Rows, combine_levels, cross_tabulate
 from .totals import list_key_columns, named_strata
-from .units import BY_CHANCE, Unit
+from .units import SIGNIFICANCE, Unit
 
-MOST_DRIFT = 0.05  # tolerated change in a variant's share of the visitors from stratum to stratum
-MOST_SHIFT = 0.25  # standard errors by which a smaller drift may move a difference
-MOST_LEVELS = 100  # most distinct numbers in a column of periods or segments
+MAX_DRIFT = 0.05  # tolerated change in a variant's share of the visitors from stratum to stratum
+MAX_SHIFT = 0.25  # standard errors by which a smaller drift may move a difference
+MAX_LEVELS = 100  # most distinct numbers in a column of periods or segments
 CLOCK_OFFSET = 20  # numbers that lie this many times their range above 0 are clock readings rather than amounts
 BINS = 20  # quantile bins for a column with many distinct numbers
 
@@ -52,9 +52,11 @@ def find_period(rows: Rows, sample: Sample) -> Period | None:
     """Find the periods: in the date column, or else in the first column of dates that does not reveal the outcome."""
     if "date" in rows.reading.columns and "date" not in rows.columns:
         return None
-    dated = (name for name in rows.others() if holds_times(rows.table, name))
-    dated = (name for name in dated if rows.are_totals or not _decides_outcome(sample, rows.levels(name)))
-    name = rows.columns.get("date") or next(dated, None)
+    date_columns = (name for name in rows.list_other_columns() if holds_times(rows.table, name))
+    date_columns = (
+        name for name in date_columns if rows.are_totals or not _reveals_outcome(sample, rows.factorise(name))
+    )
+    name = rows.columns.get("date") or next(date_columns, None)
     if name is None:
         return None
 
@@ -63,7 +65,9 @@ def find_period(rows: Rows, sample: Sample) -> Period | None:
     is_visit = "date" in rows.columns or rows.are_totals or column.is_monotonic_increasing  # not a date of birth
     if not number.any():
         return None
-    return Period(name, number, days if is_visit else None)
+    if not is_visit:
+        days = None
+    return Period(name, number, days)
 
 
 def _assign_periods(rows: Rows, name: str) -> tuple[IntArray, int | None]:
@@ -88,7 +92,7 @@ def _assign_periods(rows: Rows, name: str) -> tuple[IntArray, int | None]:
         times = pd.to_datetime(column, unit="D")  # day 1, day 2
 
     if times is None:
-        if is_number(column) and column.nunique() > min(MOST_LEVELS, len(column) / 2) and not rows.are_totals:
+        if is_number(column) and column.nunique() > min(MAX_LEVELS, len(column) / 2) and not rows.are_totals:
             bins = int(np.clip(len(column) // 10, 1, BINS))
             edges = np.nanquantile(column.astype(float), np.arange(1, bins) / bins)
             column = pd.Series(np.searchsorted(edges, column.astype(float))).where(column.notna())
@@ -110,9 +114,9 @@ def _factorise(column: Any, *, sort: bool) -> IntArray:
 
 def is_switchback(period: Period, sample: Sample) -> bool:
     """Whether the variants took turns, with one variant per period (a switchback test)."""
-    seen = cross_tabulate(period.number, sample.variant, sample.size)
-    turns = np.count_nonzero(np.diff(seen.argmax(axis=0))) + 1
-    return bool((seen > 0).sum(axis=0).max() == 1 and turns >= 2 * len(seen))
+    counts = cross_tabulate(period.number, sample.variant, sample.size)
+    turns = np.count_nonzero(np.diff(counts.argmax(axis=0))) + 1
+    return bool((counts > 0).sum(axis=0).max() == 1 and turns >= 2 * len(counts))
 
 
 def find_strata(
@@ -134,7 +138,10 @@ def find_strata(
     if "stratum" in rows.reading.columns and strata.keys() - {period and period.column}:
         return strata
 
-    candidates = list_key_columns(rows) if rows.are_totals else rows.others()
+    if rows.are_totals:
+        candidates = list_key_columns(rows)
+    else:
+        candidates = rows.list_other_columns()
     if not rows.are_totals and "user" in rows.columns and _is_clock(rows.column("user")):
         candidates.append(rows.columns["user"])  # users may be numbered in order of arrival
     if unit and unit.is_nested and unit_column and not rows.are_totals and _is_clock(rows.table.frame[unit_column]):
@@ -149,22 +156,21 @@ def find_strata(
 
         stratified = replace(sample, stratum=combine_levels(list(strata.values())))
         finer = combine_levels([stratified.strata, levels])
-        if finer is None or _tells_variant(sample, levels) or not _split_changes(stratified, finer, assigned):
+        if finer is None or _determines_variant(sample, levels) or not _split_changes(stratified, finer, assigned):
             continue
         if rows.are_totals and "stratum" not in rows.reading.columns:
             strata[name] = levels
             continue
         if not rows.are_totals and (
-            _decides_outcome(sample, levels) or _measure_shift(stratified, finer) <= 2 * MOST_SHIFT
+            _reveals_outcome(sample, levels) or _measure_shift(stratified, finer) <= 2 * MAX_SHIFT
         ):
             continue
 
         ambiguity = f"the split differs along '{name}', which is a stratum unless the variant affects it"
         rows.notes.append(ambiguity)
         if "stratum" not in rows.reading.columns:
-            rows.doubts.append(
-                Doubt(ambiguity, rows.reading.with_columns(stratum="none"), rows.reading.with_columns(stratum=name))
-            )
+            pooled = rows.reading.with_columns(stratum="none")
+            rows.doubts.append(Doubt(ambiguity, pooled, rows.reading.with_columns(stratum=name)))
     return strata
 
 
@@ -173,25 +179,25 @@ def _assign_strata(rows: Rows, name: str) -> IntArray:
     column = rows.table.frame[name]
     if is_number(column) or holds_times(rows.table, name):
         return _assign_periods(rows, name)[0]
-    return rows.levels(name)
+    return rows.factorise(name)
 
 
 def _propose_strata(rows: Rows, sample: Sample, name: str) -> IntArray | None:
     """Return the strata that a column would give; None if its name or values suggest an id or an outcome."""
     column = rows.table.frame[name]
     if rows.are_totals:
-        return rows.levels(name)
+        return rows.factorise(name)
     if _is_clock(column):
-        entries = _assign_strata(rows, name)
-        if _was_numbered_after_sorting(column, entries, sample.variant):
+        levels = _assign_strata(rows, name)
+        if _was_numbered_after_sorting(column, levels, sample.variant):
             return None
-        return entries
+        return levels
 
     if names.is_outcome(name):
         return None
     if is_number(column) and _is_measured(column):
         visitors = [group.n for group in sample.groups]
-        if split_p(visitors, [1] * len(visitors)) >= BY_CHANCE:  # nothing else suggests that the split changed
+        if split_p(visitors, [1] * len(visitors)) >= SIGNIFICANCE:  # nothing else suggests that the split changed
             return None
     if not is_number(column) and 2 * column.nunique() > len(column) and not holds_times(rows.table, name):
         return None
@@ -200,76 +206,77 @@ def _propose_strata(rows: Rows, sample: Sample, name: str) -> IntArray | None:
 
 def _is_clock(column: Any) -> bool:
     """Whether a column of any name may count time: the numbers are sorted, or far from 0 like Unix times."""
-    if not is_number(column) or column.nunique() <= MOST_CODES:
+    if not is_number(column) or column.nunique() <= MAX_CODES:
         return False
     is_ordered = column.is_monotonic_increasing or column.is_monotonic_decreasing
     return bool(is_ordered or column.min() > CLOCK_OFFSET * (column.max() - column.min()))
 
 
-def _was_numbered_after_sorting(column: Any, entries: IntArray, variant: IntArray) -> bool:
+def _was_numbered_after_sorting(column: Any, levels: IntArray, variant: IntArray) -> bool:
     """Whether rows were numbered after sorting: variants then take turns far more rarely than by chance."""
     # The first row of each number, in ascending order.
     first = np.unique(column.to_numpy(dtype=float), return_index=True)[1]
-    seen = cross_tabulate(entries[first], variant[first])
-    by_chance = (seen.sum(axis=0) - (seen**2).sum(axis=0) / seen.sum(axis=0)).sum()
-    return bool(np.count_nonzero(np.diff(variant[first])) < by_chance / 2)
+    counts = cross_tabulate(levels[first], variant[first])
+    expected_switches = (counts.sum(axis=0) - (counts**2).sum(axis=0) / counts.sum(axis=0)).sum()
+    return bool(np.count_nonzero(np.diff(variant[first])) < expected_switches / 2)
 
 
 def _is_measured(column: Any) -> bool:
     """Whether numbers look like measurements rather than periods: many distinct values, or very unequal frequencies."""
     counts = column.value_counts()
-    return bool(len(counts) > MOST_LEVELS or (len(counts) > MOST_CODES and counts.max() > 5 * counts.min()))
+    return bool(len(counts) > MAX_LEVELS or (len(counts) > MAX_CODES and counts.max() > 5 * counts.min()))
 
 
-def _decides_outcome(sample: Sample, levels: IntArray) -> bool:
+def _reveals_outcome(sample: Sample, levels: IntArray) -> bool:
     """Whether some value of a column determines the outcome, as for an earlier or later step of the funnel."""
-    happened = sample.total != 0
+    has_event = sample.total != 0
     size = np.bincount(levels)
-    yes = np.bincount(levels, happened)
-    share = happened.mean()
-    chance = np.where(yes == 0, (1 - share) ** size, np.where(yes == size, share**size, 1.0))
-    return bool(chance.min() < BY_CHANCE**2)
+    n_events = np.bincount(levels, has_event)
+    share = has_event.mean()
+    probability = np.where(n_events == 0, (1 - share) ** size, np.where(n_events == size, share**size, 1.0))
+    return bool(probability.min() < SIGNIFICANCE**2)
 
 
-def _tells_variant(sample: Sample, levels: IntArray) -> bool:
+def _determines_variant(sample: Sample, levels: IntArray) -> bool:
     """Whether a column nearly determines the variant, or is binary and constant within one variant."""
-    seen = cross_tabulate(levels, sample.variant, sample.size)
-    tells = seen.max(axis=0).sum() >= MIN_AGREEMENT * seen.sum() > seen.sum(axis=1).max()
-    return bool(tells or (seen.shape == (2, 2) and (seen == 0).any() and (sample.size == 1).all()))
+    counts = cross_tabulate(levels, sample.variant, sample.size)
+    is_predictive = counts.max(axis=0).sum() >= MIN_AGREEMENT * counts.sum() > counts.sum(axis=1).max()
+    return bool(is_predictive or (counts.shape == (2, 2) and (counts == 0).any() and (sample.size == 1).all()))
 
 
 def _split_changes(sample: Sample, finer: IntArray, assigned: FloatArray) -> bool:
     """Whether the split differs between the ``finer`` strata, both significantly and by enough to matter."""
     from scipy.special import chdtrc
 
-    seen = cross_tabulate(finer, sample.variant, assigned)
+    counts = cross_tabulate(finer, sample.variant, assigned)
     coarse = cross_tabulate(sample.strata, sample.variant, assigned)
-    parent = np.zeros(seen.shape[1], dtype=np.int64)
+    parent = np.zeros(counts.shape[1], dtype=np.int64)
     parent[finer] = sample.strata
-    n = seen.sum(axis=0)
+    n = counts.sum(axis=0)
     expected = n * (coarse / np.maximum(coarse.sum(axis=0), 1e-300))[:, parent]
 
-    if (np.abs(seen - expected) > np.maximum(MOST_DRIFT * n, 2.5 * np.sqrt(n))).any():  # 5 standard errors
+    if (np.abs(counts - expected) > np.maximum(MAX_DRIFT * n, 2.5 * np.sqrt(n))).any():  # 5 standard errors
         return True
-    if sample.stratum is None and not ((seen > 0).sum(axis=0) > 1).any():
+    if sample.stratum is None and not ((counts > 0).sum(axis=0) > 1).any():
         return True
 
-    freedom = (len(seen) - 1) * (seen.shape[1] - coarse.shape[1])
-    statistic = ((seen - expected) ** 2 / np.maximum(expected, 1e-300)).sum()
-    if freedom < 1 or chdtrc(freedom, statistic) >= BY_CHANCE:
+    dof = (len(counts) - 1) * (counts.shape[1] - coarse.shape[1])
+    statistic = ((counts - expected) ** 2 / np.maximum(expected, 1e-300)).sum()
+    if dof < 1 or chdtrc(dof, statistic) >= SIGNIFICANCE:
         return False
-    return _measure_shift(sample, finer) > MOST_SHIFT
+    return _measure_shift(sample, finer) > MAX_SHIFT
 
 
 def _measure_shift(sample: Sample, finer: IntArray) -> float:
     """Return the largest change that finer strata cause in a difference between variants, in standard errors."""
-    within = replace(sample, stratum=finer)
+    stratified = replace(sample, stratum=finer)
     shifts = [0.0]
     for k in range(1, len(sample.names)):
-        old, new = compare(sample, 0, k), compare(within, 0, k)
+        old = compare(sample, 0, k)
+        new = compare(stratified, 0, k)
         if old is not None and new is None:
             return math.inf
         if old is not None and new is not None and compute_standard_error(old.test) > 0:
-            moved = old.test[1].mean - old.test[0].mean - new.test[1].mean + new.test[0].mean
-            shifts.append(abs(moved) / compute_standard_error(old.test))
+            shift = old.test[1].mean - old.test[0].mean - new.test[1].mean + new.test[0].mean
+            shifts.append(abs(shift) / compute_standard_error(old.test))
     return max(shifts)

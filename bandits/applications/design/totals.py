@@ -15,13 +15,13 @@ from .columns import holds_times, is_yes_no, time_readings
 from .names import normalise_heading
 from .rows import Rows, cross_tabulate
 
-LEAST_PERIODS = 3  # periods over which totals must rise to look like running totals
-ROUND_NUMBER = 50  # visitors in multiples of this may be equal by plan
+MIN_PERIODS = 3  # periods over which totals must rise to look like running totals
+ROUND_NUMBER = 50  # visitor counts that are multiples of this may be equal by design
 
 
 def refuse_several_tests(rows: Rows) -> None:
     """Refuse a table in which a column named like "test" or "metric" distinguishes several tests."""
-    for name in rows.others():
+    for name in rows.list_other_columns():
         column = rows.table.frame[name].dropna()
         if (
             not names.SEVERAL_TESTS.fullmatch(normalise_heading(name))
@@ -29,24 +29,26 @@ def refuse_several_tests(rows: Rows) -> None:
             or is_yes_no(column)
         ):
             continue
-        shared = (cross_tabulate(rows.levels(name), rows.levels(rows.columns["variant"])) > 0).sum(axis=0) > 1
+        shared = (cross_tabulate(rows.factorise(name), rows.factorise(rows.columns["variant"])) > 0).sum(axis=0) > 1
         if column.nunique() > 1 and shared.mean() >= 0.5 and rows.is_label(name):
             raise _several_tests_error(rows, name, f"has {column.nunique():,} different entries")
 
 
-def _several_tests_error(rows: Rows, name: str, why: str) -> BadParameter:
+def _several_tests_error(rows: Rows, name: str, reason: str) -> BadParameter:
     """Build the error for a column that tells several tests apart."""
     first, second = rows.table.frame[name].unique()[:2]
     return BadParameter(
-        f"{rows.table.name}: column '{name}' {why}, such as {first} and {second}: keep the rows of one, so that they "
-        "are not added up"
+        f"{rows.table.name}: column '{name}' {reason}, such as {first} and {second}: keep the rows of one, "
+        "so that they are not added up"
     )
 
 
 def named_strata(rows: Rows) -> list[str]:
     """Return the columns that the user named as strata."""
     named = rows.reading.columns.get("stratum") or "none"
-    return [] if named == "none" else [rows.table.find(name) for name in named.split("+")]
+    if named == "none":
+        return []
+    return [rows.table.find(name) for name in named.split("+")]
 
 
 def keep_variants(rows: Rows) -> None:
@@ -60,9 +62,9 @@ def keep_variants(rows: Rows) -> None:
     rows.keep(variant.notna(), "without a variant")
 
     labels = list(rows.column("variant").unique())
-    others = [label for label in labels if names.NO_VARIANT.fullmatch(str(label).casefold())]
-    if len(labels) - len(others) >= 2:
-        for label in others:
+    non_variants = [label for label in labels if names.NO_VARIANT.fullmatch(str(label).casefold())]
+    if len(labels) - len(non_variants) >= 2:
+        for label in non_variants:
             rows.keep(rows.column("variant") != label, f"of '{label}', which is no variant")
 
     if rows.are_totals and rows.column("variant").nunique() > 2:
@@ -73,8 +75,8 @@ def keep_variants(rows: Rows) -> None:
 
 def list_key_columns(rows: Rows) -> list[str]:
     """List the columns that split a table of totals into parts, such as days: most of their values repeat."""
-    labels = [name for name in rows.others() if not _is_count(rows, name)]
-    return [name for name in labels if (np.bincount(rows.levels(name)) > 1).mean() >= 0.5]
+    labels = [name for name in rows.list_other_columns() if not _is_count(rows, name)]
+    return [name for name in labels if (np.bincount(rows.factorise(name)) > 1).mean() >= 0.5]
 
 
 def _is_count(rows: Rows, name: str) -> bool:
@@ -83,14 +85,14 @@ def _is_count(rows: Rows, name: str) -> bool:
         return False
     if names.is_outcome(name):
         return True
-    return bool(np.bincount(rows.levels(name)).min() < 2 and not holds_times(rows.table, name))
+    return bool(np.bincount(rows.factorise(name)).min() < 2 and not holds_times(rows.table, name))
 
 
 def remove_double_counting(rows: Rows) -> None:
     """Remove double counting from a table of totals: duplicate rows, subtotals and running totals."""
     _drop_copies(rows)
     for name in list_key_columns(rows):
-        variant = rows.levels(rows.columns["variant"])
+        variant = rows.factorise(rows.columns["variant"])
         total = _find_total_rows(rows, name, variant)
         if total is not None:
             visitors = rows.numbers("visitors")
@@ -101,10 +103,10 @@ def remove_double_counting(rows: Rows) -> None:
                 rows.keep(total, f"that are parts of those where '{name}' is {label}")
             continue
 
-        seen = cross_tabulate(rows.levels(name), variant, rows.numbers("visitors"))
+        counts = cross_tabulate(rows.factorise(name), variant, rows.numbers("visitors"))
         is_period = name == rows.columns.get("date") or holds_times(rows.table, name)
-        is_planned = (seen % ROUND_NUMBER == 0).all() or np.ptp(seen) == 0 or is_period
-        if not (is_planned or np.ptp(seen, axis=1).any() or name in named_strata(rows)):
+        is_planned = (counts % ROUND_NUMBER == 0).all() or np.ptp(counts) == 0 or is_period
+        if not (is_planned or np.ptp(counts, axis=1).any() or name in named_strata(rows)):
             raise _several_tests_error(rows, name, "has the same visitors for each of its entries")
 
     _take_differences(rows)
@@ -112,7 +114,7 @@ def remove_double_counting(rows: Rows) -> None:
 
 def _drop_copies(rows: Rows) -> None:
     """Drop duplicate rows, as from overlapping exports, if each variant then has one row in each part."""
-    copies = rows.table.frame.duplicated([*rows.columns.values(), *rows.others()]).to_numpy()
+    copies = rows.table.frame.duplicated([*rows.columns.values(), *rows.list_other_columns()]).to_numpy()
     if not copies.any():
         return
     parts = list_key_columns(rows)
@@ -120,8 +122,8 @@ def _drop_copies(rows: Rows) -> None:
         return
 
     visitors = rows.numbers("visitors")[copies]
-    is_chance = np.median(visitors) < ROUND_NUMBER or (visitors % ROUND_NUMBER == 0).all()
-    if not is_chance and np.bincount(rows.levels(rows.columns["variant"], *parts)[~copies]).max() == 1:
+    may_be_coincidence = np.median(visitors) < ROUND_NUMBER or (visitors % ROUND_NUMBER == 0).all()
+    if not may_be_coincidence and np.bincount(rows.factorise(rows.columns["variant"], *parts)[~copies]).max() == 1:
         rows.keep(~copies, "that repeat others")
 
 
@@ -134,10 +136,9 @@ def _list_additive_roles(rows: Rows) -> list[str]:
 
 def _find_total_rows(rows: Rows, name: str, within: IntArray) -> BoolArray | None:
     """Return a mask of the rows that total the other rows, judged by their label or their sums; None if none do."""
-    levels = rows.levels(name)
-    sums = np.concatenate(
-        [cross_tabulate(levels, within, rows.numbers(role, empty_is_0=True)) for role in _list_additive_roles(rows)]
-    )
+    levels = rows.factorise(name)
+    roles = _list_additive_roles(rows)
+    sums = np.concatenate([cross_tabulate(levels, within, rows.numbers(role, empty_is_0=True)) for role in roles])
     labels = rows.table.frame[name].drop_duplicates().tolist()
     visitors = sums[: within.max() + 1].sum(axis=0)
     largest = int(visitors.argmax())
@@ -167,9 +168,8 @@ def _take_differences(rows: Rows) -> None:
 
     roles = [*_list_additive_roles(rows), *({"squares"} & rows.columns.keys())]
     values = np.stack([rows.numbers(role, empty_is_0=True) for role in roles], axis=1)
-    series = rows.levels(
-        rows.columns["variant"], *(name for name in list_key_columns(rows) if not _counts_time(rows, name))
-    )
+    segments = [name for name in list_key_columns(rows) if not _counts_time(rows, name)]
+    series = rows.factorise(rows.columns["variant"], *segments)
     order = _order_by_time(rows, series, values[:, 0])
     same_series = series[order][1:] == series[order][:-1]
     steps = np.diff(values[order], axis=0)
@@ -178,16 +178,11 @@ def _take_differences(rows: Rows) -> None:
             raise BadParameter(f"{rows.table.name}: its totals do not rise from row to row: remove --cumulative")
         return
 
-    first, last = (
-        values[order, 0][ends].sum() for ends in (np.append(True, ~same_series), np.append(~same_series, True))
-    )
+    first = values[order, 0][np.append(True, ~same_series)].sum()
+    last = values[order, 0][np.append(~same_series, True)].sum()
     if not (reading.cumulative or any(names.RUNNING.search(normalise_heading(rows.columns[role])) for role in roles)):
         periods = np.bincount(series).max()
-        if (
-            periods < LEAST_PERIODS
-            or (steps[same_series, 0] > 0).mean() < 0.8
-            or last < min(2, 1 + 10 / periods) * first
-        ):
+        if periods < MIN_PERIODS or (steps[same_series, 0] > 0).mean() < 0.8 or last < min(2, 1 + 10 / periods) * first:
             return
         ambiguity = f"'{rows.columns['visitors']}' rises from each period to the next, as running totals do"
         raise rows.question(ambiguity, replace(reading, cumulative=True), replace(reading, cumulative=False))
@@ -212,8 +207,8 @@ def _counts_time(rows: Rows, name: str) -> bool:
 def _order_by_time(rows: Rows, series: IntArray, visitors: FloatArray) -> IntArray:
     """Order the rows by series, then by date. Without dates, use the table's order, its reverse, or period numbers."""
     position = np.arange(len(series))
-    dated = (name for name in rows.others() if holds_times(rows.table, name))
-    name = next(dated, None)
+    date_columns = (name for name in rows.list_other_columns() if holds_times(rows.table, name))
+    name = next(date_columns, None)
     if name is not None:
         position = time_readings(rows.table, name)[0].rank(method="first", na_option="bottom").to_numpy()
         return np.lexsort((position, series))

@@ -55,7 +55,9 @@ def compare_arms(about: Mapping[str, Any]) -> ArmComparison:
     """Compare the arms of a log, given its summary from `Logged.about` or `LoggedPages.about`."""
     arms = sorted(about["by_arm"], key=lambda arm: -arm["mean"])
     groups = [_to_group(arm) for arm in arms]
-    n_best = len(about["by_place"]) if "by_place" in about else 1
+    n_best = 1
+    if "by_place" in about:
+        n_best = len(about["by_place"])
 
     rows = []
     for k, (arm, group) in enumerate(zip(arms, groups, strict=True)):
@@ -78,12 +80,14 @@ def compare_arms(about: Mapping[str, Any]) -> ArmComparison:
 
     worse = [row for row in rows if row["p"] is not None and row["p"] < 1 - LEVEL]
     decided = len(worse) == len(rows) - n_best
-    page = _build_slate_row(rows[:n_best]) if "by_place" in about else None
+    slate = None
+    if "by_place" in about:
+        slate = _build_slate_row(rows[:n_best])
 
     unit = Unit(about["clicks"] is not None)
     logged_value = 1000 * about["mean"]
-    if page is not None:
-        best_slate = _describe_best_slate(page, rows[n_best:], worse, unit, logged_value, n_best)
+    if slate is not None:
+        best_slate = _describe_best_slate(slate, rows[n_best:], worse, unit, logged_value, n_best)
         words = f"{best_slate} {_describe_best_position(about, unit)}"
     elif decided:
         words = _describe_winner(rows, unit, logged_value)
@@ -91,10 +95,9 @@ def compare_arms(about: Mapping[str, Any]) -> ArmComparison:
         words = _describe_tie(rows, worse, unit)
         if len(rows) == 2 and not is_adaptive(about):  # a bandit would not go on showing both
             error = math.hypot(*(group.spread / math.sqrt(group.n) for group in groups))
-            words += advise_on_log_size(
-                sample_size_factor(groups[0].mean - groups[1].mean, error, (1 - LEVEL) / 2), rows[0]["arm"]
-            )
-    return ArmComparison(tuple(rows), decided, bool(worse), words, page)
+            size_factor = sample_size_factor(groups[0].mean - groups[1].mean, error, (1 - LEVEL) / 2)
+            words += advise_on_log_size(size_factor, rows[0]["arm"])
+    return ArmComparison(tuple(rows), decided, bool(worse), words, slate)
 
 
 def is_adaptive(about: Mapping[str, Any]) -> bool:
@@ -106,7 +109,9 @@ def format_arm_name(arm: str, column: str) -> str:
     """Format an arm's name. A number gets the column's name, as in "ad 3", or "arm 3" if the column is numbered."""
     if not arm.replace(".", "", 1).isdigit():
         return arm
-    return f"arm {arm}" if column.isdigit() else f"{column} {arm}"
+    if column.isdigit():
+        return f"arm {arm}"
+    return f"{column} {arm}"
 
 
 def _to_group(entry: Row) -> Group:
@@ -141,8 +146,8 @@ def _describe_tie(rows: Sequence[Row], worse: Sequence[Row], unit: Unit) -> str:
 def _build_slate_row(rows: Sequence[Row]) -> dict[str, Any]:
     """Return a row with the total value of these arms, shown together in a random order."""
     total = sum(row["per_1000"] for row in rows)
-    half = math.sqrt(sum(((row["high"] - row["low"]) / 2) ** 2 for row in rows))
-    low = total - half
+    half_width = math.sqrt(sum(((row["high"] - row["low"]) / 2) ** 2 for row in rows))
+    low = total - half_width
     if min(row["low"] for row in rows) >= 0:
         low = max(low, 0.0)
     return {
@@ -150,23 +155,23 @@ def _build_slate_row(rows: Sequence[Row]) -> dict[str, Any]:
         "visitors": sum(row["visitors"] for row in rows),
         "per_1000": total,
         "low": low,
-        "high": total + half,
+        "high": total + half_width,
         "p": None,
     }
 
 
 def _describe_best_slate(
-    page: Row, others: Sequence[Row], worse: Sequence[Row], unit: Unit, logged_value: float, n: int
+    slate: Row, others: Sequence[Row], worse: Sequence[Row], unit: Unit, logged_value: float, n: int
 ) -> str:
     """Say which n arms to show together. ``worse`` lists the ``others`` that are significantly below all n."""
-    together = f"{unit.text(page['per_1000'])} {unit.name}"
+    together = f"{unit.text(slate['per_1000'])} {unit.name}"
     if len(worse) < len(others):
-        lead = f"{page['arm']} look best, with {together} together."
+        lead = f"{slate['arm']} look best, with {together} together."
         words = f"The log does not show which {n} arms are best for everybody. {lead}"
         if worse:
             words += f" Each is better than {join_first_names([row['arm'] for row in worse], 'and')}."
         return words
-    words = f"Show {page['arm']} to everybody: together {together} instead of {unit.text(logged_value)}."
+    words = f"Show {slate['arm']} to everybody: together {together} instead of {unit.text(logged_value)}."
     if others:
         p = p_text(max(row["p"] for row in others))
         words += f" Each is better than every other arm: {others[0]['arm']} comes next; {p}."
@@ -175,11 +180,11 @@ def _describe_best_slate(
 
 def _describe_best_position(about: Mapping[str, Any], unit: Unit) -> str:
     """Say whether the position matters, and which one is the best."""
-    places = sorted(about["by_place"], key=lambda place: -place["mean"])
-    best, last = _to_group(places[0]), _to_group(places[-1])
-    p = difference(last, best, LEVEL, groups=len(places)).p
+    positions = sorted(about["by_place"], key=lambda position: -position["mean"])
+    best, last = _to_group(positions[0]), _to_group(positions[-1])
+    p = difference(last, best, LEVEL, groups=len(positions)).p
     if not p < 1 - LEVEL:
         return "It does not show that the place matters."
     rates = [unit.text(1000 * group.mean) for group in (best, last)]
-    where = f"Put the best one where {about['position']} is {places[0]['arm']}"
-    return f"{where}: an arm gets {rates[0]} there, and {rates[1]} where it is {places[-1]['arm']}; {p_text(p)}."
+    where = f"Put the best one where {about['position']} is {positions[0]['arm']}"
+    return f"{where}: an arm gets {rates[0]} there, and {rates[1]} where it is {positions[-1]['arm']}; {p_text(p)}."

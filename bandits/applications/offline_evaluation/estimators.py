@@ -109,7 +109,8 @@ def estimate(
 
     mean_weight = estimate_mean(Terms(0.0, 1.0), weight, unit, WEIGHT_LEVEL)
     supported = float(policy.sum(axis=1).mean().round(9))  # the expected mean weight
-    unsupported = 1 - (mean_weight.value if mean_weight.high < supported - WEIGHT_TOLERANCE else supported)
+    covered = mean_weight.value if mean_weight.high < supported - WEIGHT_TOLERANCE else supported
+    unsupported = 1 - covered
     support_margin = unsupported * float(max(reward.max(), 0) - min(reward.min(), 0))  # these choices may earn anything
 
     def subtract_baseline(baseline: float) -> dict[str, Estimate]:
@@ -171,6 +172,6 @@ def _approximate_quantile(points: FloatArray, z: float) -> float:
     return centre + sd * (c + skew * c**2 / 6 + skew**2 * c**3 / 108)
 
 
-def _clip_interval(interval: Estimate, least: float, most: float) -> Estimate:
+def _clip_interval(interval: Estimate, lower: float, upper: float) -> Estimate:
     """Clip an interval to the possible values, and leave the point estimate unchanged."""
-    return Estimate(interval.value, min(max(interval.low, least), most), min(max(interval.high, least), most))
+    return Estimate(interval.value, min(max(interval.low, lower), upper), min(max(interval.high, lower), upper))

@@ -76,11 +76,14 @@ class FixedLog:
         table = self.table
         if table is None or not table.schema.omits_zeros:
             return self.rows
-        added = {
-            name: table.sparse[name].dense(len(table)) if name in table.sparse else default
-            for name, default in defaults.items()
-            if name not in self.rows
-        }
+        added: dict[str, Any] = {}
+        for name, default in defaults.items():
+            if name in self.rows:
+                continue
+            if name in table.sparse:
+                added[name] = table.sparse[name].dense(len(table))
+            else:
+                added[name] = default
         return pd.concat([self.rows, pd.DataFrame(added, self.rows.index)], axis=1)
 
     def select_kept(self, values: Any) -> Any:
@@ -90,9 +93,9 @@ class FixedLog:
 
 def build_log_parameters(log: Any, options: Mapping[str, Any]) -> dict[str, Any]:
     """Return the parameters of `Logged` for a log in any form."""
-    given = {name: value for name, value in options.items() if value is not None}
+    parameters = {name: value for name, value in options.items() if value is not None}
     if isinstance(log, Spec) and (log.kind, log.name) == ("environment", "logged"):
-        return {**log.given, **given}
+        return {**log.given, **parameters}
 
     if isinstance(log, Mapping):
         try:
@@ -101,16 +104,16 @@ def build_log_parameters(log: Any, options: Mapping[str, Any]) -> dict[str, Any]
             raise BadParameter(f"the log is a dictionary: {error}. Pass other columns as a data frame") from error
         if "position" in log.columns:
             raise BadParameter("the log has several positions, and slates are not supported: keep the rows of one")
-        given = {"features": _list_context_columns(log), **given}
+        parameters = {"features": _list_context_columns(log), **parameters}
 
     if not (isinstance(log, str | os.PathLike) or is_frame(log)):
-        what = log.label if isinstance(log, Spec) else type(log).__name__
+        description = log.label if isinstance(log, Spec) else type(log).__name__
         raise BadParameter(
-            f"log must be a file, a data frame, environment('logged', ...) or obp's dictionary, got {what}"
+            f"log must be a file, a data frame, environment('logged', ...) or obp's dictionary, got {description}"
         )
     if isinstance(log, os.PathLike):
         log = os.fspath(log)
-    return {"data": log, **given}
+    return {"data": log, **parameters}
 
 
 def has_events_for(policy: Any, data: Any) -> bool:
@@ -131,7 +134,9 @@ def read_log(parameters: Mapping[str, Any], numbered: bool) -> FixedLog:
         rows = pd.DataFrame(feedback["context"][:, :-1], columns=about["features"])
         return FixedLog(about, feedback, rows, rows, feedback["context"], numbered=True)
 
-    events = read_events(data) if isinstance(data, str) and parameters.get("encoder") else None
+    events = None
+    if isinstance(data, str) and parameters.get("encoder"):
+        events = read_events(data)
     if events is None:
         table = read_log_table(data, None, parameters.get("decimal"), parameters.get("features"))
     else:

@@ -104,25 +104,25 @@ def evaluate_policy(
 
     if adjusted_log.design is not None:
         for doubt in adjusted_log.design.rows.doubts:
-            alternative = _evaluate_target(
-                target, apply_design(raw_log, parameters, doubt.other), model, folds, level, seed
-            )
+            other_log = apply_design(raw_log, parameters, doubt.alternative)
+            alternative = _evaluate_target(target, other_log, model, folds, level, seed)
             if alternative.direction != result.direction:
-                ambiguity = f"{doubt.what}. That decides whether the policy differs from the logging policy"
-                raise adjusted_log.design.rows.question(ambiguity, doubt.taken, doubt.other)
+                ambiguity = f"{doubt.ambiguity}. That decides whether the policy differs from the logging policy"
+                raise adjusted_log.design.rows.question(ambiguity, doubt.assumed, doubt.alternative)
     return result
 
 
 def _evaluate_target(target: Target, log: FixedLog, model: Any, folds: int, level: float, seed: int) -> PolicyValue:
     action, reward, propensity, x = (log.feedback[name] for name in ("action", "reward", "pscore", "context"))
-    probabilities, never_shown = target.on(log.arms)
+    probabilities, never_shown = target.match_logged_arms(log.arms)
     unit = log.unit
     probabilities = log.select_kept(probabilities)
     if not probabilities[np.arange(len(action)), action].any():
-        chosen, shown = (join_first_names([*map(repr, arms)], "and") for arms in (target.arms, log.arms))
+        policy_arms, logged_arms = (join_first_names([*map(repr, arms)], "and") for arms in (target.arms, log.arms))
         raise BadParameter(
-            f"the policy chooses the logged arm in no row, so the log says nothing of it: its arms are {chosen}, and "
-            f"the log's are {shown}. Use the log's names, or give them in the policy's order with arms=[...]"
+            f"the policy chooses the logged arm in no row, so the log says nothing of it: its arms are {policy_arms}, "
+            f"and the log's are {logged_arms}. Use the log's names, or give them in the policy's order "
+            "with arms=[...]"
         )
     if unit is not None and not unit.any():
         raise BadParameter("all rows belong to one unit, which gives no standard error: name another column")
@@ -134,10 +134,6 @@ def _evaluate_target(target: Target, log: FixedLog, model: Any, folds: int, leve
     if log.design:
         notes = [f"{note[0].upper()}{note[1:]}." for note in log.design.rows.notes]
     features_remark = f"Features of the reward model: {join_first_names(log.about['features'] or ['none'], 'and')}."
-    remarks = tuple(
-        filter(
-            None,
-            [*list_caveats(estimates, log, never_shown), *target.remarks, log.about["note"], *notes, features_remark],
-        )
-    )
+    caveats = list_caveats(estimates, log, never_shown)
+    remarks = tuple(filter(None, [*caveats, *target.remarks, log.about["note"], *notes, features_remark]))
     return PolicyValue(**vars(estimates), reward=log.about["reward"], rows=len(reward), level=level, remarks=remarks)

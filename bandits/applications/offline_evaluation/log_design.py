@@ -26,8 +26,8 @@ from ..design.rows import cross_tabulate
 from ..design.totals import refuse_several_tests
 
 ROLES = ("unit", "date", "stratum", "visitors")  # the other roles have their own options
-MOST_ARMS = 10  # the most frequent arms stay distinct while the design is found; the rest are pooled
-MOST_EFFECT = 1.2  # largest design effect at which tests may treat visitors as independent
+MAX_ARMS = 10  # the most frequent arms stay distinct while the design is found; the rest are pooled
+MAX_DESIGN_EFFECT = 1.2  # largest design effect at which tests may treat visitors as independent
 PROPENSITY = "propensity within strata"
 
 
@@ -44,9 +44,8 @@ def ask_for_action(table: Table, action: str) -> None:
     """Ask which column holds the arm, if ``action`` was chosen by its name and another column is as likely."""
     threshold = max(LIKELY, variant_evidence(table, action) or 0)
     for name in list_unused_columns(table, {"variant": action}):
-        if (variant_evidence(table, name) or 0) >= threshold and not are_equivalent(
-            table.frame[action], table.frame[name]
-        ):
+        is_likely = (variant_evidence(table, name) or 0) >= threshold
+        if is_likely and not are_equivalent(table.frame[action], table.frame[name]):
             raise BadParameter(
                 f"{table.name}: cannot tell which column says what a visitor was shown. Add --action {action} or "
                 f"--action {name} (in Python action=)"
@@ -55,20 +54,21 @@ def ask_for_action(table: Table, action: str) -> None:
 
 def log_design(table: Table, about: Mapping[str, Any], reading: Reading) -> Design:
     """Find the design of a log, given its summary from `Logged.about` or `LoggedPages.about`."""
-    given = {role: reading.columns.get(role) or "none" for role in ("unit", "date")}
-    named = {role: table.find(name) for role, name in given.items() if name != "none"}
-    table = table.with_columns(named.values())
-    columns = {"variant": table.find(about["action"]), "conversions": table.find(about["reward"]), **named}
+    requested = {role: reading.columns.get(role) or "none" for role in ("unit", "date")}
+    user_columns = {role: table.find(name) for role, name in requested.items() if name != "none"}
+    table = table.with_columns(user_columns.values())
+    columns = {"variant": table.find(about["action"]), "conversions": table.find(about["reward"]), **user_columns}
     logged = {role: table.find(about[role]) for role in ("propensity", "position") if about.get(role)}
     rows = build_labelled_rows(table, columns | logged, reading)
     refuse_several_tests(rows)
 
     goal = find_goal(rows)
     reward = table.numbers(columns["conversions"], "rewards")
-    arm = rows.levels(columns["variant"])
+    arm = rows.factorise(columns["variant"])
     ask_if_totals(rows, reward)
 
-    pooled = np.minimum(np.argsort(np.argsort(-np.bincount(arm), kind="stable")), MOST_ARMS)[arm]
+    frequency_rank = np.argsort(np.argsort(-np.bincount(arm), kind="stable"))
+    pooled = np.minimum(frequency_rank, MAX_ARMS)[arm]
     within = None if about["clicks"] is not None else np.zeros(len(arm))
     sample = Sample(tuple(map(str, range(pooled.max() + 1))), pooled, np.ones(len(arm)), reward, within)
     if "position" in logged:  # the rows of a page belong together by design
@@ -106,7 +106,7 @@ def list_parameter_changes(design: Design, about: Mapping[str, Any]) -> dict[str
         changes["reward"] = name
 
     if design.strata:
-        arm = rows.levels(action)
+        arm = rows.factorise(action)
         counts = cross_tabulate(sample.strata, arm)
         complete = counts.min(axis=0)[sample.strata] > 0
         if not complete.any():
@@ -137,7 +137,7 @@ def design_effect(design: Design, about: Mapping[str, Any]) -> float:
     rows = design.rows
     sample = design.sample
     effects = [1.0]
-    weight = 1 / _read_propensities(rows.table, about, rows.levels(rows.columns["variant"]))
+    weight = 1 / _read_propensities(rows.table, about, rows.factorise(rows.columns["variant"]))
     by_unit = replace(sample, size=weight, total=weight * sample.total, within=np.zeros(len(weight)))
     by_row = replace(by_unit, unit=np.arange(len(weight)))
 
@@ -152,9 +152,8 @@ def design_effect(design: Design, about: Mapping[str, Any]) -> float:
                 "standard error. If these were not randomised, add --columns unit=none"
             )
         width = stdtrit(min(group.n for group in units.test) - 1, 0.975) / ndtri(0.975)
-        effects.append(
-            float(width * compute_standard_error(units.test) / compute_standard_error(independent.test)) ** 2
-        )
+        error_ratio = float(width * compute_standard_error(units.test) / compute_standard_error(independent.test))
+        effects.append(error_ratio**2)
     return max(effects)
 
 
@@ -173,16 +172,17 @@ def add_design_to_summary(about: Mapping[str, Any], design: Design, effect: floa
             f"The split changed along '{design.strata[0]}', so propensities are the arms' shares within its entries, "
             f"and only the {about['rows']:,} rows count whose entry has all arms."
         )
-    if effect > MOST_EFFECT and design.unit:
+    if effect > MAX_DESIGN_EFFECT and design.unit:
         notes.append(
             f"Rows with the same '{design.unit.column}' are alike, so {effect:.1f} rows count as one for the arms. "
             "Intervals of policies that learn ignore this, and are too narrow."
         )
 
+    rule = about["rule"] if effect <= MAX_DESIGN_EFFECT else None
     return {
         **about,
         "by_arm": by_arm,
-        "rule": about["rule"] if effect <= MOST_EFFECT else None,
+        "rule": rule,
         "note": " ".join(filter(None, notes)) or None,
         "design": design.as_dict(),
     }

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from ...text.numbers import count_text, number
 
-MOST_TIMES = 100  # a log more than this many times longer is not worth suggesting
+MAX_SIZE_FACTOR = 100  # a log more than this many times longer is not worth suggesting
 
 
 @dataclass(frozen=True)
@@ -27,7 +27,9 @@ class Unit:
 
     def cell(self, per_1000: float) -> str:
         """Format a number for a table."""
-        return f"{per_1000:.1f}" if self.clicks else number(per_1000 / 1000)
+        if self.clicks:
+            return f"{per_1000:.1f}"
+        return number(per_1000 / 1000)
 
     def text(self, per_1000: float) -> str:
         """Format a number for a sentence."""
@@ -37,8 +39,8 @@ class Unit:
 
 
 def advise_on_log_size(factor: float, name: str) -> str:
-    """Say how much longer a log must be to confirm an estimated gain; nothing for a factor above `MOST_TIMES`."""
-    if not 0 < factor <= MOST_TIMES:
+    """Say how much longer a log must be to confirm an estimated gain; nothing for a factor above `MAX_SIZE_FACTOR`."""
+    if not 0 < factor <= MAX_SIZE_FACTOR:
         return ""
     if factor < 3:
         times = f"{factor:.1f}"

@@ -47,10 +47,10 @@ def rate_policies(log: Log, about: Mapping[str, Any]) -> list[dict[str, Any]]:
 
         if (SIMULATOR, cell.agent) in summary.index:
             clicks, fitted = (log.values(cell, name, cell.horizon)[1].mean() for name in ("reward", "fitted"))
-            missed = scale * float(clicks - fitted)  # actual clicks minus the prediction of the held-out rates
-            row |= {"simulator": scale * summary.loc[(SIMULATOR, cell.agent)]["reward"], "missed": missed}
+            residual = scale * float(clicks - fitted)  # actual clicks minus the prediction of the held-out rates
+            row |= {"simulator": scale * summary.loc[(SIMULATOR, cell.agent)]["reward"], "missed": residual}
             half_width = scale * (replay["high"] - replay["low"]) / 2
-            row["rates_are_off"] = bool(abs(missed) > half_width > 0)
+            row["rates_are_off"] = bool(abs(residual) > half_width > 0)
             discrepancy = abs(row["simulator"] - row["per_1000"])
             row["simulator_is_off"] = row["rates_are_off"] or bool(discrepancy > 2 * half_width > 0)
         rows.append(row)

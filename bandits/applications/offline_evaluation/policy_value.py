@@ -16,7 +16,7 @@ from .fixed_log import FixedLog
 
 NAMES = {"dr": "doubly robust", "snips": "SNIPS", "ips": "IPS", "dm": "direct method"}
 FEW_ROWS = 100  # an effective sample size below this gets a warning
-FEW_UNITS = 30
+FEW_UNITS = 30  # fewer independent units than this get a warning
 
 
 @dataclass(frozen=True)
@@ -86,11 +86,11 @@ def list_caveats(estimates: Estimates, log: FixedLog, never_shown: Sequence[Any]
     dm = estimates.values["dm"]
     dr = estimates.values["dr"]
     if estimates.unsupported:
-        why = f"its weights have the mean {weight.value:.2f}, not 1"
+        reason = f"its weights have the mean {weight.value:.2f}, not 1"
         if never_shown:
-            why = f"it never shows {join_first_names([*map(repr, never_shown)], 'or')}"
+            reason = f"it never shows {join_first_names([*map(repr, never_shown)], 'or')}"
         yield (
-            f"The log has no support for {percent(estimates.unsupported)} of the policy's choices: {why}. The "
+            f"The log has no support for {percent(estimates.unsupported)} of the policy's choices: {reason}. The "
             "estimates miss their rewards, and the intervals allow for any."
         )
     if estimates.contradicted:

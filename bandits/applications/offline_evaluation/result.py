@@ -14,9 +14,9 @@ from .arms import ArmComparison, format_arm_name, is_adaptive
 from .phrases import Unit
 from .policies import conclusions, doubts
 
-MOST_ARMS = 12  # most arms that a table shows
+MAX_TABLE_ARMS = 12  # most arms that a table shows
 MOST_NAMED = 5  # most omitted columns that a remark names
-PLACE = ("position", "place", "slot", "rank")  # usual names of a column with positions on a page
+POSITION_NAMES = ("position", "place", "slot", "rank")  # usual names of a column with positions on a page
 LEAST_ROUNDS = 50  # with fewer rounds, no policy is played
 
 
@@ -74,15 +74,15 @@ class ClickResult:
     def _best_arm_row(self) -> dict[str, Any]:
         """The row of the policy that shows the best arm to everybody."""
         best = self.arms.best
-        fixed = {name: best[name] for name in ("per_1000", "low", "high")}
-        return {"policy": f"always {best['arm']}", **fixed, "chance": 0.0, "simulator": None, "missed": None}
+        figures = {name: best[name] for name in ("per_1000", "low", "high")}
+        return {"policy": f"always {best['arm']}", **figures, "chance": 0.0, "simulator": None, "missed": None}
 
     @property
     def _shown(self) -> dict[str, Any]:
         """The row of the policy that wrote the log."""
         mean = 1000 * self.log["mean"]
-        half = 1960 * self.log["mean_error"]
-        return {"policy": "what was shown", "per_1000": mean, "low": mean - half, "high": mean + half}
+        half_width = 1960 * self.log["mean_error"]
+        return {"policy": "what was shown", "per_1000": mean, "low": mean - half_width, "high": mean + half_width}
 
     @property
     def rule(self) -> str | None:
@@ -90,19 +90,19 @@ class ClickResult:
         rule = self.log["rule"]
         if rule is None:
             return None
-        show = ", ".join(
+        assignments = ", ".join(
             f"{format_arm_name(arm, self.log['action'])} if it is {groups}" for arm, groups in rule["show"]
         )
         gain = f"{self.unit.text(1000 * rule['mean'])} {self.unit.name}, {p_text(rule['p'])}"
-        return f"It pays to look at {rule['feature']}: show {show}. That brings {gain}."
+        return f"It pays to look at {rule['feature']}: show {assignments}. That brings {gain}."
 
     @property
     def conclusions(self) -> list[str]:
         """Sentences on whether a learning policy would have done better."""
         if not self.learning:
             return []
-        against = self._best_arm_row if self.arms.decided else self._shown
-        return conclusions(self.learning, self.pairs, against, self.unit)
+        baseline = self._best_arm_row if self.arms.decided else self._shown
+        return conclusions(self.learning, self.pairs, baseline, self.unit)
 
     @property
     def remarks(self) -> list[str]:
@@ -115,7 +115,7 @@ class ClickResult:
                 "them stay about the same."
             )
         for name in about["features"]:
-            if name.lower() in PLACE:
+            if name.lower() in POSITION_NAMES:
                 lines.append(f"If a page shows several arms, and the table has a row for each, add --position {name}.")
         if not self.learning:
             if about["rounds"] < LEAST_ROUNDS:
@@ -168,10 +168,10 @@ class ClickResult:
         }
 
     def _tabulate_arms(self) -> TextTable:
-        rows = self.arms.rows[:MOST_ARMS]
-        rest = self.arms.rows[MOST_ARMS:]
-        where = "at one of the places" if "by_place" in self.log else "shown to everybody"
-        columns = {where: [row["arm"] for row in rows], "visitors": [f"{row['visitors']:,}" for row in rows]}
+        rows = self.arms.rows[:MAX_TABLE_ARMS]
+        rest = self.arms.rows[MAX_TABLE_ARMS:]
+        header = "at one of the places" if "by_place" in self.log else "shown to everybody"
+        columns = {header: [row["arm"] for row in rows], "visitors": [f"{row['visitors']:,}" for row in rows]}
         table = TextTable.of(self.title, columns | self._format_figures(rows))
         if rest:
             table.rows.append([f"{len(rest)} more", "", "", ""])

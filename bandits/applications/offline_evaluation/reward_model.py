@@ -42,8 +42,8 @@ def cross_fit_rewards(
 
     predicted = np.empty((len(action), n_arms))
     for held_out in (fold == f for f in np.unique(fold)):
-        rest = ~held_out
-        predicted[held_out] = fit(x[rest], action[rest], reward[rest], x[held_out], n_arms)
+        train = ~held_out
+        predicted[held_out] = fit(x[train], action[train], reward[train], x[held_out], n_arms)
     return predicted
 
 
@@ -53,15 +53,18 @@ def _predict_by_default_model(
     """Fit the default model, and predict each arm's reward for the features ``x_test``."""
     fit = logistic_regression if binary else ridge_regression
     d = x.shape[1]
-    mean, sd = (0.0, 1.0) if binary else (reward.mean(), reward.std() or 1.0)
+    if binary:
+        mean, sd = (0.0, 1.0)
+    else:
+        mean, sd = (reward.mean(), reward.std() or 1.0)
     y = (reward - mean) / sd
     ones = np.ones(len(reward))
     shared = fit(x, y, ones, np.zeros(d), np.append(np.full(d - 1, d), 1e-3))
 
     theta = np.tile(shared, (n_arms, 1))
     for k in np.unique(action):
-        of_arm = action == k
-        theta[k] = fit(x[of_arm], y[of_arm], ones[of_arm], shared, np.append(np.full(d - 1, d), 1.0))
+        arm_rows = action == k
+        theta[k] = fit(x[arm_rows], y[arm_rows], ones[arm_rows], shared, np.append(np.full(d - 1, d), 1.0))
 
     linear = x_test @ theta.round(6).T  # rounded, so that every machine gets the same result
     if binary:
@@ -75,21 +78,24 @@ def _predict_by_estimator(
     """Fit a copy of the estimator to each arm, and predict. An arm with nothing to fit gets the mean reward."""
     predicted = np.empty((len(x_test), n_arms))
     for k in range(n_arms):
-        of_arm = action == k
-        if x.shape[1] == 1 or len(np.unique(reward[of_arm])) < 2:
-            predicted[:, k] = reward[of_arm].mean() if of_arm.any() else reward.mean()
+        arm_rows = action == k
+        if x.shape[1] == 1 or len(np.unique(reward[arm_rows])) < 2:
+            if arm_rows.any():
+                predicted[:, k] = reward[arm_rows].mean()
+            else:
+                predicted[:, k] = reward.mean()
             continue
 
         fitted = seeded_clone(model, seed)
         try:
             with reproducibly(seed):
-                fitted.fit(x[of_arm, :-1], reward[of_arm])
+                fitted.fit(x[arm_rows, :-1], reward[arm_rows])
                 if hasattr(fitted, "predict_proba"):
                     predicted[:, k] = fitted.predict_proba(x_test[:, :-1])[:, 1]
                 else:
                     predicted[:, k] = fitted.predict(x_test[:, :-1])
         except ValueError as error:
-            raise BadParameter(f"model failed on an arm with {of_arm.sum():,} rows: {in_one_line(error)}") from error
+            raise BadParameter(f"model failed on an arm with {arm_rows.sum():,} rows: {in_one_line(error)}") from error
 
     if not np.isfinite(predicted).all():
         raise BadParameter("model predicts NaN or infinity: pass another, or leave it out")

@@ -31,7 +31,7 @@ from .policies import REPLAY, SIMULATOR, rate_policies
 from .result import LEAST_ROUNDS, ClickResult
 
 # Two settings of each policy that learns from features: one alone could make the better policy look worse.
-FOR_VISITORS = (
+CONTEXTUAL_AGENTS = (
     agent("linucb_disjoint", alpha=0.3),
     agent("linucb_disjoint", alpha=1.0),
     agent("epsilon_greedy_linear", epsilon=0.05),
@@ -39,24 +39,24 @@ FOR_VISITORS = (
     agent("thompson_beta"),
     agent("uniform"),
 )
-FOR_ARMS = (agent("thompson_beta"), agent("kl_ucb"), agent("epsilon_greedy", epsilon=0.1), agent("uniform"))
-FOR_PAGES = (agent("thompson_beta"), agent("kl_ucb"), agent("uniform"))
-MOST_VISITORS = 1000  # default limit on the visitors that a policy serves
+CONTEXT_FREE_AGENTS = (agent("thompson_beta"), agent("kl_ucb"), agent("epsilon_greedy", epsilon=0.1), agent("uniform"))
+SLATE_AGENTS = (agent("thompson_beta"), agent("kl_ucb"), agent("uniform"))
+MAX_VISITORS = 1000  # default limit on the visitors that a policy serves
 
 
-def _choose_policies_for_amounts(sd: float, knows_visitors: bool) -> tuple[Spec, ...]:
+def _choose_policies_for_amounts(sd: float, has_features: bool) -> tuple[Spec, ...]:
     """Choose policies for non-binary rewards, with exploration scaled to the rewards' standard deviation.
 
     Args:
         sd: Standard deviation of a reward.
-        knows_visitors: Whether the log describes visitors.
+        has_features: Whether the log describes visitors.
     """
     sd = float(f"{sd:.3g}") or 1.0
     context_free = (agent("thompson_gaussian", scale=sd), agent("uniform"))
-    if not knows_visitors:
+    if not has_features:
         return (agent("epsilon_greedy", epsilon=0.1), *context_free)
     linucb_agents = (agent("linucb_disjoint", alpha=alpha) for alpha in (float(f"{0.3 * sd:.3g}"), sd))
-    return (*linucb_agents, *FOR_VISITORS[2:4], *context_free)
+    return (*linucb_agents, *CONTEXTUAL_AGENTS[2:4], *context_free)
 
 
 def clicks(
@@ -114,10 +114,16 @@ def clicks(
         >>> result.arms.best["arm"], round(result.arms.best["per_1000"]), result.arms.decided
         ('new', 120, True)
     """
-    named = {"action": action, "reward": reward, "propensity": propensity, "position": position, "decimal": decimal}
+    parameters = {
+        "action": action,
+        "reward": reward,
+        "propensity": propensity,
+        "position": position,
+        "decimal": decimal,
+    }
     study = ClickStudy(
         data,
-        named,
+        parameters,
         features=features,
         agents=agents,
         visitors=visitors,
@@ -165,16 +171,15 @@ class ClickStudy:
         self.data = data if isinstance(data, str) else "the table"
         self.replications = replications
         self.seed = seed
-        self.replay, self.about = self._open({"data": data, **parameters})
+        self.replay, self.about = self._build_replay({"data": data, **parameters})
         reading = reading or Reading()
         if not isinstance(data, str) or is_file(data):
-            self._find_design(
-                read_log_table(data, None, columns.get("decimal"), features), {"data": data, **parameters}, reading
-            )
+            table = read_log_table(data, None, columns.get("decimal"), features)
+            self._find_design(table, {"data": data, **parameters}, reading)
         elif reading != Reading():
             raise BadParameter(f"{data} is built in, and its design is known: leave out --goal and --columns")
 
-        self._knows_visitors = bool(self.about["features"])
+        self._has_features = bool(self.about["features"])
         rounds = self.about["rounds"]
         if (visitors or 0) > rounds:
             raise BadParameter(
@@ -187,11 +192,12 @@ class ClickStudy:
 
         self._arms = compare_arms(self.about)
         self._agents = agents
-        self._visitors = visitors or min(MOST_VISITORS, rounds)
+        self._visitors = visitors or min(MAX_VISITORS, rounds)
 
-    def _open(self, parameters: Mapping[str, Any]) -> tuple[Spec, dict[str, Any]]:
+    def _build_replay(self, parameters: Mapping[str, Any]) -> tuple[Spec, dict[str, Any]]:
         """Return the environment that replays a log, and the log's summary."""
-        replay = environment("logged_pages" if "position" in parameters else "logged", **parameters)
+        name = "logged_pages" if "position" in parameters else "logged"
+        replay = environment(name, **parameters)
         try:
             return replay, replay.build(Streams(self.seed, 2)).about()
         except BadParameter as error:  # the cause already names the file, so drop the environment's label
@@ -209,7 +215,7 @@ class ClickStudy:
             changes = list_parameter_changes(design, raw_about)
             replay, about = raw_replay, raw_about
             if changes:
-                replay, about = self._open({**parameters, **changes})
+                replay, about = self._build_replay({**parameters, **changes})
             return design, replay, add_design_to_summary(about, design, design_effect(design, raw_about))
 
         def find_winner(about: Mapping[str, Any]) -> str:
@@ -219,7 +225,7 @@ class ClickStudy:
         design, self.replay, self.about = apply_reading(reading)
         for doubt in design.rows.doubts:
             first = find_winner(self.about)
-            second = find_winner(apply_reading(doubt.other)[2])
+            second = find_winner(apply_reading(doubt.alternative)[2])
             if first != second:
                 raise design.rows.ask_about_doubt(doubt, first, second)
 
@@ -227,18 +233,20 @@ class ClickStudy:
     def _default_policies(self) -> tuple[Spec, ...]:
         """Policies that suit the log."""
         if "by_place" in self.about:
-            return FOR_PAGES
+            return SLATE_AGENTS
         if self.about["clicks"] is None:
-            return _choose_policies_for_amounts(
-                self.about["mean_error"] * math.sqrt(self.about["rows"]), self._knows_visitors
-            )
-        return FOR_VISITORS if self._knows_visitors else FOR_ARMS
+            sd = self.about["mean_error"] * math.sqrt(self.about["rows"])
+            return _choose_policies_for_amounts(sd, self._has_features)
+        return CONTEXTUAL_AGENTS if self._has_features else CONTEXT_FREE_AGENTS
 
     @cached_property
     def experiment(self) -> Experiment | None:
         """The experiment that plays the policies on the log and the simulator; None without policies or enough rows."""
         has_simulator = self.about["clicks"] is not None and "by_place" not in self.about
-        policies = self._default_policies if self._agents is None else tuple(self._agents)
+        if self._agents is None:
+            policies = self._default_policies
+        else:
+            policies = tuple(self._agents)
         if not policies or self.about["rounds"] < LEAST_ROUNDS:
             return None
 
@@ -265,13 +273,14 @@ class ClickStudy:
             cells = played.select(None, [REPLAY])
             if len(cells.cells) > 1:
                 pairs = [pair.as_row() for pair in cells.comparisons()]
+        visitors = 0 if played is None else self._visitors
         return ClickResult(
             data=self.data,
             log=self.about,
             arms=self._arms,
             learning=tuple(policies),
             pairs=tuple(pairs),
-            visitors=0 if played is None else self._visitors,
+            visitors=visitors,
             replications=self.replications,
             played=played,
         )

@@ -22,9 +22,9 @@ from ..serving.names import ArmNames
 from ..serving.policy import Policy
 from .fixed_log import FixedLog
 
-ALL_DRAWS = 300_000  # simulated choices for all rows together, by default
-DRAWS = 3, 100  # default minimum and maximum of simulated choices per row
-MOST_OTHERS = 100  # arms that a rule may choose and the log lacks
+TOTAL_DRAWS = 300_000  # simulated choices for all rows together, by default
+DRAWS_PER_ROW = 3, 100  # default minimum and maximum of simulated choices per row
+MAX_UNLOGGED_ARMS = 100  # arms that a rule may choose and the log lacks
 TOLERANCE = 1e-3  # tolerated error in the sum of a row's probabilities, which may be rounded
 # Problem features under which a policy chooses one arm per row, independently of the other rows.
 _SUPPORTED_FEATURES = ONE_ARM_ONE_REWARD | DENSE_CONTEXTS | {Feature.SPARSE_CONTEXTS, Feature.SIDE_OBSERVATIONS}
@@ -44,17 +44,17 @@ class Target:
     probabilities: FloatArray
     remarks: list[str] = field(default_factory=list)
 
-    def on(self, logged: Sequence[str]) -> tuple[FloatArray, list[Any]]:
+    def match_logged_arms(self, logged: Sequence[str]) -> tuple[FloatArray, list[Any]]:
         """Return the probabilities of the log's arms, (n, K), and the policy's arms that the log lacks."""
         table = np.zeros((len(self.probabilities), len(logged)))
-        others = []
+        unlogged = []
         for arm, column in zip(self.arms, self.probabilities.T, strict=True):
             k = _find_arm(arm, logged)
             if k is not None:
                 table[:, k] += column
             elif column.any():
-                others.append(arm)
-        return table, others
+                unlogged.append(arm)
+        return table, unlogged
 
 
 def build_target(
@@ -93,10 +93,12 @@ def build_target(
         raise BadParameter(f"policy must have a row for each of the log's {n:,}, got {len(target.probabilities):,}")
     total = target.probabilities.sum(axis=1, keepdims=True)
     is_valid = (target.probabilities >= 0) & (np.abs(total - 1) <= TOLERANCE)
-    bad = np.flatnonzero(~is_valid.all(axis=1))
-    if bad.size:
-        row = target.probabilities[bad[0]].tolist()
-        raise BadParameter(f"probabilities must be at least 0 and sum to 1, got {row!r:.80} in row {bad[0] + 1}")
+    invalid_rows = np.flatnonzero(~is_valid.all(axis=1))
+    if invalid_rows.size:
+        row = target.probabilities[invalid_rows[0]].tolist()
+        raise BadParameter(
+            f"probabilities must be at least 0 and sum to 1, got {row!r:.80} in row {invalid_rows[0] + 1}"
+        )
     target.probabilities = target.probabilities / total
     return target
 
@@ -109,18 +111,25 @@ class _Row(dict[str, Any]):
         self._sparse = sparse
 
     def get(self, name: str, default: Any = None, /) -> Any:
-        return super().get(name, self._sparse[name].cell(0.0) if name in self._sparse else default)
+        if name in self._sparse:
+            default = self._sparse[name].cell(0.0)
+        return super().get(name, default)
 
     def __missing__(self, name: str) -> Any:
         if name in self._sparse:
             return self._sparse[name].cell(0.0)
-        known = join_first_names([*map(repr, self)], "and") if self else "nothing"
-        raise BadParameter(f"the rule reads {name!r}, but a row has only what was known before the choice: {known}")
+        columns = "nothing"
+        if self:
+            columns = join_first_names([*map(repr, self)], "and")
+        raise BadParameter(f"the rule reads {name!r}, but a row has only what was known before the choice: {columns}")
 
 
 def _build_rule_rows(log: FixedLog) -> list[_Row]:
     sparse = {} if log.table is None else log.table.sparse
-    records = log.raw.to_dict("records") if len(log.raw.columns) else [{}] * len(log.rows)
+    if len(log.raw.columns):
+        records = log.raw.to_dict("records")
+    else:
+        records = [{}] * len(log.rows)
     rows = [_Row(record, sparse) for record in records]
     for name, column in sparse.items():
         for row, value in zip(column.rows.tolist(), column.values.tolist(), strict=True):
@@ -142,7 +151,8 @@ def _convert_table(table: Any, log: FixedLog, arms: Sequence[Any] | None) -> Tar
     by_name = by_name and not isinstance(table.columns, pd.RangeIndex)
 
     try:
-        array = np.asarray(table, dtype=None if hasattr(table, "__array__") else object)
+        dtype = None if hasattr(table, "__array__") else object
+        array = np.asarray(table, dtype=dtype)
         if array.shape[2:] == (1,):  # obp has an axis for positions
             array = array[..., 0]
         if array.ndim == 1:
@@ -179,7 +189,7 @@ def _convert_choices(chosen: IntArray, distinct_arms: list[Any], log: FixedLog, 
     """Build a deterministic target. ``chosen`` (n,) indexes ``distinct_arms``; -1 stands for an empty answer."""
     if (chosen < 0).any():
         raise BadParameter(f"the policy has no arm for row {chosen.argmin() + 1}: give one for every row")
-    if len(distinct_arms) > len(log.arms) + MOST_OTHERS:
+    if len(distinct_arms) > len(log.arms) + MAX_UNLOGGED_ARMS:
         raise BadParameter(
             f"the policy has {len(distinct_arms):,} different answers, and the log {len(log.arms)} arms: give an arm "
             "for each row, or the probabilities of all arms"
@@ -214,10 +224,10 @@ def _query_policy(
         remarks += order_remarks
         masks = make_absent_masks(ArmNames(names).convert_list(absent), n, problem.n_arms)
     if masks is not None:
-        _check_shown_arms_were_there(masks, names, log)
+        _check_logged_arms_available(masks, names, log)
 
     if draws is None:
-        draws = int(np.clip(ALL_DRAWS // n, *DRAWS))
+        draws = int(np.clip(TOTAL_DRAWS // n, *DRAWS_PER_ROW))
     if policy.t:
         remarks.append(
             f"The policy has played {count(policy.t, 'round')}. If it learnt from rows of this log, the estimates are "
@@ -228,9 +238,8 @@ def _query_policy(
             f"Its probabilities are from {count(draws, 'simulated choice')} for each row; the intervals include that "
             "noise, which more draws= reduce."
         )
-    return Target(
-        names, policy.probabilities_many(contexts, absent=() if masks is None else masks, draws=draws), remarks
-    )
+    absent_arms = () if masks is None else masks
+    return Target(names, policy.probabilities_many(contexts, absent=absent_arms, draws=draws), remarks)
 
 
 def _count_rows(contexts: Any) -> int:
@@ -239,15 +248,15 @@ def _count_rows(contexts: Any) -> int:
     return len(contexts) if isinstance(contexts, Sized) else 1
 
 
-def _check_shown_arms_were_there(absent: BoolArray, names: Sequence[Any], log: FixedLog) -> None:
+def _check_logged_arms_available(absent: BoolArray, names: Sequence[Any], log: FixedLog) -> None:
     """Refuse masks (n, K) of the policy's arms that call a logged arm absent: rows or arms are mixed up then."""
-    absent_by_logged_arm, _ = Target(names, absent.astype(np.float64)).on(log.arms)
-    shown = log.feedback["action"]
-    wrong = np.flatnonzero(absent_by_logged_arm[np.arange(len(shown)), shown])
-    if wrong.size:
+    absent_by_logged_arm, _ = Target(names, absent.astype(np.float64)).match_logged_arms(log.arms)
+    logged_arms = log.feedback["action"]
+    conflicts = np.flatnonzero(absent_by_logged_arm[np.arange(len(logged_arms)), logged_arms])
+    if conflicts.size:
         raise BadParameter(
-            f"absent has arm {log.arms[shown[wrong[0]]]!r} in row {wrong[0] + 1}, where the log shows it: give the "
-            "policy's numbers of the unavailable arms, in the order of the log's rows"
+            f"absent has arm {log.arms[logged_arms[conflicts[0]]]!r} in row {conflicts[0] + 1}, where the log "
+            "shows it: give the policy's numbers of the unavailable arms, in the order of the log's rows"
         )
 
 
@@ -300,9 +309,11 @@ def _resolve_arm_names(
     if 0 in numbers and {*numbers} <= {*range(n_arms)}:
         return range(n_arms)
 
-    named = f", {join_first_names([*map(repr, policy_names)], 'and')}," if policy_names else ""
+    names_text = ""
+    if policy_names:
+        names_text = f", {join_first_names([*map(repr, policy_names)], 'and')},"
     raise BadParameter(
-        f"cannot tell which of the policy's {n_arms} arms{named} are the log's "
+        f"cannot tell which of the policy's {n_arms} arms{names_text} are the log's "
         f"{join_first_names([*map(repr, log.arms)], 'and')}: name them in the policy's order, with arms=[...]"
     )
 
@@ -312,12 +323,12 @@ def _find_arm(arm: Any, logged: Sequence[str]) -> int | None:
     name = str(arm).strip()
     if name in logged:
         return logged.index(name)
-    same = [
+    matches = [
         k
         for k, other in enumerate(logged)
         if _parse_number(other) is not None and _parse_number(other) == _parse_number(arm)
     ]
-    return same[0] if len(same) == 1 else None
+    return matches[0] if len(matches) == 1 else None
 
 
 def _parse_number(name: Any) -> float | None:

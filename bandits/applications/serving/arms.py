@@ -17,7 +17,7 @@ from .batches import convert_each
 from .knowledge import export_state, import_state, is_array, is_plain, list_changes
 from .ownership import Owner, Ownership
 
-# Features that need no entry for a new arm.
+# Problem features that store no data for each arm, and so allow new arms.
 _EXTENSIBLE = frozenset(
     {Feature.CONTEXTS, Feature.ARM_CONTEXTS, Feature.SPARSE_CONTEXTS}
     | {Feature.SLATES, Feature.OTHER_FEEDBACK, Feature.ITEMS}
@@ -25,7 +25,7 @@ _EXTENSIBLE = frozenset(
 
 
 class Absence:
-    """Sleeping arms: a twin of the agent that can leave out arms, and chooses instead of the agent.
+    """Sleeping arms: a copy of the agent, ``twin``, that can leave out arms and chooses in the agent's place.
 
     Args:
         problem: The policy's problem.
@@ -36,8 +36,8 @@ class Absence:
     """
 
     def __init__(self, problem: Problem, build: Callable[[Problem], Agent]) -> None:
-        self._away = np.zeros((problem.n_arms, MIN_LANES), dtype=np.bool_)
-        self.twin = build(problem.replace(absent=lambda t: self._away))
+        self._mask = np.zeros((problem.n_arms, MIN_LANES), dtype=np.bool_)
+        self.twin = build(problem.replace(absent=lambda t: self._mask))
 
     def follow(self, agent: Agent) -> None:
         """Copy the agent's state to the twin, except boolean flags, which say whether arms can be absent."""
@@ -46,11 +46,11 @@ class Absence:
 
     def mark(self, absent: BoolArray) -> None:
         """Make the twin leave out the arms in the mask ``absent`` (K,)."""
-        self._away[:] = absent[:, None]
+        self._mask[:] = absent[:, None]
 
     def clear(self) -> None:
         """Let the twin choose among all arms again."""
-        self._away[:] = False
+        self._mask[:] = False
 
     def choose(self, agent: Agent, t: int, context: FloatArray | None, absent: BoolArray) -> IntArray:
         """Return the agent's choice in round t without the absent arms, (K,). The agent does not change."""
@@ -59,9 +59,9 @@ class Absence:
         action = self.twin.act(t, context)
         self.clear()
 
-        listed = np.flatnonzero(absent).tolist()
-        if not set(listed).isdisjoint(np.ravel(action).tolist()):
-            raise BadParameter(f"absent leaves too few arms to fill a slate, got {listed}")
+        arms = np.flatnonzero(absent).tolist()
+        if not set(arms).isdisjoint(np.ravel(action).tolist()):
+            raise BadParameter(f"absent leaves too few arms to fill a slate, got {arms}")
         return action
 
 
@@ -76,22 +76,22 @@ def make_absent_mask(absent: Iterable[Any], n_arms: int) -> BoolArray | None:
     if isinstance(absent, np.ndarray) and absent.dtype == np.bool_ and absent.shape == (n_arms,) and not absent.all():
         return absent if absent.any() else None
 
-    listed = [*absent]
-    if not listed:
+    arms = [*absent]
+    if not arms:
         return None
 
-    booleans = [isinstance(arm, bool | np.bool_) for arm in listed]
+    booleans = [isinstance(arm, bool | np.bool_) for arm in arms]
     mask = np.zeros(n_arms, dtype=np.bool_)
-    if all(booleans) and len(listed) == n_arms:
-        mask[:] = listed
-    elif not any(booleans) and all(isinstance(arm, int | np.integer) and 0 <= arm < n_arms for arm in listed):
-        mask[listed] = True
+    if all(booleans) and len(arms) == n_arms:
+        mask[:] = arms
+    elif not any(booleans) and all(isinstance(arm, int | np.integer) and 0 <= arm < n_arms for arm in arms):
+        mask[arms] = True
     else:
         mask[:] = True  # invalid entries get the error below
 
     if mask.all():
-        shown = [arm.item() if isinstance(arm, np.generic) else arm for arm in listed]
-        raise BadParameter(f"absent must list some, but not all, of the arms 0 to {n_arms - 1}, got {shown!r:.80}")
+        plain_arms = [arm.item() if isinstance(arm, np.generic) else arm for arm in arms]
+        raise BadParameter(f"absent must list some, but not all, of the arms 0 to {n_arms - 1}, got {plain_arms!r:.80}")
     return mask if mask.any() else None
 
 
@@ -107,7 +107,9 @@ def make_absent_masks(absent: Any, n: int, n_arms: int) -> BoolArray | None:
         absent = [*absent]
     if not isinstance(absent, list) or not is_per_request(absent):
         mask = make_absent_mask(absent, n_arms)
-        return None if mask is None else np.broadcast_to(mask, (n, n_arms))
+        if mask is None:
+            return None
+        return np.broadcast_to(mask, (n, n_arms))
 
     if len(absent) != n:
         raise BadParameter(f"absent must have a list of arms for each of {n:,} requests, got {len(absent):,}")
@@ -172,12 +174,12 @@ def transfer_state(agent: Agent, initial: Agent, new: Agent, *, grows: bool) -> 
     ownership = Ownership(agent)
     state = export_state(agent, public=True)
     initial_state = export_state(initial, public=True)
-    learnt = {
-        path: state[path] for path in list_changes(state, initial_state) if ownership.find_owner(path) is Owner.USER
-    }
+    changed = list_changes(state, initial_state)
+    learnt = {path: state[path] for path in changed if ownership.find_owner(path) is Owner.USER}
     public = {path: value for path, value in state.items() if "/_" not in f"/{path}"}
 
-    import_state(learnt | pad_state(public | learnt, export_state(new), initial_state if grows else None), new)
+    former = initial_state if grows else None
+    import_state(learnt | pad_state(public | learnt, export_state(new), former), new)
     if lost := sorted(learnt.keys() - export_state(new).keys()):
         raise UnsupportedProblem(
             f"the agent's state {lost[0]!r:.60} cannot be moved to another problem: keep what it learns in arrays"
@@ -198,22 +200,22 @@ def pad_state(
     Raises:
         UnsupportedProblem: An array does not fit into the new agent's array.
     """
-    grown = {}
+    padded = {}
     for path, value in knowledge.items():
         new = current.get(path)
         if not isinstance(value, np.ndarray) or not isinstance(new, np.ndarray):
             continue
         if former and path in former and np.shape(former[path]) == new.shape:
-            grown[path] = value
+            padded[path] = value
             continue
 
         if value.ndim != new.ndim or any(a > b for a, b in zip(value.shape, new.shape, strict=True)):
             raise UnsupportedProblem(
                 f"cannot add arms: the agent's state '{path}' cannot be extended. Train a new policy"
             )
-        grown[path] = new.copy()
-        grown[path][tuple(map(slice, value.shape))] = value
-    return grown
+        padded[path] = new.copy()
+        padded[path][tuple(map(slice, value.shape))] = value
+    return padded
 
 
 def _is_state(value: object) -> bool:

@@ -73,33 +73,33 @@ class Outcomes(NamedTuple):
     costs: Sequence[FloatArray | None]
 
 
-def make_requests(rows: Rows, problem: Problem, given: Contexts, expected: int | None = None) -> Requests:
+def make_requests(rows: Rows, problem: Problem, batch: Contexts, expected: int | None = None) -> Requests:
     """Validate contexts and return them as requests. An integer n stands for n requests without a context."""
-    if isinstance(given, int | np.integer):
-        check_whole("the number of requests", given, 0)
+    if isinstance(batch, int | np.integer):
+        check_whole("the number of requests", batch, 0)
         if not rows.needs_context:
-            return Requests(int(given), rows.contexts([None] * given))
+            return Requests(int(batch), rows.contexts([None] * batch))
         if problem.context is not None and problem.context.features is None:
             raise BadParameter("the problem has contexts: pass one for each request, as an array or a data frame")
-        fixed = validate_context(problem, None)
-        n = int(given)
-        if fixed is None:
+        fixed_context = validate_context(problem, None)
+        n = int(batch)
+        if fixed_context is None:
             return Requests(n, None)
-        return Requests(n, np.broadcast_to(fixed[..., 0], (n, *fixed.shape[:-1])))
+        return Requests(n, np.broadcast_to(fixed_context[..., 0], (n, *fixed_context.shape[:-1])))
 
     if problem.context is None:
-        instead = "the number of requests" if expected is None else "None"
-        raise BadParameter(f"the problem has no context: pass {instead} as contexts, got a {type(given).__name__}")
-    is_dense = isinstance(given, np.ndarray) and given.dtype != object and not problem.context.sparse
-    if is_dense and not problem.context.per_arm and given.shape[1:] == problem.context.shape:  # such as images
-        given = given.reshape(len(given), problem.context.n_features)
-    if is_dense and given.ndim != 2 + problem.context.per_arm:
+        remedy = "the number of requests" if expected is None else "None"
+        raise BadParameter(f"the problem has no context: pass {remedy} as contexts, got a {type(batch).__name__}")
+    is_dense = isinstance(batch, np.ndarray) and batch.dtype != object and not problem.context.sparse
+    if is_dense and not problem.context.per_arm and batch.shape[1:] == problem.context.shape:  # such as images
+        batch = batch.reshape(len(batch), problem.context.n_features)
+    if is_dense and batch.ndim != 2 + problem.context.per_arm:
         axes = str(problem.context.n_features)
         if problem.context.per_arm:
             axes += f", {problem.n_arms}"
-        raise BadParameter(f"contexts must have the shape (n, {axes}) for n requests, got {given.shape}")
+        raise BadParameter(f"contexts must have the shape (n, {axes}) for n requests, got {batch.shape}")
 
-    contexts = rows.contexts(given)
+    contexts = rows.contexts(batch)
     if expected not in (None, len(contexts)):
         raise BadParameter(f"contexts must have an entry for each of {expected:,} rounds, got {len(contexts):,}")
     return Requests(len(contexts), contexts)
@@ -136,10 +136,14 @@ def validate_rounds(t: Any) -> list[Any]:
 
 def validate_logged_arms(problem: Problem, arms: Any) -> list[Any]:
     """Validate the logged arms or slates, and return them as a list."""
-    shown = _list_entries("arms", arms)
-    if problem.n_places is None and {*map(type, shown)} == {int} and 0 <= min(shown) <= max(shown) < problem.n_arms:
-        return shown
-    return convert_each("arms", partial(validate_action, problem), shown)
+    actions = _list_entries("arms", arms)
+    if (
+        problem.n_places is None
+        and {*map(type, actions)} == {int}
+        and 0 <= min(actions) <= max(actions) < problem.n_arms
+    ):
+        return actions
+    return convert_each("arms", partial(validate_action, problem), actions)
 
 
 def validate_outcomes(problem: Problem, arms: Sequence[Any], rewards: Any, observations: Any, costs: Any) -> Outcomes:
@@ -147,23 +151,29 @@ def validate_outcomes(problem: Problem, arms: Sequence[Any], rewards: Any, obser
     n = len(arms)
     if rewards is None and problem.n_places is None:
         raise BadParameter(f"rewards are required, one for each of {n:,} rounds")
-    numbers = [0.0] * n if rewards is None else _list_entries("rewards", rewards, n)
+    if rewards is None:
+        numbers = [0.0] * n
+    else:
+        numbers = _list_entries("rewards", rewards, n)
     if not _are_rewards_in_range(problem, numbers):
         convert_each("rewards", partial(check_reward, problem), numbers)
 
     def validate_entries(
-        name: str, convert: Callable[..., FloatArray | None], given: Any, needed: bool
+        name: str, convert: Callable[..., FloatArray | None], values: Any, is_required: bool
     ) -> list[FloatArray | None]:
-        entries = [None] * n if given is None else _list_entries(name, given, n)
-        if given is None and not needed:
+        entries: list[Any]
+        if values is None:
+            entries = [None] * n
+        else:
+            entries = _list_entries(name, values, n)
+        if values is None and not is_required:
             return entries
         return convert_each(name, partial(convert, problem), arms, entries)
 
     has_observations = problem.n_places is not None or problem.has_side_observations
     checked_observations = validate_entries("observations", validate_observations, observations, has_observations)
-    return Outcomes(
-        numbers, checked_observations, validate_entries("costs", validate_costs, costs, problem.budgets is not None)
-    )
+    checked_costs = validate_entries("costs", validate_costs, costs, problem.budgets is not None)
+    return Outcomes(numbers, checked_observations, checked_costs)
 
 
 def _are_rewards_in_range(problem: Problem, rewards: list[Any]) -> bool:
@@ -177,11 +187,15 @@ def _are_rewards_in_range(problem: Problem, rewards: list[Any]) -> bool:
     return False
 
 
-def _list_entries(name: str, given: Any, n: int | None = None) -> list[Any]:
+def _list_entries(name: str, values: Any, n: int | None = None) -> list[Any]:
     """Convert an array, a column or a list to a list, and check that its length is ``n``, if given."""
-    if isinstance(given, str | Mapping | set) or not isinstance(given, Collection) or getattr(given, "ndim", 1) == 0:
-        raise BadParameter(f"{name} must be a list or an array with an entry for each round, got {given!r:.80}")
-    entries: list[Any] = np.asarray(given).tolist() if hasattr(given, "__array__") else list(given)
+    if isinstance(values, str | Mapping | set) or not isinstance(values, Collection) or getattr(values, "ndim", 1) == 0:
+        raise BadParameter(f"{name} must be a list or an array with an entry for each round, got {values!r:.80}")
+    entries: list[Any]
+    if hasattr(values, "__array__"):
+        entries = np.asarray(values).tolist()
+    else:
+        entries = list(values)
     if n not in (None, len(entries)):
         raise BadParameter(f"{name} must have an entry for each of {n:,} rounds, got {len(entries):,}")
     return entries

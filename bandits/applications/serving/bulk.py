@@ -32,10 +32,15 @@ class Bulk:
         self._seed = seed
 
     @classmethod
-    def of(cls, agent: Agent, spec: Spec, problem: Problem, seed: int) -> Bulk | None:
+    def for_agent(cls, agent: Agent, spec: Spec, problem: Problem, seed: int) -> Bulk | None:
         """Return the fast path of an agent; None for a user's agent, or if the feedback is more than one reward."""
-        plain = problem.why_unsupported(ONE_ARM_ONE_REWARD | DENSE_CONTEXTS) is None
-        if plain and spec.built_in and supports(agent, SupportsBulkRequests) and not has_user_methods(type(agent)):
+        is_supported = problem.why_unsupported(ONE_ARM_ONE_REWARD | DENSE_CONTEXTS) is None
+        if (
+            is_supported
+            and spec.built_in
+            and supports(agent, SupportsBulkRequests)
+            and not has_user_methods(type(agent))
+        ):
             return cls(agent, seed)
         return None
 
@@ -81,9 +86,9 @@ class Bulk:
                     value[..., lane] = value[..., 0]
 
     def _iterate_blocks(
-        self, problem: Problem, streams: Streams, contexts: FloatArray, absent: BoolArray | None, times: int = 1
+        self, problem: Problem, streams: Streams, contexts: FloatArray, absent: BoolArray | None, repeats: int = 1
     ) -> Iterator[tuple[Any, int, IntArray, FloatArray]]:
-        """Lay the requests out as blocks of lanes, each request in ``times`` lanes.
+        """Lay the requests out as blocks of lanes, each request in ``repeats`` lanes.
 
         Yields:
             For each block: the agent, the number of the first lane, the request of each lane, and the contexts.
@@ -92,10 +97,10 @@ class Bulk:
         if absent is not None:
             problem = dataclasses.replace(problem, absent=lambda t: absent_in_block)
         batch_agent = self._agent.for_requests(problem, streams)
-        total = len(contexts) * times
+        total = len(contexts) * repeats
         for start in range(0, total, streams.size):
             # the last request is repeated to fill the last block
-            requests = np.minimum(np.arange(start, start + streams.size), total - 1) // times
+            requests = np.minimum(np.arange(start, start + streams.size), total - 1) // repeats
 
             if absent is not None:
                 absent_in_block[:] = absent[requests].T
@@ -104,4 +109,6 @@ class Bulk:
 
 def select_played_features(contexts: FloatArray, arms: IntArray) -> FloatArray:
     """Return the features (n, d) of the played arms, from (n, d) or (n, d, K)."""
-    return contexts if contexts.ndim == 2 else contexts[np.arange(len(arms)), :, arms]
+    if contexts.ndim == 2:
+        return contexts
+    return contexts[np.arange(len(arms)), :, arms]

@@ -40,29 +40,34 @@ class Cells:
             self.columns.setdefault(source.column, {})[source] = i
 
         numbers = {source.column: i for i, source in enumerate(table.sources) if source.kind == "number"}
-        self._numbers = list(numbers)
-        self._numbers_at = np.array(list(numbers.values()), dtype=np.int64)
-        self._others = [
+        self._numeric_columns = list(numbers)
+        self._numeric_positions = np.array(list(numbers.values()), dtype=np.int64)
+        self._other_columns = [
             (name, next(iter(parts)).kind, {source.key: i for source, i in parts.items()})
             for name, parts in self.columns.items()
             if name not in numbers
         ]
 
-        self._missing_at = {source.column: i for i, source in enumerate(table.sources) if source.kind == "missing"}
+        self._missing_positions = {
+            source.column: i for i, source in enumerate(table.sources) if source.kind == "missing"
+        }
         positions = (self.columns[source.column][source] for source in table.sources)
-        self._repeated = [(i, at) for i, at in enumerate(positions) if at != i]
+        self._duplicates = [(i, position) for i, position in enumerate(positions) if position != i]
         self._encode: Encode | None = None
 
     def values(self, cells: Mapping[str, Sequence[Any]], warn: Warn) -> FloatArray:
         """Return the features of n rows, (n, features), from the n cells of each column."""
         values = np.zeros((len(next(iter(cells.values()))), len(self._table.sources)), order="F")
-        if self._numbers:
-            block = _convert_if_finite([cells[name] for name in self._numbers], (len(self._numbers), len(values)))
+        if self._numeric_columns:
+            numeric_cells = [cells[name] for name in self._numeric_columns]
+            block = _convert_if_finite(numeric_cells, (len(self._numeric_columns), len(values)))
             if block is None:
-                block = np.array([self._impute_numbers(name, cells[name], values, warn) for name in self._numbers])
-            values[:, self._numbers_at] = block.T
+                block = np.array(
+                    [self._impute_numbers(name, cells[name], values, warn) for name in self._numeric_columns]
+                )
+            values[:, self._numeric_positions] = block.T
 
-        for name, kind, positions in self._others:
+        for name, kind, positions in self._other_columns:
             if name in self._table.separators:
                 self._mark_labels(name, cells[name], positions, values, warn)
             elif kind == "word":
@@ -74,16 +79,19 @@ class Cells:
             elif kind == "token":
                 values[:, list(positions.values())] = self._tokenise_texts(name, cells[name], warn)
             elif kind in ("list", "text"):
-                lists = self._embed_texts(name, cells[name]) if kind == "text" else cells[name]
-                values[:, list(positions.values())] = _convert_column(name, lists, self._table.lengths[name])[
-                    :, list(map(int, positions))
-                ]
+                if kind == "text":
+                    lists = self._embed_texts(name, cells[name])
+                else:
+                    lists = cells[name]
+                vectors = _convert_column(name, lists, self._table.lengths[name])
+                values[:, list(positions.values())] = vectors[:, list(map(int, positions))]
             else:
                 angles = [_compute_angles(name, cell) for cell in cells[name]]
                 for source, i in self.columns[name].items():
-                    values[:, i] = (np.sin, np.cos)[int(source.key)]([row[source.kind] for row in angles]).round(12)
+                    sin_or_cos = (np.sin, np.cos)[int(source.key)]
+                    values[:, i] = sin_or_cos([row[source.kind] for row in angles]).round(12)
 
-        for i, source_position in self._repeated:  # a column that was named twice
+        for i, source_position in self._duplicates:  # a column that was named twice
             values[:, i] = values[:, source_position]
         return values
 
@@ -117,10 +125,10 @@ class Cells:
             return _convert_column(name, cells, None)[:, 0]
 
         missing = [_is_empty(cell) or (isinstance(cell, str) and is_missing(cell)) for cell in cells]
-        filled = [fill if gap else cell for cell, gap in zip(cells, missing, strict=True)]
+        filled = [fill if is_gap else cell for cell, is_gap in zip(cells, missing, strict=True)]
         numbers = _convert_column(name, filled, None)[:, 0]
-        if name in self._missing_at:
-            values[:, self._missing_at[name]] = missing
+        if name in self._missing_positions:
+            values[:, self._missing_positions[name]] = missing
         elif any(missing):
             warn(f"missing {name}", f"column '{name}' has no number, and counts as the table's mean, {fill:g}")
         return numbers
@@ -175,10 +183,10 @@ def _mark_words(name: str, cells: Sequence[Any], positions: Mapping[Any, int], v
         if i < 0:
             i = _find_position(cells[row], positions)
         if i < 0:
-            known = ", ".join(map(repr, positions))
+            categories = ", ".join(map(repr, positions))
             warn(
                 f"word {name}",
-                f"column '{name}' is {normalise_cell(cells[row])!r:.80}, and counts as none of {known:.300}",
+                f"column '{name}' is {normalise_cell(cells[row])!r:.80}, and counts as none of {categories:.300}",
             )
         else:
             values[row, i] = 1.0
@@ -228,7 +236,10 @@ def _convert_cell(name: str, cell: Any, length: int | None) -> list[float]:
     if length is None and isinstance(cell, int | float) and math.isfinite(cell):
         return [float(cell)]
     with suppress(TypeError, ValueError):
-        numbers = np.asarray(YES.get(cell.strip().lower(), cell) if isinstance(cell, str) else cell)
+        value = cell
+        if isinstance(cell, str):
+            value = YES.get(cell.strip().lower(), cell)
+        numbers = np.asarray(value)
         if numbers.dtype.kind in "biufO" and numbers.shape == _get_cell_shape(length):
             numbers = numbers.astype(np.float64)
             if np.isfinite(numbers).all():

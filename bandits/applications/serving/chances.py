@@ -33,14 +33,14 @@ class PropensityEstimator:
     def __init__(self, agent: Agent, streams: Streams) -> None:
         self._agent = agent
         self._streams = (streams.agent, streams.ties)
-        self._name = Abilities.of(agent).drawn_from
+        self._drawn_from = Abilities.of(agent).drawn_from  # the attribute with the agent's probabilities, if any
         self._keys = [leaf for leaf in walk_state(agent) if isinstance(leaf.value, Key)]
-        self.exact = self._name is not None or is_deterministic(agent)
+        self.exact = self._drawn_from is not None or is_deterministic(agent)
 
     def of(self, t: int, context: FloatArray | None, n_arms: int, draws: int, skipped: int = 0) -> FloatArray:
         """Return each arm's probability in round t, (K,): exact, or from ``draws`` draws after ``skipped`` draws."""
-        if self._name is not None:
-            return compute_exact_probabilities(self._agent, self._name, t, context)
+        if self._drawn_from is not None:
+            return compute_exact_probabilities(self._agent, self._drawn_from, t, context)
 
         counts: FloatArray = np.zeros(n_arms)
         if self.exact:

@@ -27,11 +27,12 @@ Arrays = Mapping[str, NDArray[Any]]
 
 FORMAT = 1
 _MIN_COMPRESSED_BYTES = 2**15  # smaller arrays are never compressed
-_METADATA, _CHECKSUM = "facts", "sha256"
+_METADATA = "facts"  # names of two special arrays in the file
+_CHECKSUM = "sha256"
 
 
 def write_policy_file(path: str | os.PathLike[str], facts: Mapping[str, Any], arrays: Arrays) -> None:
-    """Write a policy file atomically, and remove temporary files that killed writers have left.
+    """Write metadata (``facts``) and arrays atomically, and remove temporary files that killed writers have left.
 
     Raises:
         StoreError: The file cannot be written.
@@ -78,7 +79,9 @@ def read_policy_file(path: str | os.PathLike[str]) -> tuple[dict[str, Any], dict
         with zipfile.ZipFile(io.BytesIO(data)) as members:
             damaged = members.testzip()
         with np.load(io.BytesIO(data), allow_pickle=False) as file:
-            arrays = {} if damaged else {name: file[name] for name in file.files}
+            arrays = {}
+            if not damaged:
+                arrays = {name: file[name] for name in file.files}
     except _UNREADABLE as error:
         raise PolicyFileError(f"{path} is not a saved policy, or is truncated: save it again") from error
 

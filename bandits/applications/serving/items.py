@@ -50,7 +50,9 @@ class PairedContexts:
 def make_converter(problem: Problem) -> Rows:
     """Return the converter of a problem's requests."""
     table = problem.preparation and problem.preparation()
-    return ItemRows(problem, table) if isinstance(table, PairPreparation) else Rows(problem)
+    if isinstance(table, PairPreparation):
+        return ItemRows(problem, table)
+    return Rows(problem)
 
 
 class ItemRows(Rows):
@@ -59,7 +61,8 @@ class ItemRows(Rows):
     def __init__(self, problem: Problem, table: PairPreparation) -> None:
         super().__init__(problem.replace(preparation=None))
         self._pairs = table
-        self._users = self._make_rows(table) if table.sources or table.hashed else None
+        has_user_features = table.sources or table.hashed
+        self._users = self._make_rows(table) if has_user_features else None
         self._items = self._make_rows(table.items)
         self._names = (problem.arm_names or ())[: len(table.catalogue)]
         self._catalogue = table.catalogue
@@ -69,42 +72,47 @@ class ItemRows(Rows):
 
     def _make_rows(self, table: Preparation) -> Rows:
         """Return the converter of the users' or the items' rows alone."""
-        n_features = MOST_FEATURES if self._sparse else len(table.sources) + table.intercept
+        if self._sparse:
+            n_features = MOST_FEATURES
+        else:
+            n_features = len(table.sources) + table.intercept
         context = Context(n_features=n_features, per_arm=False, sparse=self._sparse)
         return Rows(Problem(n_arms=1, context=context, preparation=table))
 
-    def context(self, given: Request) -> FloatArray | None:
+    def context(self, request: Request) -> FloatArray | None:
         """Return the context of one request, in the form that the agent takes."""
-        if _is_pair(given):
-            paired = PairedContexts(self._prepare_users([given[0]]), self._prepare_items(given[1]))
-        elif _is_row(given):
-            paired = self._pair_with_catalogue([given])
-        elif self._sparse and not (isinstance(given, np.ndarray) and given.dtype.names):
+        if _is_pair(request):
+            paired = PairedContexts(self._prepare_users([request[0]]), self._prepare_items(request[1]))
+        elif _is_row(request):
+            paired = self._pair_with_catalogue([request])
+        elif self._sparse and not (isinstance(request, np.ndarray) and request.dtype.names):
             raise BadParameter(
-                f"context must be a user's row as a dict, or a pair of it and a list of items' rows, got {given!r:.80}"
+                "context must be a user's row as a dict, or a pair of it and a list of items' rows, "
+                f"got {request!r:.80}"
             )
         else:
-            return super().context(given)
+            return super().context(request)
 
         context = next(iter(paired))
-        return repeat_for_lanes(context) if self._sparse else validate_context(self._problem, context)
+        if self._sparse:
+            return repeat_for_lanes(context)
+        return validate_context(self._problem, context)
 
-    def contexts(self, given: Any) -> Any:
+    def contexts(self, requests: Any) -> Any:
         """Return the contexts of n requests: `PairedContexts` for users' rows, else as for any other problem."""
-        is_list = isinstance(given, list | tuple) and len(given) > 0
-        if is_frame(given) or (is_list and all(map(_is_row, given))):
-            return self._pair_with_catalogue(given)
-        if not self._sparse or isinstance(given, SparseRows):
-            return super().contexts(given)
+        is_list = isinstance(requests, list | tuple) and len(requests) > 0
+        if is_frame(requests) or (is_list and all(map(_is_row, requests))):
+            return self._pair_with_catalogue(requests)
+        if not self._sparse or isinstance(requests, SparseRows):
+            return super().contexts(requests)
 
-        if not isinstance(given, list | tuple):
-            raise BadParameter(f"contexts must be a data frame of users, or a list of requests, got {given!r:.80}")
-        if not given:
+        if not isinstance(requests, list | tuple):
+            raise BadParameter(f"contexts must be a data frame of users, or a list of requests, got {requests!r:.80}")
+        if not requests:
             return make_empty_rows(0)
-        rows = [np.asarray(self.context(request))[:, 0] for request in given]
-        return validate_sparse_rows(
-            self._problem, SparseRows(np.cumsum([0, *map(len, rows)]), np.concatenate(rows), MOST_FEATURES)
-        )
+        rows = [np.asarray(self.context(request))[:, 0] for request in requests]
+        stacked = SparseRows(np.cumsum([0, *map(len, rows)]), np.concatenate(rows), MOST_FEATURES)
+        return validate_sparse_rows(self._problem, stacked)
 
     def lists_own_arms(self, requests: Any) -> bool:
         """Return whether any request lists its own pool of items. An arm is then a position in that pool."""
@@ -120,12 +128,19 @@ class ItemRows(Rows):
 
     def _prepare_users(self, users: Any) -> Prepared:
         if self._users is None:
-            return make_empty_rows(len(users)) if self._sparse else np.ones((len(users), 1))
-        return self._users.contexts(users if is_frame(users) else [*map(_as_dict, users)])
+            if self._sparse:
+                return make_empty_rows(len(users))
+            return np.ones((len(users), 1))
+        if not is_frame(users):
+            users = [*map(_as_dict, users)]
+        return self._users.contexts(users)
 
     def _prepare_items(self, items: Any) -> Prepared:
         """Prepare the items of one request. Sparse agents take any items; dense agents take a row for each arm."""
-        rows = convert_to_pandas(items).to_dict("records") if is_frame(items) else [*map(_as_dict, items)]
+        if is_frame(items):
+            rows = convert_to_pandas(items).to_dict("records")
+        else:
+            rows = [*map(_as_dict, items)]
         n_arms = self._problem.n_arms
         if not 0 < len(rows) <= n_arms or (not self._sparse and len(rows) < n_arms):
             raise BadParameter(
@@ -162,24 +177,28 @@ class ItemRows(Rows):
                 f"an item of the request has no '{self._pairs.item_column}', and is judged by its features alone: add "
                 "that column to use what the policy has learnt of the item itself",
             )
-        named = add_item_names(items, names)
-        if (empty := np.flatnonzero(np.diff(named.starts) == 0)).size:
+        named_items = add_item_names(items, names)
+        empty = np.flatnonzero(np.diff(named_items.starts) == 0)
+        if empty.size:
             raise BadParameter(f"item {empty[0]} of the request has no feature: give it a '{self._pairs.item_column}'")
-        return named
+        return named_items
 
 
-def _is_row(given: object) -> bool:
+def _is_row(value: object) -> bool:
     """Return whether a value is a dict, a pandas Series, a named tuple, or None (a user without features)."""
-    return given is None or hasattr(given, "_asdict") or (hasattr(given, "keys") and getattr(given, "ndim", 1) == 1)
+    return value is None or hasattr(value, "_asdict") or (hasattr(value, "keys") and getattr(value, "ndim", 1) == 1)
 
 
-def _is_pair(given: object) -> bool:
-    if not isinstance(given, tuple | list) or len(given) != 2 or not _is_row(given[0]):
+def _is_pair(value: object) -> bool:
+    """Return whether a value is a pair of a user's row and the rows of items."""
+    if not isinstance(value, tuple | list) or len(value) != 2 or not _is_row(value[0]):
         return False
-    return is_frame(given[1]) or (isinstance(given[1], tuple | list) and all(map(_is_row, given[1])))
+    return is_frame(value[1]) or (isinstance(value[1], tuple | list) and all(map(_is_row, value[1])))
 
 
 def _as_dict(row: Any) -> Mapping[str, Any]:
     if row is None:
         return {}
-    return dict(row._asdict() if hasattr(row, "_asdict") else row.items())
+    if hasattr(row, "_asdict"):
+        return dict(row._asdict())
+    return dict(row.items())

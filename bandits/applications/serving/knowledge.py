@@ -63,7 +63,7 @@ def export_state(agent: Agent, *, public: bool = False) -> dict[str, Any]:
 
 
 def translate_paths(saved: Mapping[str, Any], there: Iterable[str]) -> dict[str, Any]:
-    """Return the saved state under the current paths, translating the names of renamed attributes.
+    """Return the saved state under the current paths (``there``), translating the names of renamed attributes.
 
     Version 0.1.0 saved everything, and some names that are public today had an underscore.
     """
@@ -74,7 +74,7 @@ def translate_paths(saved: Mapping[str, Any], there: Iterable[str]) -> dict[str,
 
 
 def import_state(known: Mapping[str, Any], agent: Agent) -> None:
-    """Write a state into an agent, skipping the paths for which the agent has no place.
+    """Write the state ``known`` into an agent, skipping the paths that the agent cannot hold.
 
     Paths are looked up among the paths that `export_state` finds. Names from a file are never followed with
     ``getattr``, which could reach objects outside the agent.
@@ -100,7 +100,8 @@ def import_state(known: Mapping[str, Any], agent: Agent) -> None:
         ):
             leaf.value[...] = value  # in place: the array may be a view of another array
             continue
-        value = value.copy() if isinstance(value, np.ndarray) else value
+        if isinstance(value, np.ndarray):
+            value = value.copy()
         if isinstance(leaf.holder, dict | list):
             leaf.holder[leaf.name] = value
         else:
@@ -134,7 +135,10 @@ def list_changes(state: Mapping[str, Any], initial: Mapping[str, Any]) -> list[s
 def find_difference(known: Mapping[str, Any], other: Mapping[str, Any]) -> str | None:
     """Return the first path at which two states differ in any bit; None if the states are identical."""
     paths = (*known, *(other.keys() - known.keys()))
-    return next((p for p in paths if p not in known or p not in other or not _are_identical(known[p], other[p])), None)
+    for path in paths:
+        if path not in known or path not in other or not _are_identical(known[path], other[path]):
+            return path
+    return None
 
 
 def is_array(value: object) -> bool:
@@ -173,7 +177,10 @@ def _are_identical(a: Any, b: Any) -> bool:
         return _get_dtype_and_shape(a) == _get_dtype_and_shape(b) and a.tobytes() == b.tobytes()
     if is_table(a):
         return bool(a.equals(b))
-    a, b = (value.value if isinstance(value, Enum) else value for value in (a, b))  # a file has only the value
+    if isinstance(a, Enum):  # a file has only the value
+        a = a.value
+    if isinstance(b, Enum):
+        b = b.value
     return type(a) is type(b) and bool(a == b or (a != a and b != b))
 
 
@@ -183,4 +190,6 @@ def _get_dtype_and_shape(array: np.ndarray[Any, Any]) -> tuple[Any, ...]:
 
 def _view_bits(array: np.ndarray[Any, Any]) -> np.ndarray[Any, Any]:
     """View floats as unsigned integers, so that NaN equals NaN."""
-    return array.view(f"u{array.itemsize}") if array.dtype.kind == "f" else array
+    if array.dtype.kind == "f":
+        return array.view(f"u{array.itemsize}")
+    return array

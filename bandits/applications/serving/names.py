@@ -26,7 +26,7 @@ class ArmNames:
     def __init__(self, names: Sequence[object] | None, why_unnamed: str = "the problem has no arm_names") -> None:
         texts = [*map(str, names or ())]
         self._numbers = {name: k for k, name in enumerate(texts)}
-        self._shared = {name for name, times in Counter(texts).items() if times > 1}
+        self._duplicates = {name for name, times in Counter(texts).items() if times > 1}
         self._n_arms = len(texts)
         self._why_unnamed = why_unnamed
 
@@ -43,10 +43,12 @@ class ArmNames:
         if hasattr(arms, "__array__"):
             array = np.asarray(arms)
             is_out_of_range = array.dtype.kind in "iu" and self._numbers and array.max(initial=0) >= self._n_arms
-            return self.to_numbers(array.tolist()) if array.dtype.kind in "OUT" or is_out_of_range else arms
+            if array.dtype.kind in "OUT" or is_out_of_range:
+                return self.to_numbers(array.tolist())
+            return arms
         if isinstance(arms, Iterable) and not isinstance(arms, Mapping | bytes):
-            collect: type = type(arms) if type(arms) in (tuple, set) else list
-            return collect(map(self.to_numbers, arms))
+            container: type = type(arms) if type(arms) in (tuple, set) else list
+            return container(map(self.to_numbers, arms))
         return arms
 
     def convert_list(self, arms: Any) -> Any:
@@ -56,7 +58,7 @@ class ArmNames:
     def _find_number(self, name: str) -> int:
         if not self._numbers:
             raise BadParameter(f"arm must be a whole number, because {self._why_unnamed}, got {name!r:.80}")
-        if name in self._shared:
+        if name in self._duplicates:
             raise BadParameter(f"several arms are called {name!r:.80}: pass the number of one")
         if name not in self._numbers:
             raise BadParameter(
@@ -81,4 +83,5 @@ class ArmNames:
             )
 
 
+# for requests that list their own items
 IN_POOL = ArmNames(None, "it is a position in the request's own list of items")

@@ -58,7 +58,9 @@ def validate_context(problem: Problem, context: ArrayLike | None) -> FloatArray 
 
     if context is None and declared.features is not None:
         context = declared.features[..., 0]
-    shape: tuple[int, ...] = (declared.n_features, problem.n_arms) if declared.per_arm else (declared.n_features,)
+    shape: tuple[int, ...] = (declared.n_features,)
+    if declared.per_arm:
+        shape += (problem.n_arms,)
     if context is None:
         raise BadParameter(f"context must have the shape {shape}, got none")
 
@@ -140,12 +142,13 @@ def validate_observations(problem: Problem, arm: Any, observations: ArrayLike | 
         raise BadParameter(
             f"observations must have one entry for each of {problem.n_arms} arms, got shape {values.shape}"
         )
-    seen = np.zeros(problem.n_arms, dtype=np.bool_)
-    seen[graph.seen[graph.edges_of(arm)]] = True
-    if (missing := np.flatnonzero(seen & ~np.isfinite(values))).size:
+    is_observed = np.zeros(problem.n_arms, dtype=np.bool_)
+    is_observed[graph.seen[graph.edges_of(arm)]] = True
+    missing = np.flatnonzero(is_observed & ~np.isfinite(values))
+    if missing.size:
         k = missing[0]
         raise BadParameter(f"arm {arm} observes arm {k}, whose observation must be a finite number, got {values[k]:g}")
-    return np.where(seen, values, 0.0)
+    return np.where(is_observed, values, 0.0)
 
 
 def validate_costs(problem: Problem, arm: Any, costs: ArrayLike | None) -> FloatArray | None:
@@ -161,16 +164,16 @@ def validate_costs(problem: Problem, arm: Any, costs: ArrayLike | None) -> Float
     if costs is None and arm == problem.n_arms - 1:
         return np.zeros(n)
     expected = f"costs must have one entry in [0, 1] for each of {n} budgets, such as costs={[0.5] * n}"
-    paid = np.atleast_1d(_convert_to_floats(costs, expected))
-    if paid.shape != (n,) or not ((paid >= 0) & (paid <= 1)).all():
+    amounts = np.atleast_1d(_convert_to_floats(costs, expected))
+    if amounts.shape != (n,) or not ((amounts >= 0) & (amounts <= 1)).all():
         raise BadParameter(f"{expected}, got {costs!r:.80}")
-    return paid
+    return amounts
 
 
 def validate_budgets(budgets: ArrayLike) -> FloatArray:
     """Validate budgets, and return them as a new array (D,)."""
     expected = "budgets must be a list of numbers of at least 1 (the most that a round can spend), such as [250]"
-    units = _convert_to_floats(budgets, expected)
-    if units.ndim != 1 or not units.size or not ((units >= 1) & np.isfinite(units)).all():
+    amounts = _convert_to_floats(budgets, expected)
+    if amounts.ndim != 1 or not amounts.size or not ((amounts >= 1) & np.isfinite(amounts)).all():
         raise BadParameter(f"{expected}, got {budgets!r:.80}")
-    return units
+    return amounts

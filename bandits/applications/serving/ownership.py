@@ -83,7 +83,7 @@ def _follow_path(holders: Sequence[object], names: Sequence[object]) -> Owner:
     plain_objects: list[object] = []
     for holder, name in zip(holders, map(str, names), strict=False):
         code = _read_code(holder)
-        if any(holder is plain for plain in plain_objects) or (user_code and code.is_own):
+        if any(holder is plain for plain in plain_objects) or (user_code and code.is_user_class):
             owner = Owner.USER
         if owner is Owner.SCRATCH or isinstance(holder, dict | list | tuple):
             continue
@@ -109,13 +109,13 @@ class _ClassCode(NamedTuple):
     Attributes:
         package, user: The names in the code of the package, and in all other code.
         restarts: Whether the user's code calls a constructor again, as the doubling trick does, which sets every name.
-        is_own: Whether the user wrote the class, whose instances are state even in a private attribute of a base class.
+        is_user_class: Whether the user wrote the class. Instances are state even in a base class's private attribute.
     """
 
     package: set[str]
     user: set[str]
     restarts: bool
-    is_own: bool
+    is_user_class: bool
 
 
 def _read_code(holder: object) -> _ClassCode:
@@ -141,7 +141,7 @@ def _read_class(cls: type) -> _ClassCode:
                 else:
                     user |= names
                     restarts |= "__init__" in names and name != "__init__"
-    return _ClassCode(package, user, restarts, is_own=not is_installed(cls.__module__))
+    return _ClassCode(package, user, restarts, is_user_class=not is_installed(cls.__module__))
 
 
 def _has_user_code(holder: object) -> bool:

@@ -128,13 +128,13 @@ class Policy(ServedAgent):
             raise BadParameter(f"the problem must be a Problem or declared with environment(...), got {problem.label}")
 
         if isinstance(problem, Spec):
-            world = problem.build(Streams(seed, MIN_LANES))
-            match_contexts(agent, world)
-            stated: Problem = world.problem.replace(absent=None)  # each request says which arms are absent
+            simulator = problem.build(Streams(seed, MIN_LANES))
+            match_contexts(agent, simulator)
+            served_problem: Problem = simulator.problem.replace(absent=None)  # each request says which arms are absent
         else:
-            stated = problem
-        check_servable(agent, stated)
-        super().__init__(agent, stated, horizon, int(seed), int(most_waiting))
+            served_problem = problem
+        check_servable(agent, served_problem)
+        super().__init__(agent, served_problem, horizon, int(seed), int(most_waiting))
 
     def act(self, context: Request = None, *, arm: Any = None, absent: Iterable[int | str] = ()) -> Choice:
         """Choose an arm for the next request. Once a budget is below 1, choose the last arm, which skips the round.
@@ -181,9 +181,9 @@ class Policy(ServedAgent):
         """
         arm = self._get_pending_arm(t)
         check_reward(self.problem, reward)
-        self._learn(
-            t, reward, validate_observations(self.problem, arm, observations), validate_costs(self.problem, arm, costs)
-        )
+        checked_observations = validate_observations(self.problem, arm, observations)
+        checked_costs = validate_costs(self.problem, arm, costs)
+        self._learn(t, reward, checked_observations, checked_costs)
 
     def act_many(self, contexts: Contexts, *, absent: Iterable[Any] = ()) -> Choices:
         """Choose an arm for each of n requests: the same arms as n calls of `act`, with a draw for each request.
@@ -217,7 +217,8 @@ class Policy(ServedAgent):
         features = self._rows.context(context)
         contexts = None if features is None else features[None, ..., 0]
         mask = make_absent_mask(self._get_names([context]).convert_list(absent), self.problem.n_arms)
-        return Requests(1, contexts, None if mask is None else mask[None])
+        masks = None if mask is None else mask[None]
+        return Requests(1, contexts, masks)
 
     def _prepare_requests(self, contexts: Contexts, absent: Iterable[Any]) -> Requests:
         """Check and convert the contexts and the absent arms of many requests."""
@@ -265,13 +266,14 @@ class Policy(ServedAgent):
         )
 
         names = self._get_names(contexts)
-        shown = validate_logged_arms(self.problem, names.convert_list(arms))
+        logged_arms = validate_logged_arms(self.problem, names.convert_list(arms))
         names.warn_of_ids(arms)
 
         if contexts is None:
-            contexts = len(shown)
-        requests = make_requests(self._rows, self.problem, contexts, len(shown))
-        self._learn_logged(requests, shown, validate_outcomes(self.problem, shown, rewards, observations, costs))
+            contexts = len(logged_arms)
+        requests = make_requests(self._rows, self.problem, contexts, len(logged_arms))
+        outcomes = validate_outcomes(self.problem, logged_arms, rewards, observations, costs)
+        self._learn_logged(requests, logged_arms, outcomes)
 
     def learn_log(self, path: str | os.PathLike[str]) -> None:
         """Warm start a policy with sparse contexts from a log of Vowpal Wabbit, in text or dsjson, as `learn` does.
@@ -290,7 +292,7 @@ class Policy(ServedAgent):
             UnsupportedProblem: The agent's state cannot be extended.
         """
         problem = add_arms(self.problem, n_arms)
-        if any(notes for _, notes in self._waiting.values()):
+        if any(saved_arrays for _, saved_arrays in self._waiting.values()):
             raise BadParameter(
                 f"cannot add arms while {len(self._waiting)} rounds wait for their reward: call update for them first"
             )
@@ -320,8 +322,8 @@ class Policy(ServedAgent):
         new = Policy(self.spec, problem, horizon=horizon, seed=self.seed, most_waiting=self.most_waiting)
         transfer_state(self._agent, self._new_agent(), new._agent, grows=self._reads_sparse)
         new.t = self.t
-        new._learnt = self._learnt
-        new._reminded = True
+        new._last_update = self._last_update
+        new._is_state_stale = True
         new._waiting = self._waiting.copy()
         return new
 
@@ -337,20 +339,20 @@ class Policy(ServedAgent):
             )
         check_whole("rounds", rounds, 0)
 
-        world = self._build_world(environment)
-        check_training(environment, world, self.problem)
-        arms = match_arms(environment.label, world.problem, self.problem)
+        simulator = self._build_simulator(environment)
+        check_training(environment, simulator, self.problem)
+        arms = match_arms(environment.label, simulator.problem, self.problem)
         lacks_items = arms is not None and self.problem.context is not None and self.problem.context.per_arm
-        if self.t == 0 and has_table_for(world.problem, self.problem) and not lacks_items:
+        if self.t == 0 and has_table_for(simulator.problem, self.problem) and not lacks_items:
             # An untrained policy adopts the feature scales of the training table.
-            names = self.problem.arm_names or world.problem.arm_names
-            self._start(self.problem.replace(arm_names=names, preparation=world.problem.preparation))
-        elif environment.release is None and reads_whole_cells(self.problem, environment, world.problem):
-            world = self._build_world(dataclasses.replace(environment, release=LAST_WITH_WHOLE_CELLS))
-        if Abilities.of(self._agent).shares_items and supports(world, SupportsWatch):
-            world.watch(self._agent)
+            names = self.problem.arm_names or simulator.problem.arm_names
+            self._start(self.problem.replace(arm_names=names, preparation=simulator.problem.preparation))
+        elif environment.release is None and reads_whole_cells(self.problem, environment, simulator.problem):
+            simulator = self._build_simulator(dataclasses.replace(environment, release=LAST_WITH_WHOLE_CELLS))
+        if Abilities.of(self._agent).shares_items and supports(simulator, SupportsWatch):
+            simulator.watch(self._agent)
 
-        training = Training(world, self.problem, arms, environment.label, self._rows.warn)
+        training = Training(simulator, self.problem, arms, environment.label, self._rows.warn)
         rewards = np.empty(rounds)
         for i in range(rounds):
             context, absent = training.observe(self.t + 1)
@@ -359,17 +361,19 @@ class Policy(ServedAgent):
             self.update(t, rewards[i], observations, costs)
         return rewards
 
-    def _build_world(self, environment: Spec) -> Environment:
+    def _build_simulator(self, environment: Spec) -> Environment:
         """Build an environment that shows its contexts in the policy's form."""
-        world: Environment = environment.build(Streams(self.seed, MIN_LANES))
+        simulator: Environment = environment.build(Streams(self.seed, MIN_LANES))
         if not self._reads_sparse or (self.problem.context is not None and self.problem.context.sparse):
-            match_contexts(self.spec, world)  # not for a sparse agent that was declared with dense contexts
-        return world
+            match_contexts(self.spec, simulator)  # not for a sparse agent that was declared with dense contexts
+        return simulator
 
     @property
     def phases(self) -> Sequence[int]:
         """The number of rounds in each phase, if the agent uses rewards only at the end of a phase; else empty."""
-        return tuple(self._agent.phases) if supports(self._agent, SupportsPhases) else ()
+        if supports(self._agent, SupportsPhases):
+            return tuple(self._agent.phases)
+        return ()
 
     def answer(self) -> int | None:
         """Return the recommended arm; None if the agent is still undecided, or never recommends an arm."""
@@ -438,13 +442,14 @@ class Policy(ServedAgent):
         arrays = {f"agent/{name}": np.asarray(value) for name, value in state.items() if is_array(value)}
         arrays["waiting/t"] = np.array(list(self._waiting), dtype=np.int64)
         arrays["waiting/arm"] = np.array([arm for arm, _ in self._waiting.values()], dtype=np.int64)
-        for i, notes in enumerate(zip(*(round_notes for _, round_notes in self._waiting.values()), strict=True)):
-            if notes[0].dtype.names:  # sparse contexts differ in length
-                arrays[f"waiting/notes/{i}"] = np.concatenate(notes)
-                arrays[f"waiting/ends/{i}"] = np.cumsum([len(note) for note in notes])
+        for i, saved_arrays in enumerate(zip(*(round_state for _, round_state in self._waiting.values()), strict=True)):
+            if saved_arrays[0].dtype.names:  # sparse contexts differ in length
+                arrays[f"waiting/notes/{i}"] = np.concatenate(saved_arrays)
+                arrays[f"waiting/ends/{i}"] = np.cumsum([len(array) for array in saved_arrays])
             else:
-                arrays[f"waiting/notes/{i}"] = np.stack(notes)
+                arrays[f"waiting/notes/{i}"] = np.stack(saved_arrays)
 
+        budgets_left = None if self.left is None else self.left.tolist()
         metadata = {
             "version": __version__,
             "streams": STREAM_VERSION,
@@ -452,8 +457,8 @@ class Policy(ServedAgent):
             "agent_version": self.spec.entries[0].version,
             "problem": serialise_problem(self.problem),
             "options": {"horizon": self.horizon, "seed": self.seed, "most_waiting": self.most_waiting},
-            "rounds": [self.t, self._learnt, self._reminded],
-            "left": None if self.left is None else self.left.tolist(),
+            "rounds": [self.t, self._last_update, self._is_state_stale],
+            "left": budgets_left,
             "values": {name: value for name, value in state.items() if is_plain(value)},
         }
         write_policy_file(path, metadata, arrays)
@@ -494,17 +499,19 @@ class Policy(ServedAgent):
         if mismatch is not None:
             raise PolicyFileError(f"{error_prefix}agent {policy.spec.name} has a different '{mismatch}'")
 
-        policy.t, policy._learnt, _ = metadata["rounds"]
+        policy.t, policy._last_update, _ = metadata["rounds"]
         if policy.left is not None:
             policy.left[:] = metadata["left"]
-        policy._reminded = True  # the scratch arrays of the last choice were not saved
+        policy._is_state_stale = True  # the scratch arrays of the last choice were not saved
 
-        notes: list[Any] = [array for name, array in arrays.items() if name.startswith("waiting/notes/")]
-        for i, joined in enumerate(notes):
+        saved_arrays: list[Any] = [array for name, array in arrays.items() if name.startswith("waiting/notes/")]
+        for i, joined in enumerate(saved_arrays):
             if (ends := arrays.get(f"waiting/ends/{i}")) is not None:
-                notes[i] = np.split(joined, ends[:-1])
-        for t, arm, *round_notes in zip(
-            arrays["waiting/t"].tolist(), arrays["waiting/arm"].tolist(), *notes, strict=True
-        ):
-            policy._waiting[t] = (tuple(arm) if isinstance(arm, list) else arm, round_notes)
+                saved_arrays[i] = np.split(joined, ends[:-1])
+        pending_rounds = arrays["waiting/t"].tolist()
+        pending_arms = arrays["waiting/arm"].tolist()
+        for t, arm, *round_state in zip(pending_rounds, pending_arms, *saved_arrays, strict=True):
+            if isinstance(arm, list):
+                arm = tuple(arm)
+            policy._waiting[t] = (arm, round_state)
         return policy

@@ -47,7 +47,10 @@ def describe_preparation(table: Preparation) -> dict[str, Any]:
 
 
 def _describe_items(table: PairPreparation) -> dict[str, Any]:
-    rows = table.catalogue if isinstance(table.catalogue, SparseRows) else SparseRows.of_matrix(table.catalogue)
+    if isinstance(table.catalogue, SparseRows):
+        rows = table.catalogue
+    else:
+        rows = SparseRows.of_matrix(table.catalogue)
     return {
         "column": table.item_column,
         "preparation": describe_preparation(table.items),

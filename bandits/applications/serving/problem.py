@@ -18,7 +18,7 @@ from ...registry import lookup
 from ...simulation.specs import Spec, to_plain_data
 from .preparations import describe_preparation, fits_context, restore_preparation
 
-_SERVED = (
+_SERVED_FEATURES = (
     (ONE_ARM_ONE_REWARD - {Feature.INFO})  # a policy file cannot hold info
     | DENSE_CONTEXTS
     | {Feature.SPARSE_CONTEXTS, Feature.SLATES, Feature.FEASIBLE_SLATES, Feature.BUDGETS, Feature.SIDE_OBSERVATIONS}
@@ -33,16 +33,16 @@ _WHY_NOT_SERVED = {
     Feature.UNCERTAIN_GRAPH: "needs a fixed feedback graph, whose edges always fire",
 }
 # The fields that a policy saves unchanged. Contexts are saved separately.
-_KEPT = (_SERVED | {Feature.ARMS, Feature.REWARD_LAW}) - {Feature.CONTEXTS}
-_FIELDS = tuple(name for feature in Feature if feature in _KEPT for name in feature.fields)
+_SAVED_FEATURES = (_SERVED_FEATURES | {Feature.ARMS, Feature.REWARD_LAW}) - {Feature.CONTEXTS}
+_FIELDS = tuple(name for feature in Feature if feature in _SAVED_FEATURES for name in feature.fields)
 _DTYPES = {"FloatArray": np.float64, "IntArray": np.int64}  # by the annotation of a field
-_MOST_ARMS_AS_MATRIX = 256  # a larger feedback graph is saved as a list of edges
+_MAX_ARMS_AS_MATRIX = 256  # a larger feedback graph is saved as a list of edges
 
 
 def serialise_problem(problem: Problem) -> dict[str, Any]:
     """Convert a problem to plain data, with the features of one replication."""
     data: dict[str, Any] = {}
-    graph = problem.feedback_graph if problem.n_arms > _MOST_ARMS_AS_MATRIX else None
+    graph = problem.feedback_graph if problem.n_arms > _MAX_ARMS_AS_MATRIX else None
     if graph is not None:
         data["edges"] = to_plain_data({"played": graph.played, "seen": graph.seen, "sd": graph.sd})
         problem = problem.replace(observation_sd=None)
@@ -66,7 +66,7 @@ def serialise_problem(problem: Problem) -> dict[str, Any]:
 
 
 def deserialise_problem(facts: Mapping[str, Any]) -> Problem:
-    """Rebuild a problem from the plain data of `serialise_problem`."""
+    """Rebuild a problem from ``facts``, the plain data that `serialise_problem` returns."""
     fields = {name: _restore_field(name, value) for name, value in facts.items() if name != "context"}
     if "edges" in fields:
         fields["observation_sd"] = FeedbackGraph.of_edges(fields["n_arms"], **fields.pop("edges"))
@@ -86,8 +86,12 @@ def _restore_field(name: str, value: Any) -> Any:
     if not isinstance(value, list) or name == "lists":
         return value
     declared = (Problem.__dataclass_fields__ | Context.__dataclass_fields__).get(name)
-    dtype = None if declared is None else _DTYPES.get(str(declared.type).split()[0])
-    return tuple(value) if dtype is None else np.array(value, dtype=dtype)
+    if declared is None:
+        return tuple(value)
+    dtype = _DTYPES.get(str(declared.type).split()[0])
+    if dtype is None:
+        return tuple(value)
+    return np.array(value, dtype=dtype)
 
 
 def check_servable(agent: Spec, problem: Problem) -> None:
@@ -98,7 +102,10 @@ def check_servable(agent: Spec, problem: Problem) -> None:
     abilities = lookup("agent", agent.name).abilities
     context = problem.context
     has_pools = context is not None and context.sparse and context.per_arm  # each request says which arms it has
-    reason = problem.why_unsupported(_SERVED | {Feature.SLEEPING_ARMS} if has_pools else _SERVED, _WHY_NOT_SERVED)
+    supported = _SERVED_FEATURES
+    if has_pools:
+        supported = supported | {Feature.SLEEPING_ARMS}
+    reason = problem.why_unsupported(supported, _WHY_NOT_SERVED)
     if abilities.plays_population:
         reason = _WHY_NOT_SERVED[Feature.MULTI_AGENT]
     if abilities.chooses_points:

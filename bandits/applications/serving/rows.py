@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 Row = Mapping[str, Any]
 Request = Any  # the context of a request: None, an array, a `Row`, or a sparse context in any form
 
-# A row counts as raw if a prepared row would look so raw with a log-probability below this.
+# An array counts as raw if the log-probability that standardised values all fall in the raw ranges is below this.
 _RAW_LOG_PROBABILITY = math.log(1e-6)
 
 
@@ -48,28 +48,28 @@ class Rows:
         self._warned: set[str] = set()
         self.needs_context = True  # False if the policy keeps all features itself
 
-    def context(self, given: Request) -> FloatArray | None:
+    def context(self, request: Request) -> FloatArray | None:
         """Convert the context of one request for the agent: see `validate_context`."""
         table = self._table
         if self._sparse:
-            return repeat_for_lanes(self._convert_sparse_request(given))
-        if is_scipy(given):
-            return repeat_for_lanes(self.contexts(_reshape_row(given))[0])
+            return repeat_for_lanes(self._convert_sparse_request(request))
+        if is_scipy(request):
+            return repeat_for_lanes(self.contexts(_reshape_row(request))[0])
         if table is None:
-            if isinstance(given, Mapping) and self._problem.context is not None:
+            if isinstance(request, Mapping) and self._problem.context is not None:
                 raise BadParameter(
                     "context is a row with names, but the policy has no table to prepare it by: pass an array, or "
                     "declare the policy with the environment of the table, or with Context(sparse=True)"
                 )
-            return validate_context(self._problem, given)
+            return validate_context(self._problem, request)
 
-        if (row := self._as_row(table, given)) is not None:
+        if (row := self._as_row(table, request)) is not None:
             assert self._cells is not None  # there is a table
             values = self._cells.values({name: (row[name],) for name in self._columns}, self.warn)
             return validate_context(self._problem, standardise_features(table, values[0]))
 
         try:
-            context = validate_context(self._problem, given)
+            context = validate_context(self._problem, request)
         except BadParameter as error:
             raise BadParameter(f"{error}. {self._format_advice()}") from None
         if context is not None and "scale" not in self._warned:
@@ -80,34 +80,36 @@ class Rows:
                 )
         return context
 
-    def _convert_sparse_request(self, given: Any) -> Entries:
+    def _convert_sparse_request(self, request: Any) -> Entries:
         """Return the entries of one request."""
-        if isinstance(given, np.ndarray) and given.dtype == ENTRY and given.ndim == 1:  # an environment's format
-            entries: Entries = given[given["value"] != 0]
+        if isinstance(request, np.ndarray) and request.dtype == ENTRY and request.ndim == 1:  # an environment's format
+            entries: Entries = request[request["value"] != 0]
             return entries
-        if self._table is not None and (is_scipy(given) or isinstance(given, np.ndarray)):
-            requests = _reshape_row(given)
+        if self._table is not None and (is_scipy(request) or isinstance(request, np.ndarray)):
+            requests = _reshape_row(request)
+        elif hasattr(request, "_asdict"):
+            requests = [request._asdict()]
         else:
-            requests = [given._asdict() if hasattr(given, "_asdict") else given]
+            requests = [request]
         return next(iter(self._convert_sparse_requests(requests)))
 
-    def _convert_sparse_requests(self, given: Any) -> SparseRows:
+    def _convert_sparse_requests(self, requests: Any) -> SparseRows:
         """Convert n requests to sparse rows. The requests are raw rows if the policy has a table, else features."""
         table = self._table
-        if table is None or self._cells is None or isinstance(given, SparseRows):
-            if _has_lost_items(self._problem) and not isinstance(given, SparseRows):
+        if table is None or self._cells is None or isinstance(requests, SparseRows):
+            if _has_lost_items(self._problem) and not isinstance(requests, SparseRows):
                 self.warn(
                     "items",
                     "the policy was saved without the preparation of its table of ratings, so the features of this "
                     "request may not be those that it has learnt: declare it again, and train it",
                 )
-            return convert_sparse_requests(self._problem, given)
+            return convert_sparse_requests(self._problem, requests)
 
-        columns = self._split_matrix(given)
-        if columns is None and is_frame(given):
-            columns = self._as_columns(convert_to_pandas(given))
-        elif columns is None and isinstance(given, list | tuple):
-            columns = self._as_columns([dict(row.items()) if hasattr(row, "iloc") else row for row in given])
+        columns = self._split_matrix(requests)
+        if columns is None and is_frame(requests):
+            columns = self._as_columns(convert_to_pandas(requests))
+        elif columns is None and isinstance(requests, list | tuple):
+            columns = self._as_columns([dict(row.items()) if hasattr(row, "iloc") else row for row in requests])
         if columns is None:
             raise BadParameter(
                 f"the policy hashes the rows of a table, and takes no prepared ones. {self._format_advice()}"
@@ -117,48 +119,59 @@ class Rows:
         words = {name: self._cells.read_words(name, columns[name]) for name in table.hashed}
         return validate_sparse_rows(self._problem, hash_table_rows(numbers, words, table.hashed))
 
-    def _split_matrix(self, given: Any) -> Mapping[str, Any] | None:
+    def _split_matrix(self, requests: Any) -> Mapping[str, Any] | None:
         """Split a matrix into raw columns if the policy's table came from a matrix (columns x0, x1, ...); else None."""
-        is_matrix = (is_scipy(given) or isinstance(given, np.ndarray)) and given.ndim == 2
+        is_matrix = (is_scipy(requests) or isinstance(requests, np.ndarray)) and requests.ndim == 2
         if not is_matrix or not self._columns or not all(re.fullmatch(r"x\d+", name) for name in self._columns):
             return None
 
         indices = [int(name[1:]) for name in self._columns]
-        if max(indices) >= given.shape[1]:
-            raise BadParameter(f"the policy's table has a column x{max(indices)}, but the rows have {given.shape[1]}")
-        used = given.tocsr()[:, indices].toarray() if is_scipy(given) else given[:, indices]
-        return dict(zip(self._columns, np.asarray(used).T, strict=True))
+        if max(indices) >= requests.shape[1]:
+            raise BadParameter(
+                f"the policy's table has a column x{max(indices)}, but the rows have {requests.shape[1]}"
+            )
+        if is_scipy(requests):
+            selected = requests.tocsr()[:, indices].toarray()
+        else:
+            selected = requests[:, indices]
+        return dict(zip(self._columns, np.asarray(selected).T, strict=True))
 
-    def contexts(self, given: Any) -> FloatArray | SparseRows:
+    def contexts(self, requests: Any) -> FloatArray | SparseRows:
         """Convert the contexts of n requests like `context`, but without the replication axis: (n, d) or (n, d, K).
 
         Args:
-            given: A data frame, a list of rows, a sparse matrix, or an array with the requests on its first axis.
+            requests: A data frame, a list of rows, a sparse matrix, or an array with the requests on its first axis.
         """
         declared = self._problem.context
         if declared is None:
             raise BadParameter("the problem has no context: describe it with Problem(context=Context(...))")
         if self._sparse:
-            return self._convert_sparse_requests(given)
+            return self._convert_sparse_requests(requests)
 
-        if is_scipy(given):
-            given = self._as_dense(given)
-        if is_frame(given):
-            given = convert_to_pandas(given)
-        elif isinstance(given, str | Mapping) or not isinstance(given, Collection) or getattr(given, "ndim", 1) == 0:
-            raise BadParameter(f"contexts must be a data frame, a list of rows or an array, got {given!r:.80}")
-        shape = (declared.n_features, self._problem.n_arms) if declared.per_arm else (declared.n_features,)
-        if not len(given):
+        if is_scipy(requests):
+            requests = self._as_dense(requests)
+        if is_frame(requests):
+            requests = convert_to_pandas(requests)
+        elif (
+            isinstance(requests, str | Mapping)
+            or not isinstance(requests, Collection)
+            or getattr(requests, "ndim", 1) == 0
+        ):
+            raise BadParameter(f"contexts must be a data frame, a list of rows or an array, got {requests!r:.80}")
+        shape: tuple[int, ...] = (declared.n_features,)
+        if declared.per_arm:
+            shape += (self._problem.n_arms,)
+        if not len(requests):
             return np.empty((0, *shape))
 
         if self._table and self._cells:
-            columns = self._as_columns(given)
+            columns = self._as_columns(requests)
             if columns is not None:
                 features = standardise_features(self._table, self._cells.values(columns, self.warn))
                 validate_context(self._problem, features[_find_most_extreme(features)])  # raises if any row is invalid
                 return features
 
-        rows = given.to_numpy() if is_frame(given) else given
+        rows = requests.to_numpy() if is_frame(requests) else requests
         array = _as_numbers(rows)
         if array is None or array.shape[1:] != shape:
             return np.stack([np.asarray(self.context(row))[..., 0] for row in rows])
@@ -182,18 +195,18 @@ class Rows:
         """Return whether any request lists its own arms instead of the problem's arms."""
         return False
 
-    def _as_row(self, table: Preparation, given: Any) -> dict[str, Any] | None:
+    def _as_row(self, table: Preparation, request: Any) -> dict[str, Any] | None:
         """Return a row's cells under the policy's column names; None for an array.
 
         A pandas Series or a named tuple could be either, and counts as an array if it lacks a column or looks prepared.
         """
-        named = given._asdict() if hasattr(given, "_asdict") else given
-        if not hasattr(named, "keys") or getattr(named, "ndim", 1) != 1:
+        mapping = request._asdict() if hasattr(request, "_asdict") else request
+        if not hasattr(mapping, "keys") or getattr(mapping, "ndim", 1) != 1:
             return None
 
-        cells = self._match_names(dict(named.items()))
+        cells = self._match_names(dict(mapping.items()))
         missing = [name for name in self._columns if name not in cells]
-        array = None if isinstance(given, Mapping) else self._as_array(given)
+        array = None if isinstance(request, Mapping) else self._as_array(request)
         if array is not None:
             if missing:
                 return None
@@ -204,23 +217,23 @@ class Rows:
             raise BadParameter(f"context has no column '{missing[0]}'. {self._format_advice()}")
         return cells
 
-    def _as_columns(self, given: Any) -> Mapping[str, Sequence[Any]] | None:
+    def _as_columns(self, requests: Any) -> Mapping[str, Sequence[Any]] | None:
         """Return the columns of a data frame or a list of dicts under the policy's names; None for other inputs."""
-        if is_frame(given):
-            names = self._match_names({name: name for name in given.columns})
+        if is_frame(requests):
+            names = self._match_names({name: name for name in requests.columns})
             if self._columns.keys() <= names.keys():
-                return {name: _get_cells(given[names[name]]) for name in self._columns}
-            if not any(isinstance(name, str) for name in given.columns):
+                return {name: _get_cells(requests[names[name]]) for name in self._columns}
+            if not any(isinstance(name, str) for name in requests.columns):
                 return None
             missing = next(name for name in self._columns if name not in names)
             raise BadParameter(f"contexts have no column '{missing}'. {self._format_advice()}")
 
-        if not all(isinstance(row, Mapping) for row in given):
+        if not all(isinstance(row, Mapping) for row in requests):
             return None
         with suppress(KeyError):
-            return {name: [row[name] for row in given] for name in self._columns}
+            return {name: [row[name] for row in requests] for name in self._columns}
 
-        rows = [self._match_names(dict(row)) for row in given]
+        rows = [self._match_names(dict(row)) for row in requests]
         for i, row in enumerate(rows):
             if missing_here := [name for name in self._columns if name not in row]:
                 raise BadParameter(f"contexts[{i}] has no column '{missing_here[0]}'. {self._format_advice()}")
@@ -231,14 +244,15 @@ class Rows:
         if self._columns.keys() <= cells.keys():
             return cells
         by_folded_name = {_fold_name(name): value for name, value in cells.items()}
-        return {
+        matched = {
             name: by_folded_name[_fold_name(name)] for name in self._columns if _fold_name(name) in by_folded_name
-        } | cells
+        }
+        return matched | cells
 
-    def _as_array(self, given: Any) -> FloatArray | None:
+    def _as_array(self, request: Any) -> FloatArray | None:
         """Return the input as a context (d,); None if the input is invalid."""
         with suppress(BadParameter):
-            if (context := validate_context(self._problem, given)) is not None:
+            if (context := validate_context(self._problem, request)) is not None:
                 return context[:, 0]
         return None
 
@@ -286,7 +300,9 @@ def _reshape_row(row: Any) -> Any:
 
 def _get_cells(column: pd.Series) -> Any:
     """Return a column of pandas as an array of numbers, or else as a list."""
-    return column.to_numpy() if column.dtype.kind in "biuf" else column.tolist()
+    if column.dtype.kind in "biuf":
+        return column.to_numpy()
+    return column.tolist()
 
 
 def _as_numbers(rows: Any) -> FloatArray | None:
@@ -319,9 +335,9 @@ def _explain_off_scale(table: Preparation, context: FloatArray) -> str | None:
     x = context[: len(table.sources)]
     raw = x * table.sd + table.mean
     width = table.high - table.low
-    far = (raw < table.low - width) | (raw > table.high + width)
-    if far.any():
-        i = far.argmax()
+    is_outlier = (raw < table.low - width) | (raw > table.high + width)
+    if is_outlier.any():
+        i = is_outlier.argmax()
         low, high = ((bound[i] - table.mean[i]) / table.sd[i] for bound in (table.low, table.high))
         return f"'{table.sources[i].column}' is {x[i]:g}, and was standardised to between {low:.2g} and {high:.2g}"
 

@@ -34,7 +34,8 @@ def make_rescaler(
         raise BadParameter(f"{label} has another encoder than the policy: declare it with '{policy_table.encoder}'")
     if policy_table.hashed != other_table.hashed:
         warn(f"hashed {label}", f"{label} hashes other columns than the policy's table, or in another way")
-    if (split_column := _find_split_mismatch(policy_table, other_table)) is not None:
+    split_column = _find_split_mismatch(policy_table, other_table)
+    if split_column is not None:
         warn(
             f"split {label}",
             f"column '{split_column}' is split into labels in only one of {label} and the policy's table: give both as "
@@ -71,9 +72,8 @@ def make_rescaler(
 
     def rescale(x: FloatArray) -> FloatArray:
         raw = np.append(x[: len(positions)] * other_table.sd + other_table.mean, 0.0)
-        return standardise_features(
-            policy_table, np.where(raw[missing_indicators] > 0.5, fills, raw[other_positions] + constant_values)
-        )
+        values = np.where(raw[missing_indicators] > 0.5, fills, raw[other_positions] + constant_values)
+        return standardise_features(policy_table, values)
 
     if other.context is not None and other.context.sparse:
         return partial(_rescale_entries, rescale, len(positions))
@@ -99,7 +99,8 @@ def _find_constant(table: Preparation, source: Source, encoded: Collection[tuple
     if (source.column, source.kind) in encoded:
         return float(source in table.ones)
     if source.kind == "number":  # a constant column is not a feature, but its mean is recorded
-        return table.fills.get(source.column, 0.0 if table.omits_zeros else None)
+        default = 0.0 if table.omits_zeros else None
+        return table.fills.get(source.column, default)
     return None
 
 

@@ -50,8 +50,10 @@ class ServedAgent:
         self.seed = seed
         self.most_waiting = most_waiting
         self.t = 0
-        self._learnt = 0
-        self.left: FloatArray | None = None if problem.budgets is None else validate_budgets(problem.budgets)
+        self._last_update = 0  # the round number that the agent's last update had
+        self.left: FloatArray | None = None  # the remainder of each budget
+        if problem.budgets is not None:
+            self.left = validate_budgets(problem.budgets)
         self._start(problem)
 
     def _start(self, problem: Problem) -> None:
@@ -65,16 +67,21 @@ class ServedAgent:
         self._reads_sparse = entry.abilities.context_form == "sparse" and entry.abilities.leaves_out_arms
         # The state of some agents is too large to copy for a request. Query such agents in place, without a copy.
         self._in_place = self._reads_sparse or (entry.built_in and getattr(entry.target, "asked_in_place", False))
-        self._agent: Any = self._get_absence_helper().twin if self._in_place else self._new_agent()
+        self._agent: Any
+        if self._in_place:
+            self._agent = self._get_absence_helper().twin
+        else:
+            self._agent = self._new_agent()
         zero_uninitialised(self._agent, self._new_agent())
 
         self._validator = RoundValidator(self.problem, MIN_LANES)
         self._round_state = RoundState(self._agent, self.problem)
-        self._reminded = False  # whether the agent's round state may be from another round than the latest
+        self._is_state_stale = False  # whether the agent's round state may be from another round than the latest
         self._waiting: OrderedDict[int, Waiting] = OrderedDict()  # a plain dict is slow to drop its oldest entry
-        self._bulk = Bulk.of(self._agent, self.spec, self.problem, self.seed)
+        self._bulk = Bulk.for_agent(self._agent, self.spec, self.problem, self.seed)
 
     def _check_learns_from_others(self, argument: str) -> None:
+        """Refuse an agent that can learn only from the arms that it chose."""
         if Abilities.of(self._agent).learns_own_choices:
             raise BadParameter(f"agent {self.spec.label} learns only from arms that it chose: leave out {argument}")
 
@@ -111,17 +118,18 @@ class ServedAgent:
             arm = self.problem.n_arms - 1  # the arm that skips the round
         elif arm is None:
             arm = chosen
-        arm = tuple(arm) if isinstance(arm, list) else arm
+        if isinstance(arm, list):
+            arm = tuple(arm)
 
-        notes = [np.array(note[..., 0]) for note in self._round_state.notes(context, repeat_for_lanes(arm))]
+        round_state = [np.array(array[..., 0]) for array in self._round_state.notes(context, repeat_for_lanes(arm))]
         if self._reads_sparse and self._round_state.played_arm_only and isinstance(arm, int):
-            notes = [select_arm_entries(note, arm) if note.dtype == ENTRY else note for note in notes]
+            round_state = [select_arm_entries(array, arm) if array.dtype == ENTRY else array for array in round_state]
         if supports(self._agent, SupportsPendingPlays):
             self._agent.played(t, repeat_for_lanes(arm))
 
         self.t = t
-        self._reminded = False
-        self._waiting[t] = (arm, notes)
+        self._is_state_stale = False
+        self._waiting[t] = (arm, round_state)
         self._drop_oldest()
         return arm
 
@@ -148,22 +156,21 @@ class ServedAgent:
 
     def _learn(self, t: int, reward: float, observations: FloatArray | None, costs: FloatArray | None) -> None:
         """Learn from a pending round."""
-        arm, notes = self._waiting.pop(t)
+        arm, round_state = self._waiting.pop(t)
         # Each update gets a new round number, because rewards that arrive together need different random numbers.
         # The number is never below the round of the latest request, because agents that forget count rounds.
-        self._learnt = max(self._learnt + 1, self.t)
-        if t != self.t or self._reminded:
-            self._round_state.remind(self._learnt, [repeat_for_lanes(note) for note in notes])
-            self._reminded = True
+        self._last_update = max(self._last_update + 1, self.t)
+        if t != self.t or self._is_state_stale:
+            self._round_state.remind(self._last_update, [repeat_for_lanes(array) for array in round_state])
+            self._is_state_stale = True
 
         if self.left is not None and costs is not None:
             self.left -= costs
         lane_observations = None if observations is None else repeat_for_lanes(observations)
         lane_costs = None if costs is None else repeat_for_lanes(costs)
-        feedback = Feedback(
-            np.full(MIN_LANES, float(reward)), np.full(MIN_LANES, math.nan), lane_observations, lane_costs
-        )
-        self._agent.update(self._learnt, repeat_for_lanes(arm), feedback)
+        rewards = np.full(MIN_LANES, float(reward))
+        feedback = Feedback(rewards, np.full(MIN_LANES, math.nan), lane_observations, lane_costs)
+        self._agent.update(self._last_update, repeat_for_lanes(arm), feedback)
 
     def _choose_many(self, requests: Requests) -> IntArray:
         """Play a round for each request; return the arms."""
@@ -173,14 +180,16 @@ class ServedAgent:
         if self._bulk is None or not isinstance(contexts, np.ndarray) or not self._bulk.can_choose(n):
             chosen = [self._choose(context, None, requests.get_absent(i)) for i, context in enumerate(requests)]
             arms = np.array(chosen, dtype=np.int64)
-            return arms if self.problem.n_places is None else arms.reshape(-1, self.problem.n_places)
+            if self.problem.n_places is None:
+                return arms
+            return arms.reshape(-1, self.problem.n_places)
 
         arms = self._bulk.choose(self.problem, self.t + 1, contexts, requests.absent)
         # Copy each row: a view would keep the whole batch in memory.
-        notes = zip(map(np.ndarray.copy, select_played_features(contexts, arms)[..., None]))
-        self._waiting.update(enumerate(zip(arms.tolist(), notes, strict=True), start=self.t + 1))
+        round_state = zip(map(np.ndarray.copy, select_played_features(contexts, arms)[..., None]))
+        self._waiting.update(enumerate(zip(arms.tolist(), round_state, strict=True), start=self.t + 1))
         self.t = self.t + n
-        self._reminded = True
+        self._is_state_stale = True
         self._drop_oldest()
         return arms
 
@@ -193,8 +202,8 @@ class ServedAgent:
 
         features = np.concatenate([self._waiting.pop(t)[1][0] for t in rounds]).reshape(len(rounds), -1)
         self._bulk.learn(features, np.array(arms), outcomes.rewards)
-        self._learnt = max(self._learnt + 1, self.t) + len(rounds) - 1
-        self._reminded = True
+        self._last_update = max(self._last_update + 1, self.t) + len(rounds) - 1
+        self._is_state_stale = True
 
     def _learn_logged(self, requests: Requests, arms: Sequence[Any], outcomes: Outcomes) -> None:
         """Play rounds with the given arms, and learn from each at once."""
@@ -216,9 +225,9 @@ class ServedAgent:
 
         played = np.array(arms)
         self._bulk.learn(select_played_features(contexts, played), played, outcomes.rewards)
-        self._learnt = max(self._learnt, self.t) + n
+        self._last_update = max(self._last_update, self.t) + n
         self.t += n
-        self._reminded = True
+        self._is_state_stale = True
 
     def _compute_probabilities(self, requests: Requests, draws: int) -> FloatArray:
         """Return the probabilities (n, K) in the next round; the agent does not change."""
@@ -244,7 +253,7 @@ class ServedAgent:
 
     def _compute_probabilities_in_place(self, t: int, requests: Requests) -> FloatArray:
         """Return the probabilities (n, K) from which the agent itself draws."""
-        self._reminded = True  # these queries overwrite the state of the latest round
+        self._is_state_stale = True  # these queries overwrite the state of the latest round
         absence = self._get_absence_helper()
         probabilities = np.empty((len(requests), self.problem.n_arms))
         try:

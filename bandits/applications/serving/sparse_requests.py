@@ -49,14 +49,14 @@ def validate_sparse_rows(problem: Problem, rows: SparseRows) -> SparseRows:
         )
 
     sizes = rows.pool_sizes()
-    least = problem.n_places or 1
+    min_size = problem.n_places or 1
     if problem.context is None or not problem.context.per_arm:
         if sizes.any():
             raise BadParameter("context has features of arms, but the problem has none: declare Context(per_arm=True)")
     elif (sizes > problem.n_arms).any():
         raise BadParameter(f"a pool may have at most n_arms={problem.n_arms} arms, got {sizes.max()}: raise n_arms")
-    elif (sizes < least).any():
-        raise BadParameter(f"a pool must have at least {least} of the arms, each with a feature, got {sizes.min()}")
+    elif (sizes < min_size).any():
+        raise BadParameter(f"a pool must have at least {min_size} of the arms, each with a feature, got {sizes.min()}")
     return rows
 
 
@@ -84,22 +84,22 @@ def read_logged_events(problem: Problem, path: str) -> tuple[SparseRows, list[in
         raise BadParameter(f"{path} is no log of Vowpal Wabbit: pass the columns of a table to learn")
 
     rows = validate_sparse_rows(problem, events.rows)
-    shown = events.table.frame["action"].tolist()
+    actions = events.table.frame["action"].tolist()
     if not problem.context.per_arm:
         names = problem.arm_names or tuple(str(k + 1) for k in range(problem.n_arms))
-        if unknown := {*map(str, shown)} - {*names}:
+        if unknown := {*map(str, actions)} - {*names}:
             raise BadParameter(
                 f"{path} shows action {min(unknown)}, but the policy has {join_first_names(names, 'and')}: declare the "
                 "log's actions as arm_names"
             )
-        shown = [names.index(str(action)) for action in shown]
-    return rows, shown, events.table.numbers("reward", "rewards")
+        actions = [names.index(str(action)) for action in actions]
+    return rows, actions, events.table.numbers("reward", "rewards")
 
 
 def select_arm_entries(entries: Entries, arm: int) -> Entries:
     """Return the shared entries and the entries of one arm, which suffice to learn from that arm's reward."""
-    kept: Entries = entries[((entries["arm"] == SHARED) | (entries["arm"] == arm)) & (entries["value"] != 0)]
-    return kept
+    selected: Entries = entries[((entries["arm"] == SHARED) | (entries["arm"] == arm)) & (entries["value"] != 0)]
+    return selected
 
 
 def _split_request(declared: Context, request: Any) -> tuple[NamedFeatures, list[NamedFeatures]]:
@@ -125,46 +125,54 @@ def _split_request(declared: Context, request: Any) -> tuple[NamedFeatures, list
     arms = [[(key, value) for key, value in _read_features(declared, arm) if value != 0] for arm in pool]
     if not all(arms):
         raise BadParameter(f"arm {arms.index([])} of the pool has no feature: give it one, such as {{'id': 'a17'}}")
-    return () if shared is None else _read_features(declared, shared), list(arms)
+    if shared is None:
+        return (), list(arms)
+    return _read_features(declared, shared), list(arms)
 
 
-def _read_features(declared: Context, given: Any) -> NamedFeatures:
+def _read_features(declared: Context, features: Any) -> NamedFeatures:
     """Read the features of a dict, a matrix row, a line of Vowpal Wabbit, or an environment's context."""
-    if isinstance(given, str) and "|" in given:
-        if "\n" in given.strip():
+    if isinstance(features, str) and "|" in features:
+        if "\n" in features.strip():
             raise BadParameter(
-                f"each part of a pair must be one line, got {_describe_briefly(given)}: give each arm its own"
+                f"each part of a pair must be one line, got {_describe_briefly(features)}: give each arm its own"
             )
-        return parse_wabbit_request(given, per_arm=False)[0]
-    if isinstance(given, Mapping) or (hasattr(given, "iloc") and given.ndim == 1):
-        return name_dict_features(given)
-    if isinstance(given, np.ndarray) and given.dtype == ENTRY:
-        return zip(given["index"].tolist(), given["value"].tolist(), strict=True)
+        return parse_wabbit_request(features, per_arm=False)[0]
+    if isinstance(features, Mapping) or (hasattr(features, "iloc") and features.ndim == 1):
+        return name_dict_features(features)
+    if isinstance(features, np.ndarray) and features.dtype == ENTRY:
+        return zip(features["index"].tolist(), features["value"].tolist(), strict=True)
 
-    row = given if is_scipy(given) else _as_array(given)
+    row = features if is_scipy(features) else _as_array(features)
     if row is None:
-        raise BadParameter(
-            f"features must be a dict, a row of a matrix or a line of Vowpal Wabbit, got {_describe_briefly(given)}"
-            + (": begin the features of a line with '|'" if isinstance(given, str) else "")
+        message = (
+            f"features must be a dict, a row of a matrix or a line of Vowpal Wabbit, got {_describe_briefly(features)}"
         )
+        if isinstance(features, str):
+            message += ": begin the features of a line with '|'"
+        raise BadParameter(message)
     if row.shape not in ((declared.n_features,), (1, declared.n_features)):
         raise BadParameter(f"a row of features must have the shape ({declared.n_features},), got {row.shape}")
     entries = SparseRows.of_matrix(row.reshape((1, -1))).entries
     return zip(entries["index"].tolist(), entries["value"].tolist(), strict=True)
 
 
-def _as_array(given: object) -> FloatArray | None:
+def _as_array(value: object) -> FloatArray | None:
     """Return a list of numbers as an array; None for anything else."""
+    if not isinstance(value, list | tuple | np.ndarray):
+        return None
     try:
-        return np.asarray(given, dtype=np.float64) if isinstance(given, list | tuple | np.ndarray) else None
+        return np.asarray(value, dtype=np.float64)
     except (TypeError, ValueError):
         return None
 
 
-def _is_matrix(given: Any) -> bool:
-    is_array = is_scipy(given) or isinstance(given, np.ndarray)
-    return bool(is_array and given.ndim == 2 and given.dtype.kind in "biuf")
+def _is_matrix(value: Any) -> bool:
+    is_array = is_scipy(value) or isinstance(value, np.ndarray)
+    return bool(is_array and value.ndim == 2 and value.dtype.kind in "biuf")
 
 
-def _describe_briefly(given: Any) -> str:
-    return f"a matrix of shape {given.shape}" if is_scipy(given) else one_line(f"{given!r:.80}")
+def _describe_briefly(value: Any) -> str:
+    if is_scipy(value):
+        return f"a matrix of shape {value.shape}"
+    return one_line(f"{value!r:.80}")

@@ -23,6 +23,7 @@ from .scales import make_rescaler
 
 LAST_WITH_WHOLE_CELLS = "0.5.0"  # the last release in which "a|b" was one category, and a user's id a quantity
 
+# Problem features under which arms can be reordered to match their names.
 _MATCHED_BY_NAME = ONE_ARM_ONE_REWARD | DENSE_CONTEXTS | {Feature.SPARSE_CONTEXTS, Feature.SLEEPING_ARMS}
 
 
@@ -30,50 +31,54 @@ class Training:
     """The first replication of an environment, with the arms and the scales of a policy.
 
     Args:
-        world: The environment.
+        simulator: The environment.
         problem: The policy's problem.
         arms: The result of `match_arms`.
         label: The environment's label, for messages.
         warn: Gives a warning once.
     """
 
-    def __init__(self, world: Environment, problem: Problem, arms: IntArray | None, label: str, warn: Warn) -> None:
-        self._world = world
-        self._step = guard_step(world)
+    def __init__(self, simulator: Environment, problem: Problem, arms: IntArray | None, label: str, warn: Warn) -> None:
+        self._simulator = simulator
+        self._step = guard_step(simulator)
         self._arms = np.arange(problem.n_arms) if arms is None else arms
-        self._own_arm = {arm: k for k, arm in enumerate(self._arms.tolist())}
-        self._unlisted_reward = Traits.of(world).unlisted_reward
+        # maps the policy's arm numbers to the environment's
+        self._simulator_arm = {arm: k for k, arm in enumerate(self._arms.tolist())}
+        self._unlisted_reward = Traits.of(simulator).unlisted_reward
         self._absent = np.full(problem.n_arms, self._unlisted_reward is None)
         self._absent[self._arms] = False
 
         policy_table = _get_table(problem)
-        other_table = _get_table(world.problem)
+        other_table = _get_table(simulator.problem)
         self._convert: Callable[[FloatArray], FloatArray]
         if isinstance(policy_table, PairPreparation) and isinstance(other_table, PairPreparation):
             self._convert = _PairConverter(
-                policy_table, other_table, world.problem, self._arms, problem.n_arms, label, warn
+                policy_table, other_table, simulator.problem, self._arms, problem.n_arms, label, warn
             )
         elif policy_table and other_table and type(policy_table) is not type(other_table):
             raise BadParameter(f"only one of {label} and the policy's table has item_features: name the same columns")
         else:
-            self._convert = make_rescaler(policy_table, world.problem, label, warn)
+            self._convert = make_rescaler(policy_table, simulator.problem, label, warn)
 
     def observe(self, t: int) -> tuple[FloatArray | None, BoolArray]:
         """Return the context of round t, and which arms are absent, (K,)."""
-        context = self._world.observe(t)
-        if self._world.problem.absent is not None:
-            self._absent[self._arms] = self._world.problem.absent(t)[:, 0]
-        return None if context is None else self._convert(context[..., 0]), self._absent
+        context = self._simulator.observe(t)
+        if self._simulator.problem.absent is not None:
+            self._absent[self._arms] = self._simulator.problem.absent(t)[:, 0]
+        if context is None:
+            return None, self._absent
+        return self._convert(context[..., 0]), self._absent
 
     def step(self, t: int, arm: int | tuple[int, ...]) -> tuple[float, FloatArray | None, FloatArray | None]:
         """Return the reward, the observations and the costs of an arm or a slate."""
         if isinstance(arm, int):
-            if arm not in self._own_arm and self._unlisted_reward is not None:
+            if arm not in self._simulator_arm and self._unlisted_reward is not None:
                 return self._unlisted_reward, None, None
-            arm = self._own_arm[arm]
+            arm = self._simulator_arm[arm]
         feedback = self._step(t, repeat_for_lanes(arm))
-        shown, costs = (None if values is None else values[:, 0] for values in (feedback.observations, feedback.costs))
-        return feedback.reward[0], shown, costs
+        observations = None if feedback.observations is None else feedback.observations[:, 0]
+        costs = None if feedback.costs is None else feedback.costs[:, 0]
+        return feedback.reward[0], observations, costs
 
 
 class _PairConverter:
@@ -105,20 +110,20 @@ class _PairConverter:
     def __call__(self, context: FloatArray | Entries) -> FloatArray | Entries:
         if isinstance(self._items, SparseRows):
             return self._convert_pool(context, self._items)
-        shown = np.flatnonzero(context[-1])  # the last feature is the product of two constants
-        user = context[self._n_item_features - 1 :: self._n_item_features, shown[0]]  # times the item's constant
-        products = np.kron(self._rescale_user(user)[:, None], self._items[shown].T)
+        offered = np.flatnonzero(context[-1])  # the last feature is the product of two constants
+        user = context[self._n_item_features - 1 :: self._n_item_features, offered[0]]  # times the item's constant
+        products = np.kron(self._rescale_user(user)[:, None], self._items[offered].T)
         converted = np.zeros((len(products), self._n_arms))
-        converted[:, self._arms[shown]] = products
+        converted[:, self._arms[offered]] = products
         return converted
 
     def _convert_pool(self, context: Entries, items: SparseRows) -> Entries:
         entries = context[context["value"] != 0]
         is_shared = entries["arm"] == SHARED
-        shown = np.unique(entries["arm"][~is_shared])
-        shown = shown[self._arms[shown].argsort()]
-        pool = items[shown]
-        pool.entries["arm"] = self._arms[shown][pool.row]
+        offered = np.unique(entries["arm"][~is_shared])
+        offered = offered[self._arms[offered].argsort()]
+        pool = items[offered]
+        pool.entries["arm"] = self._arms[offered][pool.row]
         return np.concatenate([self._rescale_user(entries[is_shared]), pool.entries])
 
 
@@ -130,9 +135,9 @@ def match_arms(label: str, other: Problem, problem: Problem) -> IntArray | None:
     """
     policy_names = problem.arm_names or ()
     other_names = other.arm_names or ()
-    number = {name: k for k, name in enumerate(policy_names)}
-    unknown = [name for name in other_names if name not in number]
-    moved = [name for k, name in enumerate(other_names) if name in number and policy_names[k : k + 1] != (name,)]
+    policy_arm = {name: k for k, name in enumerate(policy_names)}
+    unknown = [name for name in other_names if name not in policy_arm]
+    moved = [name for k, name in enumerate(other_names) if name in policy_arm and policy_names[k : k + 1] != (name,)]
     if other.n_arms == problem.n_arms and not moved:
         renamed = [
             k for k, name in enumerate(other_names[: len(policy_names)]) if policy_names[k] not in (name, f"arm {k}")
@@ -151,7 +156,7 @@ def match_arms(label: str, other: Problem, problem: Problem) -> IntArray | None:
         and _can_reorder(other)
         and _can_reorder(problem)
     ):
-        return np.array([number[name] for name in other_names])
+        return np.array([policy_arm[name] for name in other_names])
 
     if 0 < len(unknown) < len(other_names):
         raise BadParameter(
@@ -164,7 +169,7 @@ def match_arms(label: str, other: Problem, problem: Problem) -> IntArray | None:
             "environment with as many"
         )
     raise BadParameter(
-        f"'{moved[0]}' is arm {other_names.index(moved[0])} of {label}, and arm {number[moved[0]]} of the policy: "
+        f"'{moved[0]}' is arm {other_names.index(moved[0])} of {label}, and arm {policy_arm[moved[0]]} of the policy: "
         "train it on an environment with the same arms in the same order"
     )
 
@@ -193,26 +198,26 @@ def _get_table(problem: Problem) -> Preparation | None:
     return None if problem.preparation is None else problem.preparation()
 
 
-def check_training(environment: Spec, world: Environment, problem: Problem) -> None:
-    """Refuse an environment, built as ``world``, on which a policy for this problem cannot be trained."""
-    if supports(world, SupportsRejection):
+def check_training(environment: Spec, simulator: Environment, problem: Problem) -> None:
+    """Refuse an environment, built as ``simulator``, on which a policy for this problem cannot be trained."""
+    if supports(simulator, SupportsRejection):
         raise BadParameter(
             f"{environment.label} replays a log, which has the reward of only one arm in each round: train the "
             "policy on its rows with learn(contexts, arms, rewards), or on a file of Vowpal Wabbit with learn_log"
         )
-    if supports(world, SupportsMortalArms):
+    if supports(simulator, SupportsMortalArms):
         raise BadParameter(
             f"{environment.label} replaces arms (mortal arms), which a policy does not support: use an environment "
             "with fixed arms"
         )
 
-    graph = world.problem.feedback_graph
+    graph = simulator.problem.feedback_graph
     expected = problem.feedback_graph
     # `match_arms` reports different numbers of arms
     if graph is None or expected is None or graph.n_arms != expected.n_arms:
         return
     same_edges = np.array_equal(graph.start, expected.start) and np.array_equal(graph.seen, expected.seen)
-    if world.problem.why_graph_is_uncertain or not same_edges:
+    if simulator.problem.why_graph_is_uncertain or not same_edges:
         raise BadParameter(
             f"{environment.label} has a different feedback graph from the policy's problem: train it on an "
             "environment with the same graph"

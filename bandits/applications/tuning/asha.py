@@ -48,19 +48,19 @@ class AshaOptions:
     replications: int = 1
 
     @classmethod
-    def of(cls, parameters: Mapping[str, Any]) -> AshaOptions:
+    def from_parameters(cls, parameters: Mapping[str, Any]) -> AshaOptions:
         """Read and check the parameters.
 
         Raises:
             BadParameter: A parameter is unknown, or has a wrong value.
         """
-        known = [field.name for field in fields(cls)]
+        names = [field.name for field in fields(cls)]
         for name in parameters:
-            if name not in known:
-                raise BadParameter(f"asha has no parameter '{name}'.{did_you_mean(name, known)} It has: {known}")
-        for name, least in {"eta": 2, "grace": 1, "steps": 2, "replications": 1}.items():
+            if name not in names:
+                raise BadParameter(f"asha has no parameter '{name}'.{did_you_mean(name, names)} It has: {names}")
+        for name, minimum in {"eta": 2, "grace": 1, "steps": 2, "replications": 1}.items():
             if name in parameters:
-                checks.count(f"{name} of asha", parameters[name], least)
+                checks.count(f"{name} of asha", parameters[name], minimum)
 
         options = cls(**parameters)
         if options.grace and options.steps and 2 * options.grace > options.steps:
@@ -76,7 +76,7 @@ class AshaOptions:
         rungs: set[int] = set()
         step = self.grace or max(last, 1) / FIRST_RUNG_DIVISOR
         while step <= last / 2:
-            rungs.add(next(at for at in logged if at >= step))
+            rungs.add(next(logged_step for logged_step in logged if logged_step >= step))
             step *= self.eta
         return [*sorted(rung for rung in rungs if rung <= last / 2), last]
 
@@ -142,21 +142,21 @@ class Asha:
         self._trials = trials
         self._n_started = 0
         self._costs: list[dict[int, float]] = [{} for _ in rungs]  # by rung and trial
-        self._begun = set[Leg]()
+        self._started = set[Leg]()
         self._running: list[tuple[int, Leg]] = []  # sorted by simulated end time
-        self._now = 0
+        self._clock = 0
 
     def ask(self) -> list[Leg]:
         """Start legs while there is room. Return all running legs, sorted by simulated end time."""
         while len(self._running) < self._width and (leg := self._choose_leg()) is not None:
-            self._begun.add(leg)
-            insort(self._running, (self._now + self._rungs[leg.rung], leg))
+            self._started.add(leg)
+            insort(self._running, (self._clock + self._rungs[leg.rung], leg))
         return [leg for _, leg in self._running]
 
     def tell(self, costs: Sequence[float]) -> None:
         """Take the costs of the legs that end first. A trial that failed or diverged costs infinity."""
         for cost in costs:
-            self._now, leg = self._running.pop(0)
+            self._clock, leg = self._running.pop(0)
             self._costs[leg.rung][leg.trial] = cost
             if leg.rung == 0:
                 self._trials.learn(leg.trial, (cost,))
@@ -178,6 +178,6 @@ class Asha:
         for rung in reversed(range(len(self._rungs) - 1)):
             costs = self._costs[rung]
             for trial in sorted(costs, key=costs.__getitem__)[: len(costs) // eta]:
-                if math.isfinite(costs[trial]) and Leg(trial, rung + 1) not in self._begun:
+                if math.isfinite(costs[trial]) and Leg(trial, rung + 1) not in self._started:
                     return Leg(trial, rung + 1)
         return None

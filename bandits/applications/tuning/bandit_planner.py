@@ -64,10 +64,10 @@ class BanditPlanner:
         self._policy = Policy(spec, Problem(n_arms=n, noise_sd=np.full(n, NOISE)), horizon=tries, seed=seed)
         self._phase_ends = list(accumulate(self._policy.phases or [2 * n]))
         chooses_all = self._policy.phases or lookup("agent", spec.name).abilities.learns_own_choices
-        self._n_in_turn = 0 if chooses_all else 2 * n  # tries that are not the agent's choice
+        self._n_round_robin = 0 if chooses_all else 2 * n  # tries that are not the agent's choice
 
         self._batch: list[tuple[int, int]] = []  # rounds and arms
-        self._held: list[_Play] = []  # not yet given to the agent
+        self._pending: list[_Play] = []  # not yet given to the agent
         self._worst = WorstCost()
         self._origin = 0.0
         self._unit = 1.0
@@ -78,7 +78,9 @@ class BanditPlanner:
         end = min(start + self._at_once, self._tries, *(end for end in self._phase_ends if end > start))
         self._batch = []
         for played in range(start, end):
-            forced_arm = played % len(self._arms) if played < self._n_in_turn else None
+            forced_arm = None
+            if played < self._n_round_robin:
+                forced_arm = played % len(self._arms)
             self._batch.append(self._policy.act(arm=forced_arm))
         return [self._arms[arm] for _, arm in self._batch]
 
@@ -86,24 +88,26 @@ class BanditPlanner:
         """Take the costs of the batch. Hold them back until the end of the first phase, which sets the reward scale."""
         self._worst.add(costs)
         for (t, arm), cost in zip(self._batch, costs, strict=True):
-            self._held.append(_Play(t, arm, self._worst.finite(cost)))
+            self._pending.append(_Play(t, arm, self._worst.make_finite(cost)))
         if self._policy.t < self._phase_ends[0]:
             return
 
         if self._policy.t == self._phase_ends[0]:
             self._set_scale()
-        for play in self._held:
+        for play in self._pending:
             self._policy.update(play.t, (self._origin - play.cost) / self._unit * NOISE)
-        self._held = []
+        self._pending = []
 
     def _set_scale(self) -> None:
         """Set the origin and unit of rewards. The unit is the median difference within an arm, robust to divergence."""
-        worst = max((play.cost for play in self._held if play.cost != DEFAULT_FAILURE_COST), default=0.0)
-        self._held = [play._replace(cost=worst) if play.cost == DEFAULT_FAILURE_COST else play for play in self._held]
-        costs = [play.cost for play in self._held]
+        worst = max((play.cost for play in self._pending if play.cost != DEFAULT_FAILURE_COST), default=0.0)
+        self._pending = [
+            play._replace(cost=worst) if play.cost == DEFAULT_FAILURE_COST else play for play in self._pending
+        ]
+        costs = [play.cost for play in self._pending]
 
         by_arm: list[list[float]] = [[] for _ in self._arms]
-        for play in self._held:
+        for play in self._pending:
             by_arm[play.arm].append(play.cost)
         gaps = [abs(arm_costs[0] - arm_costs[1]) for arm_costs in by_arm if len(arm_costs) > 1]
         self._origin = float(np.median(costs))

@@ -60,7 +60,9 @@ def call_objective(function: Callable[..., Any], metrics: Sequence[str], argumen
         values = list(read_values(function(**arguments), metrics).values())
     except Exception as raised:
         error = in_one_line(raised)
-    units = dict(function.units) if isinstance(function, Command) else {}
+    units = {}
+    if isinstance(function, Command):
+        units = dict(function.units)
     return Outcome(values, round(time.monotonic() - started, 3), error, units)
 
 

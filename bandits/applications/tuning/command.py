@@ -47,11 +47,15 @@ class Command:
 
     def check(self, names: Iterable[str], *, has_items: bool = False) -> None:
         """Raise `BadParameter` for a placeholder without a setting, or a setting without a placeholder."""
-        known = {*names}
-        if missing := sorted(self.settings - known - ({"seed", "item"} if has_items else {"seed"})):
-            remedy = "--items FILE" if missing[0] == "item" else f"--sweep {missing[0]}=LOW..HIGH"
+        hyperparameters = {*names}
+        reserved = {"seed", "item"} if has_items else {"seed"}
+        if missing := sorted(self.settings - hyperparameters - reserved):
+            if missing[0] == "item":
+                remedy = "--items FILE"
+            else:
+                remedy = f"--sweep {missing[0]}=LOW..HIGH"
             raise BadParameter(f"the placeholder {{{missing[0]}}} has no range: add {remedy}")
-        if unused := sorted(known - self.settings):
+        if unused := sorted(hyperparameters - self.settings):
             hint = did_you_mean(unused[0], self.settings)
             raise BadParameter(
                 f"the command has no placeholder {{{unused[0]}}} for the hyperparameter of that name.{hint}"
@@ -70,14 +74,14 @@ class Command:
         words = self.words(**{name: settings[name] for name in self.settings})
         if words[0] == "python" and shutil.which("python") is None:  # some systems have only python3
             words[0] = sys.executable
-        printed = run_program(words, self.timeout, self.stop)
+        output = run_program(words, self.timeout, self.stop)
         if isinstance(self.metric, list):
-            return {name: self._read(printed, name) for name in self.metric}
-        return self._read(printed, self.metric)
+            return {name: self._read(output, name) for name in self.metric}
+        return self._read(output, self.metric)
 
-    def _read(self, printed: str, metric: str | None) -> float:
+    def _read(self, output: str, metric: str | None) -> float:
         """Read a metric, which must keep the unit of its first value."""
-        value, unit = read_value(printed, metric)
+        value, unit = read_value(output, metric)
         if error := compare_unit(self.units, metric or "", value, unit):
             raise RuntimeError(error)
         return value

@@ -51,9 +51,9 @@ class Evaluator:
         outcomes = {}
         if self.folder:
             slots = {n: self.folder.reserve_slot(n, settings.values()) for n, settings in requests.items()}
-            outcomes = {
-                n: self._check_outcome(stored) for n in requests if (stored := self.folder.find_outcome(slots[n]))
-            }
+            for n in requests:
+                if stored := self.folder.find_outcome(slots[n]):
+                    outcomes[n] = self._check_outcome(stored)
 
         calls = {n: self._make_arguments(requests[n], self.seed + n) for n in requests if n not in outcomes}
         completions = self.make_calls(calls)
@@ -95,7 +95,10 @@ class Evaluator:
         """Mark an outcome as failed if a value is NaN, infinitely good, or in another unit than the first try's."""
         for (name, goal), value in zip(self.goals.items(), outcome.values, strict=False):
             if not get_cost_sign(goal) * value > -math.inf:
-                return replace(outcome, values=[], error=f"{name} is {value}" if len(self.goals) > 1 else str(value))
+                message = str(value)
+                if len(self.goals) > 1:
+                    message = f"{name} is {value}"
+                return replace(outcome, values=[], error=message)
         for (name, unit), value in zip(outcome.units.items(), outcome.values, strict=False):
             if error := compare_unit(self._units, name, value, unit):
                 return replace(outcome, values=[], error=error)

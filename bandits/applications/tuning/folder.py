@@ -51,7 +51,7 @@ class Slot(NamedTuple):
 
 
 class SearchFolder:
-    """The stored tries of a search. Nothing is written before `opened` is called.
+    """The stored tries of a search. Nothing is written before `open` is called.
 
     Args:
         out: A new folder, or the folder of a stored search.
@@ -66,36 +66,41 @@ class SearchFolder:
         self._folder = RunFolder(out)
         self._names = names
         self._goals = goals
-        self._facts = self._folder.facts() if self._folder.is_run() else {}
-        self._former = None if self._facts else read_former_declaration(out)
-        stored = self._facts or self._former
+        self._metadata = self._folder.facts() if self._folder.is_run() else {}
+        # search.json of an earlier release, if the folder has one
+        self._former_declaration = None if self._metadata else read_former_declaration(out)
+        stored = self._metadata or self._former_declaration
         self.begun_with: Mapping[str, str] = stored.get("versions", {}) if stored else read_versions()
         self._tries: dict[tuple[str, int], tuple[Slot, Outcome]] = {}  # by cell and replication
         self._texts: dict[int, list[str]] = {}  # by try number; empty with items, whose order depends on the budget
         self._counts = Counter[str]()  # number of slots of each cell
         self._budget = 0
-        self._refreshed = time.monotonic()
+        self._last_refresh = time.monotonic()
 
     @contextmanager
-    def opened(
-        self, declared: Mapping[str, Any], player: Mapping[str, Any], budget: int, find_mentions: Callable[[], Mentions]
+    def open(
+        self,
+        declaration: Mapping[str, Any],
+        agent: Mapping[str, Any],
+        budget: int,
+        find_mentions: Callable[[], Mentions],
     ) -> Iterator[None]:
         """Create or reopen the folder, lock it, and read any tries. An earlier release's folder becomes a run folder.
 
         Args:
-            declared: Arguments of the search, which must be the same on resuming.
-            player: The search's agent, as plain data.
+            declaration: Arguments of the search, which must be the same on resuming.
+            agent: The search's agent, as plain data.
             budget: Number of tries.
             find_mentions: Returns the objective's static dependencies.
 
         Raises:
             RunFolderError: The folder holds something else, cannot be written, or has tries on other data.
         """
-        self._check_same_search(declared)
-        is_new = not (self._facts or self._former)
-        self._facts = self._facts or self._make_facts(declared, player)
+        self._check_same_search(declaration)
+        is_new = not (self._metadata or self._former_declaration)
+        self._metadata = self._metadata or self._make_metadata(declaration, agent)
         if is_new:
-            self._folder = RunFolder.create(self._folder.place, "tune", self._facts, self._describe_cells())
+            self._folder = RunFolder.create(self._folder.place, "tune", self._metadata, self._describe_cells())
 
         with self._folder.locked():
             self._read_tries()
@@ -104,14 +109,14 @@ class SearchFolder:
             self._refresh()
             try:
                 yield
-                self._facts["status"] = "complete"
+                self._metadata["status"] = "complete"
             finally:
-                if self._facts["status"] == "running":
-                    self._facts["status"] = "interrupted"
+                if self._metadata["status"] == "running":
+                    self._metadata["status"] = "interrupted"
                 self._refresh()
                 self._inputs.close()
 
-    def holds(self, number: int, settings: Mapping[str, Any]) -> bool:
+    def has_try(self, number: int, settings: Mapping[str, Any]) -> bool:
         """Whether the try with this number, from 0, is stored and has these settings."""
         return self._texts.get(number) == _format_values(settings.values())
 
@@ -137,9 +142,9 @@ class SearchFolder:
             for name, version in self.begun_with.items()
             if read_versions().get(name, version) != version
         ]
-        remedy = (
-            f"It began with {', '.join(changed_versions)}: install that, or choose" if changed_versions else "Choose"
-        )
+        remedy = "Choose"
+        if changed_versions:
+            remedy = f"It began with {', '.join(changed_versions)}: install that, or choose"
         raise RunFolderError(
             f"cannot resume {self._folder.place}: the optimiser proposes different points from those stored. "
             f"{remedy} a new folder"
@@ -147,60 +152,61 @@ class SearchFolder:
 
     def store_outcome(self, slot: Slot, outcome: Outcome) -> None:
         """Store a new try, and forget the recorded winners, which the try may beat."""
-        tuned = self._facts["tuned"]
+        tuned = self._metadata["tuned"]
         for entry in ("best", "front", "note"):
             tuned.pop(entry, None)
         tuned["budget"] = max(tuned["budget"], self._budget)
-        was_running = self._facts["status"] == "running"
-        self._facts["status"] = "running"
+        was_running = self._metadata["status"] == "running"
+        self._metadata["status"] = "running"
 
         if not outcome.error:
             self._inputs.note_success()
         self._write_part(slot, outcome)
-        if not was_running or time.monotonic() - self._refreshed > REFRESH_S:
+        if not was_running or time.monotonic() - self._last_refresh > REFRESH_S:
             self._refresh()
 
-    def name_winners(self, winners: Sequence[Mapping[str, Any]], note: str) -> None:
+    def record_winners(self, winners: Sequence[Mapping[str, Any]], note: str) -> None:
         """Record the best settings, or the front, and a note on selection bias, unless a larger budget is stored."""
-        tuned = self._facts["tuned"]
+        tuned = self._metadata["tuned"]
         keys = [self._make_key(_format_values(settings.values())) for settings in winners]
         if keys and self._budget >= max(tuned["budget"], len(self._texts)):
-            selection = {"front": keys} if len(self._goals) > 1 else {"best": keys[0]}
+            selection: dict[str, Any] = {"best": keys[0]}
+            if len(self._goals) > 1:
+                selection = {"front": keys}
             tuned.update(selection, note=note, budget=self._budget)
 
-    def _check_same_search(self, declared: Mapping[str, Any]) -> None:
-        place = self._folder.place
-        stored = self._former or self._facts.get("experiment", {})
+    def _check_same_search(self, declaration: Mapping[str, Any]) -> None:
+        path = self._folder.place
+        stored = self._former_declaration or self._metadata.get("experiment", {})
         if "settings" not in stored and not self._folder.is_free():
-            raise RunFolderError(f"{place} is not empty, and holds no such search: choose a new folder")
-        for name, current in declared.items():
+            raise RunFolderError(f"{path} is not empty, and holds no such search: choose a new folder")
+        for name, current in declaration.items():
             previous = stored.get(name, current)
             if previous != current:
                 raise RunFolderError(
-                    f"{place} holds another search, with {name} {previous!r} instead of {current!r}: "
-                    "choose a new folder"
+                    f"{path} holds another search, with {name} {previous!r} instead of {current!r}: choose a new folder"
                 )
 
-    def _make_facts(self, declared: Mapping[str, Any], player: Mapping[str, Any]) -> dict[str, Any]:
+    def _make_metadata(self, declaration: Mapping[str, Any], agent: Mapping[str, Any]) -> dict[str, Any]:
         """Return the entries of run.json before the first try."""
-        tuned = {"metric": ", ".join(self._goals), "player": player, "budget": 0, "objective": declared["objective"]}
+        tuned = {"metric": ", ".join(self._goals), "player": agent, "budget": 0, "objective": declaration["objective"]}
         if len(self._goals) > 1:
             tuned["objectives"] = [list(pair) for pair in self._goals.items()]
-        experiment = {"kind": "neural", "name": "tune", "trials": [], "replications": 1, **declared}
+        experiment = {"kind": "neural", "name": "tune", "trials": [], "replications": 1, **declaration}
         return describe_start(experiment, NOISE_VERSION) | {"tuned": tuned, "versions": self.begun_with}
 
     def _read_tries(self) -> None:
         """Read the stored tries. If all have failed, discard them, since the settings were not the cause."""
-        if self._former:
+        if self._former_declaration:
             file = self._folder.path / TRIES
-            lines = read_former_tries(file, len(self._former["settings"]), len(self._goals))
+            lines = read_former_tries(file, len(self._former_declaration["settings"]), len(self._goals))
             for number, (texts, outcome) in enumerate(lines):
                 self._write_part(self.reserve_slot(number, texts), outcome)
             self._counts.clear()
 
         for cell in self._folder.logged_cells():
-            for part, why in self._folder.unfit(cell):
-                warnings.warn(f"{part.path} {why}: set aside as {self._folder.set_aside(part)}", stacklevel=2)
+            for part, reason in self._folder.unfit(cell):
+                warnings.warn(f"{part.path} {reason}: set aside as {self._folder.set_aside(part)}", stacklevel=2)
             for part in self._folder.unopened_parts(cell):
                 rows = self._folder.read_part(part)
                 metadata = read_table_metadata(rows)
@@ -216,7 +222,7 @@ class SearchFolder:
         }
 
     def _make_key(self, texts: Sequence[str]) -> str:
-        experiment = self._facts["experiment"]
+        experiment = self._metadata["experiment"]
         settings = dict(zip(self._names, texts, strict=False))
         return compute_key({"objective": experiment["objective"], "settings": settings, "seed": experiment["seed"]})
 
@@ -233,22 +239,22 @@ class SearchFolder:
     def _refresh(self) -> None:
         """Write the derived files, tries.csv last: until run.json exists, an older release's tries are only there."""
         tries = sorted(self._tries.values())
-        spent = [
+        timings = [
             (slot.cell, {"seconds": result.seconds, "replications": 1}) for slot, result in tries if not result.error
         ]
-        self._facts["timing"] = total_timing(spent)
-        self._facts["tuned"]["failed"] = Counter(slot.cell for slot, outcome in tries if outcome.error)
+        self._metadata["timing"] = total_timing(timings)
+        self._metadata["tuned"]["failed"] = Counter(slot.cell for slot, outcome in tries if outcome.error)
         self._folder.write_cells(self._describe_cells())
-        self._folder.write_facts(self._facts)
+        self._folder.write_facts(self._metadata)
 
         metrics = list(self._goals) if len(self._goals) > 1 else [VALUE]
-        lines = [[*self._facts["experiment"]["settings"], *metrics, *COLUMNS]]
+        lines = [[*self._metadata["experiment"]["settings"], *metrics, *COLUMNS]]
         for slot, outcome in tries:
             lines.append([*slot.texts, *(outcome.values or [math.nan] * len(metrics)), outcome.seconds, outcome.error])
         text = io.StringIO()
         csv.writer(text).writerows(map(_format_values, lines))
         self._folder.write(TRIES, text.getvalue().encode())
-        self._refreshed = time.monotonic()
+        self._last_refresh = time.monotonic()
 
     def _describe_cells(self) -> pa.Table:
         """Return the content of cells.parquet."""
@@ -262,7 +268,7 @@ class SearchFolder:
                 "trial_name": "tune",
                 "parameters": json.dumps(settings),
                 "replications": slot.replication + 1,
-                "seed": str(self._facts["experiment"]["seed"]),
+                "seed": str(self._metadata["experiment"]["seed"]),
                 "larger_is_better": [name for name, goal in self._goals.items() if goal == "max"],
                 "smaller_is_better": [name for name, goal in self._goals.items() if goal == "min"],
             }
@@ -273,8 +279,11 @@ class SearchFolder:
 def read_stored_width(out: str | Path) -> int | None:
     """Return the number of parallel tries with which the search in a folder began; None if there is no search."""
     folder = RunFolder(out)
-    declared = folder.facts()["experiment"] if folder.is_run() else read_former_declaration(out)
-    return (declared or {}).get("at_once")
+    if folder.is_run():
+        declaration = folder.facts()["experiment"]
+    else:
+        declaration = read_former_declaration(out)
+    return (declaration or {}).get("at_once")
 
 
 def _format_values(values: Iterable[object]) -> list[str]:
@@ -287,4 +296,6 @@ def _read_setting(text: str) -> object:
         number = json.loads(text)
         if isinstance(number, int | float) and str(number) == text:
             return number
-    return text[1:] if csv_cell(text[1:]) == text else text
+    if csv_cell(text[1:]) == text:  # undo the escaping for spreadsheets
+        return text[1:]
+    return text

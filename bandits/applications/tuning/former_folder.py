@@ -21,7 +21,9 @@ def read_former_declaration(out: str | Path) -> dict[str, Any] | None:
     """Return the entries of search.json; None if there is no such file."""
     file = Path(out, "search.json")
     try:
-        return dict(json.loads(file.read_text(encoding="utf-8"))) if file.is_file() else None
+        if file.is_file():
+            return dict(json.loads(file.read_text(encoding="utf-8")))
+        return None
     except (OSError, ValueError, TypeError) as error:
         raise RunFolderError(f"cannot read {file}: {error}. Choose a new folder") from error
 
@@ -38,8 +40,10 @@ def warn_of_former_edits(out: str | Path, function: Callable[..., Any]) -> None:
         with suppress(OSError, TypeError):
             if name.endswith("()"):
                 source = inspect.getsource(getattr(function, "func", function)).encode()
+            elif Path(name).is_file():
+                source = Path(name).read_bytes()
             else:
-                source = Path(name).read_bytes() if Path(name).is_file() else b""
+                source = b""
             if hashlib.sha256(source).hexdigest() != stored_hash:
                 warnings.warn(
                     f"{name} has changed since the search in {out} began. If that changes values, old and new ones "
@@ -58,7 +62,9 @@ def read_former_tries(file: Path, n_settings: int, n_values: int) -> list[tuple[
         for row in rows:
             seconds, error = row[n_settings + n_values :]
             values = [float(cell) for cell in row[n_settings : n_settings + n_values]]
-            tries.append((row[:n_settings], Outcome([] if error else values, float(seconds), error)))
+            if error:
+                values = []
+            tries.append((row[:n_settings], Outcome(values, float(seconds), error)))
     except (OSError, ValueError, csv.Error) as error:
         raise RunFolderError(f"{file} is damaged at try {len(tries) + 1}: choose a new folder") from error
     return tries

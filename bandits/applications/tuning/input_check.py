@@ -37,8 +37,9 @@ class InputCheck:
         self._stamps: dict[str, object] = {}  # by path, to detect the files that the first try writes
         mentions = find_mentions()
         stored = self._read() if has_tries else None
+        paths = stored["paths"] if stored else sorted(mentions.paths)
         self._states: dict[str, dict[str, str | None]] = {
-            "paths": {name: _hash_paths(name) for name in (stored["paths"] if stored else sorted(mentions.paths))},
+            "paths": {name: _hash_paths(name) for name in paths},
             "variables": {name: read_state("variable", name) for name in sorted(mentions.variables)},
             "objects": mentions.objects,
         }
@@ -99,6 +100,7 @@ def _hash_paths(pattern: str) -> str | None:
 
 
 def _list_stamps(pattern: str) -> list[object]:
+    """Return a value for each matching path that changes when the path is written."""
     return [_describe_path(path) if path.is_dir() else read_stamp(path) for path in list_matches(pattern)]
 
 

@@ -44,8 +44,8 @@ def read_item_lines(file: str) -> list[str]:
     try:
         return [line for line in Path(file).read_text(encoding="utf-8-sig").split("\n") if line.strip()]
     except (OSError, UnicodeError) as error:
-        why = getattr(error, "strerror", None) or "it is not UTF-8"
-        raise BadParameter(f"cannot read items from {file}: {why}. Give a text file with one item a line") from None
+        reason = getattr(error, "strerror", None) or "it is not UTF-8"
+        raise BadParameter(f"cannot read items from {file}: {reason}. Give a text file with one item a line") from None
 
 
 def describe_items(items: Sequence[Any]) -> str:
@@ -89,10 +89,10 @@ class ItemPlanner:
     def __init__(self, spec: Spec, ranges: Ranges, seed: int, tries: int, at_once: int, n_items: int) -> None:
         if not lookup("agent", spec.name).abilities.shares_items:
             raise BadParameter(f"{spec.label} does not compare settings on shared items: use correlated_halving")
-        if real := list_real_intervals(ranges):
+        if continuous := list_real_intervals(ranges):
             raise BadParameter(
-                f"a search on items needs finitely many settings, but {real[0]} is an interval of real numbers: list "
-                "its values"
+                f"a search on items needs finitely many settings, but {continuous[0]} is an interval of real "
+                "numbers: list its values"
             )
         n = int(count_settings(ranges))
         if tries < n:
@@ -106,19 +106,22 @@ class ItemPlanner:
         streams = Streams(seed, 1)
         problem = Problem(n_arms=len(self._arms), n_items=n_items, horizon=tries)
         self._agent = spec.build(problem, streams.for_agent())
-        phases = self._agent.phases if supports(self._agent, SupportsPhases) else [1] * tries
-        self._ends = list(accumulate(phases))
-        if self._ends[-1] > tries:
+        if supports(self._agent, SupportsPhases):
+            phases = self._agent.phases
+        else:
+            phases = [1] * tries
+        self._phase_ends = list(accumulate(phases))
+        if self._phase_ends[-1] > tries:
             raise BadParameter(f"{spec.label} plans more than the budget of {tries:,} tries: leave out its budget")
 
         self._ranges = ranges
         self._at_once = at_once
-        self._order = streams.context.permutation(0, n_items)[:, 0].tolist()
+        self._item_order = streams.context.permutation(0, n_items)[:, 0].tolist()
         self._played: list[int] = []  # the arm of each round
         self._pulls = [0] * len(self._arms)
         self._costs: list[float] = []  # the cost of each finished round
         # Costs passed to the agent, by arm, in the order of items.
-        self._told: list[list[float]] = [[] for _ in self._arms]
+        self._costs_by_arm: list[list[float]] = [[] for _ in self._arms]
 
     @property
     def n_settings(self) -> int:
@@ -128,19 +131,19 @@ class ItemPlanner:
     def ask(self) -> list[dict[str, Any]]:
         """Return a batch of settings of one phase, each with the position of its item; none after the last phase."""
         start = len(self._played)
-        end = next((end for end in self._ends if end > start), start)
+        end = next((end for end in self._phase_ends if end > start), start)
         batch = []
         for t in range(start + 1, min(start + self._at_once, end) + 1):
             arm = int(self._agent.act(t)[0])
             self._played.append(arm)
             self._pulls[arm] += 1
-            batch.append(self._arms[arm] | {ITEM: self._order[self._pulls[arm] - 1]})
+            batch.append(self._arms[arm] | {ITEM: self._item_order[self._pulls[arm] - 1]})
         return batch
 
     def tell(self, costs: Sequence[float]) -> None:
         """Take the costs of the batch. At the end of a phase, update the agent; failures get the worst cost so far."""
         self._costs += costs
-        if len(self._costs) not in self._ends:
+        if len(self._costs) not in self._phase_ends:
             return
 
         finite = [*filter(math.isfinite, self._costs)] or [0.0]
@@ -148,10 +151,10 @@ class ItemPlanner:
         if worst == min(finite):  # a failure must be strictly worse than a success
             worst += abs(worst) or 1.0
 
-        for t in range(sum(map(len, self._told)), len(self._costs)):
+        for t in range(sum(map(len, self._costs_by_arm)), len(self._costs)):
             arm = self._played[t]
             cost = self._costs[t] if math.isfinite(self._costs[t]) else worst
-            self._told[arm].append(cost)
+            self._costs_by_arm[arm].append(cost)
             self._agent.update(t + 1, np.array([arm]), Feedback(np.array([-cost]), np.zeros(1)))
 
     def result(self, tries: list[Try], goal: str) -> SearchResult:
@@ -163,22 +166,22 @@ class ItemPlanner:
             make_settings_key(self._ranges, summary.settings): summary
             for summary in summarise_tries(without_items, self._ranges, 1.0)
         }
-        by_arm = {
-            arm: means[key]
-            for arm, settings in enumerate(self._arms)
-            if (key := make_settings_key(self._ranges, settings)) in means
-        }
+        by_arm = {}
+        for arm, settings in enumerate(self._arms):
+            key = make_settings_key(self._ranges, settings)
+            if key in means:
+                by_arm[arm] = means[key]
 
         winner = self._agent.answer()[0]
-        costs = self._told
+        costs = self._costs_by_arm
         arms = sorted(by_arm, key=lambda arm: (arm != winner, -len(costs[arm]), math.fsum(costs[arm])))
         ranking = [by_arm[arm] for arm in arms]
 
-        second = None
+        runner_up = None
         if len(arms) > 1:
             leads = [behind - ahead for ahead, behind in zip(costs[arms[0]], costs[arms[1]], strict=False)]
-            second = compare_with_runner_up(ranking[1].settings, np.array(leads), len(self._arms))
+            runner_up = compare_with_runner_up(ranking[1].settings, np.array(leads), len(self._arms))
 
         best = next(iter(ranking), None)
-        exhausted = min(self._pulls) == len(self._order)
-        return SearchResult(tries, best, [], goal, ranking, 0, exhausted, len(self._order), second)
+        exhausted = min(self._pulls) == len(self._item_order)
+        return SearchResult(tries, best, [], goal, ranking, 0, exhausted, len(self._item_order), runner_up)

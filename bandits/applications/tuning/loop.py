@@ -74,8 +74,10 @@ class WorstCost:
         """Take note of new costs."""
         self._worst = max([self._worst, *filter(math.isfinite, costs)])
 
-    def finite(self, cost: float) -> float:
+    def make_finite(self, cost: float) -> float:
         """Return the cost if it is finite, otherwise the worst cost so far."""
         if math.isfinite(cost):
             return cost
-        return self._worst if math.isfinite(self._worst) else DEFAULT_FAILURE_COST
+        if math.isfinite(self._worst):
+            return self._worst
+        return DEFAULT_FAILURE_COST

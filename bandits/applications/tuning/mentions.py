@@ -76,7 +76,10 @@ class Mentions:
         if isinstance(value, Number | PurePath | Sized | None) and not callable(value) and value is not os.environ:
             value_fingerprint = fingerprint(value)
             self.objects.setdefault(name, value_fingerprint.digest)
-            self._add_texts([str(value)] if isinstance(value, str | PurePath) else value_fingerprint.texts)
+            if isinstance(value, str | PurePath):
+                self._add_texts([str(value)])
+            else:
+                self._add_texts(value_fingerprint.texts)
             return
         if id(value) in self._seen:
             return
@@ -92,7 +95,8 @@ class Mentions:
         elif isinstance(value, FunctionType) and not is_installed(value.__globals__.get("__name__") or ""):
             self._add_function(value)
         elif is_user_code or type(value).__name__.endswith("Namespace"):
-            classes = (value if isinstance(value, type) else type(value)).__mro__
+            value_type = value if isinstance(value, type) else type(value)
+            classes = value_type.__mro__
             for owner in (value, *(cls for cls in classes if not is_installed(cls.__module__))):
                 self._attributes += [(name, *item) for item in getattr(owner, "__dict__", {}).items()]
         for key, part in parts.items():
@@ -130,13 +134,16 @@ class Mentions:
                 text = os.environ.get(variable[1], variable[1]) + text[variable.end(1) :].removeprefix("}")
 
             pattern = _PLACEHOLDER.sub("*", text).removeprefix("*/").replace("[", "[[]")
-            if re.search(r"\w" if "*" not in pattern else r"\w/|\.\w+$", pattern):
+            path_regex = r"\w" if "*" not in pattern else r"\w/|\.\w+$"
+            if re.search(path_regex, pattern):
                 for folder in {Path(), source_folder}:
                     with suppress(OSError, ValueError, RuntimeError):  # the text is not a path
                         self._add_path(folder / Path(pattern).expanduser())
 
     def _add_path(self, pattern: Path) -> None:
-        name = str(pattern.relative_to(Path.cwd()) if pattern.is_relative_to(Path.cwd()) else pattern)
+        name = str(pattern)
+        if pattern.is_relative_to(Path.cwd()):
+            name = str(pattern.relative_to(Path.cwd()))
         if name in self.paths or name.startswith(("/dev", "/proc", "/sys")):
             return
         volatile = (self._out, Path.cwd(), Path(tempfile.gettempdir()))  # these and their parents change all the time
@@ -147,7 +154,8 @@ class Mentions:
 
         if pattern.suffix in _SCRIPT_SUFFIXES and pattern.is_file() and pattern.stat().st_size <= _LARGEST_SCRIPT:
             text = pattern.read_text(encoding="utf-8-sig")
-            self._add_texts(_list_python_texts(text) if pattern.suffix == ".py" else _list_words(text), pattern.parent)
+            list_texts = _list_python_texts if pattern.suffix == ".py" else _list_words
+            self._add_texts(list_texts(text), pattern.parent)
 
 
 def list_matches(pattern: str) -> list[Path]:

@@ -36,29 +36,29 @@ def make_single_objective_error(searcher: str) -> BadParameter:
     return BadParameter(f"{searcher} ranks by one metric, got several: use tpe, nsga2 or random_search")
 
 
-def read_values(returned: Any, names: Sequence[str]) -> dict[str, float]:
+def read_values(result: Any, names: Sequence[str]) -> dict[str, float]:
     """Read what an objective function has returned: a number, or for several metrics a mapping or a sequence.
 
     Raises:
         TypeError, ValueError: The result lacks a number for one of the names.
     """
     if len(names) == 1:
-        return {names[0]: float(returned)}
+        return {names[0]: float(result)}
 
     # A named tuple is read by name if it has all names, or if a name contradicts the order of the metrics.
-    fields = getattr(returned, "_fields", ())
+    fields = getattr(result, "_fields", ())
     if set(names) <= set(fields) or any(name in fields and fields.index(name) != i for i, name in enumerate(names)):
-        returned = returned._asdict()
-    if isinstance(returned, Mapping) or hasattr(returned, "keys"):  # such as a series of pandas
-        keys = list(returned.keys())
+        result = result._asdict()
+    if isinstance(result, Mapping) or hasattr(result, "keys"):  # such as a series of pandas
+        keys = list(result.keys())
         if missing := [name for name in names if name not in keys]:
             raise ValueError(f"it returned no '{missing[0]}', only {keys}.{did_you_mean(missing[0], map(str, keys))}")
-        return {name: float(returned[name]) for name in names}
+        return {name: float(result[name]) for name in names}
 
-    is_sequence = isinstance(returned, list | tuple) or getattr(returned, "ndim", 0) == 1
-    if not is_sequence or len(returned) != len(names):
-        raise ValueError(f"it returned {returned!r:.40}, expected a dict or a tuple of {', '.join(names)}")
-    return {name: float(value) for name, value in zip(names, returned, strict=True)}
+    is_sequence = isinstance(result, list | tuple) or getattr(result, "ndim", 0) == 1
+    if not is_sequence or len(result) != len(names):
+        raise ValueError(f"it returned {result!r:.40}, expected a dict or a tuple of {', '.join(names)}")
+    return {name: float(value) for name, value in zip(names, result, strict=True)}
 
 
 def convert_to_costs(values: Iterable[float], goals: Goals) -> Costs:

@@ -24,7 +24,7 @@ from .objectives import is_finite, make_single_objective_error
 from .ranges import Range, Ranges, count_settings, decode_point, iterate_grid, make_settings_key
 
 PATIENCE = 20  # proposals in a row that bring nothing new, after which an optimiser starts anew
-DRAWS = 100  # random draws in search of untried settings, before the grid is enumerated
+MAX_RANDOM_DRAWS = 100  # random draws in search of untried settings, before the grid is enumerated
 
 
 class SupportsObjectives(Protocol):
@@ -94,7 +94,7 @@ class OptimiserPlanner:
         stored_by_0_2: Callable[[int, Mapping[str, Any]], bool] | None = None,
     ) -> None:
         self._spec = _restore_original_defaults(spec, begun_with)
-        self._is_typed = not began_before_0_6(begun_with)
+        self._has_typed_ranges = not began_before_0_6(begun_with)
         self._ranges = ranges
         self._seed = seed
         self._tries = tries
@@ -131,19 +131,19 @@ class OptimiserPlanner:
 
     def tell(self, costs: Sequence[Costs]) -> None:
         """Pass the batch's costs to the optimiser, including for proposals that duplicated a setting of the batch."""
-        self._note_worst(costs)
+        self._update_worst_costs(costs)
         new_costs = iter(costs)
         for proposal, is_evaluated in self._waiting:
             if is_evaluated:
                 self._costs[proposal.key] = next(new_costs)
-            self._pass_on(proposal)
+            self._report_cost(proposal)
         self._waiting = []
 
     def tell_one(self, proposal: Proposal, cost: Costs) -> None:
         """Take the cost of one result of `propose`, in any order. Pending duplicates of the proposal get no cost."""
-        self._note_worst([cost])
+        self._update_worst_costs([cost])
         self._costs[proposal.key] = cost
-        self._pass_on(proposal)
+        self._report_cost(proposal)
         self._waiting = [entry for entry in self._waiting if entry[0].key != proposal.key]
 
     def propose(self) -> Proposal | None:
@@ -166,21 +166,21 @@ class OptimiserPlanner:
             if self._costs[proposal.key] is None:
                 self._waiting.append((proposal, False))
             else:
-                self._pass_on(proposal)
+                self._report_cost(proposal)
         return None
 
     def _is_stored(self, proposal: Proposal) -> bool:
         return self._stored_by_0_2 is not None and self._stored_by_0_2(self._n_proposed, proposal.settings)
 
-    def _pass_on(self, proposal: Proposal) -> None:
+    def _report_cost(self, proposal: Proposal) -> None:
         """Give the optimiser the known cost of a proposal."""
         cost = self._costs[proposal.key]
         assert cost is not None
         if not is_finite(cost):
-            cost = tuple(worst.finite(math.inf) for worst in self._worst)
+            cost = tuple(worst.make_finite(math.inf) for worst in self._worst)
         proposal.learn(cost)
 
-    def _note_worst(self, costs: Sequence[Costs]) -> None:
+    def _update_worst_costs(self, costs: Sequence[Costs]) -> None:
         finite_costs = [cost for cost in costs if is_finite(cost)]
         for i, worst in enumerate(self._worst):
             worst.add([cost[i] for cost in finite_costs])
@@ -191,7 +191,7 @@ class OptimiserPlanner:
         self._streams = Streams(self._seed, 1, self._n_starts)
         self._agent = self._spec.build(problem, self._streams.for_agent())
 
-        if self._is_typed and supports(self._agent, SupportsRanges):
+        if self._has_typed_ranges and supports(self._agent, SupportsRanges):
             self._agent.begin_ranges(list(self._ranges.values()))
         if len(self._worst) > 1:
             if supports(self._agent, SupportsObjectives):
@@ -215,12 +215,11 @@ class OptimiserPlanner:
         self._agent.act(self._t)
         point = self._agent.point.copy()
         settings = decode_point(self._ranges, point[:, 0])
-        return Proposal(
-            settings, make_settings_key(self._ranges, settings), partial(_update_optimiser, self._agent, self._t, point)
-        )
+        key = make_settings_key(self._ranges, settings)
+        return Proposal(settings, key, partial(_update_optimiser, self._agent, self._t, point))
 
     def _find_untried(self) -> Proposal | None:
-        points = (self._streams.reward.uniforms(t + 1, len(self._ranges))[:, 0] for t in range(DRAWS))
+        points = (self._streams.reward.uniforms(t + 1, len(self._ranges))[:, 0] for t in range(MAX_RANDOM_DRAWS))
         drawn = (decode_point(self._ranges, point) for point in points)
         for settings in chain(drawn, iterate_grid(self._ranges, len(self._costs) + 1)):
             key = make_settings_key(self._ranges, settings)

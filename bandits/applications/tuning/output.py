@@ -7,7 +7,7 @@ import re
 from ...errors import did_you_mean
 
 _NUMBER = r"[-+]?(?:(?:\d+(?:\.\d+|\.(?![\w.](?<![eE])))?|\.\d+)(?:[eE][-+]?\d+)?|(?i:nan|inf(?:inity)?)\b)"
-# Everything that hangs together with a number, such as 1,234.5 or 12:30, and its unit, such as ms or %
+# A number with any attached digit groups, such as 1,234.5 or 12:30, and its unit, such as ms or %
 _TOKEN = rf"(?P<digits>{_NUMBER}(?:[,.:/_-]{_NUMBER})*)(?P<unit>%|[^\W\d_]\w*(?:[-+]\d+)?)?"
 _THOUSANDS = re.compile(r"[-+]?[1-9]\d{0,2}(?:(?:,\d{3})+\.\d+|(?:,\d{3}){2,})")
 _WRAPPER = r"(?:[\w.]+\()?[\[\"']*"  # as in tensor([0.3]) and np.float64(0.3)
@@ -15,13 +15,13 @@ _NO_GRADIENT = re.compile(r"grad_norm\W+(?:nan|inf)")
 _COLOURS = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 
 
-def read_value(printed: str, metric: str | None) -> tuple[float, str]:
+def read_value(output: str, metric: str | None) -> tuple[float, str]:
     """Return the last value of a metric, and the unit. Without a metric, read the last number of the last line.
 
     Raises:
         RuntimeError: There is no such number, or it could be read in two ways.
     """
-    text = "\n".join(_COLOURS.sub("", printed).replace("\N{MINUS SIGN}", "-").splitlines()).strip()
+    text = "\n".join(_COLOURS.sub("", output).replace("\N{MINUS SIGN}", "-").splitlines()).strip()
     if metric is None:
         return _read_last_number(text.rpartition("\n")[2])
     return _read_named_number(text, metric)
@@ -48,21 +48,22 @@ def _read_last_number(line: str) -> tuple[float, str]:
 def _read_named_number(text: str, metric: str) -> tuple[float, str]:
     """Read the last value of a metric. If that is not a number, such as None, raise: earlier values do not count."""
     name = rf"(?<![\w-])(?P<path>(?:\w+[/.])*){re.escape(metric)}(?!\w)[\"']?"
-    sign = r"[ \t]*(?:[:=]+>?|->|\bis\b)[ \t]*"
+    separator = r"[ \t]*(?:[:=]+>?|->|\bis\b)[ \t]*"
     # A number in the next line must stand alone, so that a table cell is not mistaken for the value.
-    below = rf"(?:{sign})?[ \t]*\n\s*(?=\S+[ \t]*$)"
-    number = rf"(?:{below}|{sign}|[ \t]+(?!\d+:\s)){_WRAPPER}{_TOKEN}"
+    next_line = rf"(?:{separator})?[ \t]*\n\s*(?=\S+[ \t]*$)"
+    number = rf"(?:{next_line}|{separator}|[ \t]+(?!\d+:\s)){_WRAPPER}{_TOKEN}"
     matches = list(re.finditer(rf"{name}(?:{number}|[ \t]*[:=][ \t]*(?P<other>\S+))", text, re.MULTILINE))
     if not matches:
-        printed = re.findall(rf"(?<![\w@/.-])([^\W\d][\w@/.-]*)[\"']?{sign}{_NUMBER}", text)
-        raise RuntimeError(f"it printed no number after '{metric}'.{did_you_mean(metric, printed)}".removesuffix("."))
+        printed_names = re.findall(rf"(?<![\w@/.-])([^\W\d][\w@/.-]*)[\"']?{separator}{_NUMBER}", text)
+        hint = did_you_mean(metric, printed_names)
+        raise RuntimeError(f"it printed no number after '{metric}'.{hint}".removesuffix("."))
 
     matches = [match for match in matches if not match["path"]] or matches
     last = matches[-1]
     line_start = text.rfind("\n", 0, matches[-1].start()) + 1
-    rivals = {_find_full_name(m, metric): m["digits"] for m in matches if m["path"] or m.start() >= line_start}
-    if len(set(rivals.values())) > 1:
-        names = " and ".join(f"'{rival}'" for rival in rivals)
+    values_by_name = {_find_full_name(m, metric): m["digits"] for m in matches if m["path"] or m.start() >= line_start}
+    if len(set(values_by_name.values())) > 1:
+        names = " and ".join(f"'{full_name}'" for full_name in values_by_name)
         raise RuntimeError(f"it printed {names}: give --metric a name that only one of them has")
 
     if last["other"]:
@@ -82,7 +83,9 @@ def _find_full_name(match: re.Match[str], metric: str) -> str:
 
 
 def _parse_number(digits: str, unit: str) -> tuple[float, str]:
-    plain = digits.replace(",", "") if _THOUSANDS.fullmatch(digits) else digits
+    plain = digits
+    if _THOUSANDS.fullmatch(digits):
+        plain = digits.replace(",", "")
     if not re.fullmatch(_NUMBER, plain) or re.search(r"\d", unit):
         raise RuntimeError(f"cannot read '{digits}{unit}' as one number: print it in the form 1234.5")
     return float(plain), unit

@@ -113,10 +113,8 @@ def _format_estimate(evaluations: Sequence[Evaluation], name: str) -> str:
 def find_pareto_front(tries: Sequence[Evaluation], ranges: Ranges, goals: Goals) -> list[Evaluation]:
     """Return the settings whose mean values are not dominated, each with the means of its successful tries."""
     all_successes = [attempt for attempt in tries if is_finite(attempt.values.values())]
-    worst = [
-        max(column)
-        for column in zip(*(convert_to_costs(entry.values.values(), goals) for entry in all_successes), strict=True)
-    ]
+    success_costs = [convert_to_costs(entry.values.values(), goals) for entry in all_successes]
+    worst = [max(column) for column in zip(*success_costs, strict=True)]
 
     by_setting = group_by(tries, lambda attempt: make_settings_key(ranges, attempt.settings))
     means = []
@@ -126,9 +124,8 @@ def find_pareto_front(tries: Sequence[Evaluation], ranges: Ranges, goals: Goals)
         if not successes:
             continue
         values = {name: mean(entry.values[name] for entry in successes) for name in goals}
-        means.append(
-            replace(successes[0], values=values, seconds=mean(entry.seconds for entry in successes), n=len(successes))
-        )
+        seconds = mean(entry.seconds for entry in successes)
+        means.append(replace(successes[0], values=values, seconds=seconds, n=len(successes)))
         rows = [convert_to_costs(entry.values.values(), goals) for entry in successes]
         rows += [tuple(worst)] * (len(group) - len(successes))
         costs.append(tuple(map(mean, zip(*rows, strict=True))))

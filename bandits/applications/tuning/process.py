@@ -41,7 +41,9 @@ def split_command(command: str) -> list[str]:
 
 def join_command(words: Sequence[str]) -> str:
     """Join words into a command line, quoted for the user's shell."""
-    return subprocess.list2cmdline(words) if sys.platform == "win32" else shlex.join(words)
+    if sys.platform == "win32":
+        return subprocess.list2cmdline(words)
+    return shlex.join(words)
 
 
 def run_program(words: Sequence[str], timeout: float | None, stop: Event) -> str:
@@ -61,7 +63,7 @@ def run_program(words: Sequence[str], timeout: float | None, stop: Event) -> str
     ):
         while True:
             try:
-                printed, errors = process.communicate(timeout=POLL_INTERVAL_S)
+                stdout, stderr = process.communicate(timeout=POLL_INTERVAL_S)
                 break
             except subprocess.TimeoutExpired:
                 if stop.is_set():
@@ -70,9 +72,9 @@ def run_program(words: Sequence[str], timeout: float | None, stop: Event) -> str
                     raise RuntimeError(f"stopped at the time limit of {timeout:g} s") from None
 
     if process.returncode:
-        last = (errors.strip() or printed.strip() or "it printed nothing").splitlines()[-1]
-        raise RuntimeError(f"exit status {process.returncode}: {last}")
-    return printed
+        last_line = (stderr.strip() or stdout.strip() or "it printed nothing").splitlines()[-1]
+        raise RuntimeError(f"exit status {process.returncode}: {last_line}")
+    return stdout
 
 
 def end_children_with_worker() -> None:
@@ -80,8 +82,8 @@ def end_children_with_worker() -> None:
     if sys.platform != "win32":
         if os.getpgrp() != os.getpid():
             os.setsid()
-        silent = subprocess.DEVNULL
-        subprocess.run(["/bin/sh", "-c", _WATCH, str(os.getpid())], stdout=silent, stderr=silent, check=False)
+        devnull = subprocess.DEVNULL
+        subprocess.run(["/bin/sh", "-c", _WATCH, str(os.getpid())], stdout=devnull, stderr=devnull, check=False)
 
 
 @contextmanager
@@ -96,8 +98,10 @@ def _guard_process(process: subprocess.Popen[str]) -> Iterator[None]:
         return
 
     words = ["/bin/sh", "-c", _GUARD, str(process.pid)]
-    silent = subprocess.DEVNULL
-    with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=silent, stderr=silent, start_new_session=True) as guard:
+    devnull = subprocess.DEVNULL
+    with subprocess.Popen(
+        words, stdin=subprocess.PIPE, stdout=devnull, stderr=devnull, start_new_session=True
+    ) as guard:
         try:
             yield
         except BaseException:

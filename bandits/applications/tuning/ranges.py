@@ -48,13 +48,17 @@ class Range:
 
         margin = 0.5 if self.whole else 0.0  # so that the ends are as likely as other whole numbers
         low, high = self.low - margin, self.high + margin
-        value = low * (high / low) ** share if self.by_powers else low + (high - low) * share
+        if self.by_powers:
+            value = low * (high / low) ** share
+        else:
+            value = low + (high - low) * share
         value = min(max(value, self.low), self.high)
         if self.whole:
             return round(value)
 
-        narrow = max(abs(self.low), abs(self.high)) / (self.high - self.low)
-        digits = max(DIGITS, 3 + math.ceil(math.log10(narrow)))  # at least 100 values, however narrow the interval
+        magnitude_over_width = max(abs(self.low), abs(self.high)) / (self.high - self.low)
+        # Keep at least 100 values, however narrow the interval.
+        digits = max(DIGITS, 3 + math.ceil(math.log10(magnitude_over_width)))
         return min(max(float(f"{value:.{digits}g}"), self.low), self.high)
 
     def find_share(self, number: int) -> float:
@@ -62,27 +66,35 @@ class Range:
         if self.values:
             return (number + 0.5) / len(self.values)
         low, high = self.low - 0.5, self.high + 0.5
-        return math.log(number / low, high / low) if self.by_powers else (number - low) / (high - low)
+        if self.by_powers:
+            return math.log(number / low, high / low)
+        return (number - low) / (high - low)
 
     @property
     def size(self) -> float:
         """Number of values; infinite for an interval of real numbers."""
         if self.values:
             return len(self.values)
-        return int(self.high - self.low) + 1 if self.whole else math.inf
+        if self.whole:
+            return int(self.high - self.low) + 1
+        return math.inf
 
     @property
     def grid(self) -> Sequence[Any]:
         """All values, or the two ends of an interval of real numbers."""
         if self.values:
             return self.values
-        return range(int(self.low), int(self.high) + 1) if self.whole else (self.low, self.high)
+        if self.whole:
+            return range(int(self.low), int(self.high) + 1)
+        return (self.low, self.high)
 
     def __str__(self) -> str:
         if self.values:
             return ", ".join(map(str, self.values))
         interval = f"{self.low:g} to {self.high:g}"
-        return f"{interval}, by powers of ten" if self.by_powers else interval
+        if self.by_powers:
+            return f"{interval}, by powers of ten"
+        return interval
 
 
 Ranges = Mapping[str, Range]
@@ -101,10 +113,10 @@ def parse_ranges(settings: Mapping[str, Any]) -> dict[str, Range]:
 
 def restore_former_scales(ranges: Ranges) -> dict[str, Range]:
     """Return the ranges with the scales of versions up to 0.5.0: by a rounding error, 3e-6..3e-4 was linear."""
-    narrow = [
+    linear = [
         name for name, values in ranges.items() if values.scale is None and values.high < LOG_SCALE_RATIO * values.low
     ]
-    return {**ranges, **{name: replace(ranges[name], scale="linear") for name in narrow}}
+    return {**ranges, **{name: replace(ranges[name], scale="linear") for name in linear}}
 
 
 def count_settings(ranges: Ranges) -> float:
@@ -156,4 +168,6 @@ def _is_number(value: Any) -> bool:
 
 
 def _format_range(values: Any) -> str:
-    return "..".join(map(str, values)) if isinstance(values, Sequence) and not isinstance(values, str) else str(values)
+    if isinstance(values, Sequence) and not isinstance(values, str):
+        return "..".join(map(str, values))
+    return str(values)

@@ -45,13 +45,13 @@ class ReplicationPlanner:
 
     def __init__(self, spec: Spec, n_trials: int, seed: int, budget: int) -> None:
         self._policy = Policy(spec, Problem(n_arms=n_trials, noise_sd=np.ones(n_trials)), horizon=budget, seed=seed)
-        self._first, *later = self._policy.phases or [2 * n_trials]
-        if budget < self._first:
+        self._first_batch_size, *later_sizes = self._policy.phases or [2 * n_trials]
+        if budget < self._first_batch_size:
             raise BadParameter(
-                f"a budget of {budget} replications is too small: {spec.label} needs at least {self._first}"
+                f"a budget of {budget} replications is too small: {spec.label} needs at least {self._first_batch_size}"
             )
 
-        self._later = (size for size in later if size)
+        self._later_batch_sizes = (size for size in later_sizes if size)
         self._budget = budget
         self._pulls = [0] * n_trials
         self._costs: list[list[float]] = [[] for _ in range(n_trials)]  # by trial and replication
@@ -64,9 +64,9 @@ class ReplicationPlanner:
         if self.best is not None:
             return []
         if self._policy.t == 0:
-            choices = [self._policy.act(arm=i % len(self._pulls)) for i in range(self._first)]
+            choices = [self._policy.act(arm=i % len(self._pulls)) for i in range(self._first_batch_size)]
         else:
-            size = next(self._later, math.ceil(self._budget / N_BATCHES))
+            size = next(self._later_batch_sizes, math.ceil(self._budget / N_BATCHES))
             choices = [self._policy.act() for _ in range(min(size, self._budget - self._policy.t))]
 
         self._batch = {}
@@ -114,4 +114,6 @@ def _estimate_noise(by_trial: Sequence[FloatArray]) -> float:
     A diverging trial would dominate the mean.
     """
     pairs = [values[:2] for values in by_trial if len(values) > 1 and np.isfinite(values[:2]).all()]
-    return float(np.median([abs(first - second) for first, second in pairs])) if pairs else 0.0
+    if pairs:
+        return float(np.median([abs(first - second) for first, second in pairs]))
+    return 0.0

@@ -121,24 +121,28 @@ class SearchResult:
         if self.n_items:
             return self._describe_item_search(self.best)
 
-        averaged = f" as the mean of {self.best.n}" if self.best.n > 1 else ""
+        averaged = ""
+        if self.best.n > 1:
+            averaged = f" as the mean of {self.best.n}"
         summary = f"Best of {len(self.tries)} tries: {self.best.label}, with {self.best.value:.6g}{averaged}."
         if self.failed_again:
             summary += f" It failed with {self.failed_again} of {self.failed_again + len(self.again)} new seeds."
         if self.exhausted:
             summary += " Every setting was tried. If values vary from run to run, take a seed, or search by ucb1."
 
-        if (n := len(self.again)) > 1:
-            half_width = stdtrit(n - 1, 0.975) * np.std(self.again, ddof=1) / math.sqrt(n)
+        n_seeds = len(self.again)
+        n_settings = len(self.ranking or self.tries)
+        if n_seeds > 1:
+            half_width = stdtrit(n_seeds - 1, 0.975) * np.std(self.again, ddof=1) / math.sqrt(n_seeds)
             summary += (
-                f" With {n} new seeds it has {np.mean(self.again):.4g} ± {half_width:.2g}. Report this figure: the "
-                "best of many tries is biased by selection."
+                f" With {n_seeds} new seeds it has {np.mean(self.again):.4g} ± {half_width:.2g}. Report this figure: "
+                "the best of many tries is biased by selection."
             )
-        elif (n := len(self.ranking or self.tries)) > 1:
+        elif n_settings > 1:
             summary += (
-                f" If values have an error, such as that of a small test set, the best of {n} equal "
-                f"settings looks {compute_selection_bias(n):.1f} standard errors too good: measure it once on held-out "
-                "data."
+                f" If values have an error, such as that of a small test set, the best of {n_settings} equal "
+                f"settings looks {compute_selection_bias(n_settings):.1f} standard errors too good: measure it once on "
+                "held-out data."
             )
         return summary
 
@@ -164,7 +168,11 @@ def compute_selection_bias(n: int) -> float:
     """Return by how many standard errors the best of n equal configurations looks too good, on average."""
     from scipy.integrate import quad
 
-    return float(quad(lambda x: x * n * math.exp(-x * x / 2) / math.sqrt(2 * math.pi) * ndtr(x) ** (n - 1), -9, 9)[0])
+    def integrand(x: float) -> Any:
+        """Return x times the density of the maximum of n standard normal variables."""
+        return x * n * math.exp(-x * x / 2) / math.sqrt(2 * math.pi) * ndtr(x) ** (n - 1)
+
+    return float(quad(integrand, -9, 9)[0])
 
 
 def summarise_tries(tries: Sequence[Try], ranges: Ranges, sign: float) -> list[Try]:

@@ -61,7 +61,8 @@ def compare_with_runner_up(settings: dict[str, Any], leads: FloatArray, n_settin
     low = high = math.nan
     if largest := np.abs(leads).max():
         padded = np.append(leads, [-largest, largest])
-        low, high = (float(end[0]) for end in t_tests(padded[:, None], 0.05 / math.comb(n_settings, 2))[1:3])
+        alpha = 0.05 / math.comb(n_settings, 2)
+        low, high = (float(end[0]) for end in t_tests(padded[:, None], alpha)[1:3])
     wins = int((leads > 0).sum())
     losses = int((leads < 0).sum())
     return RunnerUp(settings, len(leads), wins, losses, math.fsum(leads) / len(leads), low, high)

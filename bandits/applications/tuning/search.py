@@ -153,7 +153,8 @@ def search(
         raise BadParameter(f"tries and at_once must be at least 1, got tries={tries} and at_once={at_once}")
     goals = {VALUE: goal} if goal in ("min", "max") else check_goals(goal)
     _check_names(settings, goals, has_items=items is not None)
-    spec = _resolve_agent(by or ("tpe" if items is None else "correlated_halving"))
+    default_agent = "tpe" if items is None else "correlated_halving"
+    spec = _resolve_agent(by or default_agent)
     ranges = parse_ranges(settings)
     seeded = "seed" not in settings and _takes_argument(function, "seed")
     if execution is not None:
@@ -161,17 +162,21 @@ def search(
 
     objective = _describe_objective(function)
     is_named = isinstance(objective.get("metric"), str) and len(goals) == 1
-    logged_goals = {objective["metric"]: goals[VALUE]} if is_named else goals
-    folder = None if out is None else SearchFolder(out, list(ranges), logged_goals)
+    logged_goals = goals
+    if is_named:
+        logged_goals = {objective["metric"]: goals[VALUE]}
+    folder = None
+    if out is not None:
+        folder = SearchFolder(out, list(ranges), logged_goals)
     begun_with = folder.begun_with if folder else read_versions()
     if began_before_0_6(begun_with):
         ranges = restore_former_scales(ranges)
 
     columns = {name: str(values) for name, values in ranges.items()}
-    declared = {"settings": columns, "by": spec.label, "goal": goal, "seed": seed, **objective}
+    declaration = {"settings": columns, "by": spec.label, "goal": goal, "seed": seed, **objective}
     if len(goals) > 1:
         _check_multi_objective(spec, has_items=items is not None)
-        declared["goal"] = describe_goals(goals)  # as text, to keep the order of the columns
+        declaration["goal"] = describe_goals(goals)  # as text, to keep the order of the columns
     test_set = []
     patience = MAX_INITIAL_FAILURES
 
@@ -183,7 +188,9 @@ def search(
     elif not lookup("agent", spec.name).abilities.chooses_points:
         planner = BanditPlanner(spec, ranges, seed, tries, at_once)
     else:
-        stored_by_0_2 = folder.holds if folder and is_of_first_format(out) else None
+        stored_by_0_2 = None
+        if folder and is_of_first_format(out):  # version 0.2.0 began this search
+            stored_by_0_2 = folder.has_try
         if stored_by_0_2 is None:
             spec = _widen_first_steps(spec, ranges)
         planner = OptimiserPlanner(
@@ -199,12 +206,15 @@ def search(
         )
 
     if not test_set:
-        declared["at_once"] = at_once
+        declaration["at_once"] = at_once
     elif out is not None:
         columns[ITEM] = describe_items(test_set)
 
     def callback(number: int, attempt: Evaluation) -> None:
-        tell(number, attempt if len(goals) > 1 else attempt.as_try())
+        if len(goals) > 1:
+            tell(number, attempt)
+        else:
+            tell(number, attempt.as_try())
 
     with ExitStack() as stack:
         if execution is None:
@@ -215,7 +225,7 @@ def search(
         if folder and out is not None:
             listed_values = [value for values in ranges.values() for value in values.values]
             find_mentions = partial(Mentions, function, listed_values, Path(out))
-            stack.enter_context(folder.opened(declared, spec.as_json(), tries, find_mentions))
+            stack.enter_context(folder.open(declaration, spec.as_json(), tries, find_mentions))
             warn_of_former_edits(out, function)
 
         evaluator = Evaluator(make_calls, goals, seed, seeded, test_set, patience, folder, callback)
@@ -239,7 +249,7 @@ def search(
             else:
                 winners = [best.settings for best in result.ranking[:1]]
                 note = " ".join(str(result).splitlines())
-            folder.name_winners(winners, note)
+            folder.record_winners(winners, note)
         return result
 
 
@@ -251,8 +261,9 @@ def _describe_objective(function: Callable[..., Any]) -> dict[str, Any]:
     fixed: list[str] = []
     function = inspect.unwrap(function)
     while isinstance(function, partial):
-        given = [*(("", v) for v in function.args), *((f"{k}=", v) for k, v in function.keywords.items())]
-        fixed += [f"{key}{value!r}" for key, value in given if isinstance(value, str | int | float)]
+        arguments = [("", value) for value in function.args]
+        arguments += [(f"{name}=", value) for name, value in function.keywords.items()]
+        fixed += [f"{key}{value!r}" for key, value in arguments if isinstance(value, str | int | float)]
         function = inspect.unwrap(function.func)
     return {"objective": f"{getattr(function, '__name__', type(function).__name__)}({', '.join(fixed)})"}
 
@@ -264,21 +275,21 @@ def _find_winner(evaluator: Evaluator, ranges: Ranges, repeats: int, *, exhauste
     ranking = summarise_tries(tries, ranges, get_cost_sign(goal))
     best = ranking[0] if ranking else None
 
-    again = []
+    reruns = []
     if best and evaluator.seeded:
-        again = [attempt.values[VALUE] for attempt in evaluator.try_new_seeds([best.settings], repeats)[0]]
-    finite_values = [value for value in again if math.isfinite(value)]
-    return SearchResult(tries, best, finite_values, goal, ranking, len(again) - len(finite_values), exhausted)
+        reruns = [attempt.values[VALUE] for attempt in evaluator.try_new_seeds([best.settings], repeats)[0]]
+    finite_values = [value for value in reruns if math.isfinite(value)]
+    return SearchResult(tries, best, finite_values, goal, ranking, len(reruns) - len(finite_values), exhausted)
 
 
 def _find_front(evaluator: Evaluator, ranges: Ranges, repeats: int, *, exhausted: bool) -> ParetoResult:
     """Select the Pareto front, and evaluate it with new seeds, which at most doubles the cost of the search."""
     front = find_pareto_front(evaluator.tries, ranges, evaluator.goals)
-    again = []
+    reruns = []
     if front and evaluator.seeded and repeats > 0:
         n_repeats = min(repeats, len(evaluator.tries) // len(front))
-        again = evaluator.try_new_seeds([member.settings for member in front], n_repeats)
-    return ParetoResult(evaluator.tries, front, dict(evaluator.goals), again, exhausted)
+        reruns = evaluator.try_new_seeds([member.settings for member in front], n_repeats)
+    return ParetoResult(evaluator.tries, front, dict(evaluator.goals), reruns, exhausted)
 
 
 def _check_names(settings: Mapping[str, Any], goals: Goals, *, has_items: bool) -> None:
@@ -334,6 +345,5 @@ def _takes_argument(function: Callable[..., float], name: str, *, by_keywords: b
     if isinstance(placeholders, set):
         return name in placeholders
     parameters = inspect.signature(function).parameters
-    return name in parameters or (
-        by_keywords and any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters.values())
-    )
+    has_kwargs = any(parameter.kind is parameter.VAR_KEYWORD for parameter in parameters.values())
+    return name in parameters or (by_keywords and has_kwargs)

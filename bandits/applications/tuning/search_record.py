@@ -26,6 +26,7 @@ from ...scheduler.settings import Settings
 from ...simulation.specs import are_equal_declarations
 from .objectives import Goals, convert_to_costs, find_front_indices
 
+# The command-line option that sets each entry of a search's definition.
 _OPTIONS = {
     "metric": "--metric",
     "objectives": "--goal",
@@ -59,13 +60,13 @@ class _Curve:
         values = [curve[min((at for at in curve if at >= step), default=max(curve))] for curve in self.replications]
         return sum(values) / len(values)
 
-    def at(self, step: int | None) -> float | None:
+    def mean_at_rung(self, step: int | None) -> float | None:
         """Return the mean at a rung (None: at the end), or None if the trial was stopped earlier without diverging."""
-        wanted = math.inf if step is None else step
+        target_step = math.inf if step is None else step
         reached = max(self.rung or 0, min(map(max, self.replications)))
-        if self.stopped and reached < wanted and math.isfinite(self.mean()):
+        if self.stopped and reached < target_step and math.isfinite(self.mean()):
             return None
-        return self.mean(wanted)
+        return self.mean(target_step)
 
 
 def cover_categories(trials: Iterable[TrialCell]) -> list[TrialCell]:
@@ -83,18 +84,18 @@ class SearchRecord:
     """The state of a search in its run folder.
 
     Args:
-        asked: The arguments that define the search, apart from its budget.
+        definition: The arguments that define the search, apart from its budget.
         goals: The metrics and their directions.
         budget: Replications in all.
         out: A new folder, or a folder with the same search.
         progress: Gets remarks.
 
     Attributes:
-        tuned: The entry of that name in run.json.
+        tuned: The entry "tuned" of run.json: the search's definition, budget and results.
         values: The metric's values by cell and rung; lists if there are several metrics. The values are stored beside
             the log, because a trial that runs again may not give the same bits.
         cells: Trials and trainings, by key.
-        folder, facts, experiment: The run, available inside `opened`.
+        folder, metadata, experiment: The run's folder, run.json and experiment, available inside `open`.
 
     Raises:
         RunFolderError: The folder holds another search.
@@ -104,64 +105,70 @@ class SearchRecord:
     experiment: NeuralExperiment
 
     def __init__(
-        self, asked: Mapping[str, Any], goals: Goals, budget: int, out: str | Path | None, progress: Progress
+        self, definition: Mapping[str, Any], goals: Goals, budget: int, out: str | Path | None, progress: Progress
     ) -> None:
         self._goals = goals
         self._out = out
         self._progress = progress
-        self.facts: dict[str, Any] = {}
+        self.metadata: dict[str, Any] = {}
         if out is not None:
             with suppress(RunFolderError):
-                self.facts = RunFolder.open(out).facts()
+                self.metadata = RunFolder.open(out).facts()
 
-        self.tuned: dict[str, Any] = self.facts.get("tuned", {}) if self.facts else dict(asked)
+        self.tuned: dict[str, Any] = self.metadata.get("tuned", {}) if self.metadata else dict(definition)
         for name, option in _OPTIONS.items():
-            if not are_equal_declarations(self.tuned.get(name), asked.get(name)):
-                what = f"a search with another {option}" if "space" in self.tuned else "another run"
-                raise RunFolderError(f"{out} holds {what}: choose another --out")
-        self._is_over = self.facts.get("status") == "complete" and budget == self.tuned["budget"]
+            if not are_equal_declarations(self.tuned.get(name), definition.get(name)):
+                content = "another run"
+                if "space" in self.tuned:
+                    content = f"a search with another {option}"
+                raise RunFolderError(f"{out} holds {content}: choose another --out")
+        self._is_over = self.metadata.get("status") == "complete" and budget == self.tuned["budget"]
         if budget < self.tuned.get("budget", 0):
             raise RunFolderError(f"{out} has a budget of {self.tuned['budget']}, got {budget}: it can only be raised")
 
         self.tuned["budget"] = budget
         self.values: dict[str, dict[str, Any]] = self.tuned.setdefault("values", {})
         self.cells: dict[str, TrialCell | TrainingCell] = {}
-        self._described: list[dict[str, Any]] = []
+        self._cell_rows: list[dict[str, Any]] = []
         self._curves: dict[str, list[_Curve]] = {}
 
     @contextmanager
-    def opened(self, first: NeuralExperiment, settings: Settings) -> Iterator[None]:
+    def open(self, first: NeuralExperiment, settings: Settings) -> Iterator[None]:
         """Open and lock the folder, creating it from the one-trial experiment if needed. Set damaged parts aside.
 
         Raises:
             RunFolderError: The data have changed, or edited code does not reproduce the stored values.
         """
-        is_resuming = bool(self.facts)
+        is_resuming = bool(self.metadata)
         if self._out is not None and is_resuming:
-            self.folder, self.facts, stored = reopen(self._out, self._progress)
+            self.folder, self.metadata, stored = reopen(self._out, self._progress)
             self.experiment = cast(NeuralExperiment, stored)
-            self.facts["tuned"] = self.tuned
+            self.metadata["tuned"] = self.tuned
         else:
-            self.folder, self.facts, _ = create(first, self._out, settings, self._progress, tuned=self.tuned)
+            self.folder, self.metadata, _ = create(first, self._out, settings, self._progress, tuned=self.tuned)
             self.experiment = first
         self.cells = {cell.key: cell for cell in self.experiment.plan()[0]}
         self.tuned.pop("best", None)
         self.tuned.pop("front", None)
 
-        with self.folder.locked() as alone:
-            if alone:
+        with self.folder.locked() as is_exclusive:
+            if is_exclusive:
                 self.folder.remove_unfinished()
             for key in self.cells:
-                for part, why in self.folder.unfit(key):
-                    self._progress.say(f"{part.path} {why}: set aside as {self.folder.set_aside(part)}, and run again")
+                for part, reason in self.folder.unfit(key):
+                    self._progress.say(
+                        f"{part.path} {reason}: set aside as {self.folder.set_aside(part)}, and run again"
+                    )
                     self.values.pop(key, None)
                     self._is_over = False
 
             if is_resuming:
-                jobs = [] if self._is_over else self.experiment.jobs(self._choose_sample(), settings, None)
-                check_search_resumable(self.folder, self.facts, jobs, settings, self._progress)
+                jobs = []
+                if not self._is_over:
+                    jobs = self.experiment.jobs(self._choose_sample(), settings, None)
+                check_search_resumable(self.folder, self.metadata, jobs, settings, self._progress)
             if is_resuming and not self._is_over:
-                note_resumed(self.facts)
+                note_resumed(self.metadata)
             yield
 
     def _choose_sample(self) -> list[TrialCell]:
@@ -174,34 +181,37 @@ class SearchRecord:
         if cell.key not in self.cells:
             self.cells |= {training.key: training for training in cell.trainings}
             self.cells[cell.key] = cell
-            self.facts["experiment"]["trials"].append(cell.trial.as_json())
+            self.metadata["experiment"]["trials"].append(cell.trial.as_json())
 
     def values_at(self, key: str, step: int | None) -> list[float] | None:
         """Return a trial's metrics at a rung (None: at the end), or None if the trial has not come so far."""
         rung = _END if step is None else str(step)
         if rung not in self.values.get(key, {}):
-            reached = [value for curve in self._load_curves(key) if (value := curve.at(step)) is not None]
+            means = [curve.mean_at_rung(step) for curve in self._load_curves(key)]
+            reached = [mean for mean in means if mean is not None]
             if len(reached) < len(self._goals):
                 return None
             plain = [value if math.isfinite(value) else None for value in reached]
             self.values.setdefault(key, {})[rung] = plain if len(plain) > 1 else plain[0]
 
         stored = self.values[key][rung]
-        return [math.nan if value is None else value for value in (stored if isinstance(stored, list) else [stored])]
+        if not isinstance(stored, list):
+            stored = [stored]
+        return [math.nan if value is None else value for value in stored]
 
     def steps(self, key: str) -> list[int]:
         """Return the steps at which a trial has logged a metric of the search."""
         return sorted({step for curve in self._load_curves(key) for step in curve.steps})
 
-    def count(self, key: str, resumed: int = 0) -> tuple[int, list[float], bool]:
+    def count_steps(self, key: str, resumed: int = 0) -> tuple[int, list[float], bool]:
         """Count the steps of a trial that has just run. Return (last step, last values, whether stopped early).
 
         Args:
             key: Key of the trial's cell.
             resumed: The step of the checkpoint from which the trial resumed.
         """
-        before = max((curve.steps[-1] for curve in self._curves.pop(key, [])), default=0)
-        counted = min(resumed, before)  # steps before a kill were not counted yet
+        previous_step = max((curve.steps[-1] for curve in self._curves.pop(key, [])), default=0)
+        counted = min(resumed, previous_step)  # steps before a kill were not counted yet
         curves = self._load_curves(key)
         last = self.steps(key)[-1]
         self.values.setdefault(key, {})
@@ -221,11 +231,11 @@ class SearchRecord:
 
     def write(self) -> None:
         """Bring cells.parquet and run.json up to date."""
-        if new := list(self.cells.values())[len(self._described) :]:
+        if new := list(self.cells.values())[len(self._cell_rows) :]:
             rows, schema = describe(new)
-            self._described += rows
-            self.folder.write_cells(pa.Table.from_pylist(self._described, schema))
-        self.folder.write_facts(self.facts)
+            self._cell_rows += rows
+            self.folder.write_cells(pa.Table.from_pylist(self._cell_rows, schema))
+        self.folder.write_facts(self.metadata)
 
     def _load_curves(self, key: str) -> list[_Curve]:
         """Read a trial's curve of each metric from the log; empty if the trial has not run.
@@ -244,8 +254,8 @@ class SearchRecord:
     def _read(self, table: pa.Table, metric: str, label: str) -> _Curve:
         rows = table.filter(pc.equal(table["metric"], metric))
         if not rows.num_rows:
-            known = sorted(set(table["metric"].to_pylist()))
-            raise NotLogged(f"{label} has no metric '{metric}'.{did_you_mean(metric, known)} It has: {known}")
+            metrics = sorted(set(table["metric"].to_pylist()))
+            raise NotLogged(f"{label} has no metric '{metric}'.{did_you_mean(metric, metrics)} It has: {metrics}")
 
         curves: dict[int, dict[int, float]] = {}
         for row in rows.to_pylist():

@@ -52,7 +52,7 @@ def search_trials(
 ) -> Run:
     """Run a search, or resume the search in ``out``. The arguments are those of `tune`."""
     if player.name == "asha":
-        options = AshaOptions.of(player.given)
+        options = AshaOptions.from_parameters(player.given)
         sampler = _parse_sampler(options.sampler)
         experiment = experiment.replace(replications=options.replications)
     else:
@@ -73,20 +73,21 @@ def search_trials(
         definition["objectives"] = [list(pair) for pair in goals.items()]
     record = SearchRecord(definition, goals, budget, out, progress)
 
-    one_by_one = lookup("agent", sampler.name).abilities.needs_each_value
-    width = record.tuned.setdefault("width", max(1 if one_by_one else WIDTH, settings.workers or 1))
+    is_sequential = lookup("agent", sampler.name).abilities.needs_each_value
+    min_width = 1 if is_sequential else WIDTH
+    width = record.tuned.setdefault("width", max(min_width, settings.workers or 1))
     if width < (settings.workers or 1):
         progress.say(f"this search runs at most {width} trials at once, as it did at its start")
     if settings.backend == "auto" and settings.ray_address is None and settings.worker_count > 1:
         settings = replace(settings, backend="pool")  # the work is not known in advance
 
-    begun_with = record.facts.get("versions") or read_versions()
+    begun_with = record.metadata.get("versions") or read_versions()
     trials = TrialSpace(experiment, space, sampler, n_trials, width, progress.say, len(goals), begun_with)
     trials.exists(0)  # the run is declared with its first trial
     first = experiment.replace(trials=[trials.candidates[0].cell.trial], against=(), about=())
     search = _Search(trials, goals, options, record, settings, progress, batch)
-    with record.opened(first, settings):
-        run = follow(search, record.folder, record.facts, settings, _LineProgress(progress))
+    with record.open(first, settings):
+        run = follow(search, record.folder, record.metadata, settings, _LineProgress(progress))
 
     if not run.interrupted:
         from ...neural.trials.checkpoints import remove_checkpoints
@@ -147,11 +148,11 @@ class _Search:
         self._options = options
         self._record = record
         self._settings = settings
-        self._say = progress.say
+        self._report = progress.say
         self._batch = batch
         self._running: dict[str, Job] = {}
         self._failed = set[str]()  # not stored, so a resumed search retries these jobs
-        self._new: list[Job] = []
+        self._new_jobs: list[Job] = []
         self._planner: Asha | WholeTrials | None = None
 
     def __call__(self, result: Result | None) -> Sequence[Job]:
@@ -164,9 +165,9 @@ class _Search:
             self._record.finish(self._failed)
         self._record.write()
 
-        new = self._new
-        self._new = []
-        return new
+        jobs = self._new_jobs
+        self._new_jobs = []
+        return jobs
 
     def _record_result(self, result: Result) -> None:
         job = self._running.pop(result.task.job.key)
@@ -174,11 +175,11 @@ class _Search:
             waiting = [key for key, other in self._running.items() if job.key in other.requires]
             self._failed |= {job.key, *(self._running.pop(key).key for key in waiting)}
         elif isinstance(job, TrialJob):
-            step, values, stopped = self._record.count(job.key, result.facts.get("resumed", 0))
+            step, values, stopped = self._record.count_steps(job.key, result.facts.get("resumed", 0))
             n = next(n for n, trial in enumerate(self._space.candidates, 1) if trial.cell.key == job.key)
             where = f"at step {step:,}" if stopped else "at its end"
             values_text = ", ".join(f"{metric} {value:.4g}" for metric, value in zip(self._goals, values, strict=True))
-            self._say(f"{n:>4}/{self._space.n_trials}  {job.label}: {values_text} {where}")
+            self._report(f"{n:>4}/{self._space.n_trials}  {job.label}: {values_text} {where}")
 
     def _advance(self) -> None:
         if self._planner is None:
@@ -219,9 +220,9 @@ class _Search:
         *rungs, last_step = options.rungs(logged)
         tuned.update(rungs=rungs, last_step=last_step)
         if rungs:
-            self._say(f"asha compares trials at step {', '.join(map(str, rungs))} of {last_step}")
+            self._report(f"asha compares trials at step {', '.join(map(str, rungs))} of {last_step}")
         else:
-            self._say(
+            self._report(
                 f"warning: no trial is stopped, for asha has no rung in the first half of {last_step} steps: log "
                 f"{tuned['metric']} during training, or lower grace"
             )
@@ -245,16 +246,18 @@ class _Search:
         key = trial.cell.key
         self._record.declare(trial.cell)
         if key not in self._running and (values := self._record.values_at(key, step)) is not None:
-            return convert_to_costs(values, self._goals) if is_finite(values) else FAILED
+            if is_finite(values):
+                return convert_to_costs(values, self._goals)
+            return FAILED
         if key in self._failed:
             return FAILED
 
         if key not in self._running:
             trainings = [cell for cell in trial.trainings if not self._record.folder.parts(cell.key)]
-            *needed, job = self._record.experiment.jobs([*trainings, trial.cell], self._settings, self._batch)
+            *training_jobs, job = self._record.experiment.jobs([*trainings, trial.cell], self._settings, self._batch)
             if len(self._goals) == 1:  # stopped at one of several metrics, a trial would not log the others
                 job = replace(cast(TrialJob, job), until=Until(self._record.tuned["metric"], step))
-            for new in (*(other for other in needed if other.key not in self._running), job):
-                self._running[new.key] = new
-                self._new.append(new)
+            for new_job in (*(other for other in training_jobs if other.key not in self._running), job):
+                self._running[new_job.key] = new_job
+                self._new_jobs.append(new_job)
         return None

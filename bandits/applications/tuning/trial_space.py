@@ -57,7 +57,7 @@ class TrialSpace:
         sampler: An optimiser.
         n_trials: The largest number of trials.
         width: Number of proposals that may be open at once.
-        say: Gets a line for the first settings that the trial refuses.
+        report: Gets a line for the first settings that the trial refuses.
         n_objectives: Number of costs of a trial.
         begun_with: The versions of packages with which the search began.
 
@@ -76,12 +76,12 @@ class TrialSpace:
         sampler: Spec,
         n_trials: int,
         width: int,
-        say: Callable[[str], None],
+        report: Callable[[str], None],
         n_objectives: int,
         begun_with: Mapping[str, str],
     ) -> None:
         self._experiment = experiment.replace(against=(), about=())
-        self._say = say
+        self._report = report
         self._ranges = {target: self._make_range(target, values) for target, values in space.items()}
         if began_before_0_6(begun_with):
             self._ranges = restore_former_scales(self._ranges)
@@ -107,12 +107,14 @@ class TrialSpace:
         parsed = parse_ranges({target: values})[target]
         for value in parsed.values or (parsed.low, parsed.high):
             specs = self._experiment.sweep(target, [int(value) if parsed.whole else value]).trials
-            given = [spec.parameters.get(target.partition(".")[2]) for spec in specs]
+            converted = [spec.parameters.get(target.partition(".")[2]) for spec in specs]
 
-        if not parsed.values and all(type(value) is int for value in given):
+        if not parsed.values and all(type(value) is int for value in converted):
             return replace(parsed, whole=True)
-        is_real = parsed.whole and any(isinstance(value, float) for value in given)
-        return replace(parsed, whole=False) if is_real else parsed
+        is_real = parsed.whole and any(isinstance(value, float) for value in converted)
+        if is_real:
+            return replace(parsed, whole=False)
+        return parsed
 
     def exists(self, trial: int) -> bool:
         """Return whether the trial with this number exists. For the next unused number, try to propose a trial.
@@ -135,7 +137,10 @@ class TrialSpace:
     def _propose(self) -> Candidate | None:
         """Return a trial that was not proposed before; None if there is none."""
         for _ in range(MAX_FAILED_PROPOSALS):
-            if self._optimiser.exhausted or (proposal := self._optimiser.propose()) is None:
+            if self._optimiser.exhausted:
+                break
+            proposal = self._optimiser.propose()
+            if proposal is None:
                 break
             candidate = self._make_candidate(proposal)
             if candidate is not None:
@@ -155,7 +160,7 @@ class TrialSpace:
             cells = self._experiment.replace(trials=[spec]).plan()[0]
         except UsageError as error:
             if self._refusal is None:
-                self._say(f"settings that the trial refuses are skipped, such as these: {one_line(str(error))}")
+                self._report(f"settings that the trial refuses are skipped, such as these: {one_line(str(error))}")
             self._refusal = self._refusal or error
             self._optimiser.tell_one(proposal, FAILED)
             return None

@@ -93,7 +93,8 @@ def tune(
         NotLogged: The trials have no such metric, or no value is finite.
     """
     goals = _resolve_goals(metric, experiment.trials)
-    player = player or agent("tpe" if space or len(goals) > 1 else "sequential_halving")
+    default_agent = "tpe" if space or len(goals) > 1 else "sequential_halving"
+    player = player or agent(default_agent)
     settings = settings or Settings()
     if len(goals) > 1 and (player.name == "asha" or not proposes_trials(player)):
         raise make_single_objective_error(player.name)
@@ -152,15 +153,15 @@ def _allocate_replications(
         is_first = run is None
         totals = {trials[trial].key: number + 1 for trial, number in replications}
         if run is None:
-            run = _start_or_resume(
-                experiment.replace(replications=min(totals.values())), out, settings, progress(), batch
-            )
+            first_batch = experiment.replace(replications=min(totals.values()))
+            run = _start_or_resume(first_batch, out, settings, progress(), batch)
             if not run.interrupted:
                 _check_code(run.place, experiment, search, settings, progress())
             _record_search(run.place, search)
         else:
             failed = _find_failed_trials(run, trials)
-            new_totals = {key: totals[key] for trial in trials if (key := trial.key) in totals and key not in failed}
+            keys = [trial.key for trial in trials]
+            new_totals = {key: totals[key] for key in keys if key in totals and key not in failed}
             run = extend(run, new_totals, settings, progress(), batch)
 
         if run.interrupted or len(_find_failed_trials(run, trials)) == len(trials):
@@ -231,7 +232,8 @@ def _start_or_resume(experiment: NeuralExperiment, out: str | Path | None, *run_
     except RunFolderError:
         stored: Any = None
         with suppress(RunFolderError):
-            stored = None if out is None else RunFolder.open(out).facts()["experiment"]
+            if out is not None:
+                stored = RunFolder.open(out).facts()["experiment"]
         if out is None or stored is None:
             raise
         # The number of replications depends on the budget, so the comparison ignores it.
@@ -250,10 +252,11 @@ def _check_code(
     stored = metadata.get("tuned", {})
     if stored:
         is_over = are_equal_declarations(stored, {**search, "best": stored.get("best")})
-        logged = [] if is_over else [cell for cell in experiment.cells() if folder.parts(cell.key)]
-        check_search_resumable(
-            folder, metadata, experiment.jobs(cover_categories(logged), settings, None), settings, progress
-        )
+        logged = []
+        if not is_over:
+            logged = [cell for cell in experiment.cells() if folder.parts(cell.key)]
+        jobs = experiment.jobs(cover_categories(logged), settings, None)
+        check_search_resumable(folder, metadata, jobs, settings, progress)
 
 
 def _record_search(path: str, search: Mapping[str, Any]) -> None:
@@ -278,7 +281,7 @@ def _resolve_goals(metric: str | Sequence[str] | Goals, trials: Sequence[Spec]) 
     names = [metric] if isinstance(metric, str) else list(metric)
     if not names or len(set(names)) < len(names):
         raise BadParameter(f"the metrics of a search must be one or more different names, got {names}")
-    given = check_goals(metric) if isinstance(metric, Mapping) else {}
+    user_goals = check_goals(metric) if isinstance(metric, Mapping) else {}
 
     properties = [read_trial_properties(trial) for trial in trials]
     larger = {name for declared in properties for name in declared["larger_is_better"]}
@@ -286,15 +289,15 @@ def _resolve_goals(metric: str | Sequence[str] | Goals, trials: Sequence[Spec]) 
 
     goals = {}
     for name in names:
-        known = metric_goal(name, larger, smaller)
-        goal = given.get(name, known)
+        default_goal = metric_goal(name, larger, smaller)
+        goal = user_goals.get(name, default_goal)
         if goal is None:
-            otherwise = ", or give --goal for each metric" if len(names) > 1 else ""
+            hint = ", or give --goal for each metric" if len(names) > 1 else ""
             raise BadParameter(
                 f"cannot tell whether to minimise or maximise {name}: list it in either larger_is_better or "
-                f"smaller_is_better of the trials' classes{otherwise}.{did_you_mean(name, (larger | smaller) - {name})}"
+                f"smaller_is_better of the trials' classes{hint}.{did_you_mean(name, (larger | smaller) - {name})}"
             )
-        if known not in (None, goal) and name in larger | smaller:
-            raise BadParameter(f"the trials declare the goal {known} for {name}, got {goal}: change one of them")
+        if default_goal not in (None, goal) and name in larger | smaller:
+            raise BadParameter(f"the trials declare the goal {default_goal} for {name}, got {goal}: change one of them")
         goals[name] = goal
     return goals

@@ -58,7 +58,7 @@ def test_a_trial_that_diverges_is_not_promoted_and_the_next_takes_its_place():
     ],
 )
 def test_rungs_lie_at_steps_that_are_logged(options, logged, rungs):
-    assert AshaOptions.of(options).rungs(logged) == rungs
+    assert AshaOptions.from_parameters(options).rungs(logged) == rungs
 
 
 @pytest.mark.parametrize(
@@ -67,4 +67,4 @@ def test_rungs_lie_at_steps_that_are_logged(options, logged, rungs):
 )
 def test_wrong_options_are_refused(options, said):
     with pytest.raises(BadParameter, match=said):
-        AshaOptions.of(options)
+        AshaOptions.from_parameters(options)
