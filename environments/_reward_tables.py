@@ -70,8 +70,8 @@ def read_reward_columns(
     if (blank := np.flatnonzero(np.isnan(values).all(axis=0))).size:
         raise ValueError(f"column '{names[blank[0]]}' is empty: leave it out of columns")
 
-    shown = names if len(names) <= 10 else [*names[:3], "...", names[-1]]
-    return values, " ".join(filter(None, (table.note, f"The arms are the columns {', '.join(shown)}.")))
+    listed_names = names if len(names) <= 10 else [*names[:3], "...", names[-1]]
+    return values, " ".join(filter(None, (table.note, f"The arms are the columns {', '.join(listed_names)}.")))
 
 
 def _may_number_rows(table: Table, name: str, digest: str | None) -> bool:
@@ -91,10 +91,12 @@ def validate_interval(interval: Sequence[float]) -> tuple[float, float]:
 def choose_reward_range(low: float, high: float, interval: Sequence[float] | None) -> tuple[float, float] | None:
     """Choose `Problem.reward_range`: ``interval``, else [0, 1] if that contains the rewards, else [low, high]."""
     if interval is not None:
-        least, most = validate_interval(interval)
-        if low < least or high > most:
-            raise ValueError(f"interval is [{least:g}, {most:g}], but rewards range from {low:g} to {high:g}: widen it")
-        return least, most
+        lower_limit, upper_limit = validate_interval(interval)
+        if low < lower_limit or high > upper_limit:
+            raise ValueError(
+                f"interval is [{lower_limit:g}, {upper_limit:g}], but rewards range from {low:g} to {high:g}: widen it"
+            )
+        return lower_limit, upper_limit
 
     if low >= 0.0 and high <= 1.0:
         return 0.0, 1.0

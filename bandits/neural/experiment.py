@@ -125,11 +125,11 @@ class NeuralExperiment:
     def smoked(self) -> NeuralExperiment:
         """Return the small version, by default with at most 2 replications."""
         fields = {name: value for name, value in self.smoke.items() if name in _SMOKE_FIELDS}
-        small = self.replace(**(fields or {"replications": min(2, self.replications)}))
+        smoke_experiment = self.replace(**(fields or {"replications": min(2, self.replications)}))
         for target, value in self.smoke.items():
             if target not in _SMOKE_FIELDS:
-                small = small.override(target, value)
-        return small
+                smoke_experiment = smoke_experiment.override(target, value)
+        return smoke_experiment
 
     def override(self, target: str, value: Any) -> NeuralExperiment:
         """Return a copy with another value for ``name.parameter``, or ``*.parameter`` for all trials that have it.
@@ -319,11 +319,11 @@ class NeuralExperiment:
         return [*trainings.values(), *cells.values()], left_out
 
     def _build_checked_cell(self, spec: Spec) -> TrialCell:
-        built = spec.build()
-        if not supports(built, SupportsRun):
+        instance = spec.build()
+        if not supports(instance, SupportsRun):
             raise BadParameter(f"trial {spec.label} has no method run(batch)")
-        if supports(built, SupportsCheck):
-            built.check()
+        if supports(instance, SupportsCheck):
+            instance.check()
         read_trial_properties(spec)
         return TrialCell(spec, self.seed, self.replications, self.keep)
 

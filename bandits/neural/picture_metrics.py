@@ -73,8 +73,8 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
 
     rows = []
     white = find_white_levels(map(log.kept, log.trials))
-    for facts in log.trials:
-        tensors = standardise_images(log.kept(facts), white)
+    for trial_record in log.trials:
+        tensors = standardise_images(log.kept(trial_record), white)
         generated, real = (next((tensors[name] for name in names if name in tensors), {}) for names in (MADE, REAL))
         paired = sorted(generated.keys() & real.keys())
         if len(paired) < FEWEST or generated[paired[0]].ndim != 3:
@@ -83,7 +83,9 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
             compare(*(np.stack([_to_rgb_bytes(part[r]) for r in paired]) for part in (generated, real)))
         )
         metric = "lpips" if judge == "lpips" else "kid"
-        rows.append((facts.trial, metric, float(interval.mean), float(interval.low), float(interval.high), len(paired)))
+        rows.append(
+            (trial_record.trial, metric, float(interval.mean), float(interval.low), float(interval.high), len(paired))
+        )
 
     if not rows:
         raise NotLogged(

@@ -22,15 +22,15 @@ def on_device(model: Any, device: torch.device) -> Any:
         return model
 
     members = model.items() if isinstance(model, dict) else enumerate(model)
-    moved = {key: new for key, member in members if (new := on_device(member, device)) is not member}
-    if not moved:  # modules move in place
+    moved_members = {key: new for key, member in members if (new := on_device(member, device)) is not member}
+    if not moved_members:  # modules move in place
         return model
 
     if isinstance(model, tuple):
-        items = [moved.get(i, member) for i, member in enumerate(model)]
+        items = [moved_members.get(i, member) for i, member in enumerate(model)]
         return getattr(model, "_make", tuple)(items)  # a named tuple stays one
     container = copy.copy(model)
-    for key, new in moved.items():
+    for key, new in moved_members.items():
         container[key] = new
     return container
 

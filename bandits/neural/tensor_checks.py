@@ -21,9 +21,9 @@ def rank(value: int, n_in: int, n_out: int, *, field: str = "rank") -> None:
         AdapterError: The rank is below 1, or above the smaller side of a layer with n_in inputs and n_out outputs.
     """
     if not is_whole(value) or not 1 <= value <= min(n_in, n_out):
-        most = min(n_in, n_out)
+        max_rank = min(n_in, n_out)
         raise AdapterError(
-            f"{field} must lie between 1 and {most}, the smaller side of a layer {n_in} -> {n_out}, got {value!r:.60}"
+            f"{field} must lie between 1 and {max_rank}, the smaller side of a layer {n_in} -> {n_out}, got {value!r:.60}"
         )
 
 
@@ -33,10 +33,10 @@ def finite(field: str, values: Tensor) -> None:
     Raises:
         RangeError: An entry is not finite; the message has its index.
     """
-    bad = ~values.isfinite()
-    if bool(bad.any()):
-        index = ", ".join(str(int(i)) for i in bad.nonzero()[0])
-        raise RangeError(f"{field}[{index}] = {values[bad][0].item()} is not finite: remove or repair such rows")
+    non_finite = ~values.isfinite()
+    if bool(non_finite.any()):
+        index = ", ".join(str(int(i)) for i in non_finite.nonzero()[0])
+        raise RangeError(f"{field}[{index}] = {values[non_finite][0].item()} is not finite: remove or repair such rows")
 
 
 def same_batch(**fields: Tensor) -> None:

@@ -96,8 +96,8 @@ class Failures(FromTable):
                 raise ValueError(f"{data} has no error among {wrong.size} checked predictions, expected at least one")
         elif data not in ("made", "digits"):
             raise ValueError(f"data must be made, digits or a file, such as answers.csv, got '{data}'")
-        elif named := [name for name, value in columns.items() if value is not None]:
-            raise ValueError(f"{named[0]} applies only to a file, but '{data}' is built in: leave it out")
+        elif given_options := [name for name, value in columns.items() if value is not None]:
+            raise ValueError(f"{given_options[0]} applies only to a file, but '{data}' is built in: leave it out")
         else:
             items, wrong, guesses = make_synthetic_pool(streams) if data == "made" else make_digits_pool(streams.seed)
 

@@ -82,13 +82,13 @@ def read_page_log(
         raise ValueError(f"data must be a file with a row for each position of a slate, or {BUILT_IN}, got '{data}'")
     # With the position as a feature, the propensities are checked at each position.
     log = read_click_log(data, action, reward, propensity, (position,), digest, decimal)
-    names, place = read_table(data, digest, decimal).choices(position, "place")
+    names, position_index = read_table(data, digest, decimal).choices(position, "place")
     if not 2 <= len(names) <= len(log.arms):
         raise ValueError(
             f"{data}: column '{position}' has {len(names)} positions for {len(log.arms)} arms, expected at least 2 "
             "positions, and no more positions than arms"
         )
-    return _add_positions(log, place, position, tuple(map(str, names)))
+    return _add_positions(log, position_index, position, tuple(map(str, names)))
 
 
 def _add_positions(log: ClickLog, place: IntArray, position: str, places: tuple[str, ...]) -> PageLog:
@@ -107,9 +107,9 @@ def draw_shop_log(n_rows: int = 30_000, seed: int = 0x5409) -> PageLog:
     attraction = np.array([0.02, 0.10, 0.03, 0.02, 0.08, 0.04, 0.02, 0.12])
     shares = np.array([0.2, 0.15, 0.15, 0.15, 0.1, 0.1, 0.1, 0.05])
     rows = Streams(seed, n_rows).instance  # a lane per row
-    place = rows.integers(0, 3)
-    shown = rows.categorical(1, np.repeat(shares[:, None], n_rows, axis=1))
-    clicked = rows.bernoulli(2, attraction[shown] * np.array([1.0, 0.6, 0.4])[place]).astype(np.float64)
+    position = rows.integers(0, 3)
+    shown_arms = rows.categorical(1, np.repeat(shares[:, None], n_rows, axis=1))
+    clicked = rows.bernoulli(2, attraction[shown_arms] * np.array([1.0, 0.6, 0.4])[position]).astype(np.float64)
     articles = ("belt", "boots", "cap", "gloves", "jacket", "jeans", "scarf", "shirt")
-    log = ClickLog(BUILT_IN, None, shown, clicked, shares[shown], articles, columns=("article", "click"))
-    return _add_positions(log, place, "place", ("top", "middle", "bottom"))
+    log = ClickLog(BUILT_IN, None, shown_arms, clicked, shares[shown_arms], articles, columns=("article", "click"))
+    return _add_positions(log, position, "place", ("top", "middle", "bottom"))

@@ -79,20 +79,20 @@ class LoggedPages(FromTable):
     def step(self, t: int, action: IntArray) -> Feedback:
         """Return the logged rewards of a slate (M, B); the regret is NaN."""
         pairs = self._log.pairs
-        shown = np.full(action.shape, np.nan)
-        for place, replay in enumerate(self._replays):
-            filled = action[place] >= 0
-            wanted = place * self.problem.n_arms + action[place]
+        observations = np.full(action.shape, np.nan)
+        for position, replay in enumerate(self._replays):
+            filled = action[position] >= 0
+            requested_arm = position * self.problem.n_arms + action[position]
             replay.advance()
-            replay.advance(np.where(filled, wanted, pairs.action[replay.row]), skip=True)
+            replay.advance(np.where(filled, requested_arm, pairs.action[replay.row]), skip=True)
             reward = np.where(filled, pairs.reward[replay.row], 0.0)
-            shown[place, filled] = reward[filled]
+            observations[position, filled] = reward[filled]
             self._used += filled / pairs.propensity[replay.row]
             replay.score(reward)
 
-        total = np.nansum(shown, axis=0)
+        total = np.nansum(observations, axis=0)
         self._total += total
-        return Feedback(total, np.full(len(total), np.nan), shown)
+        return Feedback(total, np.full(len(total), np.nan), observations)
 
     def log(self, t: int) -> dict[str, FloatArray]:
         """Return the reward on random halves of the log, and the share of the log that was used: see `logged`."""

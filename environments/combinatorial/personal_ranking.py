@@ -73,8 +73,8 @@ class PersonalRanking(Ranking):
 
     def observe(self, t: int) -> FloatArray:
         """Draw the features of the articles in round t, (d, K, B)."""
-        drawn = self._visitors.exponentials(t, self._shape[0] * self._shape[1]).reshape(self._shape)
-        context: FloatArray = drawn / drawn.sum(axis=0)
+        draws = self._visitors.exponentials(t, self._shape[0] * self._shape[1]).reshape(self._shape)
+        context: FloatArray = draws / draws.sum(axis=0)
         self.means = np.einsum("dkb,db->kb", context, self._parameter)
         self._best = best_arms(self.means, len(self._best))
         self._most = self._value(self._best)

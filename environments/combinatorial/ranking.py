@@ -108,15 +108,15 @@ class Ranking(Lists):
         n = len(action)
         attractive = draws[:n] < look_up_slate(self.means, action)
         if self._clicks == "anywhere":
-            shown = (attractive & (draws[n:] < self._looks[:, None])).astype(np.float64)
-            return self._feedback(action, self._value(action), shown.sum(axis=0), shown)
+            clicks = (attractive & (draws[n:] < self._looks[:, None])).astype(np.float64)
+            return self._feedback(action, self._value(action), clicks.sum(axis=0), clicks)
 
         satisfied = attractive & (draws[n:] < self._leaves[:, None])
         has_left = np.cumsum(satisfied, axis=0) - satisfied > 0  # the user was satisfied at an earlier position
-        shown = (attractive & ~has_left).astype(np.float64)
-        last_click = np.where(shown.any(axis=0), n - 1 - shown[::-1].argmax(axis=0), n)
-        shown[np.arange(n)[:, None] > last_click] = np.nan
-        return self._feedback(action, self._value(action), np.asarray(satisfied.any(axis=0), np.float64), shown)
+        clicks = (attractive & ~has_left).astype(np.float64)
+        last_click = np.where(clicks.any(axis=0), n - 1 - clicks[::-1].argmax(axis=0), n)
+        clicks[np.arange(n)[:, None] > last_click] = np.nan
+        return self._feedback(action, self._value(action), np.asarray(satisfied.any(axis=0), np.float64), clicks)
 
     def bound(self) -> Bound | None:
         """Return a lower bound with a term for each article outside the best slate; None for "several" or a prior.
@@ -137,10 +137,12 @@ class Ranking(Lists):
         total = 0.0
         for other in descending[n:][descending[n:] < descending[n - 1]]:
             costs = []
-            for place, look in enumerate(self._looks):
-                shown = np.insert(descending[: n - 1], place, other)
-                regret = (self._looks * (descending[:n] - shown)).sum()
-                costs.append(regret * _compute_reciprocal_kl(look * other, look * descending[n - 1]))
+            for position, examination_rate in enumerate(self._looks):
+                slate = np.insert(descending[: n - 1], position, other)
+                regret = (self._looks * (descending[:n] - slate)).sum()
+                costs.append(
+                    regret * _compute_reciprocal_kl(examination_rate * other, examination_rate * descending[n - 1])
+                )
             total += min(costs)
         return Bound("position bound", np.array([total]))
 

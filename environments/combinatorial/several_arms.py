@@ -78,8 +78,8 @@ class SeveralArms(Lists):
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play a slate (M, B). The reward is the sum of the rewards of its arms."""
         mean = look_up_slate(self.means, action)
-        shown = (draw_position_uniforms(self._noise, t, self._draws) < mean).astype(np.float64)
-        return self._feedback(action, mean.sum(axis=0), shown.sum(axis=0), shown)
+        observations = (draw_position_uniforms(self._noise, t, self._draws) < mean).astype(np.float64)
+        return self._feedback(action, mean.sum(axis=0), observations.sum(axis=0), observations)
 
     def bound(self) -> Bound | None:
         """Return the lower bound of [1]; None if slates are restricted by ``lists``, or means are drawn."""

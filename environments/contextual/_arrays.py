@@ -72,9 +72,9 @@ def convert_arrays(parameters: dict[str, Any]) -> dict[str, Any]:
         parameters.setdefault("categories", codes)
 
     _check_labels(labels, len(frame))
-    taken = {column.strip().lower() for column in frame.columns}
+    used_names = {column.strip().lower() for column in frame.columns}
     candidates = (f"y{i or ''}" for i in count())
-    label = next(name for name in candidates if name not in taken)
+    label = next(name for name in candidates if name not in used_names)
     return parameters | {
         "data": pd.concat([frame, pd.Series(labels.ravel(), frame.index, name=label)], axis=1),
         "label": label,

@@ -55,11 +55,11 @@ class ClassRewards:
             )
 
         self._counts = np.array([[len(entry) for entry in row] for row in rows])
-        most = int(self._counts.max())
-        self._outcomes = np.array([[entry + entry[:1] * (most - len(entry)) for entry in row] for row in rows])
+        largest_count = int(self._counts.max())
+        self._outcomes = np.array([[entry + entry[:1] * (largest_count - len(entry)) for entry in row] for row in rows])
         self.means = np.array([[math.fsum(entry) / len(entry) for entry in row] for row in rows])
         self.range = (float(self._outcomes.min()), float(self._outcomes.max()))
-        self.random = most > 1
+        self.random = largest_count > 1
 
     def draw(self, labels: IntArray, row: IntArray, action: IntArray, uniform: FloatArray, reward: FloatArray) -> None:
         """Draw the reward of each lane's arm on the lane's row. ``labels`` is (n,), and the other arrays are (B,)."""
@@ -71,10 +71,10 @@ def _order_by_class(rewards: Any, classes: Sequence[str]) -> Sequence[Any]:
         return [rewards[name] for name in classes]
     if isinstance(rewards, list | tuple) and len(rewards) == len(classes):
         return rewards
-    got = f"{len(rewards)} rows" if isinstance(rewards, list | tuple) else f"{rewards!r:.80}"
+    received = f"{len(rewards)} rows" if isinstance(rewards, list | tuple) else f"{rewards!r:.80}"
     raise ValueError(
         f"rewards must have a row for each of the {len(classes)} classes, "
-        f"{join_first_names([*map(repr, classes)], 'and')}, in this order or by these names, got {got}"
+        f"{join_first_names([*map(repr, classes)], 'and')}, in this order or by these names, got {received}"
     )
 
 

@@ -183,8 +183,8 @@ def _leaks_reward(column: pd.Series, reward: FloatArray) -> bool:
     if not no_reward.any() or column[no_reward].nunique(dropna=False) > 1:
         return False
 
-    usual = column[no_reward].iloc[0]
-    is_empty = usual != usual
-    differs = column.notna() if is_empty else column != usual
+    value_without_reward = column[no_reward].iloc[0]
+    is_empty = value_without_reward != value_without_reward
+    differs = column.notna() if is_empty else column != value_without_reward
     n_departures = int(differs.sum())
     return n_departures > 0 and bool((1 - no_reward.mean()) ** n_departures < 1e-3)

@@ -49,13 +49,13 @@ def read_propensities(log: Table, name: str | None, shown: IntArray, arms: Seque
 
     where = f"{log.name}: column '{name}'"
     values = log.numbers(name, "propensities")
-    bad = np.flatnonzero((values <= 0) | (values > 1))
-    if bad.size:
+    invalid_rows = np.flatnonzero((values <= 0) | (values > 1))
+    if invalid_rows.size:
         remedy = "check that the column holds the propensities"
         if 1 < values.max() <= 100:
             remedy = "divide percentages by 100"
         raise ValueError(
-            f"{where}, row {bad[0] + 1} is {values[bad[0]]:g}, expected a probability above 0 and at most 1: {remedy}"
+            f"{where}, row {invalid_rows[0] + 1} is {values[invalid_rows[0]]:g}, expected a probability above 0 and at most 1: {remedy}"
         )
     return values
 
@@ -122,9 +122,9 @@ def check_propensities(
         )
     if equal:
         shares = [f"{name!r} to {_format_percent(rows[k] / n)}" for k, name in enumerate(arms[:MOST_NAMED])]
-        more = f" and {n_arms - MOST_NAMED} more" if n_arms > MOST_NAMED else ""
+        rest_text = f" and {n_arms - MOST_NAMED} more" if n_arms > MOST_NAMED else ""
         raise ValueError(
-            f"{path}: the arms were not shown equally often: {', '.join(shares)}{more} of {n:,} visitors. If these "
+            f"{path}: the arms were not shown equally often: {', '.join(shares)}{rest_text} of {n:,} visitors. If these "
             f"probabilities held for every visitor, use --propensity {SHARES}, in Python propensity='{SHARES}'. If an "
             "arm was not always available, keep only the rows of a period when all were"
         )

@@ -103,10 +103,10 @@ def find_best_rule(
             group_means, arm_means, mean = _estimate_means(group, shown, reward, 1 / propensity, train, shape)
             test = ~train
             baseline = mean if level is None else level[test]
-            follows = shown[test] == group_means.argmax(axis=1)[group[test]]
+            follows_rule = shown[test] == group_means.argmax(axis=1)[group[test]]
             weighted_excess = (reward[test] - baseline) / propensity[test]
-            differs = 1 * follows - (shown[test] == arm_means.argmax())
-            value[test] = baseline + weighted_excess * follows
+            differs = 1 * follows_rule - (shown[test] == arm_means.argmax())
+            value[test] = baseline + weighted_excess * follows_rule
             gain[test] = weighted_excess * differs
             weight[test] = differs / propensity[test]
 
@@ -118,8 +118,8 @@ def find_best_rule(
         if ndtr(-z / np.sqrt(2)) * len(grouped) < LEVEL and (rule is None or p < rule["p"]):
             all_rows = np.ones(len(shown), dtype=np.bool_)
             best = _estimate_means(group, shown, reward, 1 / propensity, all_rows, shape)[0].argmax(axis=1)
-            show = [[arms[k], groups.describe(best == k)] for k in dict.fromkeys(best.tolist())]
-            rule = {"feature": name, "show": show, "mean": float(value.mean()), "p": p}
+            rules = [[arms[k], groups.describe(best == k)] for k in dict.fromkeys(best.tolist())]
+            rule = {"feature": name, "show": rules, "mean": float(value.mean()), "p": p}
             rule["error"] = float(value.std() / np.sqrt(len(value)))
 
     if rule is None or len(rule["show"]) == 1:  # one arm for all groups is no targeting

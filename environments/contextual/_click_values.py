@@ -61,8 +61,8 @@ def find_periods(
     for clocks in (times, row_order):
         candidates = []
         for clock in clocks:
-            earlier = np.searchsorted(np.sort(clock), clock)  # rows of one time stay together
-            period = np.unique(earlier * round(n ** (1 / 3)) // n, return_inverse=True)[1]
+            n_earlier_rows = np.searchsorted(np.sort(clock), clock)  # rows of one time stay together
+            period = np.unique(n_earlier_rows * round(n ** (1 / 3)) // n, return_inverse=True)[1]
             rows, total, squares = (
                 _sum_by_period_and_arm(period, shown, propensity**-power) for power in (0.0, 1.0, 2.0)
             )
@@ -93,12 +93,12 @@ def estimate_arm_values(
         size in a comparison with the best arm, from which the error of the levels cancels.
     """
     weight = 1 / propensity
-    plain = _fit_effects(np.zeros_like(shown), shown, reward, weight)
-    fit = plain if period is None else _fit_effects(period, shown, reward, weight)
-    if not (np.abs(fit.missed) <= FAR * np.sqrt(plain.variance(plain.kish))).all():
-        fit = plain  # the effects change over time, or the arms have no period in common
+    pooled_fit = _fit_effects(np.zeros_like(shown), shown, reward, weight)
+    fit = pooled_fit if period is None else _fit_effects(period, shown, reward, weight)
+    if not (np.abs(fit.missed) <= FAR * np.sqrt(pooled_fit.variance(pooled_fit.kish))).all():
+        fit = pooled_fit  # the effects change over time, or the arms have no period in common
 
-    if fit is plain:
+    if fit is pooled_fit:
         # rows that decide the variance
         n_heavy_rows = np.bincount(shown, weight**2) ** 2 / np.bincount(shown, weight**4)
         unusual_share = np.bincount(shown, reward != np.median(reward)) / np.bincount(shown)
@@ -120,7 +120,7 @@ def estimate_arm_values(
     sd = np.sqrt(variance * size**2 / np.maximum(size - 1, 1))
 
     sizes = {"counts_as": size}
-    if fit is not plain:  # an arm need not follow the trend that it was corrected for
+    if fit is not pooled_fit:  # an arm need not follow the trend that it was corrected for
         sizes = {"counts_as": size / (1 + fit.shift**2 / fit.variance(fit.kish) / 4)}
         sizes["compared_as"] = size * fit.compared / fit.kish
     return [
@@ -225,9 +225,9 @@ def _find_uneven_arms(shown: IntArray, propensity: FloatArray) -> BoolArray:
     Very small propensities leave no rows in a log. The sign of such propensities is that the sum of the arm's weights
     is far below n.
     """
-    least = np.ones(shown.max() + 1)
-    most = np.zeros(shown.max() + 1)
-    np.minimum.at(least, shown, propensity)
-    np.maximum.at(most, shown, propensity)
+    minima = np.ones(shown.max() + 1)
+    maxima = np.zeros(shown.max() + 1)
+    np.minimum.at(minima, shown, propensity)
+    np.maximum.at(maxima, shown, propensity)
     short = len(shown) - np.bincount(shown, 1 / propensity) > FAR * np.sqrt(np.bincount(shown, propensity**-2.0))
-    return (most > UNEVEN * least) | (short & (most > least).any())
+    return (maxima > UNEVEN * minima) | (short & (maxima > minima).any())

@@ -81,8 +81,8 @@ class ClickLog:
         """
         weight = np.sort(1 / self.propensity)[::-1]
         chance = 1 / weight
-        twice = chance * np.cumsum(weight) - np.arange(1, len(weight) + 1)  # times that rows are met again
-        return float(chance[twice <= MOST_TWICE * chance * weight.sum()].max())
+        repeats = chance * np.cumsum(weight) - np.arange(1, len(weight) + 1)  # times that rows are met again
+        return float(chance[repeats <= MOST_TWICE * chance * weight.sum()].max())
 
     @cached_property
     def rounds(self) -> float:
@@ -93,9 +93,9 @@ class ClickLog:
     @cached_property
     def copies(self) -> tuple[IntArray, FloatArray]:
         """The row numbers, with repeats for very small propensities, and the acceptance probability of each entry."""
-        wanted = self.chance / self.propensity
-        times = np.ceil(wanted - 1e-9).astype(np.int64)
-        return np.repeat(np.arange(len(times)), times), np.repeat(np.minimum(wanted / times, 1.0), times)
+        acceptance = self.chance / self.propensity
+        times = np.ceil(acceptance - 1e-9).astype(np.int64)
+        return np.repeat(np.arange(len(times)), times), np.repeat(np.minimum(acceptance / times, 1.0), times)
 
     @property
     def reward_range(self) -> tuple[float, float]:
@@ -172,19 +172,24 @@ def build_click_log(
 ) -> ClickLog:
     """Check a table, and take its columns as a log; the other arguments are as for `Logged`."""
     data = log.name
-    asked = action, reward, propensity
-    action, reward, propensity = find_roles(log, *asked)
-    roles = zip(("what was shown", "the reward", "its probability"), asked, (action, reward, propensity), strict=True)
+    requested_columns = action, reward, propensity
+    action, reward, propensity = find_roles(log, *requested_columns)
+    roles = zip(
+        ("what was shown", "the reward", "its probability"),
+        requested_columns,
+        (action, reward, propensity),
+        strict=True,
+    )
     guessed = [f"'{name}' is {role}" for role, before, name in roles if name not in (before, "propensity")]
     notes = [log.note]
     if guessed:
         notes.append(f"{data}: {', '.join(guessed)}.")
 
-    arms, shown = log.choices(action, "arm")
+    arms, shown_arms = log.choices(action, "arm")
     if len(arms) < 2:
         raise ValueError(f"{data}: column '{action}' holds one arm, {arms[0]!r:.60}, expected at least two")
     rewards = log.numbers(reward, "rewards")
-    probabilities = read_propensities(log, propensity, shown, arms)
+    probabilities = read_propensities(log, propensity, shown_arms, arms)
     is_keyword = propensity in (EQUAL, SHARES) and propensity not in log.frame.columns
     if changing_pool and is_keyword:
         raise ValueError(f"{data}: with absent arms, propensities cannot be '{propensity}': name their column")
@@ -194,10 +199,10 @@ def build_click_log(
     if imputation := describe_imputation(log, columns):
         notes.append(imputation)
     equal = propensity == EQUAL and propensity not in log.frame.columns
-    check_propensities(shown, probabilities, columns, arms, data, equal, changing_pool)
+    check_propensities(shown_arms, probabilities, columns, arms, data, equal, changing_pool)
 
     names = tuple(map(str, arms))
-    period = find_periods(shown, rewards, probabilities, _rank_time_columns(log, others))
+    period = find_periods(shown_arms, rewards, probabilities, _rank_time_columns(log, others))
     floor = min(FLOOR, 0.1 / len(arms))
     if period is not None and probabilities.min() < 0.99 * floor:
         notes.append(
@@ -211,7 +216,7 @@ def build_click_log(
     return ClickLog(
         name=data,
         features=contexts,
-        action=shown,
+        action=shown_arms,
         reward=rewards,
         propensity=probabilities,
         arms=names,
@@ -219,7 +224,7 @@ def build_click_log(
         left_out=tuple(left_out),
         note=" ".join(filter(None, notes)) or None,
         columns=(action, reward),
-        rule=find_best_rule(log, columns, shown, rewards, probabilities, names, period),
+        rule=find_best_rule(log, columns, shown_arms, rewards, probabilities, names, period),
         period=period,
         propensity_column=None if is_keyword else propensity,
     )

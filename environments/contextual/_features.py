@@ -140,7 +140,7 @@ def prepare_contexts(
         positions = {text: i for i, text in enumerate(distinct)}
         texts = {name: vectors[[positions[text] for text in read_words(table, name)]] for name in columns}
 
-    named = {*map(table.find, encoding.categories), *table.schema.categories}
+    category_columns = {*map(table.find, encoding.categories), *table.schema.categories}
     words = find_categorical_columns(table, names, encoding, texts)
     separators = find_separators(table, words, encoding)
     raw: list[tuple[Source, FloatArray]] = []
@@ -148,7 +148,7 @@ def prepare_contexts(
         if name in separators:
             raw += _mark_labels(name, read_label_sets(table, name, separators[name]))
         elif name in words:
-            raw += _encode_categories(table, name, name in named or encoding.encoder == HASHING)
+            raw += _encode_categories(table, name, name in category_columns or encoding.encoder == HASHING)
         elif name in texts:
             raw += ((Source(name, "text", i), column) for i, column in enumerate(texts[name].T))
         else:
@@ -177,15 +177,16 @@ def find_categorical_columns(
 ) -> list[str]:
     """Return the categorical columns: the declared categories, and the columns of words that are not in ``texts``."""
     _check_named_columns(table, names, encoding)
-    named = {*map(table.find, encoding.categories), *table.schema.categories}
+    category_columns = {*map(table.find, encoding.categories), *table.schema.categories}
     if encoding.encoder == HASHING:
-        named.update(find_numeric_ids(table, names))
-    named.update(find_separators(table, [name for name in names if name not in texts], encoding))
+        category_columns.update(find_numeric_ids(table, names))
+    category_columns.update(find_separators(table, [name for name in names if name not in texts], encoding))
 
     words = [
         name
         for name in names
-        if name not in texts and (name in named or _holds_words(table, name) or _mixes_numbers_and_words(table, name))
+        if name not in texts
+        and (name in category_columns or _holds_words(table, name) or _mixes_numbers_and_words(table, name))
     ]
     if words:  # in a table with categories, "t" and "y" may be two categories, and not both "yes"
         words = [name for name in names if name in words or (name not in texts and _merges_words(table, name))]
@@ -196,8 +197,10 @@ def find_separators(table: Table, names: Sequence[str], encoding: Encoding) -> d
     """Return the multi-label columns with their separators. A column that is named as categories is not split."""
     if not encoding.multi_hot:
         return {}
-    named = {*map(table.find, encoding.categories), *table.schema.categories}
-    return {name: separator for name in names if name not in named and (separator := find_separator(table, name))}
+    category_columns = {*map(table.find, encoding.categories), *table.schema.categories}
+    return {
+        name: separator for name in names if name not in category_columns and (separator := find_separator(table, name))
+    }
 
 
 def read_label_sets(table: Table, name: str, separator: str) -> list[list[str]]:
@@ -222,13 +225,17 @@ def _describe_treatments(names: Sequence[str], sources: Sequence[Source], split:
         "text": "embedded",
         "missing": "missing numbers replaced by the mean, with an indicator",
     }
-    treated = {how: [source.column for source in sources if source.kind == kind] for kind, how in kinds.items()}
+    treated = {
+        treatment: [source.column for source in sources if source.kind == kind] for kind, treatment in kinds.items()
+    }
     treated["one-hot"] = [name for name in treated["one-hot"] if name not in split]
     treated["split into labels"] = [*split]
     used = {source.column for source in sources}
     treated["left out, with every number missing"] = [name for name in names if name not in used]
     return "; ".join(
-        f"{how}: {join_first_names([*dict.fromkeys(columns)], 'and')}" for how, columns in treated.items() if columns
+        f"{treatment}: {join_first_names([*dict.fromkeys(columns)], 'and')}"
+        for treatment, columns in treated.items()
+        if columns
     )
 
 
@@ -336,8 +343,8 @@ def _are_categories(words: Sequence[str], most: float = math.inf) -> bool:
 def _are_phrases(cells: Sequence[str]) -> bool:
     """Return whether most different cells have several words, and do not repeat as categories do."""
     distinct = set(cells)
-    several = sum(" " in cell or not cell.isascii() for cell in distinct)  # some scripts have no spaces
-    return 2 * several > len(distinct) and not _are_categories(cells)
+    n_phrases = sum(" " in cell or not cell.isascii() for cell in distinct)  # some scripts have no spaces
+    return 2 * n_phrases > len(distinct) and not _are_categories(cells)
 
 
 def _encode_categories(table: Table, name: str, named: bool) -> Iterator[tuple[Source, FloatArray]]:
@@ -371,15 +378,15 @@ def _mark_labels(name: str, rows: Sequence[Sequence[str]]) -> Iterator[tuple[Sou
 
 def find_text_columns(table: Table, names: Sequence[str], encoding: Encoding) -> list[str]:
     """Return the columns to embed: ``encoding.text``, or else the only plausible text column in ``names``."""
-    named = set(map(table.find, encoding.categories))
+    category_columns = set(map(table.find, encoding.categories))
     if columns := list(dict.fromkeys(map(table.find, encoding.text))):
         for name in columns:
-            if name in named or is_lists(table.column(name)) or not is_words(table.column(name)):
+            if name in category_columns or is_lists(table.column(name)) or not is_words(table.column(name)):
                 raise BadParameter(f"{table.name}: column '{name}' holds numbers or categories: remove it from text")
         return columns
 
-    named.update(table.schema.categories)
-    words = [name for name in names if name not in named and _holds_words(table, name)]
+    category_columns.update(table.schema.categories)
+    words = [name for name in names if name not in category_columns and _holds_words(table, name)]
     if encoding.encoder == HASHING:  # hashing takes any number of text columns, and treats identifiers as categories
         split = find_separators(table, words, encoding)
         return [name for name in words if name not in split and _are_phrases(read_words(table, name))]

@@ -193,7 +193,9 @@ def make_hashed_features(
         "hashed word by word": [column for column, kind in kinds.items() if kind == "text"],
         "missing numbers replaced by the mean, with an indicator": [s.column for s, _ in raw if s.kind == "missing"],
     }
-    note = "".join(f"; {how}: {join_first_names(columns, 'and')}" for how, columns in treatments.items() if columns)
+    note = "".join(
+        f"; {treatment}: {join_first_names(columns, 'and')}" for treatment, columns in treatments.items() if columns
+    )
     note = f"Sparse features{note}."
     if codes := find_possible_codes({s.column: x for s, x in raw if s.kind == "number" and isinstance(x, np.ndarray)}):
         if len(codes) > _MOST_CODES:
@@ -255,9 +257,9 @@ def _choose_shift_and_scale(column: FloatArray) -> tuple[float, float]:
 
 def make_sparse_features(name: str, rows: SparseRows) -> Features:
     """Check that sparse rows are finite, and use them unchanged as contexts. ``name`` names the file in errors."""
-    if (bad := np.flatnonzero(~(np.abs(rows.entries["value"]) < 1e150))).size:
+    if (invalid_entries := np.flatnonzero(~(np.abs(rows.entries["value"]) < 1e150))).size:
         raise BadParameter(
-            f"{name}: row {rows.row[bad[0]] + 1} has the value {rows.entries['value'][bad[0]]:g}, expected finite "
+            f"{name}: row {rows.row[invalid_entries[0]] + 1} has the value {rows.entries['value'][invalid_entries[0]]:g}, expected finite "
             "features: leave out one that is missing"
         )
     per_arm = bool(rows.pool_sizes().any())

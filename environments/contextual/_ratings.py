@@ -59,11 +59,11 @@ def read_rating_table(
     data: str, columns: Ratings, digest: str | None, decimal: str | None, encoding: Encoding, form: str | None
 ) -> ScoreTable:
     """Read a long table of ratings, with contexts in ``form``; None means the native form."""
-    whole = read_table(data, digest, decimal)
-    _check_roles(whole, columns, encoding)
-    ratings = whole.numbers(columns.rating, "ratings", empty=np.nan)
+    full_table = read_table(data, digest, decimal)
+    _check_roles(full_table, columns, encoding)
+    ratings = full_table.numbers(columns.rating, "ratings", empty=np.nan)
     is_rated = ~np.isnan(ratings) & (ratings != columns.not_rated)
-    table = whole.rows(is_rated)
+    table = full_table.rows(is_rated)
     users, user = table.choices(columns.user, "user", most=math.inf)
     items, item = table.choices(columns.item, "item", most=math.inf)
     arms = tuple(map(as_text, items))

@@ -39,11 +39,11 @@ def next_rows(
     n_taken = 0
     for b in range(action.size):
         while shown[row[b]] != action[b]:
-            taken = False
-            while not taken:
+            is_accepted = False
+            while not is_accepted:
                 i = nth_of_all(key, b, read[b] % rows.size, rows.size)
                 word, _ = block(key, b, read[b], 0, UNIFORM_SERIES, 0)
-                taken = unit(word) < chance[i]
+                is_accepted = unit(word) < chance[i]
                 row[b] = rows[i]
                 read[b] += 1
             n_taken += 1
@@ -88,8 +88,8 @@ class Replay:
 
     def advance(self, action: IntArray | None = None, skip: bool = False) -> int:
         """Take the next row in every lane, or where the current row does not show ``action``: see `next_rows`."""
-        wanted = self._no_arm if action is None else action
-        return next_rows(self._key, *self._log.copies, self._shown, wanted, skip, self._read, self.row)
+        requested_arm = self._no_arm if action is None else action
+        return next_rows(self._key, *self._log.copies, self._shown, requested_arm, skip, self._read, self.row)
 
     def score(self, reward: FloatArray) -> None:
         """Add the rewards (B,) of the current rows to each half of the log that contains the row."""

@@ -110,9 +110,9 @@ class ChangingLinear(Linear):
         if theta is not None:
             self.theta = np.repeat(theta[:, None, None], self.theta.shape[2], axis=2)
         elif t in self._later or self._drift:
-            drawn = self._stream.normals(t, self.theta[..., 0].size).reshape(self.theta.shape)
+            draws = self._stream.normals(t, self.theta[..., 0].size).reshape(self.theta.shape)
             if t not in self._later:
-                drawn = self.theta + self._drift * self._norm / math.sqrt(len(drawn)) * drawn
-            to_sphere(drawn, self._norm, empty(self.theta.shape[2]))
-            self.theta = drawn
+                draws = self.theta + self._drift * self._norm / math.sqrt(len(draws)) * draws
+            to_sphere(draws, self._norm, empty(self.theta.shape[2]))
+            self.theta = draws
         return super().observe(t)

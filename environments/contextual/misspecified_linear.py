@@ -126,9 +126,9 @@ def _build_features(
 
     n_arms = checks.at_least("n_arms", n_arms, 1)
     n_features = checks.at_least("n_features", n_features, 1)
-    drawn = Streams(seed, 1, SHARED_REPLICATION).instance.normals(0, n_features * n_arms).reshape(n_features, n_arms, 1)
-    to_sphere(drawn, 1.0, np.empty(1))
-    return drawn
+    draws = Streams(seed, 1, SHARED_REPLICATION).instance.normals(0, n_features * n_arms).reshape(n_features, n_arms, 1)
+    to_sphere(draws, 1.0, np.empty(1))
+    return draws
 
 
 def _draw_sparse_directions(streams: Streams, d: int, sparsity: int) -> FloatArray:

@@ -81,13 +81,15 @@ def read_score_table(
             f"scores must name two or more different columns of {data}, one for each arm, got {[*scores]}. Or name "
             "labels, or user, item and rating"
         )
-    if both := sorted(set(features) & {*scores, *map(table.find, costs)}):
+    if overlap := sorted(set(features) & {*scores, *map(table.find, costs)}):
         raise ValueError(
-            f"'{both[0]}' is a score or a cost, which is known only after the choice. Remove it from features."
+            f"'{overlap[0]}' is a score or a cost, which is known only after the choice. Remove it from features."
         )
-    named = encoding.categories + encoding.text
-    if named and not features:
-        raise ValueError(f"'{named[0]}' is not among the features: add it, as in features=['{named[0]}']")
+    encoded_columns = encoding.categories + encoding.text
+    if encoded_columns and not features:
+        raise ValueError(
+            f"'{encoded_columns[0]}' is not among the features: add it, as in features=['{encoded_columns[0]}']"
+        )
 
     table, values, note = _read_scores(table, scores, not_rated)
     contexts = make_table_features(table, features, encoding, True, form) if features else None
@@ -114,9 +116,9 @@ def _read_scores(table: Table, names: Sequence[str], not_rated: float | None) ->
         raise ValueError(
             f"{table.name}: column '{names[unrated[0]]}' has only not_rated={not_rated:g}: remove it from scores"
         )
-    kept = present.any(axis=1)
-    note = note or f"Arms with {not_rated:g} are absent; {kept.sum():,} of {len(table):,} rows have a score."
-    return table.rows(kept), values[kept], note
+    has_arms = present.any(axis=1)
+    note = note or f"Arms with {not_rated:g} are absent; {has_arms.sum():,} of {len(table):,} rows have a score."
+    return table.rows(has_arms), values[has_arms], note
 
 
 @register_environment("scored", source="this project", version=2)

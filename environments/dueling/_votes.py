@@ -34,11 +34,11 @@ def fit_ratings(data: str, digest: str | None) -> tuple[list[float], str]:
             "preferred option winner."
         )
 
-    shown = [table.as_written(names[side]).astype(str).to_numpy() for side in pair]
-    options, codes = np.unique(np.concatenate(shown), return_inverse=True)
+    option_names = [table.as_written(names[side]).astype(str).to_numpy() for side in pair]
+    options, codes = np.unique(np.concatenate(option_names), return_inverse=True)
     first, second = codes.reshape(2, -1)
     _check_connected(table.name, options, first, second)
-    ratings = fit_bradley_terry(first, second, _read_outcomes(table, pair, shown, names), len(options))
+    ratings = fit_bradley_terry(first, second, _read_outcomes(table, pair, option_names, names), len(options))
 
     listed = ", ".join(
         f"{k} {name} {rating:.0f}" for k, (name, rating) in enumerate(zip(options, ratings, strict=True))
@@ -55,12 +55,12 @@ def _check_connected(name: str, options: Any, first: IntArray, second: IntArray)
     graph = coo_array((np.ones(len(first)), (first, second)), shape=(len(options),) * 2)
     n_parts, part = connected_components(graph, directed=False)
     if n_parts > 1:
-        these, others = (
+        first_group, others = (
             join_first_names([one_line(str(option)) for option in options[mask]], "or")
             for mask in (part == 0, part > 0)
         )
         raise ValueError(
-            f"{name}: no vote compares {these} with {others}, so their ratings have no common scale. Add such votes, "
+            f"{name}: no vote compares {first_group} with {others}, so their ratings have no common scale. Add such votes, "
             "or keep those of one group"
         )
 

@@ -83,9 +83,9 @@ def fewest_duels(wins: FloatArray, winner: int, delta: float) -> float:
 
         sum over i != c of   kl(delta, 1 - delta) / (max over j of kl(P[i, j], 1/2) where i loses)
     """
-    most = np.delete(compute_evidence(wins).max(axis=1), winner)
+    best_evidence = np.delete(compute_evidence(wins).max(axis=1), winner)
     with np.errstate(divide="ignore"):
-        return float(information_needed(delta) * (1.0 / most).sum())
+        return float(information_needed(delta) * (1.0 / best_evidence).sum())
 
 
 @register_environment("duels", source="Yue et al. (2012)")
@@ -118,7 +118,7 @@ class Duels(Arms):
         data: str | None = None,
         digest: str | None = None,
     ) -> None:
-        if sum(way is not None for way in (ratings, wins, n_options, data)) != 1:
+        if sum(source is not None for source in (ratings, wins, n_options, data)) != 1:
             raise ValueError(
                 "Pass exactly one of ratings=[1200, 1100], wins (a preference matrix), n_options and data (a table of "
                 "votes)."

@@ -215,8 +215,8 @@ def _make_env(name: str, options: Mapping[str, Any]) -> Any:
     """Make one copy, without the time limit and without Gymnasium's checker, which would warn for each copy."""
     gymnasium = import_optional("gymnasium", "gymnasium")
     _check_id(name)  # again: a stored default does not pass through `resolve`
-    if taken := sorted(options.keys() & {"max_episode_steps", "disable_env_checker"}):
-        raise ValueError(f"options cannot set {taken[0]}: leave it out; the time limit is the parameter episode")
+    if reserved := sorted(options.keys() & {"max_episode_steps", "disable_env_checker"}):
+        raise ValueError(f"options cannot set {reserved[0]}: leave it out; the time limit is the parameter episode")
     try:
         return gymnasium.make(name, max_episode_steps=-1, disable_env_checker=True, **options)
     except gymnasium.error.Error as error:

@@ -72,20 +72,20 @@ class Budget(BaseEnvironment):
             raise ValueError("Pass either means=[...], with optional costs, or n_arms=5 to draw both at random.")
 
         if means is None:
-            pays, spends = _draw_arms(streams, checks.at_least("n_arms", n_arms, 1))
+            mean_rewards, mean_costs = _draw_arms(streams, checks.at_least("n_arms", n_arms, 1))
         else:
-            pays, spends = _validate_arms(means, costs, len(budgets))
-        if len(spends) != len(budgets):
+            mean_rewards, mean_costs = _validate_arms(means, costs, len(budgets))
+        if len(mean_costs) != len(budgets):
             raise ValueError(
-                f"budget has {len(budgets)} entries, but costs describes {len(spends)} resources. Pass one budget for "
+                f"budget has {len(budgets)} entries, but costs describes {len(mean_costs)} resources. Pass one budget for "
                 "each resource."
             )
-        worth = validate_prices(prices, len(pays))
+        worth = validate_prices(prices, len(mean_rewards))
 
-        shape = (len(pays) + 1, streams.size)  # the last arm skips the round
+        shape = (len(mean_rewards) + 1, streams.size)  # the last arm skips the round
         self._pays = np.zeros(shape)
         self._spends = np.zeros((len(budgets), *shape))
-        self._pays[:-1], self._spends[:, :-1] = pays, spends
+        self._pays[:-1], self._spends[:, :-1] = mean_rewards, mean_costs
         self._worth = np.append(worth, 0.0)
         self._sells = means is not None and costs is None
         self._left = np.repeat(budgets[:, None], streams.size, axis=1)
@@ -124,27 +124,29 @@ def _validate_arms(
     means: Sequence[float], costs: Sequence[float] | Sequence[Sequence[float]] | None, n: int
 ) -> tuple[FloatArray, FloatArray]:
     """Validate the probabilities that an arm pays, (K, 1), and spends a unit of each of n resources, (D, K, 1)."""
-    pays = validate_probabilities(checks.vector("means", means)[:, None])
+    mean_rewards = validate_probabilities(checks.vector("means", means)[:, None])
     if costs is None:
         if n > 1:
             raise ValueError(
                 f"budget has {n} entries, but costs is missing. Pass one list for each resource: costs=[[...], [...]]."
             )
-        return pays, pays[None]
+        return mean_rewards, mean_rewards[None]
 
     rows = [*costs] if costs and isinstance(costs[0], Sequence) else [costs]
-    spends = np.array(rows, dtype=np.float64) if {len(row) for row in rows} == {len(pays)} else np.empty((0, 0))
-    if not spends.size or not ((spends >= 0) & (spends <= 1)).all():
-        raise ValueError(f"costs must be {len(pays)} probabilities, one for each arm, got {[*costs]}")
-    return pays, spends[..., None]
+    mean_costs = (
+        np.array(rows, dtype=np.float64) if {len(row) for row in rows} == {len(mean_rewards)} else np.empty((0, 0))
+    )
+    if not mean_costs.size or not ((mean_costs >= 0) & (mean_costs <= 1)).all():
+        raise ValueError(f"costs must be {len(mean_rewards)} probabilities, one for each arm, got {[*costs]}")
+    return mean_rewards, mean_costs[..., None]
 
 
 def _draw_arms(streams: Streams, n_arms: int) -> tuple[FloatArray, FloatArray]:
     """Draw means (K, B) and costs (1, K, B). Costs grow with the squared mean; the best arm's is at least 0.9."""
     first, second = streams.instance.uniforms(0, 2 * n_arms).reshape(2, n_arms, streams.size)
-    pays = 0.1 + 0.8 * first
-    spends = np.clip(0.03 + pays * pays + 0.3 * (second - 0.5), 0.03, 1.0)
-    best = pays.argmax(axis=0)
+    mean_rewards = 0.1 + 0.8 * first
+    mean_costs = np.clip(0.03 + mean_rewards * mean_rewards + 0.3 * (second - 0.5), 0.03, 1.0)
+    best = mean_rewards.argmax(axis=0)
     lane = np.arange(streams.size)
-    spends[best, lane] = np.maximum(spends[best, lane], 0.9)
-    return pays, spends[None]
+    mean_costs[best, lane] = np.maximum(mean_costs[best, lane], 0.9)
+    return mean_rewards, mean_costs[None]

@@ -28,8 +28,12 @@ _N_ARMS = 40
 
 def check_instance(instance: str, means: object, prior: str | None, spread: float | None, rewards: str) -> None:
     """Check that the means are described in one way."""
-    ways = {f"instance='{instance}'": instance != "reference", "means": means is not None, "prior": prior is not None}
-    used = [way for way, is_used in ways.items() if is_used]
+    sources = {
+        f"instance='{instance}'": instance != "reference",
+        "means": means is not None,
+        "prior": prior is not None,
+    }
+    used = [source for source, is_used in sources.items() if is_used]
     if len(used) > 1:
         raise ValueError(f"{used[0]} and {used[1]} both give the means: leave out one of them")
 

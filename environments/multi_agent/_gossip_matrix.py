@@ -196,8 +196,8 @@ def _holds_probabilities(rows: list[list[float]], n: int | None) -> bool:
 
     matrix = np.array(rows)
     height, width = matrix.shape
-    whole = matrix == np.round(matrix)
-    may_be_edges = width in (2, 3) and (whole & (matrix >= 0))[:, :2].all()
+    is_integer = matrix == np.round(matrix)
+    may_be_edges = width in (2, 3) and (is_integer & (matrix >= 0))[:, :2].all()
     if may_be_edges and height != width:
         return False
     if width == (n or height) and (matrix >= 0).all() and _are_one_or_zero(matrix.sum(axis=1)).all():
@@ -207,7 +207,7 @@ def _holds_probabilities(rows: list[list[float]], n: int | None) -> bool:
     if height != width:
         return bool(width == 1)
 
-    are_weights = not matrix.diagonal().any() and (whole.all() or (matrix == matrix.T).all())
+    are_weights = not matrix.diagonal().any() and (is_integer.all() or (matrix == matrix.T).all())
     return not (are_weights or np.isin(matrix, (0, 1)).all())
 
 

@@ -80,9 +80,11 @@ def build_instance(
     Raises:
         ValueError: Parameters contradict each other, one is missing, or an entry is wrong.
     """
-    given = {"means": means, "sigma": sigma, "graph": graph, "n_arms": n_arms, "self_loops": self_loops}
+    arguments = {"means": means, "sigma": sigma, "graph": graph, "n_arms": n_arms, "self_loops": self_loops}
     # A declaration is resolved already, but a direct call of the constructor is not. None lets the graph decide.
-    resolved = resolve(given | {"weights": weights, "directed": directed or None, "graphs": graphs, "edge_sd": edge_sd})
+    resolved = resolve(
+        arguments | {"weights": weights, "directed": directed or None, "graphs": graphs, "edge_sd": edge_sd}
+    )
     means = resolved["means"]
     _check_draw(draw, prior, has_means=means is not None, has_random_graph=has_random_graph(resolved))
 
@@ -139,10 +141,10 @@ def build_graphs(resolved: Mapping[str, Any], first: int, get_key: Callable[[int
     builder = _GraphBuilder(
         k, resolved["sigma"], directed, loops, resolved["edge_sd"], key, density, resolved["attachments"]
     )
-    built = warn_of_unobserved_arms(builder.build_all(graphs_given))
+    built_graphs = warn_of_unobserved_arms(builder.build_all(graphs_given))
     if is_per_replication and has_random_graph(resolved):
-        return Graphs(built, partial(builder.build_for_replication, graphs_given, get_key))
-    return Graphs(built)
+        return Graphs(built_graphs, partial(builder.build_for_replication, graphs_given, get_key))
+    return Graphs(built_graphs)
 
 
 def has_random_graph(resolved: Mapping[str, Any]) -> bool:
@@ -194,15 +196,15 @@ class _GraphBuilder:
 
     def build_all(self, graphs: Sequence[Graph]) -> list[FeedbackGraph]:
         """Return the graphs that take turns, or a list with the single graph."""
-        built = [self.build(graph, table=_MEANS + 1 + 2 * turn) for turn, graph in enumerate(graphs)]
+        built_graphs = [self.build(graph, table=_MEANS + 1 + 2 * turn) for turn, graph in enumerate(graphs)]
 
-        for turn, other in enumerate(built[1:], 1):
-            for arm in np.flatnonzero(other.own_sd != built[0].own_sd):
+        for turn, other in enumerate(built_graphs[1:], 1):
+            for arm in np.flatnonzero(other.own_sd != built_graphs[0].own_sd):
                 raise ValueError(
                     f"arm {arm} observes itself in only one of graphs[0] and graphs[{turn}]. Give all graphs the same "
                     "self-loops, or remove self_loops=False."
                 )
-        return built
+        return built_graphs
 
     def build_for_replication(
         self, graphs: Sequence[Graph], get_key: Callable[[int], Key], replication: int
@@ -339,13 +341,13 @@ def warn_of_unobserved_arms(graphs: list[FeedbackGraph]) -> list[FeedbackGraph]:
 
 def _read_noise_level(entry: Entry, i: int, j: int) -> float:
     """Check the entry ``sigma[i][j]``, and return it as a float."""
-    wanted = "a noise level is a number of at least 0, or inf for an unobserved arm"
+    expectation = "a noise level is a number of at least 0, or inf for an unobserved arm"
     if entry is None:
         return np.inf
     try:
         level = float(entry)
     except ValueError as error:
-        raise ValueError(f"sigma[{i}][{j}] = {entry!r}: {wanted}") from error
+        raise ValueError(f"sigma[{i}][{j}] = {entry!r}: {expectation}") from error
     if not level >= 0:
-        raise ValueError(f"sigma[{i}][{j}] = {level:g}: {wanted}")
+        raise ValueError(f"sigma[{i}][{j}] = {level:g}: {expectation}")
     return level

@@ -51,34 +51,34 @@ def resolve(
         ValueError: The file holds no square matrix, the graph's nodes are not the arms, or the meaning of weights
             or self-loops is not given.
     """
-    plain = dict(parameters)
-    if isinstance(name := plain.get("graph"), str):
-        plain["graph"] = _OTHER_NAMES.get(name, name)
-    if plain.get("graphs") is not None:
-        return _resolve_graphs(plain, meanings, for_layer)
-    if plain.get("edge_sd") is not None:
-        _check_edge_sd(plain)
+    normalised = dict(parameters)
+    if isinstance(name := normalised.get("graph"), str):
+        normalised["graph"] = _OTHER_NAMES.get(name, name)
+    if normalised.get("graphs") is not None:
+        return _resolve_graphs(normalised, meanings, for_layer)
+    if normalised.get("edge_sd") is not None:
+        _check_edge_sd(normalised)
 
-    if is_matrix_file(plain.get("means")):
-        plain["means"] = read_values(plain["means"], "means")
-    means = plain.get("means")
-    n_arms = len(means) if isinstance(means, Sized) else plain.get("n_arms")
+    if is_matrix_file(normalised.get("means")):
+        normalised["means"] = read_values(normalised["means"], "means")
+    means = normalised.get("means")
+    n_arms = len(means) if isinstance(means, Sized) else normalised.get("n_arms")
     if isinstance(means, str) or not (n_arms is None or _is_whole(n_arms)):
-        return plain  # the type check will refuse these parameters
+        return normalised  # the type check will refuse these parameters
 
     arms = Nodes("graph", "arm", MAX_ARMS, None if n_arms is None else int(n_arms))
     arms.check_size(arms.n or 0)
-    names = check_node_names(plain.get("arm_names"), arms)
+    names = check_node_names(normalised.get("arm_names"), arms)
     if names is not None:
         arms = replace(arms, n=len(names))
     means_by_name = index_by_label(means, "means")
 
-    sigma = plain.get("sigma")
+    sigma = normalised.get("sigma")
     if isinstance(sigma, str | os.PathLike) or is_frame(sigma):
-        plain["sigma"], names = _load_noise_matrix(sigma, arms, names, means)
+        normalised["sigma"], names = _load_noise_matrix(sigma, arms, names, means)
 
-    if is_given_graph(plain.get("graph"), get_args(BuiltIn)) and not _is_plain(plain, arms, means_by_name):
-        graph = read_graph(plain["graph"], arms, weighted=plain.get("weights") != "ignore")
+    if is_given_graph(normalised.get("graph"), get_args(BuiltIn)) and not _is_plain(normalised, arms, means_by_name):
+        graph = read_graph(normalised["graph"], arms, weighted=normalised.get("weights") != "ignore")
         if for_layer and names is None and not graph.lists_nodes and not are_whole(graph.labels):
             raise ValueError(
                 "the graph has edges between names, but the arms have none. Pass their order as arm_names."
@@ -86,16 +86,16 @@ def resolve(
         graph = match_nodes(graph, arms, names, "means", means)
         names = graph.names
         if n_arms is None:
-            plain["n_arms"] = graph.n
-        plain = _store_edges(plain, graph, meanings, as_edges=for_layer)
+            normalised["n_arms"] = graph.n
+        normalised = _store_edges(normalised, graph, meanings, as_edges=for_layer)
 
     if means_by_name is not None:
         names = names or keys_as_names(means_by_name)
-        plain["means"] = values_in_order(means_by_name, names or make_number_labels(len(means_by_name)), "means")
-    plain.pop("arm_names", None)
+        normalised["means"] = values_in_order(means_by_name, names or make_number_labels(len(means_by_name)), "means")
+    normalised.pop("arm_names", None)
     if names is not None:
-        plain["arm_names"] = list(names)
-    return plain
+        normalised["arm_names"] = list(names)
+    return normalised
 
 
 def _resolve_graphs(parameters: dict[str, Any], meanings: Collection[str], for_layer: bool) -> dict[str, Any]:
@@ -135,8 +135,8 @@ def _check_edge_sd(parameters: Mapping[str, Any]) -> None:
     """Refuse noise levels of edges unless the graph lists as many pairs of arms."""
     graph: Any = parameters.get("graph")
     levels = parameters["edge_sd"]
-    listed = isinstance(graph, list | tuple | np.ndarray) and parameters.get("weights") is None
-    if not listed or not all(isinstance(pair, Sized) and len(pair) == 2 for pair in graph):
+    is_list = isinstance(graph, list | tuple | np.ndarray) and parameters.get("weights") is None
+    if not is_list or not all(isinstance(pair, Sized) and len(pair) == 2 for pair in graph):
         raise ValueError("edge_sd needs a list of pairs [i, j] of arms as graph, and no weights. Remove edge_sd.")
     if isinstance(levels, Sized) and len(levels) != len(graph):
         raise ValueError(f"edge_sd has {len(levels)} levels, expected one for each of the {len(graph)} edges of graph")
@@ -236,10 +236,10 @@ def _store_edges(parameters: dict[str, Any], graph: Graph, meanings: Collection[
     else:
         pairs = {(min(pair), max(pair)) for pair in pairs}
 
-    listed = [[i, j] for i, j in sorted(pairs)]
-    if graph.n == 2 and len(listed) == 2 and self_loops is False:
-        listed.append(listed[-1])  # two pairs of two arms would look like a matrix
-    return {**parameters, "graph": listed}
+    edge_list = [[i, j] for i, j in sorted(pairs)]
+    if graph.n == 2 and len(edge_list) == 2 and self_loops is False:
+        edge_list.append(edge_list[-1])  # two pairs of two arms would look like a matrix
+    return {**parameters, "graph": edge_list}
 
 
 def _is_directed(graph: Graph, stated: bool | None) -> bool:
@@ -282,8 +282,10 @@ def _store_levels(
     np.fill_diagonal(levels, float(loop_sd))
     for pair, level in edge_levels.items():
         levels[pair] = level
-    kept = {name: value for name, value in parameters.items() if name not in ("graph", "directed", "self_loops")}
-    return kept | {"sigma": levels.tolist()}
+    other_parameters = {
+        name: value for name, value in parameters.items() if name not in ("graph", "directed", "self_loops")
+    }
+    return other_parameters | {"sigma": levels.tolist()}
 
 
 def _collect_levels(graph: Graph, edges: Sequence[tuple[int, int, float]], directed: bool, weights: str) -> Levels:

@@ -134,19 +134,19 @@ def pick_along_edges(
     are_finite = True
     for b in range(action.size):
         reward[b] = 0.0
-        kept = 0
+        n_kept = 0
         for n in range(out.count[b]):
             arm = out.arms[n, b]
             if absent is not None and absent[arm, b]:
                 continue
-            out.arms[kept, b] = arm
-            out.sd[kept, b] = out.sd[n, b]
-            out.values[kept, b] = rewards[arm, b]
+            out.arms[n_kept, b] = arm
+            out.sd[n_kept, b] = out.sd[n, b]
+            out.values[n_kept, b] = rewards[arm, b]
             are_finite &= np.isfinite(rewards[arm, b])
             if arm == action[b]:
                 reward[b] = rewards[arm, b]
-            kept += 1
-        out.count[b] = kept
+            n_kept += 1
+        out.count[b] = n_kept
     return are_finite
 
 

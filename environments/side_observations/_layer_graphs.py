@@ -51,17 +51,19 @@ def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
     Only this step needs the inner environment's arms, so a stored declaration can be read without that environment's
     data.
     """
-    given = dict(parameters)
-    graphs = given["graphs"] if isinstance(given.get("graphs"), list | tuple) else [given.get("graph")]
-    is_sigma_stored = isinstance(given.get("sigma"), int | float | list | tuple | None)
-    n_names = len(given["arm_names"]) if isinstance(given.get("arm_names"), list | tuple | np.ndarray) else math.inf
-    if "of" in given and not (is_sigma_stored and all(_is_stored(graph, n_names) for graph in graphs)):
-        return _fit_to_arms(given, build_inner(given["of"], Streams(0, 2)).problem)
+    arguments = dict(parameters)
+    graphs = arguments["graphs"] if isinstance(arguments.get("graphs"), list | tuple) else [arguments.get("graph")]
+    is_sigma_stored = isinstance(arguments.get("sigma"), int | float | list | tuple | None)
+    n_names = (
+        len(arguments["arm_names"]) if isinstance(arguments.get("arm_names"), list | tuple | np.ndarray) else math.inf
+    )
+    if "of" in arguments and not (is_sigma_stored and all(_is_stored(graph, n_names) for graph in graphs)):
+        return _fit_to_arms(arguments, build_inner(arguments["of"], Streams(0, 2)).problem)
 
     renamed = [resolve({"graph": graph})["graph"] if isinstance(graph, str) else graph for graph in graphs]
-    if graphs is given.get("graphs"):
-        return given | {"graphs": renamed}
-    return given | {"graph": renamed[0]} if "graph" in given else given
+    if graphs is arguments.get("graphs"):
+        return arguments | {"graphs": renamed}
+    return arguments | {"graph": renamed[0]} if "graph" in arguments else arguments
 
 
 def _is_stored(graph: object, n_arms: float) -> bool:
@@ -75,13 +77,13 @@ def _is_stored(graph: object, n_arms: float) -> bool:
 
 def _fit_to_arms(parameters: Mapping[str, Any], problem: Problem) -> dict[str, Any]:
     """Return `resolve` of the layer's parameters, with the nodes of the graph as the arms of a problem."""
-    given = {name: value for name, value in parameters.items() if value is not None}
+    arguments = {name: value for name, value in parameters.items() if value is not None}
     if problem.arm_names is not None:
         names = list(problem.arm_names)
-        if list(map(str, given.setdefault("arm_names", names))) != names:
-            raise ValueError(f"the graph is for the arms {given['arm_names']!r:.80}, but they are {names!r:.80}")
+        if list(map(str, arguments.setdefault("arm_names", names))) != names:
+            raise ValueError(f"the graph is for the arms {arguments['arm_names']!r:.80}, but they are {names!r:.80}")
 
-    resolved = resolve(given | {"n_arms": problem.n_arms}, for_layer=True)
+    resolved = resolve(arguments | {"n_arms": problem.n_arms}, for_layer=True)
     del resolved["n_arms"]
     return resolved
 

@@ -60,8 +60,8 @@ class OnGraph(BaseEnvironment):
         self._edges = [
             Edges(graph.start, graph.seen, graph.sd, n_arms, graph.stride, self._edge_probability) for graph in graphs
         ]
-        room = size * max(1, union.max_degree)
-        self._draws = Draws(np.empty(room, np.int64), np.empty(room, np.int64), np.empty(room))
+        capacity = size * max(1, union.max_degree)
+        self._draws = Draws(np.empty(capacity, np.int64), np.empty(capacity, np.int64), np.empty(capacity))
         self._lists = Revealed.nothing(union.max_degree, size)
         self._sparse = SparseFeedback(empty(size), empty(size), lists=self._lists, n_arms=n_arms)
 

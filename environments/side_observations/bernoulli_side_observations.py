@@ -103,7 +103,7 @@ class BernoulliSideObservations(GraphBandit):
         if graph is None and graphs is None:
             raise ValueError("needs the parameter 'graph', such as graph='cycle'")
 
-        drawn = build_instance(
+        built_instance = build_instance(
             streams,
             PRIORS,
             means=means,
@@ -119,9 +119,9 @@ class BernoulliSideObservations(GraphBandit):
             self_loops=self_loops,
             weights=weights,
         )
-        bernoulli.validate_probabilities(drawn.means.reshape(len(drawn.means), -1))
-        super().__init__(streams, drawn, edge_probability, arm_names, noise_factor=None)
-        self.note = describe_graph(graph, self.problem, drawn.graphs)
+        bernoulli.validate_probabilities(built_instance.means.reshape(len(built_instance.means), -1))
+        super().__init__(streams, built_instance, edge_probability, arm_names, noise_factor=None)
+        self.note = describe_graph(graph, self.problem, built_instance.graphs)
 
     @cached_property
     def sees(self) -> BoolArray:

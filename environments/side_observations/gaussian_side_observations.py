@@ -146,7 +146,7 @@ class GaussianSideObservations(GraphBandit):
         edge_sd: Sequence[float] | None = None,
         prior: str | None = None,
     ) -> None:
-        drawn = build_instance(
+        built_instance = build_instance(
             streams,
             PRIORS,
             means=means,
@@ -163,8 +163,8 @@ class GaussianSideObservations(GraphBandit):
             weights=weights,
             edge_sd=edge_sd,
         )
-        super().__init__(streams, drawn, edge_probability, arm_names, noise_factor)
-        self.note = describe_graph(graph, self.problem, drawn.graphs, noise_factor)
+        super().__init__(streams, built_instance, edge_probability, arm_names, noise_factor)
+        self.note = describe_graph(graph, self.problem, built_instance.graphs, noise_factor)
 
     @cached_property
     def sigma(self) -> FloatArray:

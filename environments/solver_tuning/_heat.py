@@ -36,8 +36,8 @@ def apply_operator(u: FloatArray, s: float, n: int, out: FloatArray) -> None:
         after = u[k + 1]
         row = out[k]
         for i in range(first, last + 1):
-            near = before[i - 1] + before[i] + after[i] + after[i + 1]
-            row[i] = here[i] + s * (4.0 * here[i] - near)
+            neighbour_sum = before[i - 1] + before[i] + after[i] + after[i + 1]
+            row[i] = here[i] + s * (4.0 * here[i] - neighbour_sum)
 
 
 @kernel
@@ -207,7 +207,7 @@ class HeatCosts:
         right = low + GOLDEN * (high - low)
         cost_left = self._solve(rhs, s, left)[0]
         cost_right = self._solve(rhs, s, right)[0]
-        least = min(cost_left, cost_right)
+        min_cost = min(cost_left, cost_right)
 
         for _ in range(GOLDEN_STEPS - 2):
             if cost_left <= cost_right:
@@ -222,8 +222,8 @@ class HeatCosts:
                 cost_left = cost_right
                 right = low + GOLDEN * (high - low)
                 cost_right = self._solve(rhs, s, right)[0]
-            least = min(least, cost_left, cost_right)
-        return least
+            min_cost = min(min_cost, cost_left, cost_right)
+        return min_cost
 
 
 @functools.lru_cache(maxsize=8)

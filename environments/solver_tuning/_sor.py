@@ -72,8 +72,8 @@ def load(delta: FloatArray, row: FloatArray, s: int, rhs: FloatArray, diagonal: 
         for j in range(n):
             r = rhs[i * n + j]
             total += r * r
-            near = delta[i, (j + 1) * SLOTS + s] + delta[i + 1, j * SLOTS + s]
-            delta[i + 1, (j + 1) * SLOTS + s] = (r + near) * (omega / diagonal)
+            neighbour_sum = delta[i, (j + 1) * SLOTS + s] + delta[i + 1, j * SLOTS + s]
+            delta[i + 1, (j + 1) * SLOTS + s] = (r + neighbour_sum) * (omega / diagonal)
 
     for j in range(n):
         keep[j * SLOTS + s] = diagonal * (1.0 / omega - 1.0)
@@ -143,7 +143,7 @@ def count_iterations(
     last = np.full(SLOTS, NEVER)
     cost = np.empty(omega.shape, np.int64)
     solved = np.empty(omega.shape, np.int64)
-    least = np.full(size, cap)
+    min_iterations = np.full(size, cap)
     delta[:] = 0.0
     row[:] = 0.0
 
@@ -156,7 +156,7 @@ def count_iterations(
                 lane[s] = b
                 arm[s] = k
                 done[s] = 0
-                last[s] = least[b] if best_only else cap
+                last[s] = min_iterations[b] if best_only else cap
                 waiting += 1
                 active += 1
             elif arm[s] < 0:
@@ -185,8 +185,8 @@ def count_iterations(
                 for q in range(s, step.size, SLOTS):
                     keep[q] = 0.0
                     step[q] = 0.0
-                if finished and done[s] < least[b]:
-                    least[b] = done[s]
+                if finished and done[s] < min_iterations[b]:
+                    min_iterations[b] = done[s]
                     if best_only:
                         for other in range(SLOTS):
                             last[other] = done[s] if lane[other] == b else last[other]
@@ -195,13 +195,13 @@ def count_iterations(
     for s in range(SLOTS):
         if arm[s] >= 0:
             b, k = lane[s], arm[s]
-            most = least[b] if best_only else cap
-            taken, finished = finish(delta, s, keep[s], step[s], target[s], done[s], most, alone)
-            cost[k, b] = taken + (1 - finished) * best_only
+            iteration_limit = min_iterations[b] if best_only else cap
+            n_iterations, finished = finish(delta, s, keep[s], step[s], target[s], done[s], iteration_limit, alone)
+            cost[k, b] = n_iterations + (1 - finished) * best_only
             solved[k, b] = finished
-            if finished and taken < least[b]:
-                least[b] = taken
-    return cost, solved, least
+            if finished and n_iterations < min_iterations[b]:
+                min_iterations[b] = n_iterations
+    return cost, solved, min_iterations
 
 
 class SorBatch:
@@ -231,5 +231,5 @@ class SorBatch:
 
     def best(self, rhs: FloatArray, diagonal: FloatArray, omega: FloatArray) -> tuple[IntArray, IntArray]:
         """Return each lane's fewest iterations, and the lowest row of omega with that count: both int64 (B,)."""
-        cost, _, least = count_iterations(rhs, diagonal, omega, self.tolerance, self.cap, True, self._scratch)
-        return least, cost.argmin(axis=0)
+        cost, _, min_cost = count_iterations(rhs, diagonal, omega, self.tolerance, self.cap, True, self._scratch)
+        return min_cost, cost.argmin(axis=0)

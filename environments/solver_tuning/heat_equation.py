@@ -109,11 +109,11 @@ class HeatEquation(BaseEnvironment):
         return self._context
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        taken = np.take_along_axis(self._cost, action[None], axis=0)[0]
-        self._unsolved += taken > self._cap
+        played_cost = np.take_along_axis(self._cost, action[None], axis=0)[0]
+        self._unsolved += played_cost > self._cap
         self._plain += self._others[0]
         self._golden += self._others[1]
-        cost = np.minimum(taken, self._cap).astype(np.float64)
+        cost = np.minimum(played_cost, self._cap).astype(np.float64)
         return Feedback(reward=-cost, regret=cost - np.minimum(self._cost.min(axis=0), self._cap))
 
     def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:

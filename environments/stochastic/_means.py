@@ -85,14 +85,14 @@ def build_means(
 
 def _describe_ways(list_name: str, *, takes_gap: bool, takes_prior: bool) -> str:
     """Return the message that lists an environment's ways to describe an instance."""
-    ways = [f"{list_name}=[...]"]
+    alternatives = [f"{list_name}=[...]"]
     if takes_gap:
-        ways.append("best=, gap= and n_arms=")
+        alternatives.append("best=, gap= and n_arms=")
     if takes_prior:
-        ways.append("prior= and n_arms=")
-    if len(ways) == 1:
-        return f"describe the instance with {ways[0]}"
-    return f"describe the instance in one way: {', or '.join(ways)}"
+        alternatives.append("prior= and n_arms=")
+    if len(alternatives) == 1:
+        return f"describe the instance with {alternatives[0]}"
+    return f"describe the instance in one way: {', or '.join(alternatives)}"
 
 
 def _check_means(means: Sequence[float] | FloatArray) -> FloatArray:

@@ -128,11 +128,18 @@ class AnyArms(_Stationary):
         digest: str | None = None,
         decimal: str | None = None,
     ) -> None:
-        way = _choose_way(family, means, distributions, data)
-        given = {"means": means, "shape": shape, "minimum": minimum, "sd": sd, "columns": columns, "interval": interval}
-        for name, value in given.items():
-            if value is not None and name not in _PARAMETERS[way]:
-                raise ValueError(f"{name} does not go with {way}: leave it out")
+        source = _choose_way(family, means, distributions, data)
+        arguments = {
+            "means": means,
+            "shape": shape,
+            "minimum": minimum,
+            "sd": sd,
+            "columns": columns,
+            "interval": interval,
+        }
+        for name, value in arguments.items():
+            if value is not None and name not in _PARAMETERS[source]:
+                raise ValueError(f"{name} does not go with {source}: leave it out")
 
         arms: Distributions
         if family is not None:
@@ -159,16 +166,16 @@ def _choose_way(
     family: Family | None, means: Sequence[float] | None, distributions: Sequence[str] | None, data: str | None
 ) -> str:
     """Return the one way in which the user gave the arms, as a key of `_PARAMETERS`."""
-    ways: list[str] = []
+    sources: list[str] = []
     if family:
-        ways.append(family)
+        sources.append(family)
     if distributions:
-        ways.append("distributions")
+        sources.append("distributions")
     if data:
-        ways.append("data")
-    if len(ways) != 1 or (family and means is None):
+        sources.append("data")
+    if len(sources) != 1 or (family and means is None):
         raise ValueError("give the arms in one way: family= and means=, or distributions=[...], or data=")
-    return ways[0]
+    return sources[0]
 
 
 def register_arms(name: str, distributions: Sequence[Any]) -> Spec:

@@ -91,11 +91,11 @@ class Bernoulli(SteadyArms):
 
 def validate_probabilities(means: FloatArray) -> FloatArray:
     """Check that all ``means`` (K, B) are probabilities, and return them."""
-    bad = (means < 0) | (means > 1)
-    if bad.any():
-        a = int(np.argwhere(bad)[0][0])
+    invalid = (means < 0) | (means > 1)
+    if invalid.any():
+        a = int(np.argwhere(invalid)[0][0])
         raise ValueError(
-            f"means[{a}] = {means[bad][0]:g} is not a probability: the mean of a Bernoulli arm lies in [0, 1]"
+            f"means[{a}] = {means[invalid][0]:g} is not a probability: the mean of a Bernoulli arm lies in [0, 1]"
         )
     return means
 

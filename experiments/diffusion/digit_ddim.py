@@ -83,8 +83,8 @@ class DigitDDIM:
         digits = load_digits()
         dtype = torch.float64 if self.precision == "float64" else torch.float32
         if self.training:
-            (need,) = self.needs()
-            model = batch.trained(need.recipe, need.seed, dtype=dtype, **need.settings)
+            (training,) = self.needs()
+            model = batch.trained(training.recipe, training.seed, dtype=dtype, **training.settings)
         else:
             key = ("untrained", self.network, self.precision)
             model = batch.model(key, lambda: untrained(recipe, recipe.settings, digits.train).to(dtype))

@@ -121,14 +121,14 @@ class EditMnist(Edit):
 
         dtype = getattr(torch, self.precision)
         codec, model, classifier = (
-            batch.trained(need.recipe, need.seed, dtype=dtype, **need.settings) for need in self.needs()
+            batch.trained(training.recipe, training.seed, dtype=dtype, **training.settings) for training in self.needs()
         )
         truth, source_labels, target_labels = (
             part.to(batch.device) for part in self._load_examples(batch.replications)
         )
         truth = truth.to(dtype)
-        given = strokes(truth) if self.edit == "strokes" else truth
-        z = codec.encode(given)
+        source_images = strokes(truth) if self.edit == "strokes" else truth
+        z = codec.encode(source_images)
 
         options = dict(self.options)
         empty = torch.full_like(target_labels, SETTINGS["mnist_flow"]["classes"])
@@ -142,9 +142,9 @@ class EditMnist(Edit):
         flow = Flow(model, even_times(self.steps), cond=condition, uncond=empty, scale=options.pop("scale", 1.0))
 
         if self.method == "copy":
-            edited = given
+            edited = source_images
         elif self.method == "nearest":
-            edited = nearest(given, target_labels, *self._load_training_set(batch.device, dtype))
+            edited = nearest(source_images, target_labels, *self._load_training_set(batch.device, dtype))
         else:
             with torch.no_grad():
                 latents = METHODS[self.method](flow, z, batch.noise("sampling", dtype=dtype), **options)
@@ -161,7 +161,7 @@ class EditMnist(Edit):
         batch.log(self.steps, "nfe_forward", float(flow.forward))
         batch.log(self.steps, "nfe_backward", float(flow.backward))
 
-        batch.keep("given", given)
+        batch.keep("given", source_images)
         batch.keep("edited", edited)
         if self.edit == "strokes":
             batch.keep("truth", truth)

@@ -119,8 +119,8 @@ class MemControl:
         from bandits.neural.methods.diffusion.memorisation import FineTuning, copy_rate, sample_images
         from bandits.neural.methods.diffusion.models.data import load_digits
 
-        (need,) = self.needs()
-        base = batch.trained(need.recipe, need.seed, **need.settings)
+        (training,) = self.needs()
+        base = batch.trained(training.recipe, training.seed, **training.settings)
         digits = load_digits().train.flatten(1).to(batch.device)
         train, validation, test = digits[batch.noise("split").permutation(len(digits))[0]].split(SPLIT)
         images = torch.cat([train[REPEATED:], train[:REPEATED].repeat(self.repeats, 1)])

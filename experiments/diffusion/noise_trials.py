@@ -156,7 +156,9 @@ class NoiseDigits(NoiseSearch):
         from bandits.neural.methods.diffusion.models.recipes import schedule_of
         from bandits.neural.methods.diffusion.noise_search.rollouts import Rollouts, ddim_sampler
 
-        model, classifier = (batch.trained(need.recipe, need.seed, **need.settings) for need in self.needs())
+        model, classifier = (
+            batch.trained(training.recipe, training.seed, **training.settings) for training in self.needs()
+        )
         ddim = ddim_sampler(model, schedule_of(SETTINGS["pix_eps"]), self.steps)
         return Rollouts(
             lambda z: ddim(z).clamp(-1, 1), lambda x: classifier(x).softmax(1)[:, replication % 10], (1, 8, 8), noise
@@ -171,10 +173,10 @@ class NoiseDigits(NoiseSearch):
         among_real = _compute_distances(real, real)
 
         pairs = scores.outer(scores).fill_diagonal_(0)
-        between = (pairs * _compute_distances(images, images)).sum() / pairs.sum()
+        mean_distance = (pairs * _compute_distances(images, images)).sum() / pairs.sum()
         nearest = (scores * _compute_distances(images, real).amin(1)).sum() / scores.sum()
         return {
-            "diversity": float(between) / super().measure(replication, real, scores)["diversity"],
+            "diversity": float(mean_distance) / super().measure(replication, real, scores)["diversity"],
             "distance": float(nearest / among_real.fill_diagonal_(math.inf).amin(1).mean()),
         }
 

@@ -195,14 +195,14 @@ class RestoreMixture(Restore):
             y = y.repeat_interleave(self.chains, 0)
             restored = restore(self.method, repeated, y, chains, model.schedule, **models, **self.parameters)
 
-        drawn = restored.x.reshape(batch.size, self.chains, -1)
+        samples = restored.x.reshape(batch.size, self.chains, -1)
         n_exact = 4 * self.chains
         draws = posterior.repeated(n_exact).sample(Chains(noise("posterior"), n_exact))
         exact = model.codec.decode(draws).reshape(batch.size, n_exact, -1)
         mean = model.codec.decode(posterior.mean()).flatten(1)
         spread = posterior.covariance().diagonal(dim1=1, dim2=2)
 
-        batch.log(self.steps, "energy_distance", energy_distance(drawn, exact))
-        batch.log(self.steps, "mean_error", (drawn.mean(1) - mean).norm(dim=1))
-        batch.log(self.steps, "spread_ratio", drawn.var(1).sum(1) / spread.sum(1))
+        batch.log(self.steps, "energy_distance", energy_distance(samples, exact))
+        batch.log(self.steps, "mean_error", (samples.mean(1) - mean).norm(dim=1))
+        batch.log(self.steps, "spread_ratio", samples.var(1).sum(1) / spread.sum(1))
         self._log(batch, restored, restored.x[:: self.chains], operator, truth)

@@ -136,8 +136,8 @@ class RestoreImages(Restore):
         y = measure(operator, truth, self.sigma_y, batch.noise("measurement", dtype=dtype))
 
         models: dict[str, Any] = {
-            role: batch.trained(need.recipe, need.seed, dtype=dtype, **need.settings)
-            for role, need in self._plan_networks().items()
+            role: batch.trained(training.recipe, training.seed, dtype=dtype, **training.settings)
+            for role, training in self._plan_networks().items()
         }
         judge = models.pop("judge")
         noise = batch.noise("sampling", dtype=dtype)

@@ -147,7 +147,7 @@ class StyleMnist:
         from bandits.neural.pipelines.schedule import scaled_linear
 
         codec, flow, features, style_judge, digit_judge = (
-            batch.trained(need.recipe, need.seed, **need.settings) for need in self.needs()
+            batch.trained(training.recipe, training.seed, **training.settings) for training in self.needs()
         )
 
         chosen = [r % self.items for r in batch.replications]

@@ -144,10 +144,10 @@ class StylePhotographs(ShowsPhotographs):
         options = self.options if steering == "none" else {"anchor": 1 / start[0].numel(), **self.options}
         z = generate_in_style(steering, diffusion, start, lambda z: cost(pipeline.preview(z)), **options)
         generators = [torch.Generator().manual_seed(seed) for seed in batch.torch_seeds]
-        drawn = pipeline.decode(z, self.prompt, generators, steps=self.decoder_steps)
+        generated = pipeline.decode(z, self.prompt, generators, steps=self.decoder_steps)
 
         with torch.no_grad():
-            batch.log(self.steps, "style_similarity", 1 - cost(drawn))
+            batch.log(self.steps, "style_similarity", 1 - cost(generated))
         batch.log(self.steps, "nfe_forward", float(diffusion.forward))
         batch.keep("reference", picture(reference))
-        batch.keep("drawn", picture(drawn))
+        batch.keep("drawn", picture(generated))

@@ -35,9 +35,9 @@ class TunedMethod:
 
     def with_steps(self, task: Spec, steps: int, parameters: Mapping[str, Any], **more: Any) -> Spec:
         """Declare the trial with ``steps`` steps, keeping the task's options."""
-        given = {"method": self.name, **task.given}
-        options = {**given.pop("options", {}), **self.fixed, **parameters}
-        return trial(task.name, **given, steps=steps, options=options, **more)
+        arguments = {"method": self.name, **task.given}
+        options = {**arguments.pop("options", {}), **self.fixed, **parameters}
+        return trial(task.name, **arguments, steps=steps, options=options, **more)
 
     def with_calls(self, task: Spec, calls: int, parameters: Mapping[str, Any], **more: Any) -> Spec:
         """Declare the trial with about ``calls`` network calls."""

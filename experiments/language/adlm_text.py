@@ -69,8 +69,8 @@ def _declare_study(
 def declare_published_study(name: str) -> NeuralExperiment:
     """Declare the paper's comparison on tokens of a pre-trained model."""
     full = _declare_trials(length=1024, most=5, width=768, heads=12, blocks=18, steps=1_000_000, texts=512, lr=3e-4)
-    small = _declare_trials(length=128, width=32, blocks=3, steps=20, texts=2, lr=5e-3)
-    return _declare_study(name, full, small, smoke_replications=1, replications=3)
+    smoke_trials = _declare_trials(length=128, width=32, blocks=3, steps=20, texts=2, lr=5e-3)
+    return _declare_study(name, full, smoke_trials, smoke_replications=1, replications=3)
 
 
 EXPERIMENT = register_experiment(

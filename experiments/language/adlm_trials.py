@@ -157,10 +157,10 @@ class LanguageModel:
         if self.text and hash_text(whole_text(self.text)) != self.text_digest:
             raise BadParameter(f"the text in {self.text} has changed since the experiment was declared")
         available = len(tokenise_text(self.text, self.text_digest, self.model, self.weights).text)
-        least = 20 * self.length
-        if available < least:
+        min_length = 20 * self.length
+        if available < min_length:
             raise BadParameter(
-                f"text: it has {available} tokens, expected {least} or more: give more text, or lower length"
+                f"text: it has {available} tokens, expected {min_length} or more: give more text, or lower length"
             )
 
     def run(self, batch: Batch) -> None:

@@ -184,8 +184,8 @@ class JustOneByte(ReadsText):
             tokenizer = encoder.tokenizer
         else:
             tokenizer = self._tokenizer()
-            small = partial(small_transformer, len(tokenizer), self.length, layers=_SMALL_LAYERS)
-            transformer = batch.model(("small transformer", len(tokenizer), self.length), small)
+            build_small_model = partial(small_transformer, len(tokenizer), self.length, layers=_SMALL_LAYERS)
+            transformer = batch.model(("small transformer", len(tokenizer), self.length), build_small_model)
 
         def encode_texts() -> Encoded:
             texts, names = self._passages(tokenizer)

@@ -110,10 +110,10 @@ class MetaLoraText(ReadsText):
         for field, count in counts.items():
             checks.count(field, count, 1)
 
-        for field, listed in {"retraining_rates": retraining_rates, "rates": rates}.items():
-            if isinstance(listed, str) or not isinstance(listed, Sequence) or not listed:
-                raise BadParameter(f"{field} must list learning rates, got {listed!r:.60}")
-            for rate in listed:
+        for field, candidates in {"retraining_rates": retraining_rates, "rates": rates}.items():
+            if isinstance(candidates, str) or not isinstance(candidates, Sequence) or not candidates:
+                raise BadParameter(f"{field} must list learning rates, got {candidates!r:.60}")
+            for rate in candidates:
                 checks.positive(field, rate, most=checks.FLOAT32_MAX)
                 checks.within(field, rate, "[0, 1]")
         if head_rate is not None:

@@ -121,9 +121,9 @@ class SamplingRule:
         """Log the worst regret in each class, and the mean regret."""
         from bandits.neural.methods.exploration.instances import draw_instances, smallest_class
 
-        drawn = draw_instances(batch.noise("test instances"), self.instances, self.n_arms)
-        means = drawn.double().cpu().numpy()
-        smallest = smallest_class(drawn).cpu().numpy()
+        instances = draw_instances(batch.noise("test instances"), self.instances, self.n_arms)
+        means = instances.double().cpu().numpy()
+        smallest = smallest_class(instances).cpu().numpy()
         seeds = [batch.noise("episodes", stage).seeds()[0] for stage in range(3)]
 
         @cache

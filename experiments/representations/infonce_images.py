@@ -120,8 +120,10 @@ class InfoNCEImages:
         )
 
         def draw_augmented_pair() -> tuple[Tensor, Tensor]:
-            drawn = x[noise.permutation(len(x))[:, : self.pairs]]
-            return augment_images(drawn, noise, self.strength), augment_images(drawn, noise, self.strength)
+            sampled_images = x[noise.permutation(len(x))[:, : self.pairs]]
+            return augment_images(sampled_images, noise, self.strength), augment_images(
+                sampled_images, noise, self.strength
+            )
 
         if self.method == "infonce":
             batch.log(self.steps, "loss", learn(encoders, draw_augmented_pair, beta=self.beta, steps=self.steps))

@@ -109,8 +109,8 @@ class InfoNCEQuadrants:
 
         noise = batch.noise("points", dtype=torch.float64)
         signs = torch.tensor([[1, 1], [1, -1], [-1, 1], [-1, -1]], device=batch.device)
-        inside = 0.2 + 0.8 * noise.uniform(_CLUSTERS, self.points, 2)
-        return (signs[:, None] * inside).reshape(batch.size, -1, 2)
+        offsets = 0.2 + 0.8 * noise.uniform(_CLUSTERS, self.points, 2)
+        return (signs[:, None] * offsets).reshape(batch.size, -1, 2)
 
     def _build_encoder(self) -> nn.Module:
         from itertools import pairwise

@@ -91,10 +91,10 @@ class _OnDigits(ABC):
         from bandits.neural.methods.unlearning.request import Labels, Request
 
         digits = self._draw_images(batch.noise("digits"))
-        kept, forgotten = self._split_samples(digits, batch.noise("samples"))
-        nets = self._prepare_networks(batch, digits, kept, forgotten)
+        retained, forgotten = self._split_samples(digits, batch.noise("samples"))
+        nets = self._prepare_networks(batch, digits, retained, forgotten)
 
-        at_hand = (kept[0][:, : self.at_hand], kept[1][:, : self.at_hand])
+        at_hand = (retained[0][:, : self.at_hand], retained[1][:, : self.at_hand])
         readout = Labels(*self.questions(digits.classes))
         noise = batch.noise("method")
         request = Request(nets, at_hand, forgotten, readout, noise, steps=self.steps)

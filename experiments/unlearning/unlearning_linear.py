@@ -70,23 +70,23 @@ class UnlearningLinear:
         from bandits.neural.methods.unlearning.request import Numbers, Request
         from bandits.neural.training.networks import Networks
 
-        kept, forgotten = self._draw_samples(batch)
+        retained, forgotten = self._draw_samples(batch)
         nets = Networks(self._build_model, batch.noise("weights", dtype=torch.float64))
         request = Request(
-            nets, kept, forgotten, Numbers(), batch.noise("method", dtype=torch.float64), steps=self.steps
+            nets, retained, forgotten, Numbers(), batch.noise("method", dtype=torch.float64), steps=self.steps
         )
-        self._train(request, [kept, forgotten], self.training)
+        self._train(request, [retained, forgotten], self.training)
 
         retrains = self.method.name == "retrain"
         if retrains:
             request.move_to(0 * request.theta())
         batch.log(self.steps, "loss_gradient", request.loss_gradient())
         if retrains:
-            self._train(request, [kept], self.steps)
+            self._train(request, [retained], self.steps)
         else:
             self.method(request)
 
-        simplest = (torch.linalg.pinv(kept[0]) @ kept[1])[..., 0]
+        simplest = (torch.linalg.pinv(retained[0]) @ retained[1])[..., 0]
         distance: Tensor = (request.theta().detach() - simplest).norm(dim=1) / simplest.norm(dim=1)
         batch.log(self.steps, "distance", distance)
 

@@ -71,9 +71,9 @@ class UnlearningPoison:
 
         from bandits.neural.methods.unlearning.request import Numbers, Request
 
-        kept, forgotten = self._draw_samples(batch)
-        nets = self._prepare_networks(batch, kept, forgotten)
-        request = Request(nets, kept, forgotten, Numbers(), batch.noise("method"), steps=self.steps)
+        retained, forgotten = self._draw_samples(batch)
+        nets = self._prepare_networks(batch, retained, forgotten)
+        request = Request(nets, retained, forgotten, Numbers(), batch.noise("method"), steps=self.steps)
         batch.log(0, "loss_gradient", request.loss_gradient())
         self.method(request)
         if self.method.name == "zero":
@@ -87,8 +87,8 @@ class UnlearningPoison:
 
     def _draw_samples(self, batch: Batch) -> tuple[Samples, Samples]:
         noise = batch.noise("data")
-        kept, poisoned = (_HALF_WIDTH * (2 * noise.uniform(count, 1) - 1) for count in (_KEPT, _POISONED))
-        return (kept, kept.sin()), (poisoned, 1.5 + 0 * poisoned)
+        retained, poisoned = (_HALF_WIDTH * (2 * noise.uniform(count, 1) - 1) for count in (_KEPT, _POISONED))
+        return (retained, retained.sin()), (poisoned, 1.5 + 0 * poisoned)
 
     def _prepare_networks(self, batch: Batch, kept: Samples, poisoned: Samples) -> Networks:
         """Return the networks before unlearning: trained on all data, except for the controls."""

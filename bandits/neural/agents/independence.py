@@ -37,10 +37,10 @@ def check_independence(play: Play, horizon: int) -> None:
     Raises:
         PlayError: The replication chooses other arms.
     """
-    usual = _Watcher(disturbs=False).list_arms(play, min(horizon, _MOST_ROUNDS))
-    disturbed = _Watcher(disturbs=True).list_arms(play, max(len(usual), 1))
+    undisturbed_arms = _Watcher(disturbs=False).list_arms(play, min(horizon, _MOST_ROUNDS))
+    disturbed = _Watcher(disturbs=True).list_arms(play, max(len(undisturbed_arms), 1))
 
-    for t, (arm, other) in enumerate(zip(usual, disturbed, strict=False), start=1):
+    for t, (arm, other) in enumerate(zip(undisturbed_arms, disturbed, strict=False), start=1):
         if arm != other:
             raise PlayError(
                 f"replication {_WATCHED}, round {t}: the agent chooses differently when other replications get other "

@@ -109,10 +109,10 @@ class TorchJob(SimulationJob):
         with collected_warnings():
             seconds, _, _ = timed._time_batch(timed._batch, halves, self.cell.horizon, time.perf_counter)
 
-        rough = replace(guess, seconds=seconds / timed._batch, measured=True)
+        rough_estimate = replace(guess, seconds=seconds / timed._batch, measured=True)
         if not patience:
-            return rough
-        return timed._refine_estimate(replace(rough, once=time.process_time() - start), patience)
+            return rough_estimate
+        return timed._refine_estimate(replace(rough_estimate, once=time.process_time() - start), patience)
 
     def rows(self, first: int, count: int, progress: Progress = lambda share: None) -> pa.Table:
         """Play replications, and give each warning once, not once per batch."""
@@ -179,9 +179,9 @@ class TorchJob(SimulationJob):
             yield from ((start, size) for start, size in self.recorded if start < stop and first < start + size)
             return
         while first < stop:
-            following = min(stop, (first // self._batch + 1) * self._batch)
-            yield first, following - first
-            first = following
+            batch_end = min(stop, (first // self._batch + 1) * self._batch)
+            yield first, batch_end - first
+            first = batch_end
 
     def _play(self, first: int, size: int, *arguments: Any, **options: Any) -> dict[str, Any]:
         """Play one batch on the device, with one thread, and with deterministic kernels where there are any."""

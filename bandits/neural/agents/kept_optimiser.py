@@ -37,8 +37,8 @@ class Hyperparameters:
 
     def spread_changes(self) -> None:
         """Copy the changes since the last `record` to the optimisers that the agent has not changed itself."""
-        for kept in self._kept:
-            if changes := kept.list_changes(kept.recorded):
+        for kept_optimiser in self._kept:
+            if changes := kept_optimiser.list_changes(kept_optimiser.recorded):
                 for groups in self._stepping:
                     groups.write(changes | groups.list_changes(groups.recorded))
 

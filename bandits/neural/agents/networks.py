@@ -290,17 +290,17 @@ class AgentNetworks(Networks):
             {name: stack.detach()[ends].requires_grad_(stack.requires_grad) for name, stack in self.weights.items()},
             ends,
         )
-        plain = copy(batched)  # the loop replaces these buffers instead of writing in place
+        looped = copy(batched)  # the loop replaces these buffers instead of writing in place
 
         def apply_plain() -> Result:
             with self.watch_agent(function).rehearsing():
-                return plain._collect_result(plain._apply_in_loop(function, inputs, range(len(ends)), seeds=None))
+                return looped._collect_result(looped._apply_in_loop(function, inputs, range(len(ends)), seeds=None))
 
         def apply_batched() -> Result:
             with self.watch_agent(function).rehearsing():
                 return batched._collect_result(Networks.each_module(batched, function, *inputs))
 
-        modules = [module for members in plain.modules for module in members]
+        modules = [module for members in looped.modules for module in members]
         return compare_networks(modules, apply_plain, apply_batched, self._device)
 
     def _collect_result(self, values: Any) -> Result:

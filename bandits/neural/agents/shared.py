@@ -36,10 +36,10 @@ def _build_around(shared: nn.Module, build: Callable[[], nn.Module], backups: Se
         if not changed and not any(record.has_changed() for record in records):
             return network
 
-        kept: list[object] = [backup.tensor for backup in backups if backup not in changed]
+        unchanged: list[object] = [backup.tensor for backup in backups if backup not in changed]
         for record in records:
-            kept += record.list_helpers()
-        return deepcopy(network, {id(part): part for part in kept})
+            unchanged += record.list_helpers()
+        return deepcopy(network, {id(part): part for part in unchanged})
     finally:
         for record in records:
             record.restore()

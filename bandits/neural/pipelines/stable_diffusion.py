@@ -90,8 +90,8 @@ class StableDiffusion(Adapter):
     @torch.no_grad()
     def prompt(self, text: str = "") -> Any:
         """Encode a text as a condition (1, tokens, width)."""
-        otherwise = ", or in Python pass embeddings (1 or B, tokens, width) as the condition"
-        self._need_for_prompts("tokenizer", "text_encoder", otherwise=otherwise)
+        alternative = ", or in Python pass embeddings (1 or B, tokens, width) as the condition"
+        self._need_for_prompts("tokenizer", "text_encoder", otherwise=alternative)
         return self.pipeline.encode_prompt(text, self.unet.device, 1, False)[0]
 
     def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:

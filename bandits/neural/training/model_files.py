@@ -21,8 +21,8 @@ def write_tensors(path: Path, tensors: Mapping[str, Tensor], metadata: Mapping[s
     """Write tensors and metadata to a safetensors file atomically."""
     from safetensors.torch import save
 
-    plain = {name: tensor.detach().cpu().contiguous().clone() for name, tensor in tensors.items()}
-    write_whole(path, save(plain, dict(metadata)))
+    cpu_tensors = {name: tensor.detach().cpu().contiguous().clone() for name, tensor in tensors.items()}
+    write_whole(path, save(cpu_tensors, dict(metadata)))
 
 
 def read_tensors(path: Path) -> tuple[dict[str, Tensor], dict[str, str]]:
@@ -47,8 +47,8 @@ def read_metadata(path: Path) -> dict[str, Any]:
         WeightsNotFound: The file is damaged or missing.
     """
     try:
-        facts: dict[str, Any] = json.loads(path.read_text(encoding="utf-8"))
-        return facts
+        metadata: dict[str, Any] = json.loads(path.read_text(encoding="utf-8"))
+        return metadata
     except (OSError, ValueError) as error:
         raise make_damaged_file_error(path, in_one_line(error)) from error
 
@@ -81,7 +81,7 @@ def hold_lock(path: Path) -> Iterator[None]:
                     fcntl.flock(lock, fcntl.LOCK_EX)
             yield
     except OSError as error:  # the folder is missing, or the disk is full
-        why = error.strerror or type(error).__name__
+        reason = error.strerror or type(error).__name__
         raise UsageError(
-            f"{path.stem} must be trained, but {path.parent} cannot be written to ({why}): set BANDITS_CACHE"
+            f"{path.stem} must be trained, but {path.parent} cannot be written to ({reason}): set BANDITS_CACHE"
         ) from error

@@ -269,9 +269,11 @@ def descend(loss: Callable[[], Tensor], optimiser: torch.optim.Optimizer, steps:
             (value.sum() / parts).backward()
         optimiser.step()
 
-    bad = ~torch.isfinite(value)
-    if bool(bad.any()):
-        raise NumericalError(f"training diverged in sample {int(bad.nonzero()[0, 0])} of the batch: lower the lr")
+    non_finite = ~torch.isfinite(value)
+    if bool(non_finite.any()):
+        raise NumericalError(
+            f"training diverged in sample {int(non_finite.nonzero()[0, 0])} of the batch: lower the lr"
+        )
     return value.detach()
 
 

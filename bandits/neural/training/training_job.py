@@ -62,8 +62,8 @@ class TrainingJob(Job):
         from .trained import trained
 
         training = self.cell.training
-        facts = trained(training.recipe, training.seed, torch_device(self.device), **training.settings).facts
-        return float(facts["seconds"] / facts["settings"]["steps"])
+        metadata = trained(training.recipe, training.seed, torch_device(self.device), **training.settings).facts
+        return float(metadata["seconds"] / metadata["settings"]["steps"])
 
     def is_cached(self) -> bool:
         """Return whether the model has been trained before."""

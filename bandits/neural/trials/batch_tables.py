@@ -71,18 +71,18 @@ def build_tensor_table(batches: list[Batch], keep: int) -> pa.Table | None:
 
 def set_large_folders_aside(batches: list[Batch]) -> list[str]:
     """Rename the folders that are too large for the table, to prevent their deletion. Return a warning for each."""
-    room = MOST_BYTES
+    free_bytes = MOST_BYTES
     warnings = []
     for batch in batches:
         size = sum(path.stat().st_size for path in _list_files(batch).values())
-        if batch.scratch is not None and size > room:
-            aside = batch.scratch.rename(f"{batch.scratch}-kept")
+        if batch.scratch is not None and size > free_bytes:
+            kept_folder = batch.scratch.rename(f"{batch.scratch}-kept")
             warnings.append(
                 f"warning: the run cannot hold more than {MOST_BYTES / 1e9:g} GB of files for a task, and replication "
-                f"{batch.replications[0]} wrote {size / 1e9:.2g} GB. Fetch them from {aside} on {gethostname()}"
+                f"{batch.replications[0]} wrote {size / 1e9:.2g} GB. Fetch them from {kept_folder} on {gethostname()}"
             )
         else:
-            room -= size
+            free_bytes -= size
     return warnings
 
 

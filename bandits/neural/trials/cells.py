@@ -35,8 +35,8 @@ class Training:
     @property
     def label(self) -> str:
         """Label for tables and figures."""
-        inside = "".join(f", {name}={value}" for name, value in self.settings.items())
-        return f"train {self.recipe}(seed={self.seed}{inside})"
+        settings_text = "".join(f", {name}={value}" for name, value in self.settings.items())
+        return f"train {self.recipe}(seed={self.seed}{settings_text})"
 
     @property
     def parameters(self) -> dict[str, Any]:
@@ -147,11 +147,11 @@ class TrialCell:
         Raises:
             UsageError: The trial's ``needs`` fails, or returns no trainings, or an unknown recipe or setting.
         """
-        built = self.trial.build()
-        if not supports(built, SupportsNeeds):
+        instance = self.trial.build()
+        if not supports(instance, SupportsNeeds):
             return []
         try:
-            return [TrainingCell(training).checked() for training in built.needs()]
+            return [TrainingCell(training).checked() for training in instance.needs()]
         except BanditsError as error:
             raise type(error)(f"trial {self.label} needs a model, but {error}") from error
         except (Exception, SystemExit) as error:
@@ -185,9 +185,9 @@ def read_trial_properties(trial: Spec) -> dict[str, Any]:
     """
     target = lookup("trial", trial.name).target
     where = f"the class of trial '{trial.name}':"
-    built = trial.build()
+    instance = trial.build()
     try:
-        declared = {name: getattr(built, name) for name in (*LISTS, *_SCALAR_PROPERTIES) if hasattr(target, name)}
+        declared = {name: getattr(instance, name) for name in (*LISTS, *_SCALAR_PROPERTIES) if hasattr(target, name)}
     except Exception as error:
         raise BadParameter(f"{where} reading one of its attributes raised an error: {in_one_line(error)}") from error
 
@@ -197,8 +197,8 @@ def read_trial_properties(trial: Spec) -> dict[str, Any]:
             hint = did_you_mean(unknown[0], trial.parameters)
             raise BadParameter(f"{where} {name} names '{unknown[0]}', which is not one of its parameters.{hint}")
     for first, second in (("pooled", "task"), ("larger_is_better", "smaller_is_better"), ("counts", "headline")):
-        if both := set(lists[first]) & set(lists[second]):
-            raise BadParameter(f"{where} '{min(both)}' is in both {first} and {second}: remove it from one of them")
+        if overlap := set(lists[first]) & set(lists[second]):
+            raise BadParameter(f"{where} '{min(overlap)}' is in both {first} and {second}: remove it from one of them")
 
     for name in ("items", "networks"):
         if declared.get(name) is not None:

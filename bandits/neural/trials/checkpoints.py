@@ -88,7 +88,7 @@ class Checkpoint:
         Raises:
             BadParameter: The state holds other types.
         """
-        begun = time.monotonic()
+        start_time = time.monotonic()
         generators, other_generators = get_generator_states(self._device)
         devices = [tensor.get_device() for tensor in tensors_in(state)]
         state = state | {
@@ -120,7 +120,7 @@ class Checkpoint:
             warnings.warn(f"no checkpoint was written to {self._path.parent}: {error.strerror}", stacklevel=3)
 
         now = time.monotonic()
-        self._due_at = now + max(EVERY_S, (now - begun) / _MAX_TIME_SHARE)
+        self._due_at = now + max(EVERY_S, (now - start_time) / _MAX_TIME_SHARE)
 
     def load(self) -> dict[str, Any] | None:
         """Return the last checkpoint, and restore the global generators; None if there is none.

@@ -192,9 +192,9 @@ class TrialJob(SpecifiedJob):
         with computing(device, self.gpus, self.kernels):
             with collected_warnings() as warned:
                 for start, size in ranges:
-                    begun = time.perf_counter()
+                    start_time = time.perf_counter()
                     batches += self._run_within_memory(start, size, notes, listeners)
-                    if live and time.perf_counter() - begun < _QUICK_S:
+                    if live and time.perf_counter() - start_time < _QUICK_S:
                         notes += self._check_repeatable(batches[-1])
 
             left_out = set_large_folders_aside(batches) if live else []
@@ -223,18 +223,18 @@ class TrialJob(SpecifiedJob):
         elsewhere, and if determinism was off. The replay uses the run's kernels.
         """
         recorded = read_table_metadata(logged)
-        until = Until(**recorded["stopped"]) if "stopped" in recorded else None
+        stopping_rule = Until(**recorded["stopped"]) if "stopped" in recorded else None
         kernels = Kernels.from_facts(recorded)
-        job = replace(self, until=until, kernels=kernels)
+        job = replace(self, until=stopping_rule, kernels=kernels)
         output = job._run([(first, size) for first, size in recorded["batches"] if first <= replication < first + size])
 
         recorded_weights = _index_by_digest(recorded["weights"])
         current_weights = _index_by_digest(output.facts["weights"])
         if not current_weights.keys() <= recorded_weights.keys():  # other batches may have used more
-            lacking = ", ".join(
+            missing = ", ".join(
                 sorted(recorded_weights[digest] for digest in recorded_weights.keys() - current_weights.keys())
             )
-            return Replayed(False, why=f"the weights here differ from those of the run ({lacking})")
+            return Replayed(False, why=f"the weights here differ from those of the run ({missing})")
 
         same_setup = all(output.facts.get(name) == recorded.get(name) for name in ("device", "torch", "libraries"))
         is_wanted = pc.equal(output.rows["replication"], replication)
@@ -255,11 +255,11 @@ class TrialJob(SpecifiedJob):
         _repeated.add(name)
 
         try:
-            again = self._run_batch(done.replications[0], done.size, None)
+            replayed = self._run_batch(done.replications[0], done.size, None)
         except (PlayError, RuntimeError, MemoryError) as error:
             return [f"{name} cannot be run twice, as 'bandits verify' does: {in_one_line(error, 200)}"]
 
-        logged, repeated = ({(step, metric): v.tobytes() for step, metric, v in run.rows} for run in (done, again))
+        logged, repeated = ({(step, metric): v.tobytes() for step, metric, v in run.rows} for run in (done, replayed))
         differing = sorted({metric for step, metric in logged if logged[step, metric] != repeated.get((step, metric))})
         if not differing:
             return []
@@ -276,22 +276,22 @@ class TrialJob(SpecifiedJob):
 
         job = f"{self.key} {self.device}"
         stop = first + size
-        emptied = False
+        cache_was_emptied = False
         while first < stop:
             size = min(_fits.get(job, size), stop - first)
-            can_free_models = not emptied and holds_models()
+            can_free_models = not cache_was_emptied and holds_models()
             try:
                 batch = self._run_batch(first, size, listeners)
             except (RuntimeError, MemoryError) as error:
                 if not _is_out_of_memory(error):
                     raise
                 if size == 1 and not can_free_models:
-                    why = in_one_line(error, 120) + suggest_memory_remedy(self.gpus)
-                    raise PlayError(f"replication {first}: out of memory even with a batch of one: {why}") from error
+                    reason = in_one_line(error, 120) + suggest_memory_remedy(self.gpus)
+                    raise PlayError(f"replication {first}: out of memory even with a batch of one: {reason}") from error
             else:
                 yield batch
                 first += size
-                emptied = False
+                cache_was_emptied = False
                 continue
 
             if not can_free_models:
@@ -300,7 +300,7 @@ class TrialJob(SpecifiedJob):
                     f"{self.label}: out of memory with {size} replications at once, continuing with {size // 2}"
                 )
             _free_memory()  # outside ``except``, where the exception no longer holds any tensors
-            emptied = True
+            cache_was_emptied = True
 
     def _run_batch(self, first: int, size: int, listeners: Listeners | None) -> Batch:
         """Run one batch, with deterministic kernels where there are any. Pilots and replays have no listeners."""
@@ -344,8 +344,8 @@ class TrialJob(SpecifiedJob):
             except (Exception, SystemExit) as error:
                 if _is_out_of_memory(error):
                     raise
-                why = error if isinstance(error, BanditsError) else in_one_line(error)
-                raise PlayError(f"replications {first}-{replications[-1]}: {why}") from error
+                reason = error if isinstance(error, BanditsError) else in_one_line(error)
+                raise PlayError(f"replications {first}-{replications[-1]}: {reason}") from error
 
             if checkpoint is not None and not batch.stopped:  # else a search may resume the batch later
                 checkpoint.remove()
@@ -395,6 +395,6 @@ def _free_memory() -> None:
 def _split_at_multiples(first: int, stop: int, size: int) -> Iterator[tuple[int, int]]:
     """Cut a range at the multiples of a size."""
     while first < stop:
-        following = min(stop, (first // size + 1) * size)
-        yield first, following - first
-        first = following
+        batch_end = min(stop, (first // size + 1) * size)
+        yield first, batch_end - first
+        first = batch_end

@@ -45,8 +45,8 @@ class Listeners:
             status = "finished"
         finally:
             status = "stopped" if batch.stopped else status
-            begun, self._trackers = self._trackers, {}
-            for name, objects in begun.items():
+            open_trackers, self._trackers = self._trackers, {}
+            for name, objects in open_trackers.items():
                 for tracker in objects:
                     with self._disable_on_error(name):  # a disabled listener has missed metrics
                         tracker.end(status if name in self._listeners else "failed")

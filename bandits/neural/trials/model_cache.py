@@ -80,8 +80,8 @@ class ModelCache:
             outside: Classes whose instances are not restored, even if reachable from a model.
         """
         self._outside = (ModelCache, *outside)
-        lent: dict[Hashable, Snapshot] = {}
-        self._lent = lent
+        lent_snapshots: dict[Hashable, Snapshot] = {}
+        self._lent = lent_snapshots
         self._shared = replications > 1
         known = set(self._snapshots)
 
@@ -90,7 +90,7 @@ class ModelCache:
         finally:
             self._lent = None
             try:
-                self._restore(lent, known)
+                self._restore(lent_snapshots, known)
             except BaseException:
                 self.clear()
                 raise
@@ -98,8 +98,10 @@ class ModelCache:
     def _take_snapshot(self, full_key: tuple[Hashable, str]) -> Snapshot:
         lost = self._lost.get(full_key, {})
         snapshot = Snapshot(self._models[full_key], self._outside, copied=lost)
-        now = {position: state.checksum for position, state in enumerate(snapshot.tensors)}
-        if not all(position in now and torch.equal(now[position], checksum) for position, checksum in lost.items()):
+        checksums = {position: state.checksum for position, state in enumerate(snapshot.tensors)}
+        if not all(
+            position in checksums and torch.equal(checksums[position], checksum) for position, checksum in lost.items()
+        ):
             raise PlayError(
                 f"batch.model({full_key[0]!r}) was changed in place, and its function does not return the first "
                 "weights again: let it build a new model in each call, or change a copy.deepcopy of the model"

@@ -43,8 +43,8 @@ def choose_size(
     if full and lacks_gpu and settings.device == "cuda":
         raise UsageError(f"no GPU is visible: --device cpu --full runs '{experiment.name}' at full size on the CPU")
 
-    small = smoke or (on_cpu and not full)
-    version = experiment.smoked() if small else experiment
+    use_smoke_size = smoke or (on_cpu and not full)
+    version = experiment.smoked() if use_smoke_size else experiment
     try:
         version = pick(version)
     except BadParameter as error:  # `pick` has succeeded on the full size
@@ -54,7 +54,7 @@ def choose_size(
         return chosen, None
 
     size = "at full size"
-    if small:
+    if use_smoke_size:
         full_size = pick(experiment)
         with suppress(UsageError):  # a change may name a trial that only the smoke size has
             full_size = change(full_size)
@@ -75,21 +75,25 @@ def _list_reductions(full_size: NeuralExperiment, small: NeuralExperiment) -> li
         "replication": (small.replications, full_size.replications),
         "trial": (len(small.trials), len(full_size.trials)),
     }
-    reductions = [f"{count(now, what)} instead of {was}" for what, (now, was) in counts.items() if now != was]
+    reductions = [
+        f"{count(reduced_count, what)} instead of {full_count}"
+        for what, (reduced_count, full_count) in counts.items()
+        if reduced_count != full_count
+    ]
 
     before = _collect_parameter_values(full_size)
     after = _collect_parameter_values(small)
     changed = []
     for name in (name for name in after if name in before):
         new = [value for value in after[name] if value not in before[name]]
-        gone = [value for value in before[name] if value not in after[name]]
-        if new and gone:
-            changed.append(f"{name}={_format_values(new)} instead of {_format_values(gone)}")
+        dropped = [value for value in before[name] if value not in after[name]]
+        if new and dropped:
+            changed.append(f"{name}={_format_values(new)} instead of {_format_values(dropped)}")
         elif new:
             changed.append(f"{name}={_format_values(new)}")
         # Mention dropped values only for text parameters, such as the names of methods.
-        elif gone and all(isinstance(spec.parameters.get(name, ""), str) for spec in full_size.trials):
-            changed.append(f"without {name}={_format_values(gone)}")
+        elif dropped and all(isinstance(spec.parameters.get(name, ""), str) for spec in full_size.trials):
+            changed.append(f"without {name}={_format_values(dropped)}")
     if len(changed) > _MOST_NAMED + 1:
         changed[_MOST_NAMED:] = [f"and {len(changed) - _MOST_NAMED} more parameters"]
     return reductions + changed

@@ -52,10 +52,10 @@ class Snapshot:
         for part in _iter_parts(model, _PROCESS_WIDE_TYPES + outside):
             self._record(part)
 
-        room = COPIED
+        free_bytes = COPIED
         for state in sorted(self.tensors, key=lambda state: (isinstance(state.tensor, nn.Parameter), state.size)):
-            room -= state.size  # buffers first: they change without a gradient
-            if room >= 0:
+            free_bytes -= state.size  # buffers first: they change without a gradient
+            if free_bytes >= 0:
                 state.keep()
         for position in copied:
             if position < len(self.tensors):
@@ -197,14 +197,14 @@ def _compute_checksum(tensor: Tensor) -> Tensor:
         entries = tensor.to_sparse().coalesce()
         return torch.cat([_compute_checksum(entries.indices()), _compute_checksum(entries.values())])
 
-    plain = tensor.int_repr() if tensor.is_quantized else tensor.resolve_conj().resolve_neg()
-    plain = plain.contiguous()
-    octets = plain.as_strided((plain.numel(),), (1,)).view(torch.uint8)
-    whole = len(octets) - len(octets) % (8 * _COLUMNS)
-    if not whole:
+    resolved = tensor.int_repr() if tensor.is_quantized else tensor.resolve_conj().resolve_neg()
+    resolved = resolved.contiguous()
+    octets = resolved.as_strided((resolved.numel(),), (1,)).view(torch.uint8)
+    n_aligned_bytes = len(octets) - len(octets) % (8 * _COLUMNS)
+    if not n_aligned_bytes:
         return octets.clone()
-    table = octets[:whole].clone() if octets.storage_offset() % 8 else octets[:whole]
-    return torch.cat([table.view(torch.int64).view(-1, _COLUMNS).sum(0).view(torch.uint8), octets[whole:]])
+    table = octets[:n_aligned_bytes].clone() if octets.storage_offset() % 8 else octets[:n_aligned_bytes]
+    return torch.cat([table.view(torch.int64).view(-1, _COLUMNS).sum(0).view(torch.uint8), octets[n_aligned_bytes:]])
 
 
 def _iter_parts(model: Any, outside: tuple[type, ...]) -> Iterator[Any]:
@@ -226,7 +226,9 @@ def _iter_parts(model: Any, outside: tuple[type, ...]) -> Iterator[Any]:
             waiting.append(part.grad)
         elif isinstance(part, FunctionType):  # the rest of a closure may be the state of a library
             waiting += (
-                held for held in gc.get_referents(*part.__closure__ or ()) if isinstance(held, nn.Module | Tensor)
+                referent
+                for referent in gc.get_referents(*part.__closure__ or ())
+                if isinstance(referent, nn.Module | Tensor)
             )
             continue
         elif isinstance(part, MethodType | partial) or getattr(type(part), "__slots__", None):

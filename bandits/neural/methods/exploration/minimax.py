@@ -98,8 +98,8 @@ class MinimaxTraining:
                 log_weights += _ADVERSARY_RATE * (self._losses(net, pool, _ADVERSARY_EPISODES) - allowed)
 
             borders = log_weights.softmax(0).cumsum(0)[:-1]
-            drawn = torch.bucketize(self.noise.uniform(_INSTANCES_PER_STEP)[0], borders)
-            regret, log_probability = play_episodes(net, pool[drawn], self.budget, self.noise, _COPIES)
+            sampled_indices = torch.bucketize(self.noise.uniform(_INSTANCES_PER_STEP)[0], borders)
+            regret, log_probability = play_episodes(net, pool[sampled_indices], self.budget, self.noise, _COPIES)
 
             surrogate = ((regret - regret.mean(1, keepdim=True)) * log_probability).mean()
             adam.zero_grad()

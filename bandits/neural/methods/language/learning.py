@@ -135,8 +135,8 @@ def _get_mask_token(nets: Networks) -> int:
 
 
 def _build_network(trial: TrainingConfig, tokens: int, length: int) -> torch.nn.Module:
-    near = trial.data != "rare_word"  # in the synthetic language, word order carries no information
-    attention = {"near": near, "heads": trial.heads}
+    order_matters = trial.data != "rare_word"  # in the synthetic language, word order carries no information
+    attention = {"near": order_matters, "heads": trial.heads}
     if trial.method in ("mdlm", "autoregressive"):
         network_class = Denoising if trial.method == "mdlm" else Autoregressive
         return network_class(tokens, length, trial.width, trial.blocks, **attention)

@@ -101,15 +101,15 @@ def read_questions(text: str, tokenizer: Any, length: int, count: int) -> Questi
     candidates = sizes.most_common(1)[0][0]
 
     chosen: list[list[Turn]] = []
-    taken: set[tuple[tuple[str, ...], bool]] = set()
+    seen_keys: set[tuple[tuple[str, ...], bool]] = set()
     n_mirrored = n_incomplete = 0
     for speaker in dialogues:
-        unseen = [dialogue for dialogue in speaker if (dialogue.opening, not dialogue.begins) not in taken]
+        unseen = [dialogue for dialogue in speaker if (dialogue.opening, not dialogue.begins) not in seen_keys]
         turns = [turn for dialogue in unseen for turn in dialogue.turns]
         complete = [Turn(before, replies[:candidates]) for before, replies in turns if len(replies) >= candidates]
         if len(complete) >= _MIN_QUESTIONS and len(chosen) < count:
             chosen.append(complete)
-            taken |= {(dialogue.opening, dialogue.begins) for dialogue in unseen}
+            seen_keys |= {(dialogue.opening, dialogue.begins) for dialogue in unseen}
             n_mirrored = n_mirrored + len(speaker) - len(unseen)
             n_incomplete = n_incomplete + len(turns) - len(complete)
     if len(chosen) < count:
@@ -147,14 +147,14 @@ def _encode_turn(turn: Turn, tokenizer: Any, length: int) -> _Encoded:
     texts = [turn.before, *(f" {reply}" for reply in turn.replies)]
     context, *replies = tokenizer(texts, add_special_tokens=False, verbose=False)["input_ids"]
 
-    room = length - len(prefix) - len(separator)
+    free_tokens = length - len(prefix) - len(separator)
     rows = []
     for reply in replies:
-        recent = context[max(0, len(context) + len(reply) - room) :]
-        row = prefix + recent + separator + reply[:room]
+        recent = context[max(0, len(context) + len(reply) - free_tokens) :]
+        row = prefix + recent + separator + reply[:free_tokens]
         rows.append(row + [PADDING] * (length - len(row)))
     longest = max(map(len, replies))
-    return _Encoded(rows, len(context) + longest > room, longest > room)
+    return _Encoded(rows, len(context) + longest > free_tokens, longest > free_tokens)
 
 
 def draw_speakers(noise: Noise, speakers: list[Tensor], groups: Sequence[tuple[int, int]]) -> list[Replies]:
@@ -165,6 +165,6 @@ def draw_speakers(noise: Noise, speakers: list[Tensor], groups: Sequence[tuple[i
         members = [speakers[next(order)].to(noise.device) for _ in range(count)]
         held_out = min(_MAX_TEST_QUESTIONS, *(len(turns) // _HELD_OUT for turns in members))
         # Hold out the last turns rather than random turns, because the turns of one dialogue are similar.
-        asked = torch.stack([turns[-held_out:] for turns in members])
-        parts.append(Replies([turns[: -(len(turns) // _HELD_OUT)][:answered] for turns in members], asked))
+        held_out_turns = torch.stack([turns[-held_out:] for turns in members])
+        parts.append(Replies([turns[: -(len(turns) // _HELD_OUT)][:answered] for turns in members], held_out_turns))
     return parts

@@ -200,6 +200,6 @@ def _check_retraining(data: Statistics, noise: Noise, k: int, inner_lr: float, o
 
 
 def _check_finite(values: Tensor, what: str, remedy: str) -> None:
-    bad = ~torch.isfinite(values)
-    if bool(bad.any()):
-        raise NumericalError(f"{what} diverged in sample {int(bad.nonzero()[0])} of the batch: lower {remedy}")
+    non_finite = ~torch.isfinite(values)
+    if bool(non_finite.any()):
+        raise NumericalError(f"{what} diverged in sample {int(non_finite.nonzero()[0])} of the batch: lower {remedy}")

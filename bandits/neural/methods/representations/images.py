@@ -42,5 +42,5 @@ def augment_images(x: Tensor, noise: Noise, strength: float) -> Tensor:
 
     maps = torch.stack([torch.stack(row, -1) for row in rows], -2).flatten(0, 1)
     grid = functional.affine_grid(maps, [B * N, 1, side, side], align_corners=False)
-    moved = functional.grid_sample(x.reshape(-1, 1, side, side), grid, align_corners=False)
-    return moved.reshape(x.shape) + 0.15 * noise.normal(N, side, side)
+    transformed = functional.grid_sample(x.reshape(-1, 1, side, side), grid, align_corners=False)
+    return transformed.reshape(x.shape) + 0.15 * noise.normal(N, side, side)

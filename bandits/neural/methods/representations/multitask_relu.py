@@ -50,9 +50,9 @@ def _compute_task_update(W: Tensor, draw: Draw) -> Tensor:
 
 def alignment(W: Tensor, M: Tensor) -> Tensor:
     """Return the ratio (B,) of the features' norms inside and outside the span of M's orthonormal rows."""
-    inside: Tensor = torch.linalg.matrix_norm(W @ M.mT)
-    outside: Tensor = (torch.linalg.matrix_norm(W).square() - inside.square()).clamp(min=0).sqrt()
-    return inside / outside
+    norm_in_subspace: Tensor = torch.linalg.matrix_norm(W @ M.mT)
+    outside: Tensor = (torch.linalg.matrix_norm(W).square() - norm_in_subspace.square()).clamp(min=0).sqrt()
+    return norm_in_subspace / outside
 
 
 def relu_features(W: Tensor, bias: Tensor, x: Tensor) -> Tensor:

@@ -80,7 +80,9 @@ def fit(nets: Networks, parts: Sequence[Samples], readout: Readout, noise: Noise
     """Minimise the sum of the mean losses on each part, by AdamW on 128 samples of each."""
 
     def loss() -> Tensor:
-        drawn = [draw_minibatch(part, noise, 128) for part in parts]
-        return torch.stack([nets.each(lambda net, x, y: readout.loss(net(x), y), *samples) for samples in drawn]).sum(0)
+        minibatches = [draw_minibatch(part, noise, 128) for part in parts]
+        return torch.stack(
+            [nets.each(lambda net, x, y: readout.loss(net(x), y), *samples) for samples in minibatches]
+        ).sum(0)
 
     descend(loss, AdamW(nets.parameters(), lr=1e-3, fused=True), steps)

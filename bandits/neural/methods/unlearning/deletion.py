@@ -69,11 +69,11 @@ class Deletion:
         self.new = new
         self.base = base
         self.readout = Labels(vocabulary)
-        everything = torch.cat([kept[0], forgotten[0]], 1), torch.cat([kept[1], forgotten[1]], 1)
+        all_samples = torch.cat([kept[0], forgotten[0]], 1), torch.cat([kept[1], forgotten[1]], 1)
         self._noise = noise
         self._steps = training
         self._lr = lr
-        self.learnt = self._train_adapters(everything)
+        self.learnt = self._train_adapters(all_samples)
         self._expected = self._losses(self._train_adapters(kept))
 
     @cached_property
@@ -91,8 +91,8 @@ class Deletion:
             nets = self.learnt.copy()
 
         method(Request(nets, self.kept, self.forgotten, self.readout, noise, steps=steps))
-        kept, forgotten, new = self._losses(nets) - self._expected
-        return UnlearningScores(new - forgotten, kept)
+        retained, forgotten, new = self._losses(nets) - self._expected
+        return UnlearningScores(new - forgotten, retained)
 
     def _train_adapters(self, samples: Samples) -> Networks:
         return learn(initialise_adapters(self.base, self._noise), samples, self.readout, steps=self._steps, lr=self._lr)

@@ -126,8 +126,8 @@ def box(shape: Sequence[int], low: Number, high: Number, name: str = "box") -> B
         raise ConstraintError(f"{name}: the lower bound is above the upper bound")
 
     eye = torch.eye(n, dtype=torch.float64, device="cpu")
-    both = sides[0] + sides[1]
-    bounds = torch.cat([-sides[0].expand_as(both), sides[1].expand_as(both)], -1)
+    both_sides = sides[0] + sides[1]
+    bounds = torch.cat([-sides[0].expand_as(both_sides), sides[1].expand_as(both_sides)], -1)
     return Box(name, torch.cat([-eye, eye]), bounds, False, sides[0], sides[1])
 
 

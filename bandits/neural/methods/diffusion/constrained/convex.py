@@ -67,7 +67,9 @@ class ConvexProgram:
         for centre, radius in self._balls:
             conditions.append(cp.norm(flat - centre) <= radius)
         self._built = [_build_constraints(member, self._x) for member in constraints.convex]
-        self._hold = conditions + [constraint for built in self._built for constraint in built]
+        self._hold = conditions + [
+            constraint for member_constraints in self._built for constraint in member_constraints
+        ]
 
         self._point = cp.Parameter(constraints.size)
         self._problem = cp.Problem(cp.Minimize(cp.sum_squares(flat - self._point)), self._hold)
@@ -111,8 +113,8 @@ class ConvexProgram:
         table = np.zeros((len(points), len(self._built)))
         for lane, point in enumerate(points):
             self._x.value = point.reshape(self._owner.shape)
-            for column, built in enumerate(self._built):
-                table[lane, column] = max(float(np.max(constraint.violation())) for constraint in built)
+            for column, member_constraints in enumerate(self._built):
+                table[lane, column] = max(float(np.max(constraint.violation())) for constraint in member_constraints)
         return torch.from_numpy(table).to(flat.device)
 
     def _set(self, lane: int) -> None:
@@ -141,12 +143,12 @@ def explain_conflict(constraints: System, lane: int) -> str | None:
         The message; None if the constraints can hold together.
     """
     phase_one = _PhaseOne(constraints, lane)
-    everything = list(range(len(constraints.names)))
-    total, binding = phase_one.least_violation(everything)
+    all_indices = list(range(len(constraints.names)))
+    total, binding = phase_one.least_violation(all_indices)
     if total <= _TOLERANCE:
         return None
 
-    subset = binding if phase_one.least_violation(binding)[0] > _TOLERANCE else everything
+    subset = binding if phase_one.least_violation(binding)[0] > _TOLERANCE else all_indices
     for item in list(subset):
         rest = [other for other in subset if other != item]
         if rest and phase_one.least_violation(rest)[0] > _TOLERANCE:
@@ -199,8 +201,8 @@ class _PhaseOne:
 
 def _build_constraints(member: Convex, x: Any) -> list[Any]:
     """Build and validate a member's cvxpy constraints on the variable x."""
-    built = member.build(x)
-    constraints = list(built) if isinstance(built, list | tuple) else [built]
+    member_constraints = member.build(x)
+    constraints = list(member_constraints) if isinstance(member_constraints, list | tuple) else [member_constraints]
     for constraint in constraints:
         if not isinstance(constraint, cp.constraints.constraint.Constraint):
             raise ConstraintError(

@@ -152,19 +152,19 @@ class Constraints:
             ProjectionError: All solvers failed.
         """
         flat = self._flatten(x)
-        only = self.members[0] if len(self.members) == 1 else None
+        only_member = self.members[0] if len(self.members) == 1 else None
 
         if not self.members:
             nearest = flat
         elif self.program is not None:
-            ball = self._moved_balls[0] if isinstance(only, Ball) else None
+            ball = self._moved_balls[0] if isinstance(only_member, Ball) else None
             nearest = nearest_in_ball(flat, ball.centre, ball.radius) if ball else self.program.solve(flat)
-        elif isinstance(only, Box):
+        elif isinstance(only_member, Box):
             nearest = flat.clamp(*self._sides)
-        elif isinstance(only, Ohlc):
+        elif isinstance(only_member, Ohlc):
             nearest = flat.reshape(len(flat), *self.shape).clone()
-            bars = nearest_bar(torch.stack([nearest[..., channel] for channel in only.channels], -1))
-            for channel, entry in zip(only.channels, bars.unbind(-1), strict=True):
+            bars = nearest_bar(torch.stack([nearest[..., channel] for channel in only_member.channels], -1))
+            for channel, entry in zip(only_member.channels, bars.unbind(-1), strict=True):
                 nearest[..., channel] = entry
         elif self._all_equal:
             self._require_consistent()

@@ -33,5 +33,5 @@ def nearest(x: Tensor, asked: Tensor, known: Tensor, labels: Tensor) -> Tensor:
 
 def strokes(x: Tensor, block: int = 4) -> Tensor:
     """Turn images (B, C, H, W) in [-1, 1] into stroke paintings, with one of three levels per block of pixels."""
-    rough = functional.avg_pool2d(x, block).round()
-    return functional.interpolate(rough, scale_factor=float(block), mode="nearest")
+    coarse = functional.avg_pool2d(x, block).round()
+    return functional.interpolate(coarse, scale_factor=float(block), mode="nearest")

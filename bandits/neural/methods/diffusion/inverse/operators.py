@@ -276,8 +276,8 @@ def check_adjoint(operator: LinearOp, like: Tensor, tolerance: float = 1e-5) -> 
     """
     generator = torch.Generator("cpu").manual_seed(0)
     shapes = ((len(like), *operator.in_shape), like.shape)
-    drawn = (torch.randn(shape, generator=generator, dtype=torch.float64, device="cpu") for shape in shapes)
-    x, y = (part.to(like) for part in drawn)
+    samples = (torch.randn(shape, generator=generator, dtype=torch.float64, device="cpu") for shape in shapes)
+    x, y = (part.to(like) for part in samples)
 
     Ax, Aty = operator.A(x), operator.At(y)
     if Ax.shape != y.shape or Aty.shape != x.shape:

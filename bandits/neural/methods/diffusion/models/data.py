@@ -169,9 +169,9 @@ def photographs() -> tuple[Path, ...]:
 
 def _file_of(package: str, file: str, what: str) -> Path:
     """Locate a file inside an installed package, without importing the package."""
-    found = importlib.util.find_spec(package)
-    place = Path(str(found.origin)).parent / file if found else None
-    if place is None or not place.is_file():
+    package_spec = importlib.util.find_spec(package)
+    path = Path(str(package_spec.origin)).parent / file if package_spec else None
+    if path is None or not path.is_file():
         name = {"sklearn": "scikit-learn", "skimage": "scikit-image"}.get(package, package)
         raise UsageError(f"{what} needs the package {name}: {install_command('neural')}")
-    return place
+    return path

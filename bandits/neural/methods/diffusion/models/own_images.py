@@ -254,8 +254,8 @@ def _read_arrays(path: Path) -> Mapping[str, NDArray[Any]]:
 
     if isinstance(loaded, tuple | list):  # such as images and labels
         loaded = dict(enumerate(loaded))
-    named = loaded.items() if isinstance(loaded, Mapping) else [("", loaded)]
-    tensors = {str(name): value.detach() for name, value in named if isinstance(value, Tensor)}
+    named_tensors = loaded.items() if isinstance(loaded, Mapping) else [("", loaded)]
+    tensors = {str(name): value.detach() for name, value in named_tensors if isinstance(value, Tensor)}
     return {name: (x.float() if x.dtype == torch.bfloat16 else x).numpy() for name, x in tensors.items()}
 
 

@@ -42,17 +42,17 @@ def validate_rewards(values: Any, n: int) -> Tensor:
     try:
         rewards = torch.as_tensor(values, dtype=torch.float64, device="cpu")
     except (TypeError, ValueError, RuntimeError) as error:
-        given = " ".join(repr(values).split())
-        raise BadParameter(f"the reward must return one number for each sample, got {given:.60}") from error
+        values_text = " ".join(repr(values).split())
+        raise BadParameter(f"the reward must return one number for each sample, got {values_text:.60}") from error
 
     if rewards.shape != (n,):
         raise ShapeError(
             f"the reward has shape {tuple(rewards.shape)} for {n} samples, expected ({n},): return one number for each"
         )
-    bad = rewards[~rewards.isfinite()]
-    if len(bad):
+    non_finite = rewards[~rewards.isfinite()]
+    if len(non_finite):
         raise RangeError(
-            f"the reward is {bad[0].item()} for {len(bad)} of {n} samples: return a finite number, a low one for a "
+            f"the reward is {non_finite[0].item()} for {len(non_finite)} of {n} samples: return a finite number, a low one for a "
             "sample that fails"
         )
     return rewards
