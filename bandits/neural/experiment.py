@@ -217,17 +217,17 @@ class NeuralExperiment:
         Raises:
             BadParameter: The experiment has no trials for a pipeline, or the pipeline cannot be used.
         """
-        from .pipelines.pretrained import examine, location_of
+        from .pipelines.pretrained import examine, resolve_model_path
 
         if self.pretrained is None and (model_trials := [spec for spec in self.trials if spec.takes("model")]):
             if len({str(spec.parameters["model"]) for spec in model_trials}) > 1:
                 raise BadParameter(f"'{self.name}' compares several models: --sweep '*.model=[A,B]' replaces them")
             if TrialCell(model_trials[0], 0, 1).attribute("where", {}).get("model") == "weights":
                 weights = examine(model).digest
-                return self.on(location_of(model), weights)
+                return self.on(resolve_model_path(model), weights)
             if (model.startswith(".") or Path(model).is_absolute()) and not Path(model).exists():
                 raise BadParameter(f"there is no model at '{model}': give a folder, or a name on the Hugging Face Hub")
-            return self.placed(model=location_of(model))
+            return self.placed(model=resolve_model_path(model))
 
         if self.pretrained is None:
             supported = [e.name for e in entries("experiment") if getattr(e.target, "pretrained", None) is not None]
@@ -240,7 +240,7 @@ class NeuralExperiment:
         chosen = self.pretrained
         if pipeline.family == "pixels" and self.on_pixels is not None:
             chosen = self.on_pixels
-        return chosen.on(location_of(model), pipeline.digest)
+        return chosen.on(resolve_model_path(model), pipeline.digest)
 
     def moved(self, *, model: str | None = None, **data: str) -> NeuralExperiment:
         """Return a copy with new paths for the pipeline, and for images or text. The content must be unchanged.
@@ -252,7 +252,7 @@ class NeuralExperiment:
         placed = self.placed(**{name: str(Path(path).absolute()) for name, path in data.items()})
         if model is None:
             return placed
-        from .pipelines.pretrained import examine, location_of
+        from .pipelines.pretrained import examine, resolve_model_path
 
         digest = next((str(s.parameters["weights"]) for s in self.trials if s.parameters.get("weights")), "")
         if not digest and (names := [s.parameters["model"] for s in self.trials if s.parameters.get("model")]):
@@ -261,7 +261,7 @@ class NeuralExperiment:
                 "same: leave out --model, or start a new run"
             )
         examine(model, digest)
-        return placed.on(location_of(model), digest)
+        return placed.on(resolve_model_path(model), digest)
 
     def options_for(self, declared: Mapping[str, Any]) -> dict[str, Any] | None:
         """Return the options of ``bandits run`` that repeat a declared experiment; None if there are none."""

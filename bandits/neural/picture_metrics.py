@@ -135,10 +135,10 @@ def _load_feature_model(model: str) -> Callable[[Images], FloatArray]:
 
     from .errors import AdapterError
     from .pipelines.encoder import INDEX
-    from .pipelines.folder import from_transformers, locate, quiet
+    from .pipelines.folder import from_transformers, locate, silence_libraries
 
     folder = locate(model, INDEX)
-    with quiet():
+    with silence_libraries():
         network, prepare = (from_transformers(kind, folder) for kind in ("AutoModel", "AutoImageProcessor"))
     network.eval()
 

@@ -23,7 +23,8 @@ def rank(value: int, n_in: int, n_out: int, *, field: str = "rank") -> None:
     if not is_whole(value) or not 1 <= value <= min(n_in, n_out):
         max_rank = min(n_in, n_out)
         raise AdapterError(
-            f"{field} must lie between 1 and {max_rank}, the smaller side of a layer {n_in} -> {n_out}, got {value!r:.60}"
+            f"{field} must lie between 1 and {max_rank}, "
+            f"the smaller side of a layer {n_in} -> {n_out}, got {value!r:.60}"
         )
 
 

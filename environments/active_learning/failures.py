@@ -99,7 +99,10 @@ class Failures(FromTable):
         elif given_options := [name for name, value in columns.items() if value is not None]:
             raise ValueError(f"{given_options[0]} applies only to a file, but '{data}' is built in: leave it out")
         else:
-            items, wrong, guesses = make_synthetic_pool(streams) if data == "made" else make_digits_pool(streams.seed)
+            if data == "made":
+                items, wrong, guesses = make_synthetic_pool(streams)
+            else:
+                items, wrong, guesses = make_digits_pool(streams.seed)
 
         links = link_neighbours(items, neighbours)
         self.patterns = [

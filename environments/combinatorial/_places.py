@@ -84,7 +84,10 @@ def compute_multiple_plays_bound(means: FloatArray, n_places: int) -> Bound | No
 
 def validate_prices(prices: Sequence[float] | None, n_arms: int, arm: str = "arm") -> FloatArray:
     """Validate and return the price of each arm, (K,); 1 by default."""
-    values = np.ones(n_arms) if prices is None else np.array(prices, dtype=np.float64)
+    if prices is None:
+        values = np.ones(n_arms)
+    else:
+        values = np.array(prices, dtype=np.float64)
     if values.shape != (n_arms,) or not ((values > 0) & np.isfinite(values)).all():
         raise ValueError(f"prices must be {n_arms} positive numbers, one for each {arm}, got {values.tolist()}")
     return values

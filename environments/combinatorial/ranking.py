@@ -76,7 +76,10 @@ class Ranking(Lists):
 
         self._clicks = clicks
         self._looks = _validate_position_probabilities("looks", looks, n_places)
-        leaves = np.ones(n_places) if stays is None else 1.0 - np.array(stays, dtype=np.float64)
+        if stays is None:
+            leaves = np.ones(n_places)
+        else:
+            leaves = 1.0 - np.array(stays, dtype=np.float64)
         self._leaves = _validate_position_probabilities("1 - stays", leaves.tolist(), n_places)
         self._best = best_arms(self.means, n_places)
         self._most = self._value(self._best)
@@ -149,7 +152,10 @@ class Ranking(Lists):
 
 def _validate_position_probabilities(name: str, values: Sequence[float] | None, n_places: int) -> FloatArray:
     """Validate a non-increasing probability for each position, (M,); 1 everywhere by default."""
-    probabilities = np.ones(n_places) if values is None else np.array(values, dtype=np.float64)
+    if values is None:
+        probabilities = np.ones(n_places)
+    else:
+        probabilities = np.array(values, dtype=np.float64)
     if (
         probabilities.shape != (n_places,)
         or not ((probabilities > 0) & (probabilities <= 1)).all()

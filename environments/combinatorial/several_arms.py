@@ -83,4 +83,6 @@ class SeveralArms(Lists):
 
     def bound(self) -> Bound | None:
         """Return the lower bound of [1]; None if slates are restricted by ``lists``, or means are drawn."""
-        return compute_multiple_plays_bound(self.means, len(self._best)) if self.problem.lists is None else None
+        if self.problem.lists is None:
+            return compute_multiple_plays_bound(self.means, len(self._best))
+        return None

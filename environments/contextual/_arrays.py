@@ -60,7 +60,10 @@ def convert_arrays(parameters: dict[str, Any]) -> dict[str, Any]:
     if getattr(features, "ndim", 2) > 2:
         parameters.setdefault("shape", tuple(features.shape[1:]))
         features = _as_column_of_lists(np.asarray(features))
-    frame = convert_to_pandas(features) if is_frame(features) else pd.DataFrame(features).infer_objects()
+    if is_frame(features):
+        frame = convert_to_pandas(features)
+    else:
+        frame = pd.DataFrame(features).infer_objects()
     frame = frame.rename(columns=lambda name: name if isinstance(name, str) else f"x{name}")
     frame = frame.astype(
         {name: kind.subtype for name, kind in frame.dtypes.items() if isinstance(kind, pd.SparseDtype)}

@@ -71,7 +71,10 @@ def _order_by_class(rewards: Any, classes: Sequence[str]) -> Sequence[Any]:
         return [rewards[name] for name in classes]
     if isinstance(rewards, list | tuple) and len(rewards) == len(classes):
         return rewards
-    received = f"{len(rewards)} rows" if isinstance(rewards, list | tuple) else f"{rewards!r:.80}"
+    if isinstance(rewards, list | tuple):
+        received = f"{len(rewards)} rows"
+    else:
+        received = f"{rewards!r:.80}"
     raise ValueError(
         f"rewards must have a row for each of the {len(classes)} classes, "
         f"{join_first_names([*map(repr, classes)], 'and')}, in this order or by these names, got {received}"

@@ -55,7 +55,8 @@ def read_propensities(log: Table, name: str | None, shown: IntArray, arms: Seque
         if 1 < values.max() <= 100:
             remedy = "divide percentages by 100"
         raise ValueError(
-            f"{where}, row {invalid_rows[0] + 1} is {values[invalid_rows[0]]:g}, expected a probability above 0 and at most 1: {remedy}"
+            f"{where}, row {invalid_rows[0] + 1} is {values[invalid_rows[0]]:g}, "
+            f"expected a probability above 0 and at most 1: {remedy}"
         )
     return values
 
@@ -122,9 +123,9 @@ def check_propensities(
         )
     if equal:
         shares = [f"{name!r} to {_format_percent(rows[k] / n)}" for k, name in enumerate(arms[:MOST_NAMED])]
-        rest_text = f" and {n_arms - MOST_NAMED} more" if n_arms > MOST_NAMED else ""
+        more = f" and {n_arms - MOST_NAMED} more" if n_arms > MOST_NAMED else ""
         raise ValueError(
-            f"{path}: the arms were not shown equally often: {', '.join(shares)}{rest_text} of {n:,} visitors. If these "
+            f"{path}: the arms were not shown equally often: {', '.join(shares)}{more} of {n:,} visitors. If these "
             f"probabilities held for every visitor, use --propensity {SHARES}, in Python propensity='{SHARES}'. If an "
             "arm was not always available, keep only the rows of a period when all were"
         )

@@ -94,7 +94,10 @@ def estimate_arm_values(
     """
     weight = 1 / propensity
     pooled_fit = _fit_effects(np.zeros_like(shown), shown, reward, weight)
-    fit = pooled_fit if period is None else _fit_effects(period, shown, reward, weight)
+    if period is None:
+        fit = pooled_fit
+    else:
+        fit = _fit_effects(period, shown, reward, weight)
     if not (np.abs(fit.missed) <= FAR * np.sqrt(pooled_fit.variance(pooled_fit.kish))).all():
         fit = pooled_fit  # the effects change over time, or the arms have no period in common
 

@@ -103,7 +103,10 @@ def load_labelled_data(
         if label is not None or digest is not None:
             raise ValueError(f"label and digest apply only to a file, but '{data}' is built in: leave them out")
         _refuse_columns(data, features, encoding)
-        numbers, labels = draw_covertype_like() if data == "covertype_like" else _read_scikit_learn_data(data)
+        if data == "covertype_like":
+            numbers, labels = draw_covertype_like()
+        else:
+            numbers, labels = _read_scikit_learn_data(data)
         contexts = make_array_features(data, numbers, encoding, intercept, form)
         classes = list(range(labels.max() + 1))
     elif not is_file(data):

@@ -28,7 +28,10 @@ __all__ = ["embed_texts", "load_embeddings"]
 
 def embed_texts(encoder: Any, texts: Sequence[str]) -> tuple[str, str]:
     """Embed texts, unless the result is cached for the same model files; return the encoder's name and the digest."""
-    entry = _read_index(str(encoder), texts) if isinstance(encoder, str | Path) else None
+    if isinstance(encoder, str | Path):
+        entry = _read_index(str(encoder), texts)
+    else:
+        entry = None
     if entry:
         digest, _, warning = entry.decode().partition("\n")
         if warning:  # repeat the warning from when the texts were embedded
@@ -86,7 +89,10 @@ def _find_index_path(encoder: Any, texts: Sequence[str]) -> Path | None:
 
     The index file holds the digest of the embeddings, and any warning.
     """
-    files = fingerprint_files(str(encoder)) if isinstance(encoder, str | Path) else None
+    if isinstance(encoder, str | Path):
+        files = fingerprint_files(str(encoder))
+    else:
+        files = None
     if files is None:
         return None
     return _get_path(compute_digest(json.dumps([files, texts]).encode())).with_suffix(".txt")

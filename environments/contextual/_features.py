@@ -85,7 +85,10 @@ def add_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
     embeddings.
     """
     resolved = add_digest(parameters)
-    known = resolved.pop("embedding") if isinstance(resolved.get("embedding"), str) else None
+    if isinstance(resolved.get("embedding"), str):
+        known = resolved.pop("embedding")
+    else:
+        known = None
     encoder = resolved.get("encoder")
     if encoder is None or (isinstance(encoder, str) and encoder == HASHING):
         return resolved

@@ -128,7 +128,9 @@ def make_table_features(
 
 
 def _read_raw_features(table: Table, name: str) -> Raw:
-    return [(Source(name), table.sparse[name])] if name in table.sparse else read_numeric_features(table, name)
+    if name in table.sparse:
+        return [(Source(name), table.sparse[name])]
+    return read_numeric_features(table, name)
 
 
 def make_array_features(
@@ -167,7 +169,10 @@ def _is_sparse(encoding: Encoding, form: str | None) -> bool:
 
 def choose_hashed_columns(table: Table, names: Sequence[str], encoding: Encoding) -> dict[str, str]:
     """Return the columns to hash, each with its kind: "text" or "category"."""
-    texts = find_text_columns(table, names, encoding) if encoding.encoder == HASHING else []
+    if encoding.encoder == HASHING:
+        texts = find_text_columns(table, names, encoding)
+    else:
+        texts = []
     return dict.fromkeys(find_categorical_columns(table, names, encoding, texts), "category") | dict.fromkeys(
         texts, "text"
     )
@@ -259,7 +264,8 @@ def make_sparse_features(name: str, rows: SparseRows) -> Features:
     """Check that sparse rows are finite, and use them unchanged as contexts. ``name`` names the file in errors."""
     if (invalid_entries := np.flatnonzero(~(np.abs(rows.entries["value"]) < 1e150))).size:
         raise BadParameter(
-            f"{name}: row {rows.row[invalid_entries[0]] + 1} has the value {rows.entries['value'][invalid_entries[0]]:g}, expected finite "
+            f"{name}: row {rows.row[invalid_entries[0]] + 1} "
+            f"has the value {rows.entries['value'][invalid_entries[0]]:g}, expected finite "
             "features: leave out one that is missing"
         )
     per_arm = bool(rows.pool_sizes().any())

@@ -68,7 +68,10 @@ def read_label_table(
             if note := _describe_doubtful_labels(labels[0], rows, arms):
                 warnings.warn(note, stacklevel=2)
 
-    contexts = make_table_features(table, names, encoding, True, form) if names else None
+    if names:
+        contexts = make_table_features(table, names, encoding, True, form)
+    else:
+        contexts = None
     return replace(ScoreTable.of(FullScores(scores), arms, contexts, table.note, left_out, note), has_labels=True)
 
 

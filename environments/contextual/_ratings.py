@@ -96,7 +96,10 @@ def read_rating_table(
         )
     if not is_complete:
         note += " Items that a user has not rated are absent."
-    scores = FullScores(values.reshape(len(users), len(items))) if is_complete else rated
+    if is_complete:
+        scores: FullScores | ListedScores = FullScores(values.reshape(len(users), len(items)))
+    else:
+        scores = rated
     return ScoreTable.of(scores, arms, contexts, table.note, note, remark_on_codes(ratings, columns.not_rated))
 
 

@@ -184,7 +184,10 @@ class DrawnRows(FromTable):
         self._stream = streams.context
         self._n_rows = n_rows
         self._features = features
-        self._context = np.empty((0, streams.size)) if features is None else allocate_context(features, streams.size)
+        if features is None:
+            self._context = np.empty((0, streams.size))
+        else:
+            self._context = allocate_context(features, streams.size)
         self._one_pass = None if replacement else RowOrder(streams.context, n_rows)
         self.most_rounds = None if replacement else n_rows
         self.row = np.zeros(streams.size, dtype=np.int64)

@@ -76,7 +76,9 @@ def check_arm_count(name: str, n_arms: int) -> None:
 def remark_on_codes(scores: FloatArray, not_rated: float | None) -> str | None:
     """Remark on a code for "not rated" that is declared and does not occur, or that seems to occur undeclared."""
     if not_rated is not None:
-        return None if (scores == not_rated).any() else f"No score is {not_rated:g}, the value of not_rated."
+        if (scores == not_rated).any():
+            return None
+        return f"No score is {not_rated:g}, the value of not_rated."
     for code in _CODES:
         is_code = scores == code
         if is_code.any() and not (_FAR * np.abs(scores[~is_code]) > abs(code)).any():

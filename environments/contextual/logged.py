@@ -128,7 +128,10 @@ class Logged(FromTable):
         self._rates: FloatArray | None = None  # fitted lazily, in the first round
         self._refused = 0
         self._agent_ignores_context = False
-        self._context = None if self._features is None else allocate_context(self._features, size)
+        if self._features is None:
+            self._context = None
+        else:
+            self._context = allocate_context(self._features, size)
         self._feedback = Feedback(np.empty(size), np.full(size, np.nan))
         self._total, self._used, self._fitted = np.zeros((3, size))
         self.most_rounds = int(log.rounds)

@@ -92,7 +92,10 @@ def read_score_table(
         )
 
     table, values, note = _read_scores(table, scores, not_rated)
-    contexts = make_table_features(table, features, encoding, True, form) if features else None
+    if features:
+        contexts = make_table_features(table, features, encoding, True, form)
+    else:
+        contexts = None
     cost_matrix = table.matrix(costs, "costs") if costs else None
     return replace(ScoreTable.of(make_scores(values), scores, contexts, table.note, note), costs=cost_matrix)
 

@@ -55,12 +55,12 @@ def _check_connected(name: str, options: Any, first: IntArray, second: IntArray)
     graph = coo_array((np.ones(len(first)), (first, second)), shape=(len(options),) * 2)
     n_parts, part = connected_components(graph, directed=False)
     if n_parts > 1:
-        first_group, others = (
+        linked, others = (
             join_first_names([one_line(str(option)) for option in options[mask]], "or")
             for mask in (part == 0, part > 0)
         )
         raise ValueError(
-            f"{name}: no vote compares {first_group} with {others}, so their ratings have no common scale. Add such votes, "
+            f"{name}: no vote compares {linked} with {others}, so their ratings have no common scale. Add such votes, "
             "or keep those of one group"
         )
 

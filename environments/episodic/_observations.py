@@ -41,7 +41,10 @@ class FiniteStates:
 
     def read(self, observation: Any) -> int:
         """Return the number of an observation, from 0; the last coordinate varies fastest."""
-        coordinates = [observation] if isinstance(observation, int) else np.ravel(observation).tolist()
+        if isinstance(observation, int):
+            coordinates = [observation]
+        else:
+            coordinates = np.ravel(observation).tolist()
         state = 0
         for value, lowest, size in zip(coordinates, self._lowest, self._sizes, strict=True):
             if not 0 <= value - lowest < size:

@@ -225,7 +225,10 @@ def _make_env(name: str, options: Mapping[str, Any]) -> Any:
 
 def _find_transition_table(gymnasium: Any, copies: Sequence[Any]) -> Any:
     """Return the transition table ``P[state][action]``; None if there is none, or a wrapper could change it."""
-    first = copies[0].env if isinstance(copies[0], gymnasium.wrappers.OrderEnforcing) else copies[0]
+    if isinstance(copies[0], gymnasium.wrappers.OrderEnforcing):
+        first = copies[0].env
+    else:
+        first = copies[0]
     table = getattr(first, "P", None)
     if first is not first.unwrapped or not TransitionTable.has_layout(table):
         return None

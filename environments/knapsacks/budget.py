@@ -77,8 +77,8 @@ class Budget(BaseEnvironment):
             mean_rewards, mean_costs = _validate_arms(means, costs, len(budgets))
         if len(mean_costs) != len(budgets):
             raise ValueError(
-                f"budget has {len(budgets)} entries, but costs describes {len(mean_costs)} resources. Pass one budget for "
-                "each resource."
+                f"budget has {len(budgets)} entries, but costs describes {len(mean_costs)} resources. "
+                f"Pass one budget for each resource."
             )
         worth = validate_prices(prices, len(mean_rewards))
 
@@ -133,9 +133,10 @@ def _validate_arms(
         return mean_rewards, mean_rewards[None]
 
     rows = [*costs] if costs and isinstance(costs[0], Sequence) else [costs]
-    mean_costs = (
-        np.array(rows, dtype=np.float64) if {len(row) for row in rows} == {len(mean_rewards)} else np.empty((0, 0))
-    )
+    if {len(row) for row in rows} == {len(mean_rewards)}:
+        mean_costs = np.array(rows, dtype=np.float64)
+    else:
+        mean_costs = np.empty((0, 0))
     if not mean_costs.size or not ((mean_costs >= 0) & (mean_costs <= 1)).all():
         raise ValueError(f"costs must be {len(mean_rewards)} probabilities, one for each arm, got {[*costs]}")
     return mean_rewards, mean_costs[..., None]

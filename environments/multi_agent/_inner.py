@@ -116,7 +116,10 @@ class InnerBandits(Bandits):
         total = np.zeros(1)
         for position in self._environment_of[first_learner[played]]:
             environment = self.environments[position]
-            bound = environment.bound() if supports(environment, SupportsLowerBound) else None
+            if supports(environment, SupportsLowerBound):
+                bound = environment.bound()
+            else:
+                bound = None
             if bound is None or len(bound.starts) > 1:
                 return None
             total = total + bound.constants

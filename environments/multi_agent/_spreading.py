@@ -79,7 +79,7 @@ def list_spreading_warnings(
     """Warn of the learners that are ``missed``, by their ``names``, or else of a budget that may end too soon."""
     if missed:
         parts = [f"bandit {m}: learners {_list_names(group, names)} ({cause})" for m, group, cause in missed]
-        return ["its best arm cannot be relied on to reach, so expect linear regret, " + "; ".join(parts)]
+        return ["some learners may never hear of their best arm, so expect linear regret on " + "; ".join(parts)]
     if "budget" in network.faults and supports(agent, SupportsStickyArms):
         return ["a learner that has not heard of its best arm when its budget of messages ends has linear regret"]
     return []
@@ -87,7 +87,9 @@ def list_spreading_warnings(
 
 def _list_names(learners: IntArray, names: Sequence[str]) -> str:
     listed = ", ".join(names[i] for i in learners[:_MOST_NAMED])
-    return listed if learners.size <= _MOST_NAMED else f"{listed} and {learners.size - _MOST_NAMED:,} more"
+    if learners.size <= _MOST_NAMED:
+        return listed
+    return f"{listed} and {learners.size - _MOST_NAMED:,} more"
 
 
 def _collect_gossip_edges(agent: object, network: Network, bandit: IntArray) -> Edges:

@@ -117,7 +117,10 @@ class Team(BaseEnvironment):
             relayed=network == "server",
             active_links=active_links,
         )
-        self.note = None if isinstance(network, str) else _describe_network(self.network.gossip)
+        if isinstance(network, str):
+            self.note = None
+        else:
+            self.note = _describe_network(self.network.gossip)
         self._design = Design(self.bandit, peers)
         self.problem = self._describe_problem()
 
@@ -254,12 +257,16 @@ class Team(BaseEnvironment):
         together act as one policy.
         """
         constants = self._bandits.compute_bound(np.unique(self.bandit[self.honest]))
-        return None if constants is None else Bound("lower bound, full cooperation", constants)
+        if constants is None:
+            return None
+        return Bound("lower bound, full cooperation", constants)
 
     def bound_constants(self, count: int) -> FloatArray | None:
         """Return the constant of `bound` in the first ``count`` lanes, (count,); None unless the instance is drawn."""
         bound = self.bound()
-        return bound.constants[0, :count] if bound is not None and bound.constants.ndim == 2 else None
+        if bound is not None and bound.constants.ndim == 2:
+            return bound.constants[0, :count]
+        return None
 
     def more_bounds(self) -> tuple[Bound, ...]:
         """Return a lower bound on the group regret of policies that use messages only to recommend arms.

@@ -103,7 +103,10 @@ class Minimised(BaseEnvironment):
         start = box.mean(axis=1) if function.best is None else np.array(function.best)
         self._agent: Any = None
         self._start = np.repeat(start[:, None], size, axis=1)  # evaluated if no agent is watched
-        self._least = np.full(size, np.nan) if function.best is None else function.values(self._start)
+        if function.best is None:
+            self._least = np.full(size, np.nan)
+        else:
+            self._least = function.values(self._start)
         self._lowest = np.full(size, np.inf)
         self._best = self._start.copy()
         self._gap = np.zeros(size)

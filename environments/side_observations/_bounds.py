@@ -34,7 +34,10 @@ def compute_family_bound(
     gap = gaps(means)
     sd = np.sqrt(gap * terms / 2.0)
     best_see_themselves = np.isfinite(graphs[0].own_sd[gap == 0]).all()
-    name = "Graves-Lai bound" if best_see_themselves else "relaxed Graves-Lai bound"
+    if best_see_themselves:
+        name = "Graves-Lai bound"
+    else:
+        name = "relaxed Graves-Lai bound"
     return _solve_program(name, means, [_fire_always(graph, sd[graph.seen], edge_probability) for graph in graphs])
 
 

@@ -136,7 +136,10 @@ def build_graphs(resolved: Mapping[str, Any], first: int, get_key: Callable[[int
         return Graphs(warn_of_unobserved_arms([FeedbackGraph.of_matrix(_read_noise_matrix(rows, k))]))
 
     is_per_replication = resolved["draw"] == "each"
-    key = get_key(first) if is_per_replication else _open_numbered_draw(resolved["draw"]).key
+    if is_per_replication:
+        key = get_key(first)
+    else:
+        key = _open_numbered_draw(resolved["draw"]).key
     density = resolved["density"] or 0.0
     builder = _GraphBuilder(
         k, resolved["sigma"], directed, loops, resolved["edge_sd"], key, density, resolved["attachments"]

@@ -269,7 +269,10 @@ def _store_levels(
     parameters: dict[str, Any], n_arms: int, edge_levels: Levels, directed: bool, as_edges: bool
 ) -> dict[str, Any]:
     """Return the parameters with a weighted graph as a noise matrix, or a large graph as pairs with ``edge_sd``."""
-    loop_sd = math.inf if parameters.get("self_loops") is False else parameters.get("sigma", 1.0)
+    if parameters.get("self_loops") is False:
+        loop_sd = math.inf
+    else:
+        loop_sd = parameters.get("sigma", 1.0)
     if not isinstance(loop_sd, Real):
         raise ValueError("sigma must be one number beside a weighted graph: the level at which an arm observes itself")
 

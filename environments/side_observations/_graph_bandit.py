@@ -135,7 +135,7 @@ class GraphBandit(OnGraph):
         gap: FloatArray = self._gaps[action, self._lanes]
         return gap
 
-    def _bound_of(self, lane: int, graphs: Sequence[FeedbackGraph]) -> Bound | None:
+    def _compute_lane_bound(self, lane: int, graphs: Sequence[FeedbackGraph]) -> Bound | None:
         means = np.broadcast_to(self._law.means, self._gaps.shape)[:, lane].copy()
         if not self._law.bernoulli:
             return compute_gaussian_bound(means, graphs, self._edge_probability, self._law.noise_factor)

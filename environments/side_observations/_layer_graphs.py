@@ -52,11 +52,15 @@ def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
     data.
     """
     arguments = dict(parameters)
-    graphs = arguments["graphs"] if isinstance(arguments.get("graphs"), list | tuple) else [arguments.get("graph")]
+    if isinstance(arguments.get("graphs"), list | tuple):
+        graphs = arguments["graphs"]
+    else:
+        graphs = [arguments.get("graph")]
     is_sigma_stored = isinstance(arguments.get("sigma"), int | float | list | tuple | None)
-    n_names = (
-        len(arguments["arm_names"]) if isinstance(arguments.get("arm_names"), list | tuple | np.ndarray) else math.inf
-    )
+    if isinstance(arguments.get("arm_names"), list | tuple | np.ndarray):
+        n_names: float = len(arguments["arm_names"])
+    else:
+        n_names = math.inf
     if "of" in arguments and not (is_sigma_stored and all(_is_stored(graph, n_names) for graph in graphs)):
         return _fit_to_arms(arguments, build_inner(arguments["of"], Streams(0, 2)).problem)
 
@@ -134,7 +138,10 @@ class LayerGraphs:
                 "graph; scale= tells agents the noise level of other rewards."
             )
 
-        first, of_replication = self._compute_graphs() if is_computed(self._parameters) else self._read_graphs()
+        if is_computed(self._parameters):
+            first, of_replication = self._compute_graphs()
+        else:
+            first, of_replication = self._read_graphs()
         if of_replication is None:
             return Graphs(self._set_levels(first))
         return Graphs(self._set_levels(first), partial(self._build_replication, of_replication))
@@ -170,7 +177,10 @@ class LayerGraphs:
         graphs = build_graphs(resolved | {"n_arms": problem.n_arms}, self._streams.first, self._draw_key)
 
         own_sd = graphs.first[0].own_sd
-        stated_loops = [i for i, j in resolved["graph"] if i == j] if resolved["edge_sd"] is not None else []
+        if resolved["edge_sd"] is not None:
+            stated_loops = [i for i, j in resolved["graph"] if i == j]
+        else:
+            stated_loops = []
         if get_matrix_rows(resolved["sigma"]) is not None:
             stated_loops = np.flatnonzero(np.isfinite(own_sd)).tolist()
         for arm in stated_loops:

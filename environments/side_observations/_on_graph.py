@@ -104,17 +104,17 @@ class OnGraph(BaseEnvironment):
         """
         constants = self.bound_constants(self._lanes.size)
         if constants is None:
-            return self._bound_of(0, self.graphs)
+            return self._compute_lane_bound(0, self.graphs)
         return Bound("Graves-Lai bound", constants[None])
 
     def bound_constants(self, count: int) -> FloatArray | None:
         """Return the constant of `bound` in each of the first lanes, (count,); None if lanes share one instance."""
         if not self._is_drawn:
             return None
-        bounds = [self._bound_of(b, self._find_graphs(self._first + b)) for b in range(count)]
+        bounds = [self._compute_lane_bound(b, self._find_graphs(self._first + b)) for b in range(count)]
         return np.array([np.nan if bound is None else bound.constant for bound in bounds])
 
-    def _bound_of(self, lane: int, graphs: Sequence[FeedbackGraph]) -> Bound | None:
+    def _compute_lane_bound(self, lane: int, graphs: Sequence[FeedbackGraph]) -> Bound | None:
         """Return the lower bound of one lane's instance; None if it is unknown."""
         return None
 

@@ -67,7 +67,10 @@ class RevealedOutcomes(OnGraph):
         traits = Traits.of(inner)
         is_user_class = not type(inner).__module__.startswith("bandits.")
         self._checks_regret = is_user_class and traits.regret_is_gap and not traits.regret_unknown
-        self._plain_bound = inner.bound() if type(inner) is AnyArms and not has_user_methods(AnyArms) else None
+        if type(inner) is AnyArms and not has_user_methods(AnyArms):
+            self._plain_bound = inner.bound()
+        else:
+            self._plain_bound = None
 
     @property
     def has_bound(self) -> bool:
@@ -76,7 +79,10 @@ class RevealedOutcomes(OnGraph):
 
     def step(self, t: int, action: IntArray) -> Feedback:
         means, rewards = self._outcomes(t)
-        absent = None if self.problem.absent is None else np.broadcast_to(self.problem.absent(t), rewards.shape)
+        if self.problem.absent is None:
+            absent = None
+        else:
+            absent = np.broadcast_to(self.problem.absent(t), rewards.shape)
 
         out = self._sparse
         out.observations = None  # the table of the last round, if an agent has asked for one
@@ -114,7 +120,7 @@ class RevealedOutcomes(OnGraph):
                 )
         return regret
 
-    def _bound_of(self, lane: int, graphs: Sequence[FeedbackGraph]) -> Bound | None:
+    def _compute_lane_bound(self, lane: int, graphs: Sequence[FeedbackGraph]) -> Bound | None:
         if not isinstance(self._inner, AnyArms) or self._plain_bound is None or self._plain_bound.allocation is None:
             return None
         means = self._inner.means[:, 0]

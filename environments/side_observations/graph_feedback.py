@@ -230,10 +230,14 @@ class GraphFeedback:
         return isinstance(self._rounds, GraphBandit) and self._rounds.is_capturable()
 
     def round_kernel(self) -> partial[None] | None:
-        return self._rounds.round_kernel() if isinstance(self._rounds, GraphBandit) else None
+        if isinstance(self._rounds, GraphBandit):
+            return self._rounds.round_kernel()
+        return None
 
     def revealing_kernel(self, revealed: Revealed) -> partial[None] | None:
-        return self._rounds.revealing_kernel(revealed) if isinstance(self._rounds, GraphBandit) else None
+        if isinstance(self._rounds, GraphBandit):
+            return self._rounds.revealing_kernel(revealed)
+        return None
 
     # --- the lower bound
 

@@ -75,7 +75,10 @@ class Pareto(Distributions):
 
     def __init__(self, means: FloatArray, minimum: float, shape: float | None) -> None:
         self.means = means
-        self._minimum = np.full(means.size, minimum) if shape is None else means * (shape - 1.0) / shape
+        if shape is None:
+            self._minimum = np.full(means.size, minimum)
+        else:
+            self._minimum = means * (shape - 1.0) / shape
         self._log_mean = (means - self._minimum) / means  # 1 / shape: log(X / minimum) is exponential with this mean
         self.support = (float(self._minimum.min()), math.inf)
         if shape is None:
@@ -86,7 +89,9 @@ class Pareto(Distributions):
         return self._minimum[action] * exponentials(self._log_mean[action] * stream.exponential(t))
 
     def divergences(self, best: int) -> FloatArray | None:
-        return _compute_exponential_kl(self._log_mean, self._log_mean[best]) if self.family else None
+        if self.family:
+            return _compute_exponential_kl(self._log_mean, self._log_mean[best])
+        return None
 
 
 @kernel

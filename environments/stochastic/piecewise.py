@@ -109,4 +109,6 @@ def _validate_segment(row: Sequence[float], number: int, rewards: str) -> FloatA
     values = np.asarray(row, dtype=np.float64)
     if values.ndim != 1 or values.size == 0 or not np.isfinite(values).all():
         raise ValueError(f"means[{number}] must be a list of finite numbers, one per arm, got {row}")
-    return validate_probabilities(values[:, None]) if rewards == "bernoulli" else values[:, None]
+    if rewards == "bernoulli":
+        return validate_probabilities(values[:, None])
+    return values[:, None]

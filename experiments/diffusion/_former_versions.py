@@ -14,4 +14,6 @@ class MemControlV1(MemControl):
 
     def _choose_optimiser(self) -> Spec:
         optimiser = super()._choose_optimiser()
-        return optimiser.with_parameters(typed_ranges=False) if optimiser.name == "tpe" else optimiser
+        if optimiser.name == "tpe":
+            return optimiser.with_parameters(typed_ranges=False)
+        return optimiser

@@ -68,7 +68,9 @@ class DigitDDIM:
     def needs(self) -> Sequence[Training]:
         """List the network to train; nothing if ``training`` is 0."""
         steps = max(1, round(_STEPS[self.network] * self.training))
-        return [Training(self.network, self.model_seed, {"steps": steps})] if self.training else []
+        if self.training:
+            return [Training(self.network, self.model_seed, {"steps": steps})]
+        return []
 
     def run(self, batch: Batch) -> None:
         """Log the root mean square distance to the nearest test digit, and the network evaluations; keep the digits."""

@@ -55,7 +55,10 @@ class NoiseSearch(ABC):
         self.calls = checks.count("calls", calls, samples + 2, f"they include the {samples} samples that are delivered")
         self.steps = checks.whole("steps", steps, 1, 1000)
         self.learning_rate = checks.within("learning_rate", learning_rate, "(0, 1]", optional=True)
-        self.group_size = None if group_size is None else checks.count("group_size", group_size, 2)
+        if group_size is None:
+            self.group_size = None
+        else:
+            self.group_size = checks.count("group_size", group_size, 2)
 
     @property
     def control(self) -> bool:

@@ -28,7 +28,9 @@ def _check_settings(recipe: str, settings: Mapping[str, Any]) -> None:
 
 def _list_needed_codecs(settings: Mapping[str, Any]) -> list[tuple[str, dict[str, Any]]]:
     """List the codec that a recipe on latents needs; nothing for other recipes."""
-    return [(settings["codec"], {"steps": settings["codec_steps"]})] if "codec" in settings else []
+    if "codec" in settings:
+        return [(settings["codec"], {"steps": settings["codec_steps"]})]
+    return []
 
 
 def _load_recipe(recipe: str) -> Any:

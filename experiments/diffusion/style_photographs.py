@@ -141,7 +141,10 @@ class StylePhotographs(ShowsPhotographs):
 
         cost = features_cost(pipeline.style, reference)
         start = noise.normal(*pipeline.shape(side))
-        options = self.options if steering == "none" else {"anchor": 1 / start[0].numel(), **self.options}
+        if steering == "none":
+            options = self.options
+        else:
+            options = {"anchor": 1 / start[0].numel(), **self.options}
         z = generate_in_style(steering, diffusion, start, lambda z: cost(pipeline.preview(z)), **options)
         generators = [torch.Generator().manual_seed(seed) for seed in batch.torch_seeds]
         generated = pipeline.decode(z, self.prompt, generators, steps=self.decoder_steps)

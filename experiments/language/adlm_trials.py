@@ -245,7 +245,7 @@ class AnchoredTables:
         """Log ``excess``: nats per text above the language's entropy."""
         import numpy as np
 
-        from bandits.neural.methods.language.counted_tables import Star, surprise_of_tables
+        from bandits.neural.methods.language.counted_tables import Star, compute_table_nll
 
         excess = []
         for seed in batch.noise("language").seeds():
@@ -253,5 +253,5 @@ class AnchoredTables:
             star = Star(random)
             train = star.draw(random, self.texts)
             test = star.draw(random, 2000)
-            excess.append(surprise_of_tables(train, test, anchored=self.context == "anchor") - star.entropy)
+            excess.append(compute_table_nll(train, test, anchored=self.context == "anchor") - star.entropy)
         batch.log(self.texts, "excess", np.array(excess))

@@ -103,7 +103,10 @@ class PretrainedLanguage:
         """Return the passage of each replication."""
         from bandits.neural.methods.language.texts import read_python_manual
 
-        raw = Path(self.text).read_text(encoding="utf-8-sig") if self.text else read_python_manual()
+        if self.text:
+            raw = Path(self.text).read_text(encoding="utf-8-sig")
+        else:
+            raw = read_python_manual()
         text = " ".join(raw.split())
         if len(text) < self.length * (max(batch.replications) + 1):
             raise BadParameter(

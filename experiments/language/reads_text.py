@@ -101,7 +101,9 @@ class ReadsText:
         from bandits.neural.methods.language.predictors import load_tokenizer
         from bandits.neural.methods.language.subjects import texts_in
 
-        return load_tokenizer(self.model) if self.model else word_tokenizer(texts_in(self.text))
+        if self.model:
+            return load_tokenizer(self.model)
+        return word_tokenizer(texts_in(self.text))
 
     def _passages(self, tokenizer: Any) -> list[Tensor]:
         """Return the passages of each subject, (N, length)."""

@@ -93,11 +93,10 @@ class MetaLoraDigits:
 
         noise = partial(batch.noise, dtype=torch.float64)
 
-        data = (
-            draw_pair_tasks(noise("tasks"))
-            if self.suite == "pairs"
-            else draw_conflicting_tasks(noise("tasks"), tasks=self.tasks)
-        )
+        if self.suite == "pairs":
+            data = draw_pair_tasks(noise("tasks"))
+        else:
+            data = draw_conflicting_tasks(noise("tasks"), tasks=self.tasks)
         base = self._retrain(digit_networks(noise("start")), data.train, noise("adapters"))
 
         record = sorted({self.steps * i // 10 for i in range(11)})

@@ -89,7 +89,10 @@ class SamplingRule:
         """Train the rule if the method is learned, and log the regrets."""
         folder = batch.folder()  # refuses a batch of several replications, also for the known rules
         with reading_from(None):  # on a cluster, the new weights are on this node, not on the driver
-            rules = self._train(batch, folder) if self.method in LEARNED else [KNOWN[self.method]]
+            if self.method in LEARNED:
+                rules = self._train(batch, folder)
+            else:
+                rules = [KNOWN[self.method]]
             self._evaluate(rules, batch)
 
     def _train(self, batch: Batch, folder: Path) -> list[Spec]:

@@ -123,7 +123,10 @@ class UnlearningText(ReadsText):
             method = Method(self.method, (self.method,), options, "unlearning_text")
             return deletion.after(method, batch.noise("method"), self.steps)
 
-        best = {} if self.control else self.choose(lambda options: float(unlearn(practice, options).distance))
+        if self.control:
+            best = {}
+        else:
+            best = self.choose(lambda options: float(unlearn(practice, options).distance))
         outcome = unlearn(request, best)
         for name in self.headline:
             batch.log(self.steps, name, getattr(outcome, name))

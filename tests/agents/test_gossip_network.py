@@ -235,7 +235,7 @@ def test_peers_that_are_no_neighbours_are_said_to_talk_outside_the_graph(name):
 @pytest.mark.parametrize(
     ("fault", "words"),
     [
-        ({"loss": 1.0}, "expect linear regret, bandit 0: learners 2, 4 (no message arrives)"),
+        ({"loss": 1.0}, "expect linear regret on bandit 0: learners 2, 4 (no message arrives)"),
         ({"budget": 0}, "(no message arrives)"),
         ({"budget": 5}, "when its budget of messages ends has linear regret"),
     ],

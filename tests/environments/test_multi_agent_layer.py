@@ -77,7 +77,7 @@ def test_regret_agrees_with_an_independent_loop(name):
 
 
 @pytest.mark.parametrize("name", ["thompson_beta", "gosine_context_unaware", "centralised"])
-@pytest.mark.filterwarnings("ignore:.*cannot be relied on")
+@pytest.mark.filterwarnings("ignore:.*may never hear")
 def test_given_means_have_the_bits_and_bounds_of_collaborative(name):
     means = [[0.1, 0.5, 0.9, 0.3], [0.7, 0.2, 0.4, 0.6]]
     shared = {"n_learners": 6, "loss": 0.2, "malicious": [1]}

@@ -337,7 +337,7 @@ def test_a_pipeline_is_found_by_its_name_in_the_cache_of_the_hub(pipeline, tmp_p
     (repository / "refs/main").write_text("0" * 40)
     shutil.copytree(pipeline, repository / "snapshots" / ("0" * 40))
     assert StableDiffusion.load("some-owner/some-model").digest == StableDiffusion.load(pipeline).digest
-    assert pretrained.location_of("some-owner/some-model") == "some-owner/some-model"
+    assert pretrained.resolve_model_path("some-owner/some-model") == "some-owner/some-model"
 
 
 def test_a_pipeline_is_loaded_once_to_be_checked_and_once_to_be_used(pipeline, tmp_path):

@@ -11,6 +11,7 @@ import warnings
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
+from tokenize import TokenError
 from typing import Any
 
 from ...errors import RunFolderError
@@ -37,7 +38,7 @@ def is_of_first_format(out: str | Path | None) -> bool:
 def warn_of_former_edits(out: str | Path, function: Callable[..., Any]) -> None:
     """Warn if the hash of a function or a command's file differs from search.json. A changed file may be an output."""
     for name, stored_hash in (read_former_declaration(out) or {}).get("code", {}).items():
-        with suppress(OSError, TypeError):
+        with suppress(OSError, SyntaxError, TokenError, TypeError):
             if name.endswith("()"):
                 source = inspect.getsource(getattr(function, "func", function)).encode()
             elif Path(name).is_file():

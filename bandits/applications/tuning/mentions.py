@@ -20,6 +20,7 @@ from contextlib import suppress
 from functools import partial
 from numbers import Number
 from pathlib import Path, PurePath
+from tokenize import TokenError
 from types import CellType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 
@@ -110,7 +111,7 @@ class Mentions:
         self.objects.setdefault(f"{code.co_qualname}()", code_fingerprint.digest)
         texts = set(code_fingerprint.texts)
         if code.co_name != "<lambda>":  # a lambda's source would be the whole line
-            with suppress(OSError):
+            with suppress(OSError, SyntaxError, TokenError):  # no file, or the file was edited since its import
                 texts.update(_list_python_texts(textwrap.dedent(inspect.getsource(code))))
         self._add_texts(texts, Path(code.co_filename).parent)
 

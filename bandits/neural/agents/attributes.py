@@ -104,7 +104,7 @@ class AgentAttributes:
             self._assign(name, self._recall(name))
 
     @contextmanager
-    def rehearsing(self) -> Iterator[None]:
+    def suppress_changes(self) -> Iterator[None]:
         """Return a context in which calls of the function leave no trace on the agent."""
         for name, values in self._own.items():
             self._assign(name, PerReplication(name, copy_value(values)))
@@ -135,7 +135,9 @@ class AgentAttributes:
 
     def _recall(self, name: str) -> object:
         """Return an attribute as it was before the call."""
-        return copy_value(self._copies[name]) if name in self._copies else self._before.get(name, _UNSET)
+        if name in self._copies:
+            return copy_value(self._copies[name])
+        return self._before.get(name, _UNSET)
 
     def _assign(self, name: str, value: object) -> None:
         if value is _UNSET:

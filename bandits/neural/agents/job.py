@@ -22,7 +22,7 @@ from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
 from ...scheduler.jobs import Estimate, Output, Replayed
 from ...simulation.job import Progress, SimulationJob
 from ...simulation.playing.loop import MIN_LANES
-from ..devices import choose_device, computing, describe, deterministic, torch_device
+from ..devices import choose_device, configure_torch, describe, deterministic, torch_device
 from .independence import check_independence
 from .placement import Placement, use_placement
 
@@ -190,7 +190,7 @@ class TorchJob(SimulationJob):
         device = torch_device(self.device)
         play: Callable[[], dict[str, Any]] = partial(super()._play, first, size, *arguments, **options)
         try:
-            with computing(device, self.gpus, self.kernels), use_placement(Placement(self.device, self.gpus)):
+            with configure_torch(device, self.gpus, self.kernels), use_placement(Placement(self.device, self.gpus)):
                 return deterministic(device, play, self.cell.agent.name, self.kernels)
         except (PlayError, torch.OutOfMemoryError) as error:
             if not isinstance(error.__cause__ or error, torch.OutOfMemoryError):

@@ -205,7 +205,7 @@ class ModuleAgent(TorchAgent):
             )
 
         nets = self.nets.copy() if self.nets.looped else self.nets  # a call may change such modules
-        with torch.no_grad(), nets.evaluating(), nets.watch_agent(self.scores).rehearsing():
+        with torch.no_grad(), nets.evaluating(), nets.watch_agent(self.scores).suppress_changes():
             scores = nets.apply(self.scores, [self._shaped(context)[:, None]], seeds=self.noise(0, "estimate").seeds)
         return np.asarray(scores[:, 0].double().cpu().numpy().T)
 
@@ -254,7 +254,7 @@ class ModuleAgent(TorchAgent):
             arms = self._context.shape[1:-1]
             context = torch.zeros(1, *arms, *self.context_shape, dtype=next(net.parameters()).dtype)
             attributes = AgentAttributes(self, self.scores, self.size)
-            with torch.no_grad(), in_mode(net.to(self.device), evaluating=True), attributes.rehearsing():
+            with torch.no_grad(), in_mode(net.to(self.device), evaluating=True), attributes.suppress_changes():
                 self.scores(net, context.to(self.device))
         return net
 

@@ -156,7 +156,10 @@ class AgentNetworks(Networks):
             if not self.looped:
                 return values
 
-        chosen = range(len(self.modules)) if where is None else where.nonzero()[:, 0].tolist()
+        if where is None:
+            chosen: Sequence[int] = range(len(self.modules))
+        else:
+            chosen = where.nonzero()[:, 0].tolist()
         with randomness_kept(self._device):
             values = self._apply_in_loop(function, inputs, chosen, (seeds or self.loop.noise.seeds)())
         if [tensor._version for tensor in self._shared] != self._shared_versions:
@@ -263,7 +266,10 @@ class AgentNetworks(Networks):
 
     def _stack_alike(self, rows: Mapping[str, Sequence[Tensor | float]]) -> dict[str, Tensor]:
         """Stack the values of each name that every module has, with equal shapes."""
-        axes = (len(self.modules),) if self._members is None else (len(self.modules), self._members)
+        if self._members is None:
+            axes: tuple[int, ...] = (len(self.modules),)
+        else:
+            axes = (len(self.modules), self._members)
         stacks = {}
         for name, values in rows.items():
             tensors = [as_tensor(value) for value in values]
@@ -293,11 +299,11 @@ class AgentNetworks(Networks):
         looped = copy(batched)  # the loop replaces these buffers instead of writing in place
 
         def apply_plain() -> Result:
-            with self.watch_agent(function).rehearsing():
+            with self.watch_agent(function).suppress_changes():
                 return looped._collect_result(looped._apply_in_loop(function, inputs, range(len(ends)), seeds=None))
 
         def apply_batched() -> Result:
-            with self.watch_agent(function).rehearsing():
+            with self.watch_agent(function).suppress_changes():
                 return batched._collect_result(Networks.each_module(batched, function, *inputs))
 
         modules = [module for members in looped.modules for module in members]
@@ -343,7 +349,9 @@ class AgentNetworks(Networks):
     def __getitem__(self, index: int | tuple[int, int]) -> nn.Module:
         """Return a copy of one network as an ordinary module; in ensembles, ``nets[b, member]``."""
         self._attributes.close()
-        return self._copy_module(*index) if isinstance(index, tuple) else self._copy_module(index, 0)
+        if isinstance(index, tuple):
+            return self._copy_module(*index)
+        return self._copy_module(index, 0)
 
     def _copy_module(self, b: int, m: int) -> nn.Module:
         stacks = self.tensors()

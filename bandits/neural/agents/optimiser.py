@@ -176,14 +176,20 @@ class Optimiser:
 
     def _step_apart(self, chosen: Sequence[int]) -> None:
         """Step the optimisers of some replications. A step may draw from the global generators."""
-        seeds = self._networks[0].loop.noise.seeds() if self._is_looped or not self._is_of_torch else None
+        if self._is_looped or not self._is_of_torch:
+            seeds = self._networks[0].loop.noise.seeds()
+        else:
+            seeds = None
         with randomness_kept(self._stacks[0].device):
             for b in chosen:
                 stepper = self._steppers[b]
                 for weight, (i, index) in zip(stepper.weights, self._locate(b), strict=True):
                     gradient = self._stacks[i].grad  # of the calls that were batched
                     if gradient is not None:
-                        weight.grad = gradient[index] if weight.grad is None else weight.grad + gradient[index]
+                        if weight.grad is None:
+                            weight.grad = gradient[index]
+                        else:
+                            weight.grad = weight.grad + gradient[index]
                 if self._max_grad_norm is not None:
                     nn.utils.clip_grad_norm_(stepper.weights, self._max_grad_norm)
                 if seeds is not None:
@@ -236,7 +242,10 @@ class Optimiser:
             for lane_weights, optimiser in zip(weights, optimisers, strict=True)
         ]
 
-        stacks = [i for i, _ in self._locate(0)] if self._apart else range(len(self._stacks))
+        if self._apart:
+            stacks = [i for i, _ in self._locate(0)]
+        else:
+            stacks = list(range(len(self._stacks)))
         stack_by_weight = {
             id(weight): i for lane_weights in weights for weight, i in zip(lane_weights, stacks, strict=True)
         }
@@ -286,7 +295,10 @@ class Optimiser:
         """Return (stack index, position in the stack, state) for each weight of the optimisers."""
         entries = []
         for b, stepper in enumerate(self._steppers):
-            positions = self._locate(b) if self._apart else [(i, ()) for i in range(len(self._stacks))]
+            if self._apart:
+                positions = self._locate(b)
+            else:
+                positions = [(i, ()) for i in range(len(self._stacks))]
             for weight, (i, index) in zip(stepper.weights, positions, strict=True):
                 entries.append((i, index, stepper.optimiser.state[weight]))
         return entries
@@ -304,7 +316,10 @@ class Optimiser:
                 gathered = tensors if isinstance(example, Tensor) else numbers
                 key = f"{i}.{name}"
                 if key not in gathered:
-                    axes = () if name in self._layout.counters else self._stacks[i].shape[: n_axes[i]]
+                    if name in self._layout.counters:
+                        axes = ()
+                    else:
+                        axes = self._stacks[i].shape[: n_axes[i]]
                     gathered[key] = as_tensor(example).new_zeros((*axes, *as_tensor(example).shape))
                 if name in entries:
                     gathered[key][() if name in self._layout.counters else index] = as_tensor(entries[name])

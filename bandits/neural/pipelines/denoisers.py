@@ -117,7 +117,7 @@ class FlowDenoiser(FlowEps):
         return self.pipeline.prompt(text)
 
 
-def adapter_for(folder: Path) -> Any:
+def find_adapter_class(folder: Path) -> Any:
     """Return the adapter class for the pipeline in a folder."""
     return _BY_CLASS.get(read_settings(folder / INDEX).get("_class_name", ""), StableDiffusion)
 
@@ -125,7 +125,7 @@ def adapter_for(folder: Path) -> Any:
 def load(model: str | Path, family: str = "denoiser", **options: Any) -> Any:
     """Load a pipeline of images as one of the families of `Batch.pretrained`, with the options of `Adapter.load`."""
     by_family: dict[str, Any] = {"stable_diffusion": StableDiffusion, "stable_cascade": StableCascade}
-    adapter_class = by_family.get(family) or adapter_for(locate(model))
+    adapter_class = by_family.get(family) or find_adapter_class(locate(model))
     adapter = adapter_class.load(model, **options)
     if family == "denoiser" and isinstance(adapter, Flux | StableDiffusion3):
         return FlowDenoiser(adapter)

@@ -168,7 +168,7 @@ def from_transformers(kind: str, folder: str | Path, **options: Any) -> Any:
 
 def open_pipeline(kind: str, folder: Path, **options: Any) -> Any:
     """Load a folder with the diffusers class of that name; ``options`` are for ``from_pretrained``."""
-    with loading(f"the pipeline at '{folder}'"):
+    with guard_loading(f"the pipeline at '{folder}'"):
         import diffusers
 
         load = getattr(diffusers, kind).from_pretrained
@@ -178,9 +178,9 @@ def open_pipeline(kind: str, folder: Path, **options: Any) -> Any:
 
 
 @contextmanager
-def loading(what: str) -> Iterator[None]:
+def guard_loading(what: str) -> Iterator[None]:
     """Load quietly and safely, and turn whatever the libraries raise into an `AdapterError`."""
-    with quiet(), weights_only():
+    with silence_libraries(), weights_only():
         try:
             yield
         except Exception as error:
@@ -230,7 +230,7 @@ def check_digest(model: str, digest: str, expected: str) -> None:
 
 
 @contextmanager
-def quiet() -> Iterator[None]:
+def silence_libraries() -> Iterator[None]:
     """Suppress the progress bars and warnings of diffusers and transformers."""
     from diffusers.utils import logging as diffusers_logging
     from transformers.utils import logging as transformers_logging

@@ -94,16 +94,16 @@ def suggest_experiments(model: str, family: str) -> str:
 
 
 def _inspect_pipeline(folder: Path) -> Pipeline:
-    from .denoisers import adapter_for
+    from .denoisers import find_adapter_class
 
     try:
-        pipeline: Pipeline = adapter_for(folder).look_at(folder)
+        pipeline: Pipeline = find_adapter_class(folder).look_at(folder)
         return pipeline
     except KeyError as error:
         raise AdapterError(f"the configuration of the pipeline at '{folder}' lacks the key {error}") from error
 
 
-def location_of(model: str) -> str:
+def resolve_model_path(model: str) -> str:
     """Return a folder's absolute path, so that workers can find it. A hub name is returned unchanged."""
     folder = Path(model).expanduser()
     return str(folder.resolve()) if folder.is_dir() else model

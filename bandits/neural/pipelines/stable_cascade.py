@@ -27,7 +27,7 @@ from torch.nn import functional
 from ..devices import number_type
 from ..errors import AdapterError
 from .adapter import freeze
-from .folder import Pipeline, check_parts, detect_variant, hash_pipeline_files, loading, locate, open_pipeline
+from .folder import Pipeline, check_parts, detect_variant, guard_loading, hash_pipeline_files, locate, open_pipeline
 from .schedule import Schedule
 from .style_networks import load_csd, load_previewer
 
@@ -69,7 +69,7 @@ def _load_decoder(prior: Any, folder: Path, dtype: torch.dtype) -> Any:
 
     The parts are loaded one by one, because diffusers cannot resolve the class of ``vqgan`` from a pipeline's index.
     """
-    with loading(f"the decoder in {folder}"):
+    with guard_loading(f"the decoder in {folder}"):
         import diffusers
         from diffusers.pipelines.stable_cascade.pipeline_stable_cascade import PaellaVQModel
 

@@ -15,8 +15,8 @@ from ..devices import number_type
 from ..errors import AdapterError, ScheduleError
 from ..training.model_files import hash_weights
 from .adapter import Adapter
-from .folder import INDEX, Pipeline, check_parts, locate_part, open_pipeline, quiet, read_settings
-from .schedule import PREDICTIONS, Schedule, noise_of
+from .folder import INDEX, Pipeline, check_parts, locate_part, open_pipeline, read_settings, silence_libraries
+from .schedule import PREDICTIONS, Schedule, convert_to_noise
 
 PARTS = ("unet", "vae", "scheduler", "text_encoder", "tokenizer")
 CONFIGS = ("unet/config.json", "vae/config.json", "text_encoder/config.json", "scheduler/scheduler_config.json")
@@ -68,7 +68,7 @@ class StableDiffusion(Adapter):
         pipeline = open_pipeline("StableDiffusionPipeline", folder, **unused, requires_safety_checker=False)
         _check_networks(pipeline, folder)
 
-        with quiet():  # the library warns of every cast
+        with silence_libraries():  # the library warns of every cast
             digest = _hash_pipeline(folder, pipeline.to(torch.float32))
             pipeline.unet.to(dtype)
             pipeline.vae.to(dtype)
@@ -100,7 +100,7 @@ class StableDiffusion(Adapter):
             raise AdapterError("a Stable Diffusion network needs a condition: prompt('') makes the empty one")
         inputs = self._inputs(cond, z)
         out: Tensor = self.unet(z.to(number_type(self.unet)), t, **inputs, return_dict=False)[0].to(z.dtype)
-        return noise_of(self.prediction, out, z, self._alphas[t])
+        return convert_to_noise(self.prediction, out, z, self._alphas[t])
 
     def _inputs(self, cond: Any, z: Tensor) -> dict[str, Any]:
         """Return the network's keyword arguments for a condition and a batch of latents z."""

@@ -76,14 +76,14 @@ class Networks:
         self._shared = [] if shared is None else [*shared.parameters(), *shared.buffers()]
         self._skeleton = copy_with_tensors(modules[0], lambda _, tensor: tensor.to("meta"), self._shared)
         self._holder = Holder(self._skeleton)
-        self.weights = self._stacked([dict(module.named_parameters()) for module in modules])
-        self.buffers = self._stacked([dict(module.named_buffers()) for module in modules])
+        self.weights = self._stack_tensors([dict(module.named_parameters()) for module in modules])
+        self.buffers = self._stack_tensors([dict(module.named_buffers()) for module in modules])
 
     def _place(self, module: nn.Module, noise: Noise) -> nn.Module:
         """Move a new module to the device and dtype of ``noise``."""
         return module.to(noise.device, noise.dtype)
 
-    def _stacked(self, module_tensors: Sequence[Mapping[str, Tensor]]) -> dict[str, Tensor]:
+    def _stack_tensors(self, module_tensors: Sequence[Mapping[str, Tensor]]) -> dict[str, Tensor]:
         """Stack the modules' tensors by name, except for the shared tensors."""
         shared = {id(tensor) for tensor in self._shared}
         stacks = {}
@@ -120,11 +120,11 @@ class Networks:
 
             return function(net, *inputs)
 
-        return self._vectorised(apply_to_network, inputs)
+        return self._apply_vmap(apply_to_network, inputs)
 
     def each_module(self, function: Callable[..., Any], *inputs: Tensor) -> Any:
         """Evaluate ``function`` like `each`, but pass the module, with submodules, methods and ``parameters()``."""
-        return self._vectorised(partial(self._with_module, function), inputs)
+        return self._apply_vmap(partial(self._with_module, function), inputs)
 
     def one_by_one(self, function: Callable[..., Tensor], *inputs: Tensor, seeds: Sequence[int]) -> Tensor:
         """Evaluate ``function`` like `each_module`, but in a loop, for code that vmap cannot run.
@@ -151,7 +151,7 @@ class Networks:
         tensors = {f"module.{name}": tensor for name, tensor in (weights | buffers).items()}
         return functional_call(self._holder, tensors, (function, *inputs))
 
-    def _vectorised(self, apply_to_network: Callable[..., Any], inputs: Sequence[Any]) -> Any:
+    def _apply_vmap(self, apply_to_network: Callable[..., Any], inputs: Sequence[Any]) -> Any:
         """Apply a function of one network's weights, buffers and inputs to all networks."""
         with sdpa_kernel(SDPBackend.MATH):  # the faster attention kernels do not support vmap
             return vmap(self._over_members(apply_to_network, len(inputs)))(self.weights, self.buffers, *inputs)

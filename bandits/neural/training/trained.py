@@ -27,7 +27,7 @@ from torch import Tensor, nn
 from ...errors import PlayError
 from ...io.store.cache import cache_folder, write_whole
 from ...registry import lookup
-from ..devices import computing, deterministic
+from ..devices import configure_torch, deterministic
 from ..errors import WeightsNotFound
 from ..randomness import randomness_kept
 from .declared import resolve_settings
@@ -153,10 +153,10 @@ class _CacheEntry:
             with randomness_kept(device, seed):  # a loss may use the global generators, as dropout does
                 return train(recipe, settings, seed, self.data, device, checkpoint, report)
 
-        with computing(device):
+        with configure_torch(device):
             model, curve = deterministic(device, learn, recipe.name)
 
-        with computing(CPU), torch.no_grad(), randomness_kept(CPU, seed):
+        with configure_torch(CPU), torch.no_grad(), randomness_kept(CPU, seed):
             model.requires_grad_(False)
             recipe.finish(model, self.data)
             gates = recipe.gates(model, settings, seed)

@@ -65,8 +65,13 @@ def build_tensor_table(batches: list[Batch], keep: int) -> pa.Table | None:
         for batch in batches
         for name, path in _list_files(batch).items()
     ]
-    schema = _TENSORS.append(pa.field("file", pa.large_binary())) if files else _TENSORS
-    return pa.Table.from_pylist(rows + files, schema=schema) if rows or files else None
+    if files:
+        schema = _TENSORS.append(pa.field("file", pa.large_binary()))
+    else:
+        schema = _TENSORS
+    if rows or files:
+        return pa.Table.from_pylist(rows + files, schema=schema)
+    return None
 
 
 def set_large_folders_aside(batches: list[Batch]) -> list[str]:

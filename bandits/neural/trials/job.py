@@ -10,7 +10,7 @@ from __future__ import annotations
 import gc
 import time
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import asdict, dataclass, replace
 from functools import cached_property
 from importlib import metadata
@@ -28,7 +28,7 @@ from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
 from ...scheduler.jobs import Estimate, Output, Replayed
 from ...scheduler.replay import compare_rows
 from ...simulation.declaring.definitions import SpecifiedJob
-from ..devices import computing, describe, deterministic, torch_device
+from ..devices import configure_torch, describe, deterministic, torch_device
 from .batch_tables import build_metric_table, build_tensor_table, set_large_folders_aside
 from .cells import TrialCell
 from .early_stopping import Stopped, Until
@@ -96,7 +96,7 @@ class TrialJob(SpecifiedJob):
 
     def prepare(self) -> None:
         """Import what the trial needs: torch, and a device that works."""
-        with computing(torch_device(self.device), self.gpus):
+        with configure_torch(torch_device(self.device), self.gpus):
             pass
 
     def estimate(self) -> Estimate:
@@ -189,7 +189,7 @@ class TrialJob(SpecifiedJob):
         batches: list[Batch] = []
         notes: list[str] = []
         listeners = Listeners(notes) if live else None
-        with computing(device, self.gpus, self.kernels):
+        with configure_torch(device, self.gpus, self.kernels):
             with collected_warnings() as warned:
                 for start, size in ranges:
                     start_time = time.perf_counter()
@@ -312,7 +312,7 @@ class TrialJob(SpecifiedJob):
         device = torch_device(self.device)
         replications = range(first, first + size)
 
-        def tell(batch: Batch, step: int, metric: str, values: FloatArray) -> None:
+        def report(batch: Batch, step: int, metric: str, values: FloatArray) -> None:
             batch.stopped |= self.until is not None and self.until.is_reached(step, metric, values)
             if listeners is not None:
                 listeners(batch, step, metric, values)
@@ -331,13 +331,16 @@ class TrialJob(SpecifiedJob):
                 models,
                 label=self.label,
                 kept=checkpoint,
-                tell=tell,
+                tell=report,
                 parameters=self.cell.trial.declared,
             )
 
             followed = nullcontext() if listeners is None else listeners.following(batch)
             # built-in trials only read their models
-            restored = nullcontext() if self.built_in else models.restoring(size, outside=(Batch,))
+            if self.built_in:
+                restored: AbstractContextManager[None] = nullcontext()
+            else:
+                restored = models.restoring(size, outside=(Batch,))
             try:
                 with followed, randomness_kept(device, batch.torch_seeds[0]), restored, _catch_stop(batch):
                     self.cell.trial.build().run(batch)

@@ -110,4 +110,6 @@ def _collect_parameter_values(experiment: NeuralExperiment) -> dict[str, list[st
 
 
 def _format_values(values: list[str]) -> str:
-    return " or ".join(values) if len(values) <= 3 else f"{values[0]} to {values[-1]}"
+    if len(values) <= 3:
+        return " or ".join(values)
+    return f"{values[0]} to {values[-1]}"

@@ -197,13 +197,19 @@ def _compute_checksum(tensor: Tensor) -> Tensor:
         entries = tensor.to_sparse().coalesce()
         return torch.cat([_compute_checksum(entries.indices()), _compute_checksum(entries.values())])
 
-    resolved = tensor.int_repr() if tensor.is_quantized else tensor.resolve_conj().resolve_neg()
+    if tensor.is_quantized:
+        resolved = tensor.int_repr()
+    else:
+        resolved = tensor.resolve_conj().resolve_neg()
     resolved = resolved.contiguous()
     octets = resolved.as_strided((resolved.numel(),), (1,)).view(torch.uint8)
     n_aligned_bytes = len(octets) - len(octets) % (8 * _COLUMNS)
     if not n_aligned_bytes:
         return octets.clone()
-    table = octets[:n_aligned_bytes].clone() if octets.storage_offset() % 8 else octets[:n_aligned_bytes]
+    if octets.storage_offset() % 8:
+        table = octets[:n_aligned_bytes].clone()
+    else:
+        table = octets[:n_aligned_bytes]
     return torch.cat([table.view(torch.int64).view(-1, _COLUMNS).sum(0).view(torch.uint8), octets[n_aligned_bytes:]])
 
 

@@ -11,7 +11,7 @@ from bandits.neural.experiment import TrialCell
 from bandits.neural.methods.attention.contexts import draw_contexts, subspace
 from bandits.neural.methods.attention.controls import cross_validated, least_squares
 from bandits.neural.methods.attention.window import SoftmaxAttention, Window, projection_error
-from bandits.neural.methods.attention.window_theory import best_kappa, exponent, flattening, variance
+from bandits.neural.methods.attention.window_theory import best_kappa, compute_resultant_length, exponent, variance
 from bandits.neural.noise import Noise
 from bandits.neural.trials.job import TrialJob
 
@@ -29,13 +29,13 @@ def noise(samples=1, salt="contexts"):
     [(3, 1, 0.3130352855), (3, 2, 0.5373147207), (3, 5, 0.8000908040), (2, 2, 0.6977746580), (5, 10, 0.8111111061)],
 )
 def test_attention_flattens_a_slope_by_the_bessel_ratio(d, kappa, value):
-    assert flattening(d, kappa) == pytest.approx(value, abs=1e-9)
+    assert compute_resultant_length(d, kappa) == pytest.approx(value, abs=1e-9)
 
 
 def test_a_long_context_is_flattened_and_averaged_as_the_closed_forms_say():
     x = torch.nn.functional.normalize(noise().normal(1, 100_000, 3), dim=-1)
     weights = torch.softmax(2 * x[0, 0, :, 0], 0)
-    assert float(weights @ x[0, 0, :, 0]) == pytest.approx(flattening(3, 2), abs=0.01)
+    assert float(weights @ x[0, 0, :, 0]) == pytest.approx(compute_resultant_length(3, 2), abs=0.01)
     assert 100_000 * float(weights.square().sum()) == pytest.approx(variance(3, 2), rel=0.01)
     assert variance(3, 2) == pytest.approx(2 / np.tanh(2), abs=1e-9)  # kappa coth kappa where d = 3
 

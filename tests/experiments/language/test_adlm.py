@@ -16,7 +16,7 @@ from bandits.experiments.language.pretrained_language import _compute_logits
 from bandits.neural.errors import TokenError
 from bandits.neural.experiment import TrialCell
 from bandits.neural.methods.language.anchored import anchored_loss, rare_tokens
-from bandits.neural.methods.language.counted_tables import Star, surprise_of_tables
+from bandits.neural.methods.language.counted_tables import Star, compute_table_nll
 from bandits.neural.methods.language.exact_language import Language, anchored_bound, bound, sampled
 from bandits.neural.methods.language.masked_diffusion import (
     compute_reverse_step,
@@ -134,8 +134,8 @@ def test_counting_by_the_anchor_needs_fewer_texts(texts, by_all, by_anchor):
     star = Star(np.random.default_rng(0))
     assert star.entropy == pytest.approx(5.981081, abs=1e-6)
     known, new = star.draw(np.random.default_rng(1), texts), star.draw(np.random.default_rng(99), 20_000)
-    assert surprise_of_tables(known, new, anchored=False) == pytest.approx(by_all, abs=1e-6)
-    assert surprise_of_tables(known, new, anchored=True) == pytest.approx(by_anchor, abs=1e-6)
+    assert compute_table_nll(known, new, anchored=False) == pytest.approx(by_all, abs=1e-6)
+    assert compute_table_nll(known, new, anchored=True) == pytest.approx(by_anchor, abs=1e-6)
 
 
 def test_texts_have_one_rare_word_or_are_the_manual():

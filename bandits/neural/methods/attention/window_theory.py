@@ -18,7 +18,7 @@ from scipy.optimize import minimize_scalar
 from scipy.special import gammaln, ive
 
 
-def flattening(d: int, kappa: float) -> float:
+def compute_resultant_length(d: int, kappa: float) -> float:
     """Return A = I_{d/2}(kappa) / I_{d/2-1}(kappa), the mean resultant length of a von Mises-Fisher distribution."""
     return float(ive(d / 2, kappa) / ive(d / 2 - 1, kappa))
 
@@ -35,7 +35,7 @@ def _log_normaliser(d: int, kappa: float) -> float:
 
 def risk(kappa: float, *, d: int, examples: int, lipschitz: float, noise_std: float) -> float:
     """Return the mean squared error on affine functions, to leading order."""
-    bias = lipschitz**2 / (3 * d) * (1 - flattening(d, kappa)) ** 2
+    bias = lipschitz**2 / (3 * d) * (1 - compute_resultant_length(d, kappa)) ** 2
     return bias + noise_std**2 * variance(d, kappa) / examples
 
 

@@ -39,7 +39,7 @@ class Star:
         return np.stack([root, *(np.minimum(level.sum(1), _TOKENS - 1) for level in reached)], axis=1)
 
 
-def surprise_of_tables(known: IntArray, new: IntArray, *, anchored: bool) -> float:
+def compute_table_nll(known: IntArray, new: IntArray, *, anchored: bool) -> float:
     """Return the mean NLL of ``new`` texts (n, 5) under count tables fitted to ``known`` texts.
 
     Each token is conditioned on the anchor if ``anchored``, and otherwise on all preceding tokens.

@@ -60,7 +60,10 @@ def fit(trial: TrainingConfig, texts: Texts, batch: Batch) -> Networks:
             return compute_token_nll(net(x).log_softmax(-1), x).mean()
         output = net(z)
         logits, y = output if isinstance(output, tuple) else (output, output)
-        current_gamma = warm_up_gamma(gamma, next(part_counter) // parts, trial.steps) if trial.released else gamma
+        if trial.released:
+            current_gamma = warm_up_gamma(gamma, next(part_counter) // parts, trial.steps)
+        else:
+            current_gamma = gamma
         return anchored_loss(logits, y, x, weight, anchors, current_gamma, hidden_only=not trial.released)
 
     def compute_batch_loss() -> Tensor:

@@ -13,7 +13,7 @@ from torch.optim import AdamW
 
 from bandits.errors import BadParameter, in_one_line
 from bandits.neural.errors import AdapterError, TokenError
-from bandits.neural.pipelines.folder import from_transformers, quiet
+from bandits.neural.pipelines.folder import from_transformers, silence_libraries
 from bandits.neural.training.networks import descend
 
 from .encoders import WIDTH, word_tokenizer
@@ -114,7 +114,10 @@ def read_passages(text: str, digest: str, model: str, length: int, words: int) -
         words: Vocabulary size of the word-level tokenizer.
     """
     texts = subjects(text)
-    tokenizer = load_tokenizer(model) if model else word_tokenizer(texts.values(), words)
+    if model:
+        tokenizer = load_tokenizer(model)
+    else:
+        tokenizer = word_tokenizer(texts.values(), words)
     passages = torch.unique(torch.cat(cut(texts, tokenizer, length)), dim=0)
     if model:
         config = from_transformers("AutoConfig", model)
@@ -152,8 +155,11 @@ def small_model(passages: Tensor, tokens: int, *, steps: int = 200, width: int =
 
 def load_model(folder: str) -> Any:
     """Load a language model that ``save_pretrained`` has written."""
-    kind = "MaskedLM" if is_masked_model(from_transformers("AutoConfig", folder)) else "CausalLM"
-    with quiet():
+    if is_masked_model(from_transformers("AutoConfig", folder)):
+        kind = "MaskedLM"
+    else:
+        kind = "CausalLM"
+    with silence_libraries():
         return from_transformers(f"AutoModelFor{kind}", folder, dtype=torch.float32)
 
 

@@ -78,7 +78,10 @@ def texts_in(location: str) -> list[str]:
 
 
 def _read_text(entry: Path) -> str:
-    files = sorted(path for path in entry.rglob("[!.]*") if path.is_file()) if entry.is_dir() else [entry]
+    if entry.is_dir():
+        files = sorted(path for path in entry.rglob("[!.]*") if path.is_file())
+    else:
+        files = [entry]
     try:
         return "\n".join(path.read_text(encoding="utf-8-sig") for path in files)
     except UnicodeDecodeError as error:

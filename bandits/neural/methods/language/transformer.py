@@ -72,9 +72,15 @@ class Blocks(nn.Module):
         self.positions = nn.Parameter(0.02 * torch.randn(length, width))
         self.blocks = nn.ModuleList(Block(width, heads) for _ in range(blocks))
         self.out = nn.Sequential(nn.LayerNorm(width), nn.Linear(width, tokens))
-        barred = torch.full((length, length), -torch.inf).triu(1) if backwards_only else None
+        if backwards_only:
+            barred = torch.full((length, length), -torch.inf).triu(1)
+        else:
+            barred = None
         self.register_buffer("barred", barred, persistent=False)
-        self.distances = nn.Parameter(torch.zeros(blocks, heads, 2 * length - 1)) if near else None
+        if near:
+            self.distances: nn.Parameter | None = nn.Parameter(torch.zeros(blocks, heads, 2 * length - 1))
+        else:
+            self.distances = None
 
     def forward(self, h: Tensor) -> Tensor:
         """Return the logits (N, L, K) from vectors h (N, L, width)."""

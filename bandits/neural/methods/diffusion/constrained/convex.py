@@ -57,7 +57,10 @@ class ConvexProgram:
 
         conditions: list[Any] = []
         if m:
-            rows = csr_array(constraints.rows[0].cpu().numpy()) if self._rows is None else self._rows
+            if self._rows is None:
+                rows = csr_array(constraints.rows[0].cpu().numpy())
+            else:
+                rows = self._rows
             excess = rows @ flat - self._bounds
             equal = constraints.equal.cpu().numpy()
             for indices in (equal.nonzero()[0], (~equal).nonzero()[0]):
@@ -148,7 +151,10 @@ def explain_conflict(constraints: System, lane: int) -> str | None:
     if total <= _TOLERANCE:
         return None
 
-    subset = binding if phase_one.least_violation(binding)[0] > _TOLERANCE else all_indices
+    if phase_one.least_violation(binding)[0] > _TOLERANCE:
+        subset = binding
+    else:
+        subset = all_indices
     for item in list(subset):
         rest = [other for other in subset if other != item]
         if rest and phase_one.least_violation(rest)[0] > _TOLERANCE:
@@ -202,7 +208,10 @@ class _PhaseOne:
 def _build_constraints(member: Convex, x: Any) -> list[Any]:
     """Build and validate a member's cvxpy constraints on the variable x."""
     member_constraints = member.build(x)
-    constraints = list(member_constraints) if isinstance(member_constraints, list | tuple) else [member_constraints]
+    if isinstance(member_constraints, list | tuple):
+        constraints = list(member_constraints)
+    else:
+        constraints = [member_constraints]
     for constraint in constraints:
         if not isinstance(constraint, cp.constraints.constraint.Constraint):
             raise ConstraintError(
@@ -246,4 +255,6 @@ def _try_solvers(problem: Any, excess: Callable[[], float]) -> str:
             return str(cp.OPTIMAL)
         if status == cp.INFEASIBLE:
             return status
-    return status if status != cp.OPTIMAL else "a solution that violates the constraints"
+    if status != cp.OPTIMAL:
+        return status
+    return "a solution that violates the constraints"

@@ -114,7 +114,9 @@ class Constraints:
     def largest_violation(self, x: Tensor) -> Tensor:
         """Return the largest entry of `violations` for each sample: (B,)."""
         violations = self.violations(x)
-        return violations.amax(-1) if violations.shape[-1] else violations.new_zeros(len(violations))
+        if violations.shape[-1]:
+            return violations.amax(-1)
+        return violations.new_zeros(len(violations))
 
     def misfit(self, x: Tensor) -> Tensor:
         """Return a differentiable penalty (B,) of samples (B, ...): squared for equalities, linear for inequalities.
@@ -158,7 +160,10 @@ class Constraints:
             nearest = flat
         elif self.program is not None:
             ball = self._moved_balls[0] if isinstance(only_member, Ball) else None
-            nearest = nearest_in_ball(flat, ball.centre, ball.radius) if ball else self.program.solve(flat)
+            if ball:
+                nearest = nearest_in_ball(flat, ball.centre, ball.radius)
+            else:
+                nearest = self.program.solve(flat)
         elif isinstance(only_member, Box):
             nearest = flat.clamp(*self._sides)
         elif isinstance(only_member, Ohlc):
@@ -312,7 +317,9 @@ class Constraints:
     @staticmethod
     def _apply(rows: Tensor, flat: Tensor) -> Tensor:
         """Return ``A x`` for each sample: (B, m)."""
-        return flat @ rows[0].T if len(rows) == 1 else (rows @ flat.unsqueeze(-1)).squeeze(-1)
+        if len(rows) == 1:
+            return flat @ rows[0].T
+        return (rows @ flat.unsqueeze(-1)).squeeze(-1)
 
 
 def _project_on_polyhedron(

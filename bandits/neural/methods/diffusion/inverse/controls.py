@@ -24,7 +24,10 @@ def zero_fill(
     """
     check_measurement(operator, y, len(y))
     check_adjoint(operator, y)
-    x = measured_image(operator, y) if as_measured else projector(operator, projection)(y)
+    if as_measured:
+        x = measured_image(operator, y)
+    else:
+        x = projector(operator, projection)(y)
     return Restored(x, x, flags={"projection": projection})
 
 

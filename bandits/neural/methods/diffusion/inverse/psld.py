@@ -95,7 +95,10 @@ def psld(
     def misfit(clean: Tensor) -> Tensor:
         x = codec.decode(clean)
         predicted = operator.A(x)
-        seen = add_measurement_noise(operator, predicted, sigma_y, noise) if renoise_prediction else predicted
+        if renoise_prediction:
+            seen = add_measurement_noise(operator, predicted, sigma_y, noise)
+        else:
+            seen = predicted
         glued = codec.encode(back_project(y) + x - back_project(predicted))
         return omega * length(seen - y) + gamma * length(clean - glued)
 

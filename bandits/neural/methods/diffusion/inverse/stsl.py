@@ -122,7 +122,10 @@ def stsl(
         return diffusion.step(clean, eps, t, earlier)
 
     z = play(diffusion, z, update)
-    mode = {"trace_mode": trace_mode, "trace_weight": trace_weight} if eta > 0 else {"trace_mode": "none"}
+    if eta > 0:
+        mode: dict[str, str] = {"trace_mode": trace_mode, "trace_weight": trace_weight}
+    else:
+        mode = {"trace_mode": "none"}
     return diffusion.restored(codec, z, paper_nfe=steps * inner, start_from=start_from, **mode)
 
 

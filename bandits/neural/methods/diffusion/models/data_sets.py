@@ -45,7 +45,10 @@ def read_images(path: Path) -> tuple[pa.ChunkedArray | NDArray[Any], str]:
         BadParameter: The data set cannot be read, or has no column of images, or several.
     """
     try:
-        table = pq.read_table(path) if path.suffix == ".parquet" else _read_arrow_files(path)
+        if path.suffix == ".parquet":
+            table = pq.read_table(path)
+        else:
+            table = _read_arrow_files(path)
     except (OSError, KeyError, ValueError, pa.ArrowException) as error:
         raise BadParameter(f"images: {path} cannot be read as a data set: {in_one_line(error, 150)}") from error
     if not table.num_rows:

@@ -74,9 +74,9 @@ class Watch:
         quantity, finite = next(
             (name, row) for name, row in zip(step.names, step.finite.tolist(), strict=True) if not all(row)
         )
-        step_text = f"index {step.t}" if isinstance(step.t, int) else f"time {step.t:.3g}"
+        when = f"index {step.t}" if isinstance(step.t, int) else f"time {step.t:.3g}"
         raise NumericalError(
-            f"{quantity} is not finite at step {step.number + 1} of {self.steps} ({step_text}) in {finite.count(False)} of "
+            f"{quantity} is not finite at step {step.number + 1} of {self.steps} ({when}) in {finite.count(False)} of "
             f"{len(finite)} samples, the first being {finite.index(False)}: try smaller loss weights, or a wider "
             "floating-point type",
             t=step.t if isinstance(step.t, int) else None,

@@ -117,7 +117,10 @@ class Diffusion:
         self.schedule = schedule
         self.noise = noise
         self.eta_d = eta_d
-        self.times = schedule.steps(steps, offset) if spacing == "even" else schedule.quadratic_steps(steps)
+        if spacing == "even":
+            self.times = schedule.steps(steps, offset)
+        else:
+            self.times = schedule.quadratic_steps(steps)
         self.cond = cond
         self.uncond = uncond
         self.scale = scale

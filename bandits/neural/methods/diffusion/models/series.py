@@ -155,7 +155,10 @@ def load_series(name: str, length: int = 24) -> RealSeries:
 
     scaler = Scaler.fit(parts[0], common=source.natural is not None)
     train, validation, test = (scaler.scaled(part) for part in parts)
-    natural = tuple(source.natural((length, len(source.channels)))) if source.natural else ()
+    if source.natural:
+        natural = tuple(source.natural((length, len(source.channels))))
+    else:
+        natural = ()
     return RealSeries(name, source.channels, train, validation, test, scaler, natural)
 
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from bandits.errors import BadParameter, did_you_mean
 from bandits.neural.errors import AdapterError, RangeError, ShapeError
-from bandits.neural.pipelines.folder import from_transformers, loading, locate, read_settings
+from bandits.neural.pipelines.folder import from_transformers, guard_loading, locate, read_settings
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -42,8 +42,8 @@ def validate_rewards(values: Any, n: int) -> Tensor:
     try:
         rewards = torch.as_tensor(values, dtype=torch.float64, device="cpu")
     except (TypeError, ValueError, RuntimeError) as error:
-        values_text = " ".join(repr(values).split())
-        raise BadParameter(f"the reward must return one number for each sample, got {values_text:.60}") from error
+        preview = " ".join(repr(values).split())
+        raise BadParameter(f"the reward must return one number for each sample, got {preview:.60}") from error
 
     if rewards.shape != (n,):
         raise ShapeError(
@@ -52,8 +52,8 @@ def validate_rewards(values: Any, n: int) -> Tensor:
     non_finite = rewards[~rewards.isfinite()]
     if len(non_finite):
         raise RangeError(
-            f"the reward is {non_finite[0].item()} for {len(non_finite)} of {n} samples: return a finite number, a low one for a "
-            "sample that fails"
+            f"the reward is {non_finite[0].item()} for {len(non_finite)} of {n} samples: "
+            f"return a finite number, a low one for a sample that fails"
         )
     return rewards
 
@@ -82,7 +82,7 @@ def locate_class(classifier: str, label: str) -> tuple[Path, int]:
 
 def load_classifier(folder: Path) -> tuple[Any, Any]:
     """Load an image classifier of transformers, and its image processor."""
-    with loading(f"the classifier at '{folder}'"):
+    with guard_loading(f"the classifier at '{folder}'"):
         network = from_transformers("AutoModelForImageClassification", folder)
         return network.eval(), from_transformers("AutoImageProcessor", folder)
 
