@@ -32,7 +32,7 @@ def nothing_at(model: str | Path) -> WeightsNotFound:
 
 
 def family_of(folder: Path) -> Any:
-    return located("neural.pipelines.denoisers:adapter_for")(folder).__module__.rpartition(".")[2]
+    return located("neural.pipelines.denoisers:find_adapter_class")(folder).__module__.rpartition(".")[2]
 
 
 def check_parts(place: Path, folder: str | Path, parts: Sequence[str]) -> None:

@@ -124,7 +124,7 @@ def _from_betas(betas: Tensor, set_alpha_to_one: bool) -> Schedule:
     return Schedule(tuple(alphas), final_alpha)
 
 
-def convert_to_noise(prediction: str, out: Tensor, z: Tensor, alpha: Tensor) -> Tensor:
+def noise_of(prediction: str, out: Tensor, z: Tensor, alpha: Tensor) -> Tensor:
     """Convert a network's output, of any type in `PREDICTIONS`, to the noise in ``z``.
 
     Args:

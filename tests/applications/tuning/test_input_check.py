@@ -135,3 +135,12 @@ def test_a_search_over_trials_sees_data_that_only_some_of_them_read(bandits, rea
     assert "changed" in tune(7, "1", "5").err
     assert "changed" in tune(7, "5", "1").err
     assert tune(7, "1", "1").code == 0
+
+
+def test_a_search_runs_while_the_file_of_its_loaded_function_is_half_edited():
+    path = Path("half_edited.py").resolve()
+    namespace = {"__name__": "__main__"}
+    exec(compile("def loss(x):\n    return x\n", str(path), "exec"), namespace)
+    path.write_text("def loss(x):\n    return abs(x\n")
+
+    assert go_on(namespace["loss"], 3) == 3

@@ -9,7 +9,7 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional
 
-from bandits.neural.pipelines.schedule import convert_to_noise, scaled_linear
+from bandits.neural.pipelines.schedule import noise_of, scaled_linear
 from bandits.neural.training.recipe import Data, Draws, held_out_gate
 
 from . import networks
@@ -48,7 +48,7 @@ class ResidualDenoiser(nn.Module):
 
     def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
         """Predict the noise in ``z`` (B, 64) at the indices ``t`` (B,)."""
-        return convert_to_noise("sample", self(z, t), z, self.alphas[t, None])
+        return noise_of("sample", self(z, t), z, self.alphas[t, None])
 
 
 def _shrunk(images: Tensor) -> Tensor:
