@@ -26,9 +26,9 @@ __all__ = ["MOST_CELLS", "MOST_COLUMNS", "convert_arrays"]
 
 # A sparse matrix with up to this many columns becomes a dense table. Linear agents then need 400 MB for each arm.
 MOST_COLUMNS = 5000
-# So does a wider matrix with up to this many cells, which may be playable once its empty columns are dropped.
+# A wider matrix becomes dense up to this many cells: it may be playable once its empty columns are dropped.
 MOST_CELLS = 2**25
-_WIDEST_FRAME = 2**16  # a data frame of more columns takes too long to prepare
+_MAX_FRAME_COLUMNS = 2**16  # a data frame of more columns takes too long to prepare
 
 
 def convert_arrays(parameters: dict[str, Any]) -> dict[str, Any]:
@@ -66,13 +66,15 @@ def convert_arrays(parameters: dict[str, Any]) -> dict[str, Any]:
         frame = pd.DataFrame(features).infer_objects()
     frame = frame.rename(columns=lambda name: name if isinstance(name, str) else f"x{name}")
     frame = frame.astype(
-        {name: kind.subtype for name, kind in frame.dtypes.items() if isinstance(kind, pd.SparseDtype)}
+        {name: dtype.subtype for name, dtype in frame.dtypes.items() if isinstance(dtype, pd.SparseDtype)}
     )
 
-    used = parameters.get("features") or frame.columns
+    feature_names = parameters.get("features") or frame.columns
     categorical = frame.select_dtypes("category")
-    if codes := [name for name in categorical if name in used and is_number(frame[name].cat.categories)]:
-        parameters.setdefault("categories", codes)
+    if numeric_categories := [
+        name for name in categorical if name in feature_names and is_number(frame[name].cat.categories)
+    ]:
+        parameters.setdefault("categories", numeric_categories)
 
     _check_labels(labels, len(frame))
     used_names = {column.strip().lower() for column in frame.columns}
@@ -121,7 +123,7 @@ def _becomes_table(shape: tuple[int, int], parameters: Mapping[str, Any]) -> boo
     n_rows, n_columns = shape
     if parameters.get("features") or parameters.get("categories") or n_columns <= MOST_COLUMNS:
         return True
-    return n_columns <= _WIDEST_FRAME and n_rows * n_columns <= MOST_CELLS
+    return n_columns <= _MAX_FRAME_COLUMNS and n_rows * n_columns <= MOST_CELLS
 
 
 def _check_labels(labels: Any, n_rows: int) -> None:

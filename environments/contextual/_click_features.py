@@ -31,18 +31,18 @@ MOST_FEATURES = 10  # limit on default features: linear agents take time quadrat
 
 
 def select_features(
-    log: Table, rest: Sequence[str], asked: tuple[str, ...] | None, reward: FloatArray
+    log: Table, other_columns: Sequence[str], requested: tuple[str, ...] | None, reward: FloatArray
 ) -> tuple[dict[str, list[FloatArray]], list[str]]:
     """Return the features by the name of their column, and the columns that were left out, with the reason.
 
-    The candidates are the ``asked`` columns, or by default the usable columns among ``rest``. ``reward`` is (n,).
+    The candidates are the ``requested`` columns, or by default the usable ``other_columns``. ``reward`` is (n,).
     """
     columns: dict[str, list[FloatArray]] = {}
     left_out: list[str] = []
-    names = rest if asked is None else map(log.find, asked)
+    names = other_columns if requested is None else map(log.find, requested)
     for name in names:
         column = log.column(name)
-        reason = explain_exclusion(log, name, reward) if asked is None else None
+        reason = explain_exclusion(log, name, reward) if requested is None else None
         if reason is not None:
             left_out.append(f"{name} ({reason})")
             continue
@@ -53,18 +53,18 @@ def select_features(
         if not varying:
             left_out.append(f"{name} (always the same)")
         for feature, parts in varying.items():
-            if asked is None and sum(map(len, columns.values())) + len(parts) > MOST_FEATURES:
+            if requested is None and sum(map(len, columns.values())) + len(parts) > MOST_FEATURES:
                 left_out.append(feature)
             else:
                 columns[feature] = parts
     return columns, left_out
 
 
-def describe_imputation(log: Table, used: Iterable[str]) -> str | None:
+def describe_imputation(log: Table, feature_names: Iterable[str]) -> str | None:
     """Return a note that names the features with missing numbers; None if no number is missing."""
-    columns = [name for name in used if name in log.frame.columns and is_number(log.frame[name])]
-    if with_gaps := [name for name in columns if log.frame[name].isna().any()]:
-        return f"Missing numbers are replaced by the mean, with an indicator: {join_first_names(with_gaps, 'and')}."
+    columns = [name for name in feature_names if name in log.frame.columns and is_number(log.frame[name])]
+    if incomplete := [name for name in columns if log.frame[name].isna().any()]:
+        return f"Missing numbers are replaced by the mean, with an indicator: {join_first_names(incomplete, 'and')}."
     return None
 
 
@@ -82,24 +82,28 @@ def standardise_log_columns(columns: Sequence[FloatArray] | FloatArray) -> Float
 
 
 def make_lazy_preparation(
-    data: str, digest: str | None, decimal: str | None, used: tuple[str, ...]
+    data: str, digest: str | None, decimal: str | None, feature_names: tuple[str, ...]
 ) -> Callable[[], Preparation] | None:
     """Return the `Problem.preparation` of a log, as a function that reads the file again only when called."""
-    if not used or not is_file(data):
+    if not feature_names or not is_file(data):
         return None
-    return partial(_read_preparation, data, digest, decimal, used)
+    return partial(_read_preparation, data, digest, decimal, feature_names)
 
 
 @lru_cache(maxsize=4)
-def _read_preparation(data: str, digest: str | None, decimal: str | None, used: tuple[str, ...]) -> Preparation:
+def _read_preparation(
+    data: str, digest: str | None, decimal: str | None, feature_names: tuple[str, ...]
+) -> Preparation:
     log = read_sparse_table(data, digest, decimal)
     numbers: dict[str, dict[Source, FloatArray]] = {}
     # A feature is a column, or a part of a time column, such as "hour of visited_at".
-    columns = [feature if feature in log.columns else feature.partition(" of ")[2] for feature in used]
+    columns = [feature if feature in log.columns else feature.partition(" of ")[2] for feature in feature_names]
     for name in dict.fromkeys(columns):
         numbers |= encode_column(log, name, log.column(name))
     return record_preparation(
-        (part for feature in used for part in numbers[feature].items()), _compute_rounded_moments, keeps=_varies
+        (part for feature in feature_names for part in numbers[feature].items()),
+        _compute_rounded_moments,
+        keeps=_varies,
     )
 
 

@@ -24,13 +24,15 @@ SHARED_PENALTY = 1e-3  # shrinkage of the shared coefficients towards 0
 
 def get_features(log: ClickLog) -> FloatArray:
     """Return the features (n, d) of a log, or only an intercept if the log has no features."""
-    return np.ones((len(log.action), 1)) if log.features is None else log.features
+    if log.features is None:
+        return np.ones((len(log.action), 1))
+    return log.features
 
 
 @lru_cache(maxsize=4)
-def fit_rates(log: ClickLog, first: int = 0, every: int = 1) -> FloatArray:
-    """Fit coefficients (K, d) to fold ``first`` of ``every`` folds. Rounding makes all machines agree."""
-    rows = _select_fold(log, first, every)
+def fit_rates(log: ClickLog, fold: int = 0, n_folds: int = 1) -> FloatArray:
+    """Fit coefficients (K, d) to one of ``n_folds`` folds. Rounding makes all machines agree."""
+    rows = _select_fold(log, fold, n_folds)
     x = get_features(log)[rows]
     action = log.action[rows]
     reward = log.reward[rows]
@@ -40,10 +42,10 @@ def fit_rates(log: ClickLog, first: int = 0, every: int = 1) -> FloatArray:
     shared = logistic_regression(x, reward, weight / weight.mean(), np.zeros(d), SHARED_PENALTY)
     theta = np.tile(shared, (len(log.arms), 1))
     for k in range(len(log.arms)):
-        of_arm = action == k
-        if of_arm.any():
+        arm_rows = action == k
+        if arm_rows.any():
             theta[k] = logistic_regression(
-                x[of_arm], reward[of_arm], weight[of_arm] / weight[of_arm].mean(), shared, ARM_PENALTY
+                x[arm_rows], reward[arm_rows], weight[arm_rows] / weight[arm_rows].mean(), shared, ARM_PENALTY
             )
     return theta.round(6)
 
@@ -60,6 +62,6 @@ def predict_held_out_rates(log: ClickLog) -> FloatArray:
     return rates.round(9)
 
 
-def _select_fold(log: ClickLog, first: int, every: int) -> IntArray:
-    """Select every ``every``-th row of each arm. Plain row order would fail if a site showed its arms in rotation."""
-    return np.sort(np.argsort(log.action, kind="stable")[first::every])
+def _select_fold(log: ClickLog, fold: int, n_folds: int) -> IntArray:
+    """Select every ``n_folds``-th row of each arm. Plain row order would fail if a site showed its arms in rotation."""
+    return np.sort(np.argsort(log.action, kind="stable")[fold::n_folds])

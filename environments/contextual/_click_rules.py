@@ -29,7 +29,7 @@ from ._click_features import MOST_WORDS
 __all__ = ["find_best_rule"]
 
 LEVEL = 0.025  # probability of reporting a rule where none exists, over all features together
-HOURS = 4  # length of a part of the day: shops and offices open and close near these boundaries
+HOURS_PER_PART = 4  # length of a part of the day: shops and offices open and close near these boundaries
 
 
 @dataclass(frozen=True)
@@ -74,38 +74,38 @@ class Groups:
 
 
 def find_best_rule(
-    log: Table, features: Iterable[str], shown: IntArray, reward: FloatArray, propensity: FloatArray,
+    log: Table, features: Iterable[str], action: IntArray, reward: FloatArray, propensity: FloatArray,
     arms: Sequence[str], period: IntArray | None = None,
 ) -> dict[str, Any] | None:  # fmt: skip  # arguments in rows that belong together
     """Find the rule with the most significant gain over the best single arm, in plain data; None if there is none.
 
     Returns:
-        ``feature``, and what to ``show``: pairs of an arm and the groups that should see the arm. ``mean`` is the
-        reward of a visitor, ``error`` its standard error, and ``p`` the p-value of no gain, corrected for the number of
-        features.
+        ``feature``: the column that defines the groups. ``show``: pairs of an arm and the groups that should see it.
+        ``mean``: the rule's reward per visitor. ``error``: the standard error of that mean. ``p``: the p-value of no
+        gain, corrected for the number of features.
     """
     from scipy.special import ndtr
 
     candidates = {name: _group_visitors(log, name) for name in features}
     grouped = {name: groups for name, groups in candidates.items() if groups is not None}
-    half = np.random.default_rng(0).permutation(len(shown)) % 2 == 0
+    first_half = np.random.default_rng(0).permutation(len(action)) % 2 == 0
     rule: dict[str, Any] | None = None
     for name, groups in grouped.items():
         group = groups.code
         shape = (len(groups), len(arms))
-        value, gain, weight = np.empty((3, len(shown)))
-        level = None
+        value, gain, weight = np.empty((3, len(action)))
+        cell_mean = None
         if period is not None:
             cell = np.unique(period * len(groups) + group, return_inverse=True)[1]
-            level = (np.bincount(cell, reward) / np.bincount(cell))[cell]
+            cell_mean = (np.bincount(cell, reward) / np.bincount(cell))[cell]
 
-        for train in (half, ~half):
-            group_means, arm_means, mean = _estimate_means(group, shown, reward, 1 / propensity, train, shape)
+        for train in (first_half, ~first_half):
+            group_means, arm_means, mean = _estimate_means(group, action, reward, 1 / propensity, train, shape)
             test = ~train
-            baseline = mean if level is None else level[test]
-            follows_rule = shown[test] == group_means.argmax(axis=1)[group[test]]
+            baseline = mean if cell_mean is None else cell_mean[test]
+            follows_rule = action[test] == group_means.argmax(axis=1)[group[test]]
             weighted_excess = (reward[test] - baseline) / propensity[test]
-            differs = 1 * follows_rule - (shown[test] == arm_means.argmax())
+            differs = 1 * follows_rule - (action[test] == arm_means.argmax())
             value[test] = baseline + weighted_excess * follows_rule
             gain[test] = weighted_excess * differs
             weight[test] = differs / propensity[test]
@@ -116,8 +116,8 @@ def find_best_rule(
         p = float(ndtr(-z)) * len(grouped)
         # Noise on which the halves agree is a gain in both: without any pattern, the variance is up to twice as large.
         if ndtr(-z / np.sqrt(2)) * len(grouped) < LEVEL and (rule is None or p < rule["p"]):
-            all_rows = np.ones(len(shown), dtype=np.bool_)
-            best = _estimate_means(group, shown, reward, 1 / propensity, all_rows, shape)[0].argmax(axis=1)
+            all_rows = np.ones(len(action), dtype=np.bool_)
+            best = _estimate_means(group, action, reward, 1 / propensity, all_rows, shape)[0].argmax(axis=1)
             rules = [[arms[k], groups.describe(best == k)] for k in dict.fromkeys(best.tolist())]
             rule = {"feature": name, "show": rules, "mean": float(value.mean()), "p": p}
             rule["error"] = float(value.std() / np.sqrt(len(value)))
@@ -128,10 +128,10 @@ def find_best_rule(
 
 
 def _estimate_means(
-    group: IntArray, shown: IntArray, reward: FloatArray, weight: FloatArray, rows: BoolArray, shape: tuple[int, int]
+    group: IntArray, action: IntArray, reward: FloatArray, weight: FloatArray, rows: BoolArray, shape: tuple[int, int]
 ) -> tuple[FloatArray, FloatArray, float]:
     """Return weighted mean rewards: by group and arm (G, K), by arm (K,), and overall; -inf where there is no row."""
-    code = group[rows] * shape[1] + shown[rows]
+    code = group[rows] * shape[1] + action[rows]
     size = shape[0] * shape[1]
     total = np.bincount(code, weight[rows] * reward[rows], size).reshape(shape)
     weights = np.bincount(code, weight[rows], size).reshape(shape)
@@ -185,8 +185,10 @@ def _group_with_missing(values: FloatArray) -> Groups:
 
 def _group_times(part: str, times: Any) -> Groups:
     if part == "hour":
-        ends = [f"{hour}:00" for hour in range(HOURS, 24, HOURS)]
-        return Groups(times.hour.to_numpy() // HOURS, ends=ends, scale=("before {1}", "{0} to {1}", "{0} or later"))
+        ends = [f"{hour}:00" for hour in range(HOURS_PER_PART, 24, HOURS_PER_PART)]
+        return Groups(
+            times.hour.to_numpy() // HOURS_PER_PART, ends=ends, scale=("before {1}", "{0} to {1}", "{0} or later")
+        )
     if part == "weekday":
         return Groups(times.day_of_week.to_numpy(), WEEKDAYS)
     return Groups(times.month.to_numpy() - 1, MONTHS)

@@ -12,7 +12,7 @@ this is an adaptively weighted augmented IPW (AIPW) estimate with the fit as its
 effect plus the mean level of the log.
 
 Differences from [1], whose rewards are stationary and whose logs hold the propensities of all arms: the share in a
-period stands in for the propensity, so the weights do not depend on the context; the levels take up a trend; no
+period stands in for the propensity, so the weights do not depend on the context; the levels absorb a trend; no
 variance is below the value for equally noisy rows; and an arm may be dropped. The theorem of [1] does not cover this.
 The evidence is a simulation, benchmarks/calibration/adaptive_logs.py.
 
@@ -33,15 +33,15 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 
 __all__ = ["estimate_arm_values", "find_periods"]
 
-UNEVEN = 10.0  # ratio of an arm's largest propensity to its smallest, above which a few rows may outweigh the rest
+MAX_RATIO = 10.0  # of an arm's largest propensity to its smallest, above which a few rows may outweigh the rest
 # a variance is well estimated if the rows that dominate it have this many rewards other than the median
 ENOUGH_REWARDS = 50
 LEVEL = 1e-4  # significance level of the test that the arms' shares change
-FAR = 4.0  # a deviation of this many standard errors is not due to chance
+CRITICAL_Z = 4.0  # a deviation of this many standard errors is not due to chance
 
 
 def find_periods(
-    shown: IntArray, reward: FloatArray, propensity: FloatArray, times: Iterable[FloatArray]
+    action: IntArray, reward: FloatArray, propensity: FloatArray, times: Iterable[FloatArray]
 ) -> IntArray | None:
     """Return the period of each row, (n,), if the logging policy changed much over time; else None.
 
@@ -50,10 +50,10 @@ def find_periods(
     """
     from scipy.special import chdtrc
 
-    if not _find_uneven_arms(shown, propensity).any():
+    if not _find_uneven_arms(action, propensity).any():
         return None
 
-    n = len(shown)
+    n = len(action)
     steps = np.diff(reward)
     sorted_by_reward = (steps >= 0).all() or (steps <= 0).all()
     row_order = [] if sorted_by_reward else [np.arange(n)]
@@ -64,18 +64,17 @@ def find_periods(
             n_earlier_rows = np.searchsorted(np.sort(clock), clock)  # rows of one time stay together
             period = np.unique(n_earlier_rows * round(n ** (1 / 3)) // n, return_inverse=True)[1]
             rows, total, squares = (
-                _sum_by_period_and_arm(period, shown, propensity**-power) for power in (0.0, 1.0, 2.0)
+                _sum_by_period_and_arm(period, action, propensity**-power) for power in (0.0, 1.0, 2.0)
             )
             size = rows.sum(axis=1, keepdims=True)
             expected = size * rows.sum(axis=0) / n
             chi_squared = float(((rows - expected) ** 2 / expected).sum())
             # shown more often than the propensities allow
-            sorted_by_arm = (total - size > FAR * np.sqrt(squares)).any()
-            if (
-                not sorted_by_arm
-                and len(rows) > 1
-                and chdtrc((len(rows) - 1) * (rows.shape[1] - 1), chi_squared) < LEVEL
-            ):
+            sorted_by_arm = (total - size > CRITICAL_Z * np.sqrt(squares)).any()
+            if sorted_by_arm or len(rows) <= 1:
+                continue
+            degrees_of_freedom = (len(rows) - 1) * (rows.shape[1] - 1)
+            if chdtrc(degrees_of_freedom, chi_squared) < LEVEL:
                 candidates.append((chi_squared, period))
         if candidates:
             return max(candidates, key=lambda pair: pair[0])[1]
@@ -83,7 +82,7 @@ def find_periods(
 
 
 def estimate_arm_values(
-    shown: IntArray, reward: FloatArray, propensity: FloatArray, period: IntArray | None, clicks: bool
+    action: IntArray, reward: FloatArray, propensity: FloatArray, period: IntArray | None, clicks: bool
 ) -> list[dict[str, Any]]:
     """Estimate the mean reward of each arm over all visitors of the log.
 
@@ -93,23 +92,23 @@ def estimate_arm_values(
         size in a comparison with the best arm, from which the error of the levels cancels.
     """
     weight = 1 / propensity
-    pooled_fit = _fit_effects(np.zeros_like(shown), shown, reward, weight)
+    pooled_fit = _fit_effects(np.zeros_like(action), action, reward, weight)
     if period is None:
         fit = pooled_fit
     else:
-        fit = _fit_effects(period, shown, reward, weight)
-    if not (np.abs(fit.missed) <= FAR * np.sqrt(pooled_fit.variance(pooled_fit.kish))).all():
+        fit = _fit_effects(period, action, reward, weight)
+    if not (np.abs(fit.mean_residual) <= CRITICAL_Z * np.sqrt(pooled_fit.variance(pooled_fit.kish))).all():
         fit = pooled_fit  # the effects change over time, or the arms have no period in common
 
     if fit is pooled_fit:
         # rows that decide the variance
-        n_heavy_rows = np.bincount(shown, weight**2) ** 2 / np.bincount(shown, weight**4)
-        unusual_share = np.bincount(shown, reward != np.median(reward)) / np.bincount(shown)
-        needs_floor = _find_uneven_arms(shown, propensity) & (n_heavy_rows * unusual_share < ENOUGH_REWARDS)
+        n_heavy_rows = np.bincount(action, weight**2) ** 2 / np.bincount(action, weight**4)
+        unusual_share = np.bincount(action, reward != np.median(reward)) / np.bincount(action)
+        needs_floor = _find_uneven_arms(action, propensity) & (n_heavy_rows * unusual_share < ENOUGH_REWARDS)
     else:
         needs_floor = np.ones(len(fit.mean), dtype=np.bool_)
 
-    rows = np.bincount(shown)
+    rows = np.bincount(action)
     variance = fit.sandwich
     size = fit.kish
     mean = np.clip(fit.mean, 0, 1) if clicks else fit.mean
@@ -143,7 +142,8 @@ class _Fit:
 
     Attributes:
         mean: The estimates.
-        missed: SNIPS estimates of the residuals, near 0 if the model fits; NaN if the periods do not connect the arms.
+        mean_residual: SNIPS estimates of the residuals, near 0 if the model fits; NaN if the periods do not connect the
+            arms.
         shift: The part of each estimate that corrects for the levels of the periods in which the arm was shown.
         sandwich: The sandwich variances of the estimates: the sum of (c * residual) ** 2.
         kish: Kish's effective sample size, 1 / sum of c ** 2.
@@ -152,7 +152,7 @@ class _Fit:
     """
 
     mean: FloatArray
-    missed: FloatArray
+    mean_residual: FloatArray
     shift: FloatArray
     sandwich: FloatArray
     kish: FloatArray
@@ -164,14 +164,14 @@ class _Fit:
         return np.maximum(self.sandwich, self.noise / size)
 
 
-def _fit_effects(period: IntArray, shown: IntArray, reward: FloatArray, weight: FloatArray) -> _Fit:
+def _fit_effects(period: IntArray, action: IntArray, reward: FloatArray, weight: FloatArray) -> _Fit:
     """Fit level(t) + effect(a) to the SNIPS estimates of the cells (T, K). With one period, that is SNIPS itself."""
-    rows = _sum_by_period_and_arm(period, shown, np.ones(len(shown)))
-    total = _sum_by_period_and_arm(period, shown, weight)
+    rows = _sum_by_period_and_arm(period, action, np.ones(len(action)))
+    total = _sum_by_period_and_arm(period, action, weight)
     size = rows.sum(axis=1)
     divisor = np.where(rows > 0, total, 1)
     arms = np.eye(rows.shape[1])
-    cell = _sum_by_period_and_arm(period, shown, weight * reward) / divisor
+    cell = _sum_by_period_and_arm(period, action, weight * reward) / divisor
 
     mass = total * np.sqrt(rows / size[:, None])
     mass_share = mass / mass.sum(axis=1, keepdims=True)
@@ -182,16 +182,18 @@ def _fit_effects(period: IntArray, shown: IntArray, reward: FloatArray, weight: 
 
     def cell_weights(k: int) -> FloatArray:
         """Return the weight of each cell in the value of arm k."""
-        counts: FloatArray = mass * (solved[k] - (mass_share @ solved[k])[:, None]) + period_share[:, None] * mass_share
-        return arms[k : k + 1] if len(rows) == 1 else counts
+        weights: FloatArray = (
+            mass * (solved[k] - (mass_share @ solved[k])[:, None]) + period_share[:, None] * mass_share
+        )
+        return arms[k : k + 1] if len(rows) == 1 else weights
 
     def sum_weighted(cells: FloatArray, power: int) -> FloatArray:
         return np.array([(cell_weights(k) ** power * cells).sum() for k in range(len(arms))])
 
     mean = sum_weighted(cell, 1)
     level = (mass_share * (cell - mean)).sum(axis=1) * (len(rows) > 1)
-    residual = reward - level[period] - mean[shown]
-    squares = _sum_by_period_and_arm(period, shown, weight**2) / divisor**2
+    residual = reward - level[period] - mean[action]
+    squares = _sum_by_period_and_arm(period, action, weight**2) / divisor**2
 
     best = int(mean.argmax())
     best_variance = (cell_weights(best) ** 2 * squares).sum()
@@ -205,32 +207,34 @@ def _fit_effects(period: IntArray, shown: IntArray, reward: FloatArray, weight: 
     connected = np.allclose(solved @ normal, targets, atol=1e-6)
     return _Fit(
         mean=mean,
-        missed=np.bincount(shown, weight * residual) / np.where(connected, total.sum(axis=0), np.nan),
+        mean_residual=np.bincount(action, weight * residual) / np.where(connected, total.sum(axis=0), np.nan),
         shift=level @ mass / mass.sum(axis=0),
-        sandwich=sum_weighted(_sum_by_period_and_arm(period, shown, (weight * residual) ** 2) / divisor**2, 2),
+        sandwich=sum_weighted(_sum_by_period_and_arm(period, action, (weight * residual) ** 2) / divisor**2, 2),
         kish=1 / sum_weighted(squares, 2),
         compared=1 / np.array(compared),
         noise=float(reward.var()),
     )
 
 
-def _sum_by_period_and_arm(period: IntArray, shown: IntArray, values: FloatArray) -> FloatArray:
+def _sum_by_period_and_arm(period: IntArray, action: IntArray, values: FloatArray) -> FloatArray:
     """Sum the values of each period and arm, (T, K)."""
     n_periods = int(period.max()) + 1
-    n_arms = int(shown.max()) + 1
-    sums = np.bincount(period * n_arms + shown, values, n_periods * n_arms)
+    n_arms = int(action.max()) + 1
+    sums = np.bincount(period * n_arms + action, values, n_periods * n_arms)
     return np.asarray(sums, dtype=np.float64).reshape(n_periods, n_arms)
 
 
-def _find_uneven_arms(shown: IntArray, propensity: FloatArray) -> BoolArray:
-    """Return whether each arm's propensities differ by more than the factor `UNEVEN`, (K,).
+def _find_uneven_arms(action: IntArray, propensity: FloatArray) -> BoolArray:
+    """Return whether each arm's propensities differ by more than the factor `MAX_RATIO`, (K,).
 
     Very small propensities leave no rows in a log. The sign of such propensities is that the sum of the arm's weights
     is far below n.
     """
-    minima = np.ones(shown.max() + 1)
-    maxima = np.zeros(shown.max() + 1)
-    np.minimum.at(minima, shown, propensity)
-    np.maximum.at(maxima, shown, propensity)
-    short = len(shown) - np.bincount(shown, 1 / propensity) > FAR * np.sqrt(np.bincount(shown, propensity**-2.0))
-    return (maxima > UNEVEN * minima) | (short & (maxima > minima).any())
+    minima = np.ones(action.max() + 1)
+    maxima = np.zeros(action.max() + 1)
+    np.minimum.at(minima, action, propensity)
+    np.maximum.at(maxima, action, propensity)
+    lacks_weight = len(action) - np.bincount(action, 1 / propensity) > CRITICAL_Z * np.sqrt(
+        np.bincount(action, propensity**-2.0)
+    )
+    return (maxima > MAX_RATIO * minima) | (lacks_weight & (maxima > minima).any())

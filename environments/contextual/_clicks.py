@@ -34,7 +34,7 @@ BUILT_IN = "news_like"
 ARM = SHOWN | {"item_id", "page"}  # usual names of the column with the arms
 # usual names of the reward; `EARNED` counts only if no other name matches
 SOLD, EARNED = {"bought", "purchased"}, {"revenue", "spent", "profit", "amount"}
-MOST_TWICE = 0.01  # share of the rows that a replay may meet again
+MAX_REPEAT_SHARE = 0.01  # share of the rows that a replay may use more than once
 
 T = TypeVar("T", str, str | None)
 
@@ -52,7 +52,7 @@ class ClickLog:
         arms: Names of the arms, in order.
         used: Names of the columns that became features.
         left_out: Names of other columns, with the reason.
-        note: What was assumed while the file was read; None if nothing was.
+        note: The assumptions made in reading the file, or None.
         columns: Names of the columns with the arms and the rewards.
         rule: The best targeting rule: see `find_best_rule`.
         period: Period of each row, (n,), if the logging policy changed much over time, as a bandit does; else None.
@@ -81,12 +81,12 @@ class ClickLog:
         """
         weight = np.sort(1 / self.propensity)[::-1]
         chance = 1 / weight
-        repeats = chance * np.cumsum(weight) - np.arange(1, len(weight) + 1)  # times that rows are met again
-        return float(chance[repeats <= MOST_TWICE * chance * weight.sum()].max())
+        repeats = chance * np.cumsum(weight) - np.arange(1, len(weight) + 1)  # expected number of reused rows
+        return float(chance[repeats <= MAX_REPEAT_SHARE * chance * weight.sum()].max())
 
     @cached_property
     def rounds(self) -> float:
-        """The rounds that any policy can play before the log is used up, in 39 of 40 replays."""
+        """The number of rounds that any policy can play before the log is exhausted, with probability 97.5 %."""
         mean = len(self.action) * self.chance
         return max(0.0, mean - 2 * math.sqrt(mean * (1 - self.chance)))
 
@@ -94,8 +94,10 @@ class ClickLog:
     def copies(self) -> tuple[IntArray, FloatArray]:
         """The row numbers, with repeats for very small propensities, and the acceptance probability of each entry."""
         acceptance = self.chance / self.propensity
-        times = np.ceil(acceptance - 1e-9).astype(np.int64)
-        return np.repeat(np.arange(len(times)), times), np.repeat(np.minimum(acceptance / times, 1.0), times)
+        n_copies = np.ceil(acceptance - 1e-9).astype(np.int64)
+        return np.repeat(np.arange(len(n_copies)), n_copies), np.repeat(
+            np.minimum(acceptance / n_copies, 1.0), n_copies
+        )
 
     @property
     def reward_range(self) -> tuple[float, float]:
@@ -180,7 +182,7 @@ def build_click_log(
         (action, reward, propensity),
         strict=True,
     )
-    guessed = [f"'{name}' is {role}" for role, before, name in roles if name not in (before, "propensity")]
+    guessed = [f"'{name}' is {role}" for role, requested, name in roles if name not in (requested, "propensity")]
     notes = [log.note]
     if guessed:
         notes.append(f"{data}: {', '.join(guessed)}.")
@@ -194,15 +196,15 @@ def build_click_log(
     if changing_pool and is_keyword:
         raise ValueError(f"{data}: with absent arms, propensities cannot be '{propensity}': name their column")
 
-    others = log.others(action, reward, propensity)
-    columns, left_out = select_features(log, others, features, rewards)
+    other_columns = log.others(action, reward, propensity)
+    columns, left_out = select_features(log, other_columns, features, rewards)
     if imputation := describe_imputation(log, columns):
         notes.append(imputation)
     equal = propensity == EQUAL and propensity not in log.frame.columns
     check_propensities(shown_arms, probabilities, columns, arms, data, equal, changing_pool)
 
     names = tuple(map(str, arms))
-    period = find_periods(shown_arms, rewards, probabilities, _rank_time_columns(log, others))
+    period = find_periods(shown_arms, rewards, probabilities, _rank_time_columns(log, other_columns))
     floor = min(FLOOR, 0.1 / len(arms))
     if period is not None and probabilities.min() < 0.99 * floor:
         notes.append(
@@ -239,11 +241,11 @@ def _rank_time_columns(log: Table, names: Iterable[str]) -> Iterator[FloatArray]
                 yield times.rank().to_numpy()
 
 
-def _find_role_column(log: Table, name: T, default: T, *usual: set[str]) -> T | str:
+def _find_role_column(log: Table, name: T, default: T, *usual_names: set[str]) -> T | str:
     """Return the column that the user named, or else the only column with a usual name."""
     if name != default or default in log.frame.columns:
         return name
-    for names in usual:
+    for names in usual_names:
         if columns := [column for column in log.frame.columns if to_snake_case(column) in names]:
             return str(columns[0]) if len(columns) == 1 else name
     return name
@@ -267,15 +269,15 @@ def draw_news_log(n_rows: int = 50_000, seed: int = 0xC11C) -> ClickLog:
 
 def compute_click_rates(x: FloatArray) -> FloatArray:
     """Return each article's click probability (5, n), given the features (4, n) of `draw_news_log`."""
-    tastes = np.array([[0.9, 0, 0, 0], [0, 0.9, 0, 0], [0, 0, 0.9, 0], [-0.5, -0.5, 0, 0], [0, 0, 0, 0]])
-    base = np.array([-3.2, -3.2, -3.2, -2.9, -2.7])
-    rates: FloatArray = 1 / (1 + exponentials(-(np.einsum("kd,dn->kn", tastes, x) + base[:, None])))
+    coefficients = np.array([[0.9, 0, 0, 0], [0, 0.9, 0, 0], [0, 0, 0.9, 0], [-0.5, -0.5, 0, 0], [0, 0, 0, 0]])
+    intercepts = np.array([-3.2, -3.2, -3.2, -2.9, -2.7])
+    rates: FloatArray = 1 / (1 + exponentials(-(np.einsum("kd,dn->kn", coefficients, x) + intercepts[:, None])))
     return rates
 
 
 def _compute_logging_policy(x: FloatArray) -> FloatArray:
     """Return the logging policy: probabilities (5, n) of the articles, which depend on the features."""
-    likes = np.array([[0.7, 0, 0, 0], [0.7, 0, 0, 0], [0, 0, 0, 0.7], [0, 0, 0, 0], [0, 0.7, 0, 0]])
-    odds = exponentials(np.einsum("kd,dn->kn", likes, x))
-    shares: FloatArray = 0.8 * odds / odds.sum(axis=0) + 0.2 / len(likes)
+    coefficients = np.array([[0.7, 0, 0, 0], [0.7, 0, 0, 0], [0, 0, 0, 0.7], [0, 0, 0, 0], [0, 0.7, 0, 0]])
+    odds = exponentials(np.einsum("kd,dn->kn", coefficients, x))
+    shares: FloatArray = 0.8 * odds / odds.sum(axis=0) + 0.2 / len(coefficients)
     return shares

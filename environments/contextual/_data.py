@@ -57,13 +57,13 @@ def to_snake_case(column: str) -> str:
 
 @dataclass(frozen=True)
 class Labelled:
-    """A data set.
+    """A data set with one class in each row.
 
     Attributes:
         features: The prepared features, with an intercept last if requested: (n, d); or sparse rows.
         labels: Class of each row, 0..K-1, shape (n,).
-        context: What agents may know of the features.
-        note: What was assumed while the file was read; None if nothing was.
+        context: The description of the features that agents get.
+        note: The assumptions made in reading the file, or None.
         preparation: How the features were made. Columns of a built-in data set are called x0, x1 and so on.
         classes: Names of the classes.
     """
@@ -203,9 +203,8 @@ def _read_checked_classes(table: Table, label: str, names: list[str]) -> tuple[l
     if not names:
         raise ValueError(f"{table.name} has no column but '{label}'. Add at least one feature column.")
     classes, labels = _read_classes(table, label)
-    numeric = (
-        table.frame[[name for name in names if name not in table.sparse]].select_dtypes("number").to_numpy(np.float64)
-    )
+    dense_names = [name for name in names if name not in table.sparse]
+    numeric = table.frame[dense_names].select_dtypes("number").to_numpy(np.float64)
     _refuse_log(table.name, label, names, any(_are_propensities(column, labels) for column in numeric.T))
     return classes, labels
 
@@ -217,7 +216,7 @@ def _read_classes(table: Table, label: str) -> tuple[list[Any], IntArray]:
     return classes, labels
 
 
-def _are_propensities(column: FloatArray, shown: IntArray) -> bool:
+def _are_propensities(column: FloatArray, action: IntArray) -> bool:
     """Return whether 1 / column sums to about the table's length over each arm's rows, as for propensities.
 
     As a share of all rows, that sum estimates the share of the visitors who could have been shown the arm.
@@ -226,11 +225,11 @@ def _are_propensities(column: FloatArray, shown: IntArray) -> bool:
         return False
 
     weight = 1 / column
-    n = len(shown)
-    share = np.bincount(shown, weight) / n
-    rows = np.bincount(shown)
+    n = len(action)
+    share = np.bincount(action, weight) / n
+    rows = np.bincount(action)
     expected = rows / share  # the number of rows that the propensities imply for each arm
-    error = np.maximum(np.sqrt(np.bincount(shown, weight**2)) / n, 1 / np.sqrt(expected))
+    error = np.maximum(np.sqrt(np.bincount(action, weight**2)) / n, 1 / np.sqrt(expected))
     return bool((abs(share - 1) <= 3 * error).all())
 
 
@@ -240,16 +239,16 @@ def _refuse_log(path: str, label: str, names: list[str], has_propensities: bool)
     Ordinary features sometimes look like propensities, so ``has_propensities`` counts only with an outcome column.
     """
     kind = to_snake_case(label)
-    companions: set[str] = set()  # column names that, together with this label, indicate a log
+    indicative_names: set[str] = set()  # column names that, together with this label, indicate a log
     if kind in OUTCOME:
-        companions = SHOWN
+        indicative_names = SHOWN
     elif kind in SHOWN or has_propensities:
-        companions = OUTCOME
+        indicative_names = OUTCOME
 
-    signs = [name for words in (PROPENSITY, companions) for name in names if to_snake_case(name) in words]
-    if signs:
+    clues = [name for words in (PROPENSITY, indicative_names) for name in names if to_snake_case(name) in words]
+    if clues:
         raise ValueError(
-            f"{path} looks like a log of shown arms (columns '{label}' and '{signs[0]}'), with bandit feedback, but "
+            f"{path} looks like a log of shown arms (columns '{label}' and '{clues[0]}'), with bandit feedback, but "
             "classification needs the true class of every row. Use 'bandits clicks' to replay such a log. If "
-            f"'{label}' is the true class, leave '{signs[0]}' out"
+            f"'{label}' is the true class, leave '{clues[0]}' out"
         )

@@ -1,7 +1,8 @@
 """Cache of text embeddings, which are computed when an environment is declared and only read by workers.
 
-A file holds the embeddings of the `PROBES` and then of the texts. The file is named by the digest of its content, which
-is part of a cell's key: equal keys mean equal bits, even if the model has changed.
+A file holds the embeddings of the `PROBES`, fixed texts that identify the encoder, and then of the table's texts. The
+file is named by the digest of its content, which is part of a cell's key: equal keys mean equal bits, even if the model
+has changed.
 """
 
 from __future__ import annotations
@@ -89,10 +90,9 @@ def _find_index_path(encoder: Any, texts: Sequence[str]) -> Path | None:
 
     The index file holds the digest of the embeddings, and any warning.
     """
-    if isinstance(encoder, str | Path):
-        files = fingerprint_files(str(encoder))
-    else:
-        files = None
+    if not isinstance(encoder, str | Path):
+        return None
+    files = fingerprint_files(str(encoder))
     if files is None:
         return None
     return _get_path(compute_digest(json.dumps([files, texts]).encode())).with_suffix(".txt")

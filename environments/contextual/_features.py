@@ -57,9 +57,9 @@ __all__ = [
 
 Standardise = Literal["all", "non_binary", "none"]
 
-_FEW = 20  # up to this many distinct words are categories in a table of any length
-_ROWS_EACH = 5  # more distinct words are categories if each has this many rows on average
-_SENTENCE = 5  # cells with this many words on average are free text
+_FEW_CATEGORIES = 20  # up to this many distinct words are categories in a table of any length
+_MIN_ROWS_PER_CATEGORY = 5  # more distinct words are categories if each has this many rows on average
+_SENTENCE_WORDS = 5  # cells with this many words on average are free text
 
 
 @dataclass(frozen=True)
@@ -72,10 +72,10 @@ class Encoding:
     embedding: str | None = None
     standardise: Standardise = "all"
     shape: tuple[int, ...] = ()
-    multi_hot: bool = False  # see `_multi_hot.py`
+    multi_hot: bool = False  # whether a cell such as "comedy|drama" is split into labels
 
 
-NUMBERS = Encoding()
+NUMBERS = Encoding()  # the default: no declared categories, texts or encoder
 
 
 def add_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
@@ -86,14 +86,14 @@ def add_embedding(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """
     resolved = add_digest(parameters)
     if isinstance(resolved.get("embedding"), str):
-        known = resolved.pop("embedding")
+        declared_embedding = resolved.pop("embedding")
     else:
-        known = None
+        declared_embedding = None
     encoder = resolved.get("encoder")
     if encoder is None or (isinstance(encoder, str) and encoder == HASHING):
         return resolved
-    if isinstance(encoder, str) and str(known).startswith(_hash_parameters(resolved)):
-        return resolved | {"embedding": known}
+    if isinstance(encoder, str) and str(declared_embedding).startswith(_hash_parameters(resolved)):
+        return resolved | {"embedding": declared_embedding}
 
     if not isinstance(encoder, str | Path):
         load(encoder)  # raises unless the encoder is callable
@@ -144,13 +144,13 @@ def prepare_contexts(
         texts = {name: vectors[[positions[text] for text in read_words(table, name)]] for name in columns}
 
     category_columns = {*map(table.find, encoding.categories), *table.schema.categories}
-    words = find_categorical_columns(table, names, encoding, texts)
-    separators = find_separators(table, words, encoding)
+    categorical = find_categorical_columns(table, names, encoding, texts)
+    separators = find_separators(table, categorical, encoding)
     raw: list[tuple[Source, FloatArray]] = []
     for name in names:
         if name in separators:
             raw += _mark_labels(name, read_label_sets(table, name, separators[name]))
-        elif name in words:
+        elif name in categorical:
             raw += _encode_categories(table, name, name in category_columns or encoding.encoder == HASHING)
         elif name in texts:
             raw += ((Source(name, "text", i), column) for i, column in enumerate(texts[name].T))
@@ -167,9 +167,9 @@ def prepare_contexts(
 
 def _check_named_columns(table: Table, names: Sequence[str], encoding: Encoding) -> None:
     for parameter in ("categories", "text"):
-        if others := [name for name in getattr(encoding, parameter) if table.find(name) not in names]:
+        if unknown_names := [name for name in getattr(encoding, parameter) if table.find(name) not in names]:
             raise BadParameter(
-                f"{parameter} names '{others[0]}', which is not among the features: add it, or remove it"
+                f"{parameter} names '{unknown_names[0]}', which is not among the features: add it, or remove it"
             )
     if encoding.text and encoding.encoder is None:
         raise BadParameter("text needs an encoder, such as encoder='sentence-transformers/all-MiniLM-L6-v2'")
@@ -185,15 +185,17 @@ def find_categorical_columns(
         category_columns.update(find_numeric_ids(table, names))
     category_columns.update(find_separators(table, [name for name in names if name not in texts], encoding))
 
-    words = [
+    categorical = [
         name
         for name in names
         if name not in texts
         and (name in category_columns or _holds_words(table, name) or _mixes_numbers_and_words(table, name))
     ]
-    if words:  # in a table with categories, "t" and "y" may be two categories, and not both "yes"
-        words = [name for name in names if name in words or (name not in texts and _merges_words(table, name))]
-    return words
+    if categorical:  # in a table with categories, "t" and "y" may be two categories, and not both "yes"
+        categorical = [
+            name for name in names if name in categorical or (name not in texts and _merges_words(table, name))
+        ]
+    return categorical
 
 
 def find_separators(table: Table, names: Sequence[str], encoding: Encoding) -> dict[str, str]:
@@ -220,7 +222,7 @@ def read_numeric_features(table: Table, name: str) -> list[tuple[Source, FloatAr
     return list(impute_mean(name, _read_quantities(table, name)).items())
 
 
-def _describe_treatments(names: Sequence[str], sources: Sequence[Source], split: Collection[str]) -> str:
+def _describe_treatments(names: Sequence[str], sources: Sequence[Source], multi_label: Collection[str]) -> str:
     """Describe which columns were encoded, imputed or left out."""
     kinds = {
         "word": "one-hot",
@@ -231,8 +233,8 @@ def _describe_treatments(names: Sequence[str], sources: Sequence[Source], split:
     treated = {
         treatment: [source.column for source in sources if source.kind == kind] for kind, treatment in kinds.items()
     }
-    treated["one-hot"] = [name for name in treated["one-hot"] if name not in split]
-    treated["split into labels"] = [*split]
+    treated["one-hot"] = [name for name in treated["one-hot"] if name not in multi_label]
+    treated["split into labels"] = [*multi_label]
     used = {source.column for source in sources}
     treated["left out, with every number missing"] = [name for name in names if name not in used]
     return "; ".join(
@@ -252,17 +254,17 @@ def assemble_contexts(
     if not varying:
         raise BadParameter(f"{name} has no feature that varies: an agent could learn nothing from it")
 
-    table = record_preparation(raw, intercept=intercept)
+    preparation = record_preparation(raw, intercept=intercept)
     variances = {
         column: math.fsum(
-            sd * sd for source, sd in zip(table.sources, table.sd, strict=True) if source.column == column
+            sd * sd for source, sd in zip(preparation.sources, preparation.sd, strict=True) if source.column == column
         )
-        for column in {source.column for source in table.sources if source.kind == "text"}
+        for column in {source.column for source in preparation.sources if source.kind == "text"}
     }
 
-    mean, sd = table.mean.copy(), table.sd.copy()
-    contexts = np.ones((len(raw[0][1]), len(table.sources) + intercept))
-    for i, source in enumerate(table.sources):
+    mean, sd = preparation.mean.copy(), preparation.sd.copy()
+    contexts = np.ones((len(raw[0][1]), len(preparation.sources) + intercept))
+    for i, source in enumerate(preparation.sources):
         column = varying[source]
         binary = standardise == "non_binary" and ((column == 0) | (column == 1)).all()
         if source.kind in INDICATORS or standardise == "none" or binary:
@@ -274,7 +276,7 @@ def assemble_contexts(
             contexts[:, i] = (column - mean[i]) / sd[i]
         else:
             contexts[:, i] = standardise_columns(column[:, None], name)[:, 0]
-    return contexts, replace(table, mean=mean, sd=sd)
+    return contexts, replace(preparation, mean=mean, sd=sd)
 
 
 def _read_quantities(table: Table, name: str) -> FloatArray:
@@ -285,7 +287,7 @@ def _read_quantities(table: Table, name: str) -> FloatArray:
     try:
         return table.numbers(name, empty=np.nan)
     except BadParameter as error:
-        if is_words(column) and column.nunique() <= _FEW:
+        if is_words(column) and column.nunique() <= _FEW_CATEGORIES:
             raise BadParameter(f"{error}. If it holds categories, name it in categories") from error
         raise
 
@@ -318,11 +320,11 @@ def _mixes_numbers_and_words(table: Table, name: str) -> bool:
     column = table.column(name)
     if is_lists(column) or not is_words(column):
         return False
-    rows = Counter(word for word in read_words(table, name) if not is_missing(word))
-    if len(rows) > _FEW:
+    row_counts = Counter(word for word in read_words(table, name) if not is_missing(word))
+    if len(row_counts) > _FEW_CATEGORIES:
         return False
-    words = [word for word in rows if parse_numbers([word]) is None]
-    return 0 < len(words) < len(rows) and all(rows[word] > 1 for word in words)
+    words = [word for word in row_counts if parse_numbers([word]) is None]
+    return 0 < len(words) < len(row_counts) and all(row_counts[word] > 1 for word in words)
 
 
 def _merges_words(table: Table, name: str) -> bool:
@@ -334,13 +336,13 @@ def _merges_words(table: Table, name: str) -> bool:
     return words <= YES.keys() and len({word[0] for word in words}) > len({YES[word] for word in words})
 
 
-def _are_categories(words: Sequence[str], most: float = math.inf) -> bool:
-    """Return whether words repeat like categories, unlike ids and free text, and number at most ``most``."""
+def _are_categories(words: Sequence[str], max_categories: float = math.inf) -> bool:
+    """Return whether words repeat like categories, unlike ids and free text, with at most ``max_categories``."""
     distinct = set(words)
-    if len(distinct) <= _FEW:
+    if len(distinct) <= _FEW_CATEGORIES:
         return len(distinct) < len(words)
-    sentences = sum(len(word.split()) for word in distinct) >= _SENTENCE * len(distinct)
-    return not sentences and len(distinct) <= min(most, len(words) / _ROWS_EACH)
+    are_sentences = sum(len(word.split()) for word in distinct) >= _SENTENCE_WORDS * len(distinct)
+    return not are_sentences and len(distinct) <= min(max_categories, len(words) / _MIN_ROWS_PER_CATEGORY)
 
 
 def _are_phrases(cells: Sequence[str]) -> bool:
@@ -350,13 +352,13 @@ def _are_phrases(cells: Sequence[str]) -> bool:
     return 2 * n_phrases > len(distinct) and not _are_categories(cells)
 
 
-def _encode_categories(table: Table, name: str, named: bool) -> Iterator[tuple[Source, FloatArray]]:
-    """Encode a column one-hot or hashed. Unless ``named`` as categorical, the column must look categorical."""
+def _encode_categories(table: Table, name: str, is_declared: bool) -> Iterator[tuple[Source, FloatArray]]:
+    """Encode a column one-hot or hashed. A column that is not declared as categorical must look categorical."""
     words = read_words(table, name)
-    where = f"{table.name}: column '{name}'"
-    if not named and not _are_categories(words):
+    location = f"{table.name}: column '{name}'"
+    if not is_declared and not _are_categories(words):
         raise BadParameter(
-            f"{where} is not made of numbers, and has {len({*words}):,} different values in {len(words):,} rows, "
+            f"{location} is not made of numbers, and has {len({*words}):,} different values in {len(words):,} rows, "
             f"such as {words[0][:40]!r}. If they are identifiers, leave it out of features; if text, give an encoder "
             "and name it in text (encoder='hashing' needs no model); if categories, name it in categories"
         )
@@ -391,17 +393,17 @@ def find_text_columns(table: Table, names: Sequence[str], encoding: Encoding) ->
     category_columns.update(table.schema.categories)
     words = [name for name in names if name not in category_columns and _holds_words(table, name)]
     if encoding.encoder == HASHING:  # hashing takes any number of text columns, and treats identifiers as categories
-        split = find_separators(table, words, encoding)
-        return [name for name in words if name not in split and _are_phrases(read_words(table, name))]
+        multi_label = find_separators(table, words, encoding)
+        return [name for name in words if name not in multi_label and _are_phrases(read_words(table, name))]
 
     if len(words) == 1:
         return words
-    free = [name for name in words if not _are_categories(read_words(table, name), MOST_CHOICES)]
-    if len(free) == 1:
-        return free
+    free_text = [name for name in words if not _are_categories(read_words(table, name), MOST_CHOICES)]
+    if len(free_text) == 1:
+        return free_text
     if not words:
         raise BadParameter(f"{table.name} has no text among its features: name its column in features, or drop encoder")
     raise BadParameter(
-        f"{table.name} has words in {join_first_names(free or words, 'and')}: name the columns to embed, as in "
-        f"text=['{(free or words)[-1]}']"
+        f"{table.name} has words in {join_first_names(free_text or words, 'and')}: name the columns to embed, as in "
+        f"text=['{(free_text or words)[-1]}']"
     )

@@ -10,13 +10,17 @@ from .scored import Scored
 
 @former_version(0, last_release="0.3.0")
 class ClassificationV0(Classification):
-    """Identifiers and row numbers were features."""
+    """Version 0, which uses identifiers and row numbers as features."""
 
     _keeps_identifiers = True
 
 
 @former_version(1, last_release="0.5.0")
 class ScoredV1(Scored):
-    """Absent items had features, ids were quantities, "a|b" was one category, and [0, 0, 1] had the labels 0 and 1."""
+    """Version 1, which encodes tables differently.
+
+    Absent items keep their features, and user and item ids count as numbers. A cell "a|b" is one category. A cell
+    [0, 0, 1] lists the labels 0 and 1, instead of an indicator for each arm.
+    """
 
     _version = 1

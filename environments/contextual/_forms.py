@@ -53,7 +53,7 @@ __all__ = [
     "make_table_features",
 ]
 
-Raw = Sequence[tuple[Source, FloatArray | SparseColumn]]
+Raw = Sequence[tuple[Source, FloatArray | SparseColumn]]  # unscaled feature columns, each with its origin
 
 # A dense table within both of these limits is prepared in about a second.
 _FEW_CELLS = 2**20
@@ -83,8 +83,8 @@ def choose_feature_columns(
 ) -> tuple[list[str], str | None]:
     """Return the ``features``, or by default all columns but the labels and identifiers, and a note on identifiers."""
     if names := list(dict.fromkeys(map(table.find, features))):
-        if seen := [name for name in labels if name in names]:
-            raise ValueError(f"'{seen[0]}' is the label, which an agent must not see: remove it from features")
+        if leaked_labels := [name for name in labels if name in names]:
+            raise ValueError(f"'{leaked_labels[0]}' is the label, which an agent must not see: remove it from features")
         return names, None
 
     categories = {*map(table.find, encoding.categories), *table.schema.categories}
@@ -95,7 +95,7 @@ def choose_feature_columns(
 
 
 def is_cheap_to_write_out(n_rows: int, n_columns: int, n_nonzeros: int) -> bool:
-    """Return whether sparse data may as well be dense until an agent asks for a form."""
+    """Return whether sparse data is small or full enough to be stored as a dense table by default."""
     n_cells = n_rows * n_columns
     return n_cells <= _CELLS_PER_NONZERO * n_nonzeros or (n_cells <= _FEW_CELLS and n_columns <= _FEW_COLUMNS)
 
@@ -109,7 +109,10 @@ def make_table_features(
     n_nonzeros = sum(len(column.rows) for column in sparse)
     if form is None and not encoding.shape and not is_cheap_to_write_out(len(table), len(sparse), n_nonzeros):
         form = "sparse"
-    table = table.with_columns((*encoding.categories, *encoding.text) if _is_sparse(encoding, form) else names)
+    if _is_sparse(encoding, form):
+        table = table.with_columns((*encoding.categories, *encoding.text))
+    else:
+        table = table.with_columns(names)
 
     if _is_tensor(encoding, form):
         return _make_tensor_features(table.name, np.hstack([table.vectors(name) for name in names]), encoding.shape)
@@ -173,9 +176,8 @@ def choose_hashed_columns(table: Table, names: Sequence[str], encoding: Encoding
         texts = find_text_columns(table, names, encoding)
     else:
         texts = []
-    return dict.fromkeys(find_categorical_columns(table, names, encoding, texts), "category") | dict.fromkeys(
-        texts, "text"
-    )
+    categorical = find_categorical_columns(table, names, encoding, texts)
+    return dict.fromkeys(categorical, "category") | dict.fromkeys(texts, "text")
 
 
 def make_hashed_features(
@@ -190,33 +192,36 @@ def make_hashed_features(
     """Make sparse contexts from raw numeric columns and the cells of hashed columns. ``name`` names the table."""
     if not raw and not kinds:
         raise BadParameter(f"{name} has no feature with a value: an agent could learn nothing from it")
-    numbers, table = _scale_columns(n_rows, raw, standardise)
+    numbers, preparation = _scale_columns(n_rows, raw, standardise)
 
     treatments = {
         "hashed": [column for column, kind in kinds.items() if kind == "category"],
         "split into labels": [*(separators or ())],
         "hashed word by word": [column for column, kind in kinds.items() if kind == "text"],
-        "missing numbers replaced by the mean, with an indicator": [s.column for s, _ in raw if s.kind == "missing"],
+        "missing numbers replaced by the mean, with an indicator": [
+            source.column for source, _ in raw if source.kind == "missing"
+        ],
     }
     note = "".join(
         f"; {treatment}: {join_first_names(columns, 'and')}" for treatment, columns in treatments.items() if columns
     )
     note = f"Sparse features{note}."
-    if codes := find_possible_codes({s.column: x for s, x in raw if s.kind == "number" and isinstance(x, np.ndarray)}):
+    dense_numbers = {source.column: x for source, x in raw if source.kind == "number" and isinstance(x, np.ndarray)}
+    if codes := find_possible_codes(dense_numbers):
         if len(codes) > _MOST_CODES:
             codes[_MOST_CODES:] = [f"{len(codes) - _MOST_CODES:,} more"]
         note += f" Whole numbers taken as quantities: {join_names(codes, 'and')}."
         note += " If they are codes, name them in categories, or write them as words."
 
     features = make_sparse_features(name, hash_table_rows(numbers, cells, kinds))
-    return features._replace(preparation=replace(table, hashed=kinds, separators=separators or {}), note=note)
+    return features._replace(preparation=replace(preparation, hashed=kinds, separators=separators or {}), note=note)
 
 
 def _scale_columns(n_rows: int, raw: Raw, standardise: Standardise) -> tuple[SparseRows, Preparation]:
     """Scale raw numeric columns. A sparse column takes time proportional to its non-zeros."""
     dense = [(source, column) for source, column in raw if isinstance(column, np.ndarray)]
     # supplies the lengths of lists and the imputed values
-    table = record_preparation(dense, intercept=False, keeps=None)
+    preparation = record_preparation(dense, intercept=False, keeps=None)
     statistics = np.empty((4, len(raw)))
     rows = [np.empty(0, dtype=np.int64)]
     values = [np.empty(0)]
@@ -226,7 +231,7 @@ def _scale_columns(n_rows: int, raw: Raw, standardise: Standardise) -> tuple[Spa
         if isinstance(column, SparseColumn):
             if standardise != "none":
                 scale = _compute_nonzero_scale(column.values)
-            table.fills[source.column] = math.fsum(column.values.tolist()) / n_rows
+            preparation.fills[source.column] = math.fsum(column.values.tolist()) / n_rows
             statistics[:, i] = shift, scale, column.values.min(initial=0), column.values.max(initial=0)
             rows.append(column.rows)
             values.append(column.values / scale)
@@ -240,7 +245,9 @@ def _scale_columns(n_rows: int, raw: Raw, standardise: Standardise) -> tuple[Spa
     indices = np.repeat(np.arange(len(raw)), [len(column_rows) for column_rows in rows[1:]])
     numbers = SparseRows.of_entries((n_rows, len(raw)), np.concatenate(rows), indices, np.concatenate(values))
     mean, sd, low, high = statistics
-    return numbers, replace(table, sources=tuple(source for source, _ in raw), mean=mean, sd=sd, low=low, high=high)
+    return numbers, replace(
+        preparation, sources=tuple(source for source, _ in raw), mean=mean, sd=sd, low=low, high=high
+    )
 
 
 def _compute_nonzero_scale(nonzeros: FloatArray) -> float:
@@ -262,7 +269,8 @@ def _choose_shift_and_scale(column: FloatArray) -> tuple[float, float]:
 
 def make_sparse_features(name: str, rows: SparseRows) -> Features:
     """Check that sparse rows are finite, and use them unchanged as contexts. ``name`` names the file in errors."""
-    if (invalid_entries := np.flatnonzero(~(np.abs(rows.entries["value"]) < 1e150))).size:
+    invalid_entries = np.flatnonzero(~(np.abs(rows.entries["value"]) < 1e150))
+    if invalid_entries.size:
         raise BadParameter(
             f"{name}: row {rows.row[invalid_entries[0]] + 1} "
             f"has the value {rows.entries['value'][invalid_entries[0]]:g}, expected finite "

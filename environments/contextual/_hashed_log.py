@@ -25,7 +25,7 @@ class HashedLog(NamedTuple):
     Attributes:
         log: The arms and rewards, and the few dense features of the reward model.
         features: The sparse contexts.
-        position: The position of the arm shown in each row's pool, (n,); None if the arms have no features.
+        position: The position of the shown arm among each row's candidates, (n,); None if the arms have no features.
     """
 
     log: ClickLog
@@ -53,7 +53,9 @@ def read_hashed_log(
         contexts = make_sparse_features(data, events.rows)
         has_pools = contexts.context.per_arm
         log = build_click_log(events.table, action, reward, propensity, (), changing_pool or has_pools)
-        return HashedLog(log, contexts, events.table.frame["action"].to_numpy("int64") if has_pools else None)
+        if has_pools:
+            return HashedLog(log, contexts, events.table.frame["action"].to_numpy("int64"))
+        return HashedLog(log, contexts)
 
     table = read_table(data, digest, decimal)
     roles = find_roles(table, action, reward, propensity)
@@ -72,13 +74,11 @@ def read_hashed_log(
     kinds = choose_hashed_columns(table, without_times, Encoding(encoder=HASHING))
     numbers = [encode_column(table, name, table.column(name)) for name in features if name not in kinds]
     raw = [part for column in numbers for parts in column.values() for part in parts.items()]
-    contexts = make_hashed_features(
-        data, len(table), raw, {name: read_words(table, name) for name in kinds}, kinds, "all"
-    )
+    cells = {name: read_words(table, name) for name in kinds}
+    contexts = make_hashed_features(data, len(table), raw, cells, kinds, "all")
     if left_out:
-        contexts = contexts._replace(
-            note=f"{contexts.note} Left out: {join_first_names([f'{n} ({r})' for n, r in left_out.items()], 'and')}."
-        )
+        exclusions = [f"{name} ({reason})" for name, reason in left_out.items()]
+        contexts = contexts._replace(note=f"{contexts.note} Left out: {join_first_names(exclusions, 'and')}.")
 
     if model_features is not None:
         model_features = tuple(

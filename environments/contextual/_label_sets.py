@@ -50,8 +50,8 @@ def read_label_table(
     if len(labels) > 1:
         arms = labels
         scores = table.with_columns(labels).matrix(labels, "labels")
-        if (wrong := np.argwhere((scores != 0) & (scores != 1))).size:
-            row, arm = wrong[0]
+        if (invalid_cells := np.argwhere((scores != 0) & (scores != 1))).size:
+            row, arm = invalid_cells[0]
             raise ValueError(
                 f"{data}: column '{arms[arm]}', row {row + 1} is {scores[row, arm]:g}, expected 0 or 1: for other "
                 "rewards, name the columns in scores"
@@ -98,14 +98,14 @@ def _read_indicators(rows: Sequence[Sequence[str]]) -> FloatArray | None:
     lengths = {len(row) for row in rows if row}
     words = {word for row in rows for word in row}
     matches = {word: _INDICATOR.fullmatch(word) for word in words}
-    number = {word: float(bool(match["one"])) for word, match in matches.items() if match}
-    if len(lengths) != 1 or lengths == {1} or len(number) < len(words) or {"-1", "0"} <= words:
+    value_by_word = {word: float(bool(match["one"])) for word, match in matches.items() if match}
+    if len(lengths) != 1 or lengths == {1} or len(value_by_word) < len(words) or {"-1", "0"} <= words:
         return None
-    return np.array([[number[word] for word in row] or [0.0] * max(lengths) for row in rows])
+    return np.array([[value_by_word[word] for word in row] or [0.0] * max(lengths) for row in rows])
 
 
 def _describe_doubtful_labels(name: str, rows: Sequence[Sequence[str]], arms: Sequence[str]) -> str | None:
-    """Return a warning if the ``arms`` that a column gives may not be its labels."""
+    """Return a warning if a column seems misread: its labels are separated by blanks, or its lists hold scores."""
     lengths = {len(row) for row in rows if row}
     if lengths == {1}:
         if len({word for arm in arms for word in arm.split()}) >= len(arms):

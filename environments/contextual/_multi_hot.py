@@ -1,4 +1,7 @@
-"""Keys and stored runs of tables with multi-label columns, whose cells were single categories up to release 0.5.0."""
+"""Mark the digest of a table with multi-label columns, such as "comedy|drama".
+
+Up to release 0.5.0, each such cell was one category. Stored runs whose digest lacks the mark keep that encoding.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ from bandits.io.tables.wabbit_labels import is_labelled
 
 __all__ = ["mark_label_sets", "splits_label_sets"]
 
-_SIGNS = re.compile(rb"""[|;"'\0]""")  # bytes that suggest a label separator, quotes around commas, or a binary format
+_HINTS = re.compile(rb"""[|;"'\0]""")  # bytes that suggest a label separator, quotes around commas, or a binary format
 
 
 def mark_label_sets(parameters: Mapping[str, Any], declared: Mapping[str, Any]) -> dict[str, Any]:
@@ -28,8 +31,8 @@ def mark_label_sets(parameters: Mapping[str, Any], declared: Mapping[str, Any]) 
     The mark depends on the table alone, because a declaration keeps its digest when its features are changed.
     """
     resolved = add_digest(parameters)
-    is_kept = declared.get("digest") is not None and isinstance(declared.get("data"), str | Path)
-    if is_kept or resolved.get("digest") is None or "data" not in resolved:
+    keeps_digest = declared.get("digest") is not None and isinstance(declared.get("data"), str | Path)
+    if keeps_digest or resolved.get("digest") is None or "data" not in resolved:
         return resolved
     with suppress(BadParameter):  # a bad table is reported later, when the environment is built
         if _has_label_sets(resolved["data"], resolved["digest"]):
@@ -47,7 +50,7 @@ def _has_label_sets(data: str, digest: str) -> bool:
     with report_read_errors(data):
         content = decompress(read_checked_content(data, digest))
     commas_end_cells = b"," not in content or (b"," in content[: content.find(b"\n")] and b"\t" not in content)
-    if (commas_end_cells and not _SIGNS.search(content)) or is_libsvm(content) or is_labelled(content):
+    if (commas_end_cells and not _HINTS.search(content)) or is_libsvm(content) or is_labelled(content):
         return False  # saves parsing the file
 
     table = read_sparse_table(data, digest)

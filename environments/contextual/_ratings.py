@@ -86,19 +86,17 @@ def read_rating_table(
     contexts = _make_owner_features(table, columns.features, user, encoding, form, "user")
     item_contexts = _make_owner_features(table, columns.item_features, item, encoding, form, "item")
     if item_contexts is not None:
-        shows_all = is_complete or columns.version == 1
-        contexts = _combine_with_items(data, contexts, item_contexts, rated, arms, table.find(columns.item), shows_all)
+        all_items = is_complete or columns.version == 1
+        contexts = _combine_with_items(data, contexts, item_contexts, rated, arms, table.find(columns.item), all_items)
 
     note = f"{count(len(pairs), 'rating')} of {count(len(items), 'item')} by {count(len(users), 'user')}."
     if len(pairs) < len(table):
-        note += (
-            f" Of repeated ratings, in {count(int(counts[counts > 1].sum()), 'row')}, the {columns.repeated} counts."
-        )
-    if not is_complete:
-        note += " Items that a user has not rated are absent."
+        n_repeated = int(counts[counts > 1].sum())
+        note += f" Of repeated ratings, in {count(n_repeated, 'row')}, the {columns.repeated} counts."
     if is_complete:
         scores: FullScores | ListedScores = FullScores(values.reshape(len(users), len(items)))
     else:
+        note += " Items that a user has not rated are absent."
         scores = rated
     return ScoreTable.of(scores, arms, contexts, table.note, note, remark_on_codes(ratings, columns.not_rated))
 
@@ -107,20 +105,20 @@ def _merge_repeated(pair: IntArray, ratings: FloatArray, rule: Repeated) -> tupl
     """Return the sorted distinct (user, item) pairs, and each pair's number of rows and merged rating."""
     order = pair.argsort(kind="stable")
     ratings = ratings[order]
-    first = np.flatnonzero(np.diff(pair[order], prepend=-1))
-    counts = np.diff(first, append=len(pair))
+    first_rows = np.flatnonzero(np.diff(pair[order], prepend=-1))
+    counts = np.diff(first_rows, append=len(pair))
 
     if rule == "last":
-        merged = ratings[first + counts - 1]
+        merged = ratings[first_rows + counts - 1]
     elif rule == "max":
-        merged = np.maximum.reduceat(ratings, first)
+        merged = np.maximum.reduceat(ratings, first_rows)
     elif rule in ("sum", "mean"):
         # bincount adds in the order of the rows, on any machine
-        sums = np.bincount(np.repeat(np.arange(len(first)), counts), ratings)
+        sums = np.bincount(np.repeat(np.arange(len(first_rows)), counts), ratings)
         merged = sums / (counts if rule == "mean" else 1)
     else:
-        merged = ratings[first]
-    return pair[order[first]], counts, merged
+        merged = ratings[first_rows]
+    return pair[order[first_rows]], counts, merged
 
 
 def _check_roles(table: Table, columns: Ratings, encoding: Encoding) -> None:
@@ -130,8 +128,8 @@ def _check_roles(table: Table, columns: Ratings, encoding: Encoding) -> None:
         raise ValueError(f"user, item and rating must be three different columns, got {roles}")
     if roles[-1] in features:
         raise ValueError(f"'{roles[-1]}' is the rating, which is known only after the choice: remove it from features")
-    if others := [name for name in (*encoding.categories, *encoding.text) if table.find(name) not in features]:
-        raise ValueError(f"'{others[0]}' is not among the features: add it to features or item_features")
+    if unknown_names := [name for name in (*encoding.categories, *encoding.text) if table.find(name) not in features]:
+        raise ValueError(f"'{unknown_names[0]}' is not among the features: add it to features or item_features")
     if columns.item_features and encoding.encoder not in (None, HASHING):
         raise ValueError("item_features take no model as encoder: use 'hashing', or a column of embeddings as lists")
 
@@ -144,13 +142,15 @@ def _make_owner_features(
         return None
 
     names = [*dict.fromkeys(map(table.find, names))]
-    first = np.unique(owner, return_index=True)[1]
+    first_rows = np.unique(owner, return_index=True)[1]
     for name in names:
         cells = _number_cells(table, name, encoding)
-        if (others := np.flatnonzero((cells != cells[first[owner]]).any(axis=1))).size:
+        differing_rows = np.flatnonzero((cells != cells[first_rows[owner]]).any(axis=1))
+        if differing_rows.size:
+            row = differing_rows[0]
             raise ValueError(
-                f"{table.name}: column '{name}' differs between the rows {first[owner[others[0]]] + 1} and "
-                f"{others[0] + 1}, which have the same {kind}: name those of users in features, and those of items in "
+                f"{table.name}: column '{name}' differs between the rows {first_rows[owner[row]] + 1} and "
+                f"{row + 1}, which have the same {kind}: name those of users in features, and those of items in "
                 "item_features"
             )
 
@@ -160,13 +160,13 @@ def _make_owner_features(
         text=tuple(name for name in encoding.text if table.find(name) in names),
     )
     is_first = np.zeros(len(table), dtype=np.bool_)
-    is_first[first] = True
+    is_first[first_rows] = True
     contexts = make_table_features(table.rows(is_first), names, column_encoding, True, form)
     return contexts._replace(rows=contexts.rows[owner[is_first].argsort()])
 
 
 def _number_cells(table: Table, name: str, encoding: Encoding) -> FloatArray | IntArray:
-    """Return numbers (n, any) that are the same for the equal cells of a column."""
+    """Encode each cell of a column as a row of numbers, so that equal cells have equal rows."""
     if not is_lists(table.column(name)):
         return np.asarray(table.column(name).factorize()[0][:, None])
     if not (separators := find_separators(table, [name], encoding)):
@@ -182,9 +182,9 @@ def _combine_with_items(
     rated: ListedScores,
     arms: Sequence[str],
     item_column: str,
-    shows_all: bool,
+    all_items: bool,
 ) -> Features:
-    """Combine the users' features, if any, with the features of the rated items, or with ``shows_all`` of all items."""
+    """Combine the users' features, if any, with the features of the rated items, or of ``all_items``."""
     note = " ".join(
         f"{kind}: {contexts.note}"
         for kind, contexts in {"Users": users, "Items": items}.items()
@@ -197,10 +197,11 @@ def _combine_with_items(
         pools = make_pools(user_rows, add_item_names(items.rows, arms), rated.rows, rated.arms)
         return make_sparse_features(name, pools)._replace(preparation=preparation, note=note)
 
-    pairs = Pairs(np.ones((len(rated), 1)) if users is None else users.rows, items.rows, None if shows_all else rated)
+    user_features = np.ones((len(rated), 1)) if users is None else users.rows
+    pairs = Pairs(user_features, items.rows, None if all_items else rated)
     norms = [describe_features(rows).feature_norm or 0.0 for rows in (pairs.users, pairs.items)]
     corners = np.outer([pairs.users.min(), pairs.users.max()], [pairs.items.min(), pairs.items.max()])
-    if not shows_all:
+    if not all_items:
         corners = np.append(corners, 0.0)
     context = Context(
         n_features=pairs.users.shape[1] * pairs.items.shape[1],

@@ -14,38 +14,38 @@ from ._clicks import ClickLog
 
 __all__ = ["Replay"]
 
-HALVES = 64  # one for each bit of a random word
+HALVES = 64  # random half-samples of the log, for its sampling error: one for each bit of a random word
 
 
 @kernel
 def next_rows(
-    key: Key, rows: IntArray, chance: FloatArray, shown: IntArray, action: IntArray, skip: bool, read: IntArray,
-    row: IntArray,
+    key: Key, rows: IntArray, acceptance: FloatArray, logged_arm: IntArray, action: IntArray, skip: bool,
+    n_read: IntArray, row: IntArray,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
     """Advance each lane whose current row does not show the action: once, or with ``skip`` until a row does.
 
     The n-th row of a replication is the same whatever the agent does. Returns how many rows were taken.
 
     Args:
-        key: Random numbers.
+        key: Key of the random stream.
         rows: Rows of the log, (n,).
-        chance: The acceptance probability of each entry of ``rows``, (n,).
-        shown: Arm in each row of the log.
+        acceptance: The acceptance probability of each entry of ``rows``, (n,).
+        logged_arm: Arm in each row of the log.
         action: The agent's arms, (B,).
         skip: Whether to go on until a row shows the action.
-        read: How many of ``rows`` each replication has read, (B,).
+        n_read: How many of ``rows`` each replication has read, (B,).
         row: The current row of each replication, (B,).
     """
     n_taken = 0
     for b in range(action.size):
-        while shown[row[b]] != action[b]:
+        while logged_arm[row[b]] != action[b]:
             is_accepted = False
             while not is_accepted:
-                i = nth_of_all(key, b, read[b] % rows.size, rows.size)
-                word, _ = block(key, b, read[b], 0, UNIFORM_SERIES, 0)
-                is_accepted = unit(word) < chance[i]
+                i = nth_of_all(key, b, n_read[b] % rows.size, rows.size)
+                word, _ = block(key, b, n_read[b], 0, UNIFORM_SERIES, 0)
+                is_accepted = unit(word) < acceptance[i]
                 row[b] = rows[i]
-                read[b] += 1
+                n_read[b] += 1
             n_taken += 1
             if not skip:
                 break
@@ -79,17 +79,17 @@ class Replay:
 
     def __init__(self, log: ClickLog, streams: Streams, shown: IntArray | None = None) -> None:
         self._log = log
-        self._shown = log.action if shown is None else shown
+        self._logged_arm = log.action if shown is None else shown
         self._key = streams.context.key
         self._half_key = streams.instance.key._replace(first=np.uint64(0))  # the same halves in every batch
         self._no_arm = np.full(streams.size, -1)
-        self._read, self.row = np.zeros((2, streams.size), dtype=np.int64)
+        self._n_read, self.row = np.zeros((2, streams.size), dtype=np.int64)
         self.half_total, self.half_rounds = np.zeros((2, HALVES, streams.size))
 
     def advance(self, action: IntArray | None = None, skip: bool = False) -> int:
         """Take the next row in every lane, or where the current row does not show ``action``: see `next_rows`."""
         requested_arm = self._no_arm if action is None else action
-        return next_rows(self._key, *self._log.copies, self._shown, requested_arm, skip, self._read, self.row)
+        return next_rows(self._key, *self._log.copies, self._logged_arm, requested_arm, skip, self._n_read, self.row)
 
     def score(self, reward: FloatArray) -> None:
         """Add the rewards (B,) of the current rows to each half of the log that contains the row."""

@@ -1,7 +1,8 @@
 """Sampling without replacement: a random permutation of a table's rows for each replication, in constant memory.
 
 This is the swap-or-not shuffle (Hoang, Morris and Rogaway, CRYPTO 2012; from memory). Each pass pairs every position x
-with ``pivot - x`` modulo n, and a coin of that pair says whether the two swap. So one position can be followed alone.
+with ``pivot - x`` modulo n, and a coin of that pair says whether the two swap. So the row at one position can be
+computed without the other positions.
 """
 
 from __future__ import annotations
@@ -15,11 +16,11 @@ from bandits.numerics.streams import Stream
 from bandits.protocol import IntArray
 
 PASSES = 64  # a position is left untouched with probability 2^-PASSES
-_AHEAD = 64  # positions that `RowOrder.in_turn` follows at once
+_BLOCK_SIZE = 64  # positions that `RowOrder.in_turn` computes at once
 
 
 @kernel
-def _follow(key: Key, pivots: IntArray, n: int, position: IntArray, row: IntArray) -> None:
+def _permute_position(key: Key, pivots: IntArray, n: int, position: IntArray, row: IntArray) -> None:
     """Write the row (B,) at each lane's position (B,), given the pivots (PASSES, B)."""
     row[:] = position
     for i in range(pivots.shape[0]):
@@ -30,7 +31,7 @@ def _follow(key: Key, pivots: IntArray, n: int, position: IntArray, row: IntArra
 
 
 @kernel
-def _follow_run(key: Key, pivots: IntArray, n: int, first: int, rows: IntArray) -> None:
+def _permute_block(key: Key, pivots: IntArray, n: int, first: int, rows: IntArray) -> None:
     """Write the rows (B, m) at m consecutive positions. Positions are independent, so their loop is vectorised."""
     for b in range(len(rows)):
         row = rows[b]
@@ -56,22 +57,22 @@ class RowOrder:
         self._key = stream.key
         self._n_rows = n_rows
         self._pivots = (stream.uniforms(0, PASSES) * n_rows).astype(np.int64)
-        self._run = -1  # the block of `_AHEAD` positions whose rows are cached
+        self._run = -1  # the block of `_BLOCK_SIZE` positions whose rows are cached
         self._rows = np.empty((0, 0), dtype=np.int64)
 
     def in_turn(self, position: int) -> IntArray:
         """Return the rows (B,) at one position in all replications. Faster than `at` for consecutive positions."""
-        run, within = divmod(position, _AHEAD)
+        run, offset = divmod(position, _BLOCK_SIZE)
         if run != self._run:
-            rows = np.empty((self._pivots.shape[1], _AHEAD), dtype=np.int64)
-            _follow_run(self._key, self._pivots, self._n_rows, run * _AHEAD, rows)
+            rows = np.empty((self._pivots.shape[1], _BLOCK_SIZE), dtype=np.int64)
+            _permute_block(self._key, self._pivots, self._n_rows, run * _BLOCK_SIZE, rows)
             self._rows = np.ascontiguousarray(rows.T)
             self._run = run
-        row: IntArray = self._rows[within]
+        row: IntArray = self._rows[offset]
         return row
 
     def at(self, position: IntArray) -> IntArray:
         """Return the row at a position of each replication's order, both (B,). After n positions the order repeats."""
         row = np.empty(position.size, dtype=np.int64)
-        _follow(self._key, self._pivots, self._n_rows, position % self._n_rows, row)
+        _permute_position(self._key, self._pivots, self._n_rows, position % self._n_rows, row)
         return row

@@ -61,18 +61,18 @@ def show_pairs(users: FloatArray, items: FloatArray, row: IntArray, context: Flo
 @kernel
 def show_rated_pairs(
     users: FloatArray, items: FloatArray, starts: IntArray, rated: IntArray,
-    row: IntArray, shown: IntArray, context: FloatArray,
+    row: IntArray, previous_row: IntArray, context: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Write the products for rated items only. Clear the entries of the previous rows ``shown`` (B,) first."""
+    """Write the products for rated items only. Clear the entries of ``previous_row`` (B,) first."""
     for b in range(row.size):
         for i in range(users.shape[1]):
             for j in range(items.shape[1]):
                 feature = i * items.shape[1] + j
-                for at in range(starts[shown[b]], starts[shown[b] + 1]):
-                    context[feature, rated[at], b] = 0.0
-                for at in range(starts[row[b]], starts[row[b] + 1]):
-                    context[feature, rated[at], b] = users[row[b], i] * items[rated[at], j]
-        shown[b] = row[b]
+                for entry in range(starts[previous_row[b]], starts[previous_row[b] + 1]):
+                    context[feature, rated[entry], b] = 0.0
+                for entry in range(starts[row[b]], starts[row[b] + 1]):
+                    context[feature, rated[entry], b] = users[row[b], i] * items[rated[entry], j]
+        previous_row[b] = row[b]
 
 
 @kernel
@@ -85,11 +85,11 @@ def show_rows(features: FloatArray, row: IntArray, context: FloatArray) -> None:
 
 def describe_features(features: FloatArray) -> Context:
     """Build the `Context` that describes a table of features (n, d)."""
-    longest = float(np.sqrt((features**2).sum(axis=1).max()))
+    max_norm = float(np.sqrt((features**2).sum(axis=1).max()))
     return Context(
         n_features=features.shape[1],
         per_arm=False,
-        feature_norm=float(np.ceil(longest * 1e6) / 1e6),
+        feature_norm=float(np.ceil(max_norm * 1e6) / 1e6),
         feature_range=(float(features.min()), float(features.max())),
     )
 
@@ -112,7 +112,7 @@ def record_preparation(
     A column becomes a feature if it varies and passes ``keeps``. If ``keeps`` is None, all columns become features.
     """
     sources = []
-    ones = []
+    constant_indicators = []
     statistics = []
     lengths = Counter[str]()
     fills: dict[str, float] = {}
@@ -134,10 +134,12 @@ def record_preparation(
             sources.append(source)
             statistics.append((mean, sd, column.min(), column.max()))
         elif source.kind in ("word", "bucket") and mean == 1:
-            ones.append(source)
+            constant_indicators.append(source)
 
     means, sds, low, high = np.array(statistics).reshape(-1, 4).T
-    return Preparation(tuple(sources), means, sds, low, high, intercept, dict(lengths), fills=fills, ones=tuple(ones))
+    return Preparation(
+        tuple(sources), means, sds, low, high, intercept, dict(lengths), fills=fills, ones=tuple(constant_indicators)
+    )
 
 
 def impute_mean(name: str, numbers: FloatArray) -> dict[Source, FloatArray]:
@@ -191,7 +193,7 @@ class DrawnRows(FromTable):
         self._one_pass = None if replacement else RowOrder(streams.context, n_rows)
         self.most_rounds = None if replacement else n_rows
         self.row = np.zeros(streams.size, dtype=np.int64)
-        self._shown = self.row.copy()
+        self._previous_row = self.row.copy()
 
     def observe(self, t: int) -> FloatArray | None:
         if self._one_pass is None:
@@ -209,7 +211,9 @@ class DrawnRows(FromTable):
         if isinstance(self._features, Pairs) and self._features.rated is not None:
             users, items, _ = self._features
             rated = self._features.rated
-            launch(show_rated_pairs, users, items, rated.starts, rated.arms, self.row, self._shown, self._context)
+            launch(
+                show_rated_pairs, users, items, rated.starts, rated.arms, self.row, self._previous_row, self._context
+            )
         else:
             write_context(self._features, self.row, self._context)
         context: FloatArray = self._context
@@ -217,7 +221,7 @@ class DrawnRows(FromTable):
 
 
 class TableRows(DrawnRows):
-    """`DrawnRows` whose contexts have several forms.
+    """`DrawnRows` that can show its contexts in the form that an agent reads, such as dense or sparse.
 
     Attributes:
         _forms: Returns the data set in a given form; None means the native form. The result has ``features``,
@@ -232,8 +236,8 @@ class TableRows(DrawnRows):
         if self._features is None:
             return
         dataset = self._forms(None)
-        own_form = "sparse" if dataset.context.sparse else "dense"
-        if form != own_form or dataset.context.shape is not None:
+        native_form = "sparse" if dataset.context.sparse else "dense"
+        if form != native_form or dataset.context.shape is not None:
             dataset = self._forms(form)
         self._features = dataset.features
         self._context = allocate_context(dataset.features, self.row.size)

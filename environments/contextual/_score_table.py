@@ -26,8 +26,8 @@ __all__ = ["BUILT_IN", "ScoreTable", "allocate_scores", "check_arm_count", "rema
 
 BUILT_IN = "language_models"
 
-_CODES = (99, 999, 9999, -99, -999, -9999)  # these numbers often stand for "not rated"
-_FAR = 4  # a code must be this many times as large as every other score
+_MISSING_CODES = (99, 999, 9999, -99, -999, -9999)  # these numbers often stand for "not rated"
+_MIN_CODE_RATIO = 4  # a code must be this many times as large as every other score
 
 
 def resolve_scored(parameters: Mapping[str, Any]) -> dict[str, Any]:
@@ -44,7 +44,7 @@ class ScoreTable:
         scores: Score of each arm in each row.
         costs: Cost of each arm in each row, (n, K); None if the table does not say.
         arms: Names of the arms.
-        note: What was assumed while the file was read; None if nothing was.
+        note: The assumptions made in reading the file, or None.
         preparation, context: How the features were made, and their description; None if there are none.
         has_labels: Whether the arms are labels, so that a label which no row has would score 0.
     """
@@ -74,14 +74,14 @@ def check_arm_count(name: str, n_arms: int) -> None:
 
 
 def remark_on_codes(scores: FloatArray, not_rated: float | None) -> str | None:
-    """Remark on a code for "not rated" that is declared and does not occur, or that seems to occur undeclared."""
+    """Return a note if ``not_rated`` never occurs, or if an undeclared score such as 99 seems to mean "not rated"."""
     if not_rated is not None:
         if (scores == not_rated).any():
             return None
         return f"No score is {not_rated:g}, the value of not_rated."
-    for code in _CODES:
+    for code in _MISSING_CODES:
         is_code = scores == code
-        if is_code.any() and not (_FAR * np.abs(scores[~is_code]) > abs(code)).any():
+        if is_code.any() and not (_MIN_CODE_RATIO * np.abs(scores[~is_code]) > abs(code)).any():
             return f"The score {code} is far from all others. If it means 'not rated', pass not_rated={code}."
     return None
 
@@ -90,10 +90,10 @@ def allocate_scores(name: str, shape: tuple[int, int], fill: float) -> FloatArra
     """Allocate scores (n, K) filled with ``fill``, if they fit into memory. ``name`` names the table in errors."""
     n_rows, n_arms = shape
     check_arm_count(name, n_arms)
-    needed = PER_CELL * n_rows * n_arms
-    if needed > memory():
+    n_bytes = PER_CELL * n_rows * n_arms
+    if n_bytes > memory():
         raise BadParameter(
-            f"{name} needs about {file_size(needed)} for {n_rows:,} rows and {n_arms:,} arms, but "
+            f"{name} needs about {file_size(n_bytes)} for {n_rows:,} rows and {n_arms:,} arms, but "
             f"{file_size(memory())} are available: keep the most frequent items or labels"
         )
     return np.full(shape, fill)

@@ -1,4 +1,4 @@
-"""The scores of n rows and K arms: a matrix, or lists where arms are absent. Both have the same methods."""
+"""The scores of n rows and K arms: a dense matrix, or a sparse one if some arms are absent."""
 
 from __future__ import annotations
 
@@ -104,7 +104,7 @@ class ListedScores:
 
     @classmethod
     def of(cls, shape: tuple[int, int], row: IntArray, arm: IntArray, values: FloatArray) -> ListedScores:
-        """List scores (m,) that are sorted by row and arm."""
+        """Build the sparse form from scores (m,) that are sorted by row and arm."""
         return cls(np.searchsorted(row, np.arange(shape[0] + 1)), np.ascontiguousarray(arm), values, shape[1])
 
     def __len__(self) -> int:

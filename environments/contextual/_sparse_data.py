@@ -18,27 +18,31 @@ from ._forms import Features, is_cheap_to_write_out, make_array_features, make_s
 
 __all__ = ["make_file_features"]
 
-MOST_DENSE_CELLS = 2**27  # limit beyond `MOST_COLUMNS` columns: a gigabyte, which takes a minute to prepare
+MOST_DENSE_CELLS = 2**27  # for tables wider than `MOST_COLUMNS`: a gigabyte, which takes a minute to prepare
 
 
 def make_file_features(name: str, file: SparseFile, encoding: Encoding, intercept: bool, form: str | None) -> Features:
     """Make contexts in the ``form`` that an agent reads, if feasible; None means the file's native form."""
     rows = file.rows
     sparse = make_sparse_features(name, rows)
-    if form == "sparse" or rows.n_features == MOST_FEATURES:  # hashed names are no columns
+    if form == "sparse" or rows.n_features == MOST_FEATURES:  # hashed features have no dense form
         return sparse
 
-    used = np.unique(rows.entries["index"])
+    nonzero_columns = np.unique(rows.entries["index"])
     if form is None:
-        is_cheap = len(used) <= MOST_COLUMNS and is_cheap_to_write_out(len(rows), len(used), len(rows.entries))
+        is_cheap = len(nonzero_columns) <= MOST_COLUMNS and is_cheap_to_write_out(
+            len(rows), len(nonzero_columns), len(rows.entries)
+        )
         is_dense = file.is_libsvm and encoding.encoder != HASHING and is_cheap
     else:
-        n_cells = len(rows) * len(used)
-        is_dense = (len(used) <= MOST_COLUMNS or n_cells <= MOST_DENSE_CELLS) and PER_CELL * n_cells <= memory()
+        n_cells = len(rows) * len(nonzero_columns)
+        is_dense = (
+            len(nonzero_columns) <= MOST_COLUMNS or n_cells <= MOST_DENSE_CELLS
+        ) and PER_CELL * n_cells <= memory()
     if not is_dense:
         return sparse
 
-    dense = make_array_features(name, rows.dense(used), encoding, intercept, form, used.tolist())
+    dense = make_array_features(name, rows.dense(nonzero_columns), encoding, intercept, form, nonzero_columns.tolist())
     if dense.preparation is None:
         return dense
     return dense._replace(preparation=replace(dense.preparation, omits_zeros=True))

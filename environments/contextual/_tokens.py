@@ -31,15 +31,15 @@ def replace_with_tokens(table: Table, contexts: FloatArray, preparation: Prepara
     tokens = np.hstack([tokenise_texts(encoder, read_words(table, column)) for column in columns])
     n_tokens = tokens.shape[1]
     length = n_tokens // len(columns)
-    others = [i for i, source in enumerate(sources) if source.kind != "text"]
+    non_text = [i for i, source in enumerate(sources) if source.kind != "text"]
 
     def prepend_tokens(token_value: float, statistics: FloatArray) -> FloatArray:
-        return np.concatenate([np.full(n_tokens, float(token_value)), statistics[others]])
+        return np.concatenate([np.full(n_tokens, float(token_value)), statistics[non_text]])
 
     token_sources = [Source(column, "token", i) for column in columns for i in range(length)]
     tokenised = replace(
         preparation,
-        sources=(*token_sources, *(sources[i] for i in others)),
+        sources=(*token_sources, *(sources[i] for i in non_text)),
         mean=prepend_tokens(0, preparation.mean),
         sd=prepend_tokens(1, preparation.sd),
         low=prepend_tokens(PADDING, preparation.low),
@@ -47,4 +47,4 @@ def replace_with_tokens(table: Table, contexts: FloatArray, preparation: Prepara
         lengths=preparation.lengths | dict.fromkeys(columns, length),
     )
     intercept = contexts[:, len(sources) :]
-    return np.hstack([tokens, contexts[:, others], intercept]), tokenised
+    return np.hstack([tokens, contexts[:, non_text], intercept]), tokenised

@@ -97,21 +97,21 @@ class ChangingLinear(Linear):
         self._norm = parameter_norm
         self._drift = drift
         # The parameter from each change point on; None means a random draw in that round.
-        self._later: dict[int, FloatArray | None] = dict.fromkeys(starts[1:])
+        self._theta_by_start: dict[int, FloatArray | None] = dict.fromkeys(starts[1:])
         if thetas is not None:
-            self._later.update(zip(starts[1:], thetas[1:], strict=True))
+            self._theta_by_start.update(zip(starts[1:], thetas[1:], strict=True))
         context = self.problem.context
         if thetas is not None and context is not None and context.parameter_norm is not None:
             self.problem = replace(self.problem, context=replace(context, parameter_norm=compute_max_norm(thetas)))
 
     def observe(self, t: int) -> FloatArray:
         """Change the parameter if that is due, and show the features of round t."""
-        theta = self._later.get(t)
+        theta = self._theta_by_start.get(t)
         if theta is not None:
             self.theta = np.repeat(theta[:, None, None], self.theta.shape[2], axis=2)
-        elif t in self._later or self._drift:
+        elif t in self._theta_by_start or self._drift:
             draws = self._stream.normals(t, self.theta[..., 0].size).reshape(self.theta.shape)
-            if t not in self._later:
+            if t not in self._theta_by_start:
                 draws = self.theta + self._drift * self._norm / math.sqrt(len(draws)) * draws
             to_sphere(draws, self._norm, empty(self.theta.shape[2]))
             self.theta = draws

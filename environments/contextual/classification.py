@@ -43,7 +43,7 @@ __all__ = ["Classification"]
 
 
 @kernel
-def look_up(
+def write_class_rewards(
     labels: IntArray, row: IntArray, means: FloatArray, best: FloatArray, action: IntArray,
     reward: FloatArray, regret: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
@@ -95,7 +95,7 @@ class Classification(TableRows):
     resolve = staticmethod(resolve_classification)
     differs_between_versions = staticmethod(has_default_features)
     _keeps_identifiers = False
-    unlisted_reward = 0.0
+    unlisted_reward = 0.0  # the reward of a class that does not occur in the data
 
     def __init__(
         self,
@@ -137,7 +137,7 @@ class Classification(TableRows):
         self._best = means.max(axis=1)
         self._best_arm = means.argmax(axis=1)
         totals = np.array([math.fsum(column) for column in (frequency * means.T).tolist()])
-        self._single = np.full(streams.size, totals.argmax())
+        self._best_single_arm = np.full(streams.size, totals.argmax())
         self._gaps = (totals.max() - totals) / n
         self.uniform_regret = (math.fsum(frequency * self._best) - math.fsum(totals) / len(totals)) / n
 
@@ -153,7 +153,7 @@ class Classification(TableRows):
         """Return the arm's reward on the row's class. Regret compares the arm's mean with the best for that class."""
         reward = np.empty(action.size)
         regret = np.empty(action.size)
-        launch(look_up, self._labels, self.row, self._rewards.means, self._best, action, reward, regret)
+        launch(write_class_rewards, self._labels, self.row, self._rewards.means, self._best, action, reward, regret)
         if self._rewards.random:
             self._rewards.draw(self._labels, self.row, action, self._noise.uniform(t), reward)
         return Feedback(reward, regret)
@@ -177,7 +177,7 @@ class Classification(TableRows):
 
     def best_single_arm(self, t: int) -> IntArray:
         """Return the arm with the best mean over all rows, by default the most frequent class, shape (B,)."""
-        return self._single
+        return self._best_single_arm
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
         """Return the gap between the best mean over all rows and the mean of each lane's arm, shape (B,)."""

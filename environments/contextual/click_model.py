@@ -44,7 +44,7 @@ class ClickModel(DrawnRows):
     """Offline evaluation by the direct method: a contextual bandit simulator fitted to a click log.
 
     Args:
-        data: As for `logged`, like all other arguments. Rewards must be 0 or 1.
+        data: A click log in any format that `logged` reads. Rewards must be 0 or 1.
         action: Column with the arm that was shown.
         reward: Column with 1 for a click and 0 for none.
         propensity: Column with the logging policy's probability of the arm that was shown, or "equal" or "shares".
@@ -69,8 +69,8 @@ class ClickModel(DrawnRows):
         digest: str | None = None,
         decimal: str | None = None,
     ) -> None:
-        chosen = None if features is None else tuple(features)
-        log = read_click_log(data, action, reward, propensity, chosen, digest, decimal)
+        feature_names = None if features is None else tuple(features)
+        log = read_click_log(data, action, reward, propensity, feature_names, digest, decimal)
         if not log.clicks:
             raise ValueError(
                 f"{data}: column '{reward}' has other values than 0 and 1, but click_model simulates clicks. Use the "

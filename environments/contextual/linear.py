@@ -41,7 +41,7 @@ from ..stochastic.gaussian import validate_noise_levels
 
 __all__ = ["Linear"]
 
-Law = Literal["sphere", "cube", "gaussian"]
+Law = Literal["sphere", "cube", "gaussian"]  # the distribution of the features
 
 
 @kernel
@@ -70,12 +70,12 @@ def to_sphere(x: FloatArray, radius: float, square: FloatArray) -> None:
 
 
 @kernel
-def to_cube(x: FloatArray, half: float) -> None:
-    """Map uniforms on (0, 1) to (-half, half): x is (d, n, B)."""
+def to_cube(x: FloatArray, half_width: float) -> None:
+    """Map uniforms on (0, 1) to (-half_width, half_width): x is (d, n, B)."""
     for i in range(x.shape[0]):
         for k in range(x.shape[1]):
             for b in range(x.shape[2]):
-                x[i, k, b] = half * (2.0 * x[i, k, b] - 1.0)
+                x[i, k, b] = half_width * (2.0 * x[i, k, b] - 1.0)
 
 
 @kernel
@@ -180,22 +180,22 @@ class Linear(Arms):
             self.problem = Problem(n_arms=n_arms, noise_sd=self.sd.copy(), context=self._describe_context(rows, norm))
 
     def _describe_context(self, rows: FloatArray | None, parameter_norm: float | None) -> Context:
-        """Build the `Context` that agents are told; ``rows`` are the features (K, d) if they were given."""
-        fixed = feature_norm = feature_range = None
+        """Describe the features for agents; ``rows`` are the features (K, d) if they were given."""
+        fixed_features = feature_norm = feature_range = None
         if rows is not None:
-            fixed = rows.T[:, :, None].copy()
+            fixed_features = rows.T[:, :, None].copy()
             feature_norm = compute_max_norm(rows)
         elif self._fixed:
-            fixed = self._x.copy()
+            fixed_features = self._x.copy()
         if self._law in ("sphere", "cube"):  # Gaussian features are unbounded
-            half = 1.0 if self._law == "sphere" else 1.0 / math.sqrt(self._shape[0])
+            half_width = 1.0 if self._law == "sphere" else 1.0 / math.sqrt(self._shape[0])
             feature_norm = 1.0
-            feature_range = (-half, half)
+            feature_range = (-half_width, half_width)
 
         return Context(
             n_features=self._shape[0],
             per_arm=not self._shared,
-            features=fixed,
+            features=fixed_features,
             feature_norm=feature_norm,
             feature_range=feature_range,
             parameter_norm=parameter_norm,

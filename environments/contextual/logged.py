@@ -96,8 +96,8 @@ class Logged(FromTable):
         changing_pool: bool = False,
         encoder: Literal["hashing"] | None = None,
     ) -> None:
-        chosen = None if features is None else tuple(features)
-        arguments = (data, action, reward, propensity, chosen, digest, decimal, changing_pool)
+        feature_names = None if features is None else tuple(features)
+        arguments = (data, action, reward, propensity, feature_names, digest, decimal, changing_pool)
         self._features: FloatArray | SparseRows | None
         preparation: Callable[[], Preparation] | None
         if encoder is None:
@@ -126,23 +126,23 @@ class Logged(FromTable):
 
         size = streams.size
         self._rates: FloatArray | None = None  # fitted lazily, in the first round
-        self._refused = 0
+        self._n_rejected = 0
         self._agent_ignores_context = False
         if self._features is None:
             self._context = None
         else:
             self._context = allocate_context(self._features, size)
         self._feedback = Feedback(np.empty(size), np.full(size, np.nan))
-        self._total, self._used, self._fitted = np.zeros((3, size))
+        self._total_reward, self._rows_used, self._total_fitted = np.zeros((3, size))
         self.most_rounds = int(log.rounds)
 
     def _use_pools(self, sizes: IntArray) -> None:
         """Treat arms as positions in each row's pool. ``sizes`` (n,) has the size of each pool."""
         self._pool_sizes = sizes
-        absent = self._beyond_pool if sizes.min() < sizes.max() else None
+        absent = self._mark_absent_arms if sizes.min() < sizes.max() else None
         self.problem = self.problem.replace(n_arms=int(sizes.max()), arm_names=None, absent=absent)
 
-    def _beyond_pool(self, t: int) -> BoolArray:
+    def _mark_absent_arms(self, t: int) -> BoolArray:
         return np.arange(self.problem.n_arms)[:, None] >= self._pool_sizes[self._replay.row]
 
     def begin(self, horizon: int) -> None:
@@ -158,26 +158,26 @@ class Logged(FromTable):
 
     def observe(self, t: int) -> FloatArray | None:
         """Advance to the next rows, and return their features: (d, B), or None."""
-        self._refused = 0
+        self._n_rejected = 0
         self._replay.advance()
-        return self._shown()
+        return self._write_context()
 
     def refuse(self, t: int, action: IntArray) -> FloatArray | None:
-        """Return new contexts where the logged arm differs from the agent's; None if all agree."""
-        if self._context is None or self._agent_ignores_context:  # `step` finds a row that shows what the agent wants
+        """Reject the rows whose logged arm differs from the agent's, and return new contexts; None if all agree."""
+        if self._context is None or self._agent_ignores_context:  # `step` finds a row with the agent's arm
             return None
         if not self._replay.advance(action):
             return None
 
-        self._refused += 1
-        if self._refused > 1000 * self.problem.n_arms:
+        self._n_rejected += 1
+        if self._n_rejected > 1000 * self.problem.n_arms:
             raise ValueError(
-                f"replay rejected {self._refused:,} consecutive rows, because the agent never chose the logged arm. "
+                f"replay rejected {self._n_rejected:,} consecutive rows, because the agent never chose the logged arm. "
                 "Use a shorter horizon, or an agent that explores."
             )
-        return self._shown()
+        return self._write_context()
 
-    def _shown(self) -> FloatArray | None:
+    def _write_context(self) -> FloatArray | None:
         if self._context is not None and self._features is not None:
             write_context(self._features, self._replay.row, self._context)
         return self._context
@@ -186,12 +186,12 @@ class Logged(FromTable):
         """Return the logged rewards; the regret is NaN."""
         self._replay.advance(action, skip=True)
         reward = np.take(self._log.reward, self._replay.row, out=self._feedback.reward)
-        self._total += reward
-        self._used += 1 / self._log.propensity[self._replay.row]
+        self._total_reward += reward
+        self._rows_used += 1 / self._log.propensity[self._replay.row]
         if self._log.clicks:
             if self._rates is None:
                 self._rates = predict_held_out_rates(self._log)
-            self._fitted += self._rates[self._replay.row]
+            self._total_fitted += self._rates[self._replay.row]
         self._replay.score(reward)
         return self._feedback
 
@@ -199,10 +199,10 @@ class Logged(FromTable):
         """Return the columns ``halves``, ``log_share`` and, for clicks, ``fitted``: the sum of cross-fitted rates."""
         total = self._replay.half_total
         rounds = self._replay.half_rounds
-        halves = np.where(rounds > 0, t * total / np.maximum(rounds, 1), self._total)
-        columns = {"log_share": self._used / len(self._log.action), "halves": halves.astype(np.float32)}
+        halves = np.where(rounds > 0, t * total / np.maximum(rounds, 1), self._total_reward)
+        columns = {"log_share": self._rows_used / len(self._log.action), "halves": halves.astype(np.float32)}
         if self._log.clicks:
-            columns["fitted"] = self._fitted
+            columns["fitted"] = self._total_fitted
         return columns
 
     def about(self) -> dict[str, Any]:

@@ -152,14 +152,14 @@ def _choose_error_signs(
 
     influence = features.T @ np.linalg.pinv(features @ features.T) @ features  # (K, K), the same in any batch
     signs = np.where(influence < 0.0, -1.0, 1.0)
-    push = epsilon * (influence @ signs)  # column b: what the errors that raise arm b do to every estimate
+    bias = epsilon * (influence @ signs)  # column b: the bias of every estimate, with the errors that favour arm b
 
-    worst = np.full(linear.shape[1], -np.inf)
-    chosen = np.zeros(linear.shape[1], dtype=np.int64)
+    largest_loss = np.full(linear.shape[1], -np.inf)
+    target_arm = np.zeros(linear.shape[1], dtype=np.int64)
     for b in range(linear.shape[0]):
         means = linear + epsilon * signs[:, b, None]
-        fooled = (linear + push[:, b, None]).argmax(axis=0) == b
-        loss = np.where(fooled, means.max(axis=0) - means[b], -1.0)
-        chosen[loss > worst] = b
-        worst = np.maximum(worst, loss)
-    return np.ascontiguousarray(signs[:, chosen])
+        looks_best = (linear + bias[:, b, None]).argmax(axis=0) == b
+        loss = np.where(looks_best, means.max(axis=0) - means[b], -1.0)
+        target_arm[loss > largest_loss] = b
+        largest_loss = np.maximum(largest_loss, loss)
+    return np.ascontiguousarray(signs[:, target_arm])

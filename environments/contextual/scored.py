@@ -60,8 +60,8 @@ def read_score_table(
     form: str | None,
 ) -> ScoreTable:
     """Read a table of scores, with contexts in ``form`` (None: native). ``costs`` lists the cost columns, if any."""
-    names_columns = bool(scores or features or costs or encoding.categories or encoding.text)
-    if data != BUILT_IN and not names_columns:
+    has_named_columns = bool(scores or features or costs or encoding.categories or encoding.text)
+    if data != BUILT_IN and not has_named_columns:
         labelled = read_labelled_file(data, digest, encoding, form)
         if labelled:
             return labelled
@@ -105,8 +105,8 @@ def _read_scores(table: Table, names: Sequence[str], not_rated: float | None) ->
     values = np.stack([table.numbers(name, "scores", empty=np.nan) for name in names], axis=1)
     note = remark_on_codes(values, not_rated)
     if not_rated is None:
-        if (gaps := np.argwhere(np.isnan(values.T))).size:
-            arm, row = gaps[0]
+        if (empty_cells := np.argwhere(np.isnan(values.T))).size:
+            arm, row = empty_cells[0]
             raise ValueError(
                 f"{table.name}: column '{names[arm]}', row {row + 1} is empty, expected a finite number. If that arm "
                 "is absent there, give a long table with user, item and rating, or a code as not_rated"
@@ -267,14 +267,14 @@ class Scored(TableRows):
         self.unlisted_reward = 0.0 if table.has_labels and not cost.any() else None
         self.uniform_regret = self._scores.uniform_regret
         arm_means = self._scores.arm_means
-        single = int(arm_means.argmax())
+        best_arm = int(arm_means.argmax())
         self._add_to_note(table.note)
         if self._is_complete:
             self._add_to_note(
-                f"The best single arm is {table.arms[single]}, with {count_text(arm_means[single])} a round."
+                f"The best single arm is {table.arms[best_arm]}, with {count_text(arm_means[best_arm])} a round."
             )
-        self._single = np.full(streams.size, single)
-        self._gaps = arm_means[single] - arm_means
+        self._best_single_arm = np.full(streams.size, best_arm)
+        self._gaps = arm_means[best_arm] - arm_means
 
         # In production, any arm can get any score, even a score that this arm never has in the table.
         reward_range = float(table.scores.values.min() - cost.max()), float(table.scores.values.max() - cost.min())
@@ -290,7 +290,7 @@ class Scored(TableRows):
         self._order = RowOrder(streams.reward, len(table.scores))
         self._lane = np.arange(streams.size)
         self._pulls: IntArray | None = None  # (K, B), if the agent shares items
-        self._halves_unpaired = False
+        self._compares_unpaired = False
         self.n_users = len(table.scores)
 
     def user(self, t: int) -> IntArray:
@@ -303,18 +303,17 @@ class Scored(TableRows):
 
     def watch(self, agent: Agent) -> None:
         """Give all arms the same rows, if the agent asks for that."""
-        shares = Abilities.of(agent).shares_items
+        shares_items = Abilities.of(agent).shares_items
         self._pulls = None
-        if shares:
+        if shares_items:
             self._pulls = np.zeros((self.problem.n_arms, self._lane.size), dtype=np.int64)
-        self._halves_unpaired = (
-            not shares and supports(agent, SupportsPhases) and supports(agent, SupportsRecommendation)
-        )
+        is_fixed_budget = supports(agent, SupportsPhases) and supports(agent, SupportsRecommendation)
+        self._compares_unpaired = is_fixed_budget and not shares_items
 
     def remarks(self, agent: Agent) -> list[str]:
         """Recommend `correlated_halving` if a fixed-budget agent compares the arms on different rows."""
         advice = "every pull draws another row. To compare the arms on the same rows, use correlated_halving"
-        return [advice] if self._halves_unpaired else []
+        return [advice] if self._compares_unpaired else []
 
     def step(self, t: int, action: IntArray) -> Feedback:
         if self._pulls is not None:
@@ -341,7 +340,7 @@ class Scored(TableRows):
     def best_single_arm(self, t: int) -> IntArray:
         """Return the arm with the best mean over all rows, among the arms that are present, shape (B,)."""
         if self._is_complete:
-            return self._single
+            return self._best_single_arm
         best: IntArray = np.where(self._absent_arms(t).T, np.inf, self._gaps).argmin(axis=1)
         return best
 

@@ -31,7 +31,8 @@ from .._base import BaseEnvironment
 __all__ = ["Wheel"]
 
 MEANS = np.array([1.0, 1.0, 1.0, 1.0, 1.2])
-SAFE, LARGE = 4, 50.0
+SAFE = 4  # the best arm inside the rim
+LARGE = 50.0  # the mean of the best arm on the rim
 
 
 @kernel
@@ -85,7 +86,7 @@ class Wheel(BaseEnvironment):
 
         rim_probability = 1 - delta * delta
         overall_means = MEANS + rim_probability / 4 * (LARGE - MEANS) * (np.arange(5) != SAFE)
-        self._single = np.full(streams.size, overall_means.argmax())
+        self._best_single_arm = np.full(streams.size, overall_means.argmax())
         self._gaps = overall_means.max() - overall_means
         self.uniform_regret = (
             rim_probability * LARGE + (1 - rim_probability) * float(MEANS[SAFE]) - math.fsum(overall_means) / 5
@@ -123,7 +124,7 @@ class Wheel(BaseEnvironment):
 
     def best_single_arm(self, t: int) -> IntArray:
         """Return the arm with the best mean over the disc, shape (B,)."""
-        return self._single
+        return self._best_single_arm
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
         """Return the gap between the best mean over the disc and the mean of each lane's arm, shape (B,)."""

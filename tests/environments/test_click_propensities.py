@@ -7,7 +7,7 @@ import itertools
 import numpy as np
 import pytest
 
-from bandits.environments.contextual._click_propensities import LEAST_WEALTH, _place_bets, check_propensities
+from bandits.environments.contextual._click_propensities import REJECTION_WEALTH, _place_bets, check_propensities
 
 
 def refused(shown, propensity, columns, n_arms=2) -> bool:
@@ -67,4 +67,4 @@ def test_bets_against_a_fair_log_win_nothing_on_average(chances):
     for shown in itertools.product(range(3), repeat=6):
         likely = np.array(chances)[list(shown)]
         expected += likely.prod() * np.exp(_place_bets("kind", kind, np.array(shown), likely, 3).wealth)
-    assert 0.5 < expected < LEAST_WEALTH / 1000
+    assert 0.5 < expected < REJECTION_WEALTH / 1000
