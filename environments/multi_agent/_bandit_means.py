@@ -22,12 +22,12 @@ from ..stochastic._means import build_means
 __all__ = ["build_named_means", "check_instance", "check_means", "draw_means", "reference_means"]
 
 _GOLDEN = 0.6180339887498949  # multiples of the golden ratio, modulo 1, spread evenly over (0, 1)
-_N_BANDITS = 4  # by default
-_N_ARMS = 40
+_DEFAULT_N_BANDITS = 4
+_DEFAULT_N_ARMS = 40
 
 
 def check_instance(instance: str, means: object, prior: str | None, spread: float | None, rewards: str) -> None:
-    """Check that the means are described in one way."""
+    """Check that at most one of ``instance``, ``means`` and ``prior`` is set, and that ``spread`` is valid."""
     sources = {
         f"instance='{instance}'": instance != "reference",
         "means": means is not None,
@@ -48,8 +48,8 @@ def check_instance(instance: str, means: object, prior: str | None, spread: floa
 
 def build_named_means(instance: str, n_bandits: int | None, n_arms: int | None, spread: float | None) -> FloatArray:
     """Return the means (M, K) of a named instance."""
-    n_bandits = _N_BANDITS if n_bandits is None else n_bandits
-    n_arms = _N_ARMS if n_arms is None else n_arms
+    n_bandits = _DEFAULT_N_BANDITS if n_bandits is None else n_bandits
+    n_arms = _DEFAULT_N_ARMS if n_arms is None else n_arms
 
     if instance == "similar":
         checks.at_least("n_bandits", n_bandits, 1)
@@ -96,14 +96,14 @@ def check_means(
 
 def draw_means(streams: Streams, prior: str, n_bandits: int | None, n_arms: int | None, rewards: str) -> FloatArray:
     """Draw independent means for each bandit, arm and replication, (M, K, B)."""
-    n_bandits = _N_BANDITS if n_bandits is None else n_bandits
-    n_arms = _N_ARMS if n_arms is None else n_arms
+    n_bandits = _DEFAULT_N_BANDITS if n_bandits is None else n_bandits
+    n_arms = _DEFAULT_N_ARMS if n_arms is None else n_arms
     checks.at_least("n_bandits", n_bandits, 1)
     checks.at_least("n_arms", n_arms, 1)
 
-    offered = gaussian.PRIORS if rewards == "gaussian" else bernoulli.PRIORS
+    family_priors = gaussian.PRIORS if rewards == "gaussian" else bernoulli.PRIORS
     # The bounds need independent arms.
-    priors = {name: definition for name, definition in offered.items() if name != "smooth"}
+    priors = {name: definition for name, definition in family_priors.items() if name != "smooth"}
     means = build_means(streams, priors, means=None, n_arms=n_bandits * n_arms, prior=prior)
     if rewards == "bernoulli" and ((means < 0) | (means > 1)).any():
         raise ValueError(f"prior '{prior}' draws means outside [0, 1]: use numbers in [0, 1], or rewards='gaussian'")

@@ -1,4 +1,4 @@
-"""The interface between a team of learners and the bandits that pay them."""
+"""The interface between a team of learners and the bandits that they play."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class Bandits(ABC):
         """Play the arms (N, B) of round t."""
 
     def play_early(self, t: int, learners: IntArray, arm: IntArray) -> FloatArray:
-        """Play the arms (G, B) of some learners (G,), and return their rewards, which `step` repeats."""
+        """Play the arms (G, B) of some learners (G,) ahead of `step`, and return the rewards that `step` will give."""
         raise ValueError("learners that arrive one at a time cannot play in turn: return the arm from act()")
 
     @abstractmethod
@@ -46,4 +46,4 @@ class Bandits(ABC):
 
     @abstractmethod
     def compute_bound(self, played: IntArray) -> FloatArray | None:
-        """Return the sum of the lower bounds of some bandits, as `Bound.constants`; None if any bound is unknown."""
+        """Return the sum of the ``played`` bandits' lower bounds, as `Bound.constants`; None if any is unknown."""

@@ -12,12 +12,12 @@ from .collaborative import Collaborative
 
 @former_version(1, last_release="0.4.0")
 class CollaborativeV1(Collaborative):
-    """The same numbers as version 2, under other keys."""
+    """Version 1, which gives the same results as version 2. Only the keys of stored cells differ."""
 
 
 @former_version(0, last_release="0.3.0")
 class CollaborativeV0(Collaborative):
-    """Random graphs connect each bandit's learners, and a message under way arrives."""
+    """Version 0: random graphs always connect each bandit's learners, and messages in transit survive link failures."""
 
     def _build_gossip_matrix(
         self, network: str | Sequence[Sequence[float]], edge_probability: float | None, seed: int, connect_bandits: bool

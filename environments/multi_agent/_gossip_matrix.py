@@ -26,9 +26,9 @@ from ._topologies import NETWORKS, build_named_network, draw_random_network
 __all__ = ["gossip_matrix", "resolve"]
 
 MAX_LEARNERS = 200_000  # limit for a user's network, because a run stores every edge as text
-_MOST_IN_MATRIX = 1_000  # with more learners, a dense matrix would be megabytes of zeros
-_LEARNERS = 24  # the default of collaborative
-_OTHER_NAMES = {"cycle": "ring", "full": "complete"}  # aliases from the names of feedback graphs
+_MAX_DENSE_LEARNERS = 1_000  # with more learners, a dense matrix would be megabytes of zeros
+_DEFAULT_N_LEARNERS = 24  # the default of collaborative
+_ALIASES = {"cycle": "ring", "full": "complete"}  # aliases from the names of feedback graphs
 
 
 def gossip_matrix(
@@ -38,7 +38,7 @@ def gossip_matrix(
     seed: int,
     connect_bandits: bool = False,
 ) -> Edges | int:
-    """Return the validated probabilities that the row's learner asks the column's; N for the complete graph.
+    """Return the probabilities that learner i asks learner j, as sparse edges; for the complete graph, only N.
 
     Args:
         network: One of `NETWORKS`, each uniform over neighbours, N lists of N numbers, or the sparse entries.
@@ -70,7 +70,7 @@ def gossip_matrix(
     )
 
 
-def resolve(parameters: Mapping[str, Any], default_size: int | None = _LEARNERS) -> dict[str, Any]:
+def resolve(parameters: Mapping[str, Any], default_size: int | None = _DEFAULT_N_LEARNERS) -> dict[str, Any]:
     """Replace a file of means by numbers, and a graph by a gossip matrix, whose size is the default of ``n_learners``.
 
     The names of the nodes go to ``learner_names``, and an ``assignment`` by name becomes a list in node order.
@@ -104,15 +104,14 @@ def resolve(parameters: Mapping[str, Any], default_size: int | None = _LEARNERS)
     if isinstance(network, str):
         if network == "random_pair":
             raise ValueError("'random_pair' chooses among the links of a network: write active_links='random_pair'")
-        resolved["network"] = network = _OTHER_NAMES.get(network, network)
+        resolved["network"] = network = _ALIASES.get(network, network)
     if is_given_graph(network, NETWORKS) and not _holds_entries(network, learners.n):
         resolved["network"], size, names = _read_network(network, learners, names, assignment)
 
     if assignment_by_name is not None:
         names = names or keys_as_names(assignment_by_name)
-        resolved["assignment"] = values_in_order(
-            assignment_by_name, names or make_number_labels(len(assignment_by_name)), "assignment"
-        )
+        labels = names or make_number_labels(len(assignment_by_name))
+        resolved["assignment"] = values_in_order(assignment_by_name, labels, "assignment")
         size = size or len(assignment_by_name)
 
     resolved.pop("learner_names", None)
@@ -145,9 +144,8 @@ def _read_network(
         if _holds_probabilities(rows, learners.n):
             if table.header is None or len(table.header) != len(rows):
                 return rows, len(rows), names
-            graph = match_nodes(
-                from_matrix(np.array(rows), learners, table.header), learners, names, "assignment", assignment
-            )
+            graph = from_matrix(np.array(rows), learners, table.header)
+            graph = match_nodes(graph, learners, names, "assignment", assignment)
             return _collect_weights(graph).to_dense().tolist(), graph.n, graph.names
 
     graph = match_nodes(read_graph(content, learners), learners, names, "assignment", assignment)
@@ -156,16 +154,18 @@ def _read_network(
     if not is_gossip:
         weights = weights.select(weights.asker != weights.partner)
 
-    if graph.n > _MOST_IN_MATRIX and weights.partner.size > 3:  # else the entries would look like three edges
+    if graph.n > _MAX_DENSE_LEARNERS and weights.partner.size > 3:  # else the entries would look like three edges
         shares = _normalise_edges(weights).weight
         return [weights.asker.tolist(), weights.partner.tolist(), shares.tolist()], graph.n, graph.names
-    matrix = weights.to_dense() if is_gossip else _normalise_rows(weights.to_dense())
+    matrix = weights.to_dense()
+    if not is_gossip:
+        matrix = _normalise_rows(matrix)
     return matrix.tolist(), graph.n, graph.names
 
 
 def _holds_entries(network: Any, n: int | None) -> bool:
     """Return whether a network is given as entries: three long lists, a shape that no matrix or edge list has."""
-    if n is None or n <= _MOST_IN_MATRIX or not isinstance(network, list | tuple) or len(network) != 3:
+    if n is None or n <= _MAX_DENSE_LEARNERS or not isinstance(network, list | tuple) or len(network) != 3:
         return False
     return all(isinstance(row, list) and len(row) == len(network[0]) > 3 for row in network)
 
@@ -212,22 +212,22 @@ def _holds_probabilities(rows: list[list[float]], n: int | None) -> bool:
 
 
 def _collect_weights(graph: Graph) -> Edges:
-    """Return the weights with which the row's learner asks the column's.
+    """Return the weights with which learner i asks learner j.
 
     An edge of a directed graph points from the learner that asks to the learner that is asked. Parallel edges add up,
     but an undirected edge list may name an edge in both directions.
     """
     weights: defaultdict[tuple[int, int], float] = defaultdict(float)
-    repeats = graph.form == "edges" and not graph.directed
+    may_repeat_edges = graph.form == "edges" and not graph.directed
     for i, j, weight in graph.edges():
-        if repeats and weights[i, j] not in (0.0, weight):
+        if may_repeat_edges and weights[i, j] not in (0.0, weight):
             raise ValueError(
                 f"the edge {graph.edge_name(i, j)} of the network has the weights {weights[i, j]:g} and {weight:g}, "
                 "but an edge list is undirected. Pass a matrix or a networkx.DiGraph, or begin the file with the line "
                 "'# directed'."
             )
 
-        if repeats:
+        if may_repeat_edges:
             weights[i, j] = weight
         else:
             weights[i, j] += weight

@@ -1,4 +1,4 @@
-"""The environments inside `multi_agent`: one for each learner, or one for each bandit where learners arrive."""
+"""The environments inside `multi_agent`: one for each learner, or for each bandit if learners arrive one by one."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class InnerBandits(Bandits):
         streams: Random streams of the batch.
         environments: The environments.
         bandit: The bandit of each learner, (N,).
-        environment_of: The position of each learner's environment, (N,).
+        environment_of: The index of each learner's environment, (N,).
     """
 
     def __init__(
@@ -50,7 +50,7 @@ class InnerBandits(Bandits):
 
     @abstractmethod
     def _combine(self, arrays: Sequence[NDArray[Any]]) -> NDArray[Any]:
-        """Return the array that agents get for one array (.., B) of each environment."""
+        """Merge the environments' arrays, each (.., B), into the one array that the agent gets."""
 
     def read_problems(self) -> None:
         """Set ``problem`` from the environments' problems. Call this again whenever those problems change."""
@@ -116,10 +116,9 @@ class InnerBandits(Bandits):
         total = np.zeros(1)
         for position in self._environment_of[first_learner[played]]:
             environment = self.environments[position]
-            if supports(environment, SupportsLowerBound):
-                bound = environment.bound()
-            else:
-                bound = None
+            if not supports(environment, SupportsLowerBound):
+                return None
+            bound = environment.bound()
             if bound is None or len(bound.starts) > 1:
                 return None
             total = total + bound.constants
@@ -135,7 +134,7 @@ class SimultaneousLearners(InnerBandits):
 
     def __init__(self, streams: Streams, environments: Sequence[Environment], bandit: IntArray) -> None:
         super().__init__(streams, environments, bandit, np.arange(bandit.size))
-        self._early: dict[int, Feedback] = {}  # by learner
+        self._early_feedback: dict[int, Feedback] = {}  # by learner
 
     def _combine(self, arrays: Sequence[NDArray[Any]]) -> NDArray[Any]:
         return np.ascontiguousarray(np.stack(arrays, axis=-2))
@@ -150,13 +149,13 @@ class SimultaneousLearners(InnerBandits):
 
     def play_early(self, t: int, learners: IntArray, arm: IntArray) -> FloatArray:
         for learner, learner_arm in zip(learners, arm, strict=True):
-            self._early[learner] = self._play(learner, t, self._validators[learner].action(learner_arm.copy()))
-        return np.stack([self._early[learner].reward for learner in learners])
+            self._early_feedback[learner] = self._play(learner, t, self._validators[learner].action(learner_arm.copy()))
+        return np.stack([self._early_feedback[learner].reward for learner in learners])
 
     def step(self, t: int, action: IntArray) -> Feedback:
         feedbacks = []
         for learner, arm in enumerate(action):
-            feedback = self._early.pop(learner, None) or self._play(learner, t, arm)
+            feedback = self._early_feedback.pop(learner, None) or self._play(learner, t, arm)
             self._feedback.reward[learner] = feedback.reward
             self._feedback.regret[learner] = feedback.regret
             feedbacks.append(feedback)
@@ -164,7 +163,9 @@ class SimultaneousLearners(InnerBandits):
 
     def collect_columns(self, t: int) -> dict[str, NDArray[Any]]:
         logs = [inner.log(t) for inner in self.environments if supports(inner, SupportsLogColumns)]
-        return {name: self._combine([log[name] for log in logs]) for name in (logs[0] if logs else ())}
+        if not logs:
+            return {}
+        return {name: self._combine([log[name] for log in logs]) for name in logs[0]}
 
 
 class ArrivingLearners(InnerBandits):

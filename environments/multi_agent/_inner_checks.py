@@ -1,4 +1,4 @@
-"""Check that an environment can be a bandit of `multi_agent`, by inspecting the problem and playing spare copies."""
+"""Check that an environment can be a bandit of `multi_agent`, by inspecting the problem and playing test copies."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _LANES = 8
 
 
 def check_inner(spec: Spec, environment: Environment) -> None:
-    """Refuse an environment whose round is not one learner's arm with one reward."""
+    """Refuse an environment unless it has one learner, who plays one arm and gets one reward in a round."""
     innermost = spec.layers[-1].entries[0].target
     reason = environment.problem.why_unsupported(_SUPPORTED)
     if supports(environment, SupportsRejection):
@@ -45,7 +45,7 @@ def check_inner(spec: Spec, environment: Environment) -> None:
 
 
 def check_alike(environments: Sequence[Environment]) -> None:
-    """Refuse bandits that differ in something that agents are told only once."""
+    """Refuse bandits that differ in a property that all learners share, such as the number of arms."""
     first, *others = environments
     if others and supports(first, SupportsDrawnGraphs) and first.draws_graphs():
         raise ValueError("each bandit would draw its own feedback graph: use one fixed graph, or n_bandits=1")
@@ -79,8 +79,8 @@ class _Sample(NamedTuple):
     regret: FloatArray
 
 
-def _play_spare(spec: Spec, streams: Streams, early_shift: int = 0) -> _Sample:
-    """Play one arm in each lane of a new environment, shifted by ``early_shift`` in the first half of the rounds."""
+def _play_test_copy(spec: Spec, streams: Streams, early_shift: int = 0) -> _Sample:
+    """Play a fixed arm in each lane of a new environment. The first half of the rounds adds ``early_shift`` to it."""
     environment = spec.build(streams)
     rounds = min(_ROUNDS, Traits.of(environment).most_rounds or _ROUNDS)
     if supports(environment, SupportsBegin):
@@ -109,18 +109,18 @@ def check_noise_is_own(spec: Spec, problem: Problem, seed: int) -> list[str]:
     Raises:
         BadParameter: Both learners get the same random rewards.
     """
-    one, other = (_play_spare(spec, _make_streams(seed, 0, learner)) for learner in (0, 1))
-    changes = np.diff(one.reward, axis=0)
+    first, other = (_play_test_copy(spec, _make_streams(seed, 0, learner)) for learner in (0, 1))
+    changes = np.diff(first.reward, axis=0)
     is_random = (changes[:, 0::2] != changes[:, 1::2]).any()  # neighbouring lanes play the same arm
     is_noise_free = problem.noise_sd is not None and not problem.noise_sd.any()
-    if is_random and not is_noise_free and np.array_equal(one.reward, other.reward):
+    if is_random and not is_noise_free and np.array_equal(first.reward, other.reward):
         raise BadParameter(
             f"all learners of {spec.label} would get the same noise: draw rewards in step, from streams.reward or, in "
             "a plain class, from a generator that the object keeps"
         )
 
     has_fixed_arms = problem.context is None and problem.absent is None
-    has_other_gaps = has_fixed_arms and not np.allclose(one.regret, other.regret, equal_nan=True)
+    has_other_gaps = has_fixed_arms and not np.allclose(first.regret, other.regret, equal_nan=True)
     if has_other_gaps or _draws_instance_from_own_streams(spec, seed):
         return [
             f"learners of one bandit seem to have different means in {spec.label}. They share only the draws from "
@@ -142,9 +142,9 @@ def _draws_instance_from_own_streams(spec: Spec, seed: int) -> bool:
 
 def check_plays_change_nothing(spec: Spec, seed: int) -> None:
     """Refuse an environment whose means depend on earlier plays, because each bandit gets all learners' plays."""
-    one, other = (_play_spare(spec, _make_streams(seed, 0, 0), shift) for shift in (0, 1))
-    same_gaps = np.array_equal(one.regret[-1], other.regret[-1])
-    if not same_gaps and not np.array_equal(one.reward[-1], other.reward[-1]):
+    first, other = (_play_test_copy(spec, _make_streams(seed, 0, 0), shift) for shift in (0, 1))
+    same_gaps = np.array_equal(first.regret[-1], other.regret[-1])
+    if not same_gaps and not np.array_equal(first.reward[-1], other.reward[-1]):
         raise BadParameter(
             f"the rewards of {spec.label} depend on earlier plays, which arriving learners support only on one "
             "bandit: use n_bandits=1, or arrival='all'"
@@ -153,7 +153,7 @@ def check_plays_change_nothing(spec: Spec, seed: int) -> None:
 
 def find_equal_bandits(spec: Spec, seed: int) -> list[str]:
     """Return a warning if an environment draws no instance, so that all bandits are the same."""
-    one, other = (_play_spare(spec, _make_streams(seed, bandit, 0)) for bandit in (0, 1))
-    if not np.array_equal(one, other, equal_nan=True):
+    first, other = (_play_test_copy(spec, _make_streams(seed, bandit, 0)) for bandit in (0, 1))
+    if not np.array_equal(first, other, equal_nan=True):
         return []
     return [f"all bandits are the same, for {spec.label} draws no instance: give each its parameters in per_bandit"]

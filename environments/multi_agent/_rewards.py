@@ -83,7 +83,7 @@ def play_round(
     key: Key,
     t: int,
     action: IntArray,
-    everyone: IntArray,
+    all_learners: IntArray,
     means: FloatArray,
     best_mean: FloatArray,
     bandit: IntArray,
@@ -97,4 +97,4 @@ def play_round(
     The fields of `Instance` and `Outcome` are passed one by one: numba is slow to find the type of a named tuple.
     """
     draw_noise(key, t, sd >= 0.0, noise)
-    pay_learners(Instance(means, best_mean, bandit, sd), everyone, noise, action, reward, regret)
+    pay_learners(Instance(means, best_mean, bandit, sd), all_learners, noise, action, reward, regret)

@@ -20,8 +20,8 @@ from ._topologies import mark_reached
 
 __all__ = ["Unreached", "find_unreached", "list_spreading_warnings"]
 
-_LIKELY = 0.05  # probability of a miss from which random sticky sets cannot be relied on
-_MOST_NAMED = 24  # learners of one bandit in a warning
+_MAX_MISS_PROBABILITY = 0.05  # accepted risk that no random sticky set contains the best arm
+_MAX_NAMED_LEARNERS = 24  # for each bandit in a warning
 
 
 class Unreached(NamedTuple):
@@ -32,53 +32,53 @@ class Unreached(NamedTuple):
     cause: str
 
 
-def find_unreached(agent: object, network: Network, bandit: IntArray, wanted: BoolArray) -> list[Unreached]:
+def find_unreached(agent: object, network: Network, bandit: IntArray, is_best: BoolArray) -> list[Unreached]:
     """Find the learners that no best arm reaches; there are none if the agent has no sticky sets.
 
     Args:
         agent: The agent.
         network: The agent's network.
         bandit: The bandit of each learner, (N,).
-        wanted: Whether a learner keeps recommending a known arm, (N, K).
+        is_best: Whether an arm is optimal for an honest learner, who then keeps recommending the arm, (N, K).
     """
     if not supports(agent, SupportsStickyArms):
         return []
 
     edges = _collect_gossip_edges(agent, network, bandit)
-    share = getattr(agent, "sticky_share", None)
-    served = ~wanted.any(axis=1)  # malicious learners need nothing
-    has_source = np.zeros_like(served)
+    sticky_probability = getattr(agent, "sticky_share", None)
+    reached = ~is_best.any(axis=1)  # malicious learners need nothing
+    has_source = np.zeros_like(reached)
 
-    for arm in np.flatnonzero(wanted.any(axis=0)):
-        wants_arm = wanted[:, arm]
+    for arm in np.flatnonzero(is_best.any(axis=0)):
+        wants_arm = is_best[:, arm]
         paths = edges.select(wants_arm[edges.asker] & wants_arm[edges.partner])
-        if isinstance(share, np.ndarray):
-            served |= _mark_likely_served(paths, wants_arm, share)
+        if isinstance(sticky_probability, np.ndarray):
+            reached |= _mark_likely_reached(paths, wants_arm, sticky_probability)
             has_source |= wants_arm
         else:
             sources = wants_arm & agent.keeps(np.full_like(bandit, arm)).all(axis=1)
-            served |= wants_arm & mark_reached(paths, sources)
+            reached |= wants_arm & mark_reached(paths, sources)
             has_source |= wants_arm & sources.any()
 
     groups = []
-    for m in np.unique(bandit[~served]):
-        missed = np.flatnonzero(~served & (bandit == m))
-        if not has_source[missed[0]]:
-            cause = f"no honest learner keeps arm {wanted[missed[0]].argmax()}"
+    for m in np.unique(bandit[~reached]):
+        unreached = np.flatnonzero(~reached & (bandit == m))
+        if not has_source[unreached[0]]:
+            cause = f"no honest learner keeps arm {is_best[unreached[0]].argmax()}"
         elif network.silent:
             cause = "no message arrives"
         else:
             cause = "no path of gossip"
-        groups.append(Unreached(int(m), missed, cause))
+        groups.append(Unreached(int(m), unreached, cause))
     return groups
 
 
 def list_spreading_warnings(
-    agent: object, network: Network, missed: Sequence[Unreached], names: Sequence[str]
+    agent: object, network: Network, unreached: Sequence[Unreached], names: Sequence[str]
 ) -> list[str]:
-    """Warn of the learners that are ``missed``, by their ``names``, or else of a budget that may end too soon."""
-    if missed:
-        parts = [f"bandit {m}: learners {_list_names(group, names)} ({cause})" for m, group, cause in missed]
+    """Return a warning that names the ``unreached`` learners, or else a warning that the message budget may run out."""
+    if unreached:
+        parts = [f"bandit {m}: learners {_list_names(group, names)} ({cause})" for m, group, cause in unreached]
         return ["some learners may never hear of their best arm, so expect linear regret on " + "; ".join(parts)]
     if "budget" in network.faults and supports(agent, SupportsStickyArms):
         return ["a learner that has not heard of its best arm when its budget of messages ends has linear regret"]
@@ -86,10 +86,10 @@ def list_spreading_warnings(
 
 
 def _list_names(learners: IntArray, names: Sequence[str]) -> str:
-    listed = ", ".join(names[i] for i in learners[:_MOST_NAMED])
-    if learners.size <= _MOST_NAMED:
-        return listed
-    return f"{listed} and {learners.size - _MOST_NAMED:,} more"
+    first_names = ", ".join(names[i] for i in learners[:_MAX_NAMED_LEARNERS])
+    if learners.size <= _MAX_NAMED_LEARNERS:
+        return first_names
+    return f"{first_names} and {learners.size - _MAX_NAMED_LEARNERS:,} more"
 
 
 def _collect_gossip_edges(agent: object, network: Network, bandit: IntArray) -> Edges:
@@ -109,16 +109,16 @@ def _collect_gossip_edges(agent: object, network: Network, bandit: IntArray) -> 
     return edges
 
 
-def _mark_likely_served(paths: Edges, wants_arm: BoolArray, share: FloatArray) -> BoolArray:
-    """Mark the learners (N,) that an arm is likely to reach, given each learner's sticky probability ``share``.
+def _mark_likely_reached(paths: Edges, wants_arm: BoolArray, sticky_probability: FloatArray) -> BoolArray:
+    """Mark the learners (N,) that an arm is likely to reach, if each learner keeps it with some probability.
 
-    A component with all learners that want the arm counts as served: the agent itself warns of the risk that no learner
-    keeps the arm.
+    A component that has all learners who want the arm counts as reached: the agent itself warns of the risk that no
+    learner keeps the arm.
     """
     from scipy.sparse.csgraph import connected_components
 
     n_components, component = connected_components(paths.to_scipy(), connection="strong")
-    miss = np.ones(n_components)  # probability that no learner of the component keeps the arm
-    np.multiply.at(miss, component, 1.0 - share)
+    miss_probability = np.ones(n_components)  # probability that no learner of the component keeps the arm
+    np.multiply.at(miss_probability, component, 1.0 - sticky_probability)
     has_all = np.bincount(component) == wants_arm.sum()
-    return mark_reached(paths, wants_arm & (has_all | (miss <= _LIKELY))[component])
+    return mark_reached(paths, wants_arm & (has_all | (miss_probability <= _MAX_MISS_PROBABILITY))[component])

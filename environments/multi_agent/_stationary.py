@@ -45,14 +45,14 @@ class StationaryBandits(Bandits):
 
         shape = (bandit.size, streams.size)
         self._key = streams.reward.key
-        self._everyone = np.arange(bandit.size)
+        self._all_learners = np.arange(bandit.size)
         self._instance = Instance(self._means, self._means.max(axis=1), bandit, -1.0 if sd is None else float(sd))
         self._outcome = Outcome(empty(shape), empty(shape), empty(shape))
         self._feedback = Feedback(self._outcome.reward, self._outcome.regret)
         self._round_of_noise = 0
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        play_round(self._key, t, action, self._everyone, *self._instance, *self._outcome)
+        play_round(self._key, t, action, self._all_learners, *self._instance, *self._outcome)
         self._round_of_noise = t
         return self._feedback
 
@@ -80,7 +80,10 @@ class StationaryBandits(Bandits):
         return self._to_constants([self._compute_terms(lane)[played].sum() for lane in range(self._means.shape[2])])
 
     def compute_unaware_bound(self, honest: BoolArray) -> FloatArray:
-        """Return the regret per log T with which each honest learner (N,) tells apart the best arms of all bandits."""
+        """Return the context-unaware lower bound on group regret per log T; ``honest`` is (N,).
+
+        Each honest learner must distinguish the best arms of all bandits by its own plays.
+        """
         constants = []
         for lane in range(self._means.shape[2]):
             best_arms = np.unique(self._means[:, :, lane].argmax(axis=1))
@@ -88,7 +91,10 @@ class StationaryBandits(Bandits):
         return self._to_constants(constants)
 
     def _to_constants(self, by_lane: list[float]) -> FloatArray:
-        return np.array([by_lane] if self.is_drawn else by_lane)
+        """Return `Bound.constants`: (1, B) if each replication has its own means, else (1,)."""
+        if self.is_drawn:
+            return np.array([by_lane])
+        return np.array(by_lane)
 
     def _compute_terms(self, lane: int) -> FloatArray:
         """Return the regret per log T of each bandit's arms in a lane, shape (M, K)."""

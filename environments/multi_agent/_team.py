@@ -101,7 +101,7 @@ class Team(BaseEnvironment):
         self.honest = _mark_honest(malicious, attack, n_learners)
         self._names = learner_names or make_number_labels(n_learners)
         self._adversary = None if self.honest.all() else self._build_adversary(streams, attack)
-        self._false_rewards = True
+        self._falsifies_rewards = True
 
         self.network = Network(
             streams.network,
@@ -127,7 +127,7 @@ class Team(BaseEnvironment):
         self._total_regret = np.zeros((n_learners, streams.size))
         self._played = np.empty((n_learners, streams.size), dtype=np.int64)
         self._has_played = np.zeros(n_learners, dtype=np.bool_)
-        self._in_turn = False  # whether any learner has played in this round yet
+        self._any_has_played = False  # whether any learner has played in this round yet
         self._watched: SupportsActiveArms | None = None
 
     def _build_gossip_matrix(
@@ -147,8 +147,8 @@ class Team(BaseEnvironment):
         if isinstance(self._bandits, StationaryBandits):
             means = self._bandits.get_means(1)
 
-        liars = np.flatnonzero(~self.honest)
-        return Adversary(streams.network, liars, attack, means[liars], self._find_extremes(means))
+        malicious = np.flatnonzero(~self.honest)
+        return Adversary(streams.network, malicious, attack, means[malicious], self._find_extremes(means))
 
     def _find_extremes(self, means: FloatArray) -> FloatArray:
         """Return the least and the largest reward that malicious learners pretend to get, (2, 1) or (2, B)."""
@@ -167,18 +167,18 @@ class Team(BaseEnvironment):
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play one round of all learners: action, reward and regret are (N, B)."""
-        if self._in_turn:
+        if self._any_has_played:
             if (action != self._played)[self._has_played].any():
                 raise ValueError(
                     "a learner's action differs from the arm that it played in turn. act() must return the arms given "
                     "to play_in_turn()."
                 )
-            self._has_played[:] = self._in_turn = False
+            self._has_played[:] = self._any_has_played = False
 
         feedback = self._pay_learners(t, action)
         if self._adversary is not None:
             feedback.regret[self._adversary.learners] = 0.0
-            if self._false_rewards:
+            if self._falsifies_rewards:
                 self._adversary.falsify_rewards(action, feedback.reward)
                 feedback.reward[self.problem.mask_idle(t, action) < 0] = 0.0
         self._total_regret += feedback.regret
@@ -188,7 +188,7 @@ class Team(BaseEnvironment):
         return self._bandits.step(t, action)
 
     def play_in_turn(self, t: int, learners: IntArray, arm: IntArray) -> FloatArray:
-        """Play the arms (G, B) of some learners (G,) before the others, and return their rewards, which `step` repeats.
+        """Play the arms (G, B) of some learners (G,) ahead of `step`, and return the rewards that `step` will give.
 
         Raises:
             ValueError: One of the learners has already played in this round.
@@ -197,7 +197,7 @@ class Team(BaseEnvironment):
             raise ValueError(
                 f"one of the learners {learners.tolist()} has already played in this round: each plays once"
             )
-        self._has_played[learners] = self._in_turn = True
+        self._has_played[learners] = self._any_has_played = True
         self._played[learners] = arm
         return self._bandits.play_early(t, learners, arm)
 
@@ -211,7 +211,8 @@ class Team(BaseEnvironment):
         """Log from now on which learners hold their bandit's best arm, if the agent reports its active sets."""
         if supports(agent, SupportsActiveArms):
             self._watched = agent
-        self._false_rewards = not Abilities.of(agent).shares_outside_network  # no fault affects such a reference
+        # A baseline that bypasses the network is not affected by faults or attacks.
+        self._falsifies_rewards = not Abilities.of(agent).shares_outside_network
 
     def log(self, t: int) -> dict[str, Any]:
         """Return each learner's messages and bits so far, and whether the learner holds a best arm, each (N, B).
@@ -237,10 +238,10 @@ class Team(BaseEnvironment):
         remarks = getattr(agent, "remarks", None)
         lines = list(remarks) if isinstance(remarks, list | tuple) else []
 
-        missed = self._find_unreached(agent)
+        unreached = self._find_unreached(agent)
         is_fixed = isinstance(self._bandits, StationaryBandits) and not self._bandits.is_drawn
-        where = "in the first replication, " if missed and not is_fixed else ""
-        return lines + [where + line for line in list_spreading_warnings(agent, self.network, missed, self._names)]
+        prefix = "in the first replication, " if unreached and not is_fixed else ""
+        return lines + [prefix + line for line in list_spreading_warnings(agent, self.network, unreached, self._names)]
 
     def _find_unreached(self, agent: object) -> list[Unreached]:
         is_best = self._bandits.mark_best_arms(1)
@@ -300,10 +301,10 @@ class Team(BaseEnvironment):
 
 def _describe_network(gossip: Edges) -> str:
     """Return the description of the network for a run's note."""
-    described = describe_edges(gossip.n_learners, gossip.asker, gossip.partner)
+    summary = describe_edges(gossip.n_learners, gossip.asker, gossip.partner)
     if (gossip.look_up(gossip.partner, gossip.asker) > 0).all():
-        return f"Network: {described}."
-    return f"Network: {described}; an edge from i to j lets i hear j."
+        return f"Network: {summary}."
+    return f"Network: {summary}; an edge from i to j lets i hear j."
 
 
 def assign_learners(assignment: Sequence[int] | None, n_learners: int, n_bandits: int) -> IntArray:

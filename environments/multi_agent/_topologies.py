@@ -44,13 +44,13 @@ def draw_random_network(bandit: IntArray, edge_probability: float, seed: int, co
 
     n = bandit.size
     stream = Streams(seed, 1).network
-    firsts = np.isin(np.arange(n), np.unique(bandit, return_index=True)[1])  # one learner of each bandit
+    representatives = np.isin(np.arange(n), np.unique(bandit, return_index=True)[1])  # one learner of each bandit
     for attempt in range(_ATTEMPTS):
         edges = _build_undirected(n, *np.divmod(draw_pairs(stream.key, attempt, n, edge_probability), n))
-        if (
-            not connect_bandits
-            or mark_reached(edges.select(bandit[edges.asker] == bandit[edges.partner]), firsts).all()
-        ):
+        if not connect_bandits:
+            return edges
+        within_bandits = edges.select(bandit[edges.asker] == bandit[edges.partner])
+        if mark_reached(within_bandits, representatives).all():
             return edges
     raise ValueError(
         f"no random graph with edge_probability {edge_probability} connects the learners of each bandit, "
@@ -71,10 +71,10 @@ def draw_pairs(key: Key, attempt: int, n: int, probability: float) -> IntArray:
     return np.array(pairs)
 
 
-def _build_undirected(n: int, one: IntArray, other: IntArray) -> Edges:
+def _build_undirected(n: int, left: IntArray, right: IntArray) -> Edges:
     """Return the gossip matrix of the graph that links these pairs, without self-loops."""
-    asker = np.append(one, other)
-    partner = np.append(other, one)
+    asker = np.append(left, right)
+    partner = np.append(right, left)
     return _weight_uniformly(pairs_to_edges(n, asker[asker != partner], partner[asker != partner]))
 
 

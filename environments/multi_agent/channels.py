@@ -60,7 +60,7 @@ class Channels(BaseEnvironment):
     ) -> None:
         self.means = build_bernoulli_means(streams, means, n_arms, prior)
         checks.whole("n_players", n_players, 1, len(self.means), "each player needs an arm of its own")
-        self._share = np.sort(self.means, axis=0)[::-1][:n_players].sum(axis=0) / n_players
+        self._optimal_mean = np.sort(self.means, axis=0)[::-1][:n_players].sum(axis=0) / n_players
         self._noise = streams.reward
         self._draws = empty((n_players, streams.size))
         self.collisions = np.zeros((n_players, streams.size))
@@ -70,9 +70,9 @@ class Channels(BaseEnvironment):
         """Play the arms (N, B) of all players; ``observations`` is 1 where a player has collided."""
         collided = (action[:, None] == action).sum(axis=1) > 1
         mean = np.where(collided, 0.0, np.take_along_axis(self.means, action, axis=0))
-        paid = draw_position_uniforms(self._noise, t, self._draws) < mean
+        success = draw_position_uniforms(self._noise, t, self._draws) < mean
         self.collisions += collided
-        return Feedback(paid.astype(np.float64), self._share - mean, collided.astype(np.float64))
+        return Feedback(success.astype(np.float64), self._optimal_mean - mean, collided.astype(np.float64))
 
     def best_action(self, t: int) -> IntArray:
         """Return the N best arms, one for each player: int64 (N, B)."""

@@ -167,13 +167,13 @@ class MultiAgent(Team):
         for environment in self._environments:
             if supports(environment, SupportsBegin):
                 environment.begin(horizon)
-        self._follow_problems()
+        self._refresh_problem()
 
     def show_contexts(self, form: str) -> None:
         for environment in self._environments:
             if supports(environment, SupportsContextForms):
                 environment.show_contexts(form)
-        self._follow_problems()
+        self._refresh_problem()
 
     def draws_graphs(self) -> bool:
         return supports(self._first, SupportsDrawnGraphs) and self._first.draws_graphs()
@@ -182,9 +182,9 @@ class MultiAgent(Team):
         for environment in self._environments:
             if supports(environment, SupportsDrawnGraphs):
                 environment.use_graphs(replications)
-        self._follow_problems()
+        self._refresh_problem()
 
-    def _follow_problems(self) -> None:
+    def _refresh_problem(self) -> None:
         if isinstance(self._bandits, InnerBandits):
             self._bandits.read_problems()
             self.problem = self._describe_problem()
@@ -208,7 +208,7 @@ class MultiAgent(Team):
 
     @cached_property
     def _sharing_warnings(self) -> list[str]:
-        """Check once before a run, on spare environments, that learners and bandits share the right random draws."""
+        """Check once before a run, on test copies, that learners and bandits share the right random draws."""
         spec, *others = self._specs
         all_play = self.problem.arriving_learner is None
         lines = [] if spec.built_in else list_ignored_traits(self._first)
@@ -229,8 +229,8 @@ class MultiAgent(Team):
 
     def observe(self, t: int) -> FloatArray | None:
         context = self._bandits.observe(t)
-        is_known = isinstance(self._bandits, StationaryBandits) and t > 1
-        if is_known or (self._own_share == 1 and self._adversary is None):
+        means_are_unchanged = isinstance(self._bandits, StationaryBandits) and t > 1
+        if means_are_unchanged or (self._own_share == 1 and self._adversary is None):
             return context
 
         means = self._bandits.get_means(t)
@@ -307,20 +307,22 @@ def _count_learners(
 
     if n_learners is None and assignment is None:
         raise ValueError("n_learners is missing, for example n_learners=8")
-    return checks.at_least("n_learners", len(assignment or ()) if n_learners is None else n_learners, 1)
+    if n_learners is None:
+        n_learners = len(assignment or ())
+    return checks.at_least("n_learners", n_learners, 1)
 
 
 def _check_means_are_known(of: Spec, first: Environment, own_share: float, malicious: Sequence[int]) -> None:
-    """Refuse mixed regret and malicious learners where the arms' means are unknown, or mean something else."""
+    """Refuse mixed regret and malicious learners where the arms' means are unknown, or differ with the context."""
     problem = first.problem
     if own_share == 1 and not malicious:
         return
 
-    needs = "malicious needs" if malicious else "own_share needs"
+    prefix = "malicious needs" if malicious else "own_share needs"
     if reason := why_no_outcomes(first):
-        raise ValueError(f"{needs} the means of all arms, but {of.label} {reason}")
+        raise ValueError(f"{prefix} the means of all arms, but {of.label} {reason}")
     if problem.absent is not None:
-        raise ValueError(f"{needs} the means of all arms, but some arms of {of.label} sleep: leave it out")
+        raise ValueError(f"{prefix} the means of all arms, but some arms of {of.label} sleep: leave it out")
     if own_share < 1 and problem.context is not None and problem.context.features is None:
         raise ValueError("own_share averages the means of an arm, but each learner has another context: leave it out")
     if malicious and problem.has_side_observations:
@@ -338,10 +340,12 @@ def _build_bandits(
     if stationary := _build_stationary(streams, by_bandit, bandit):
         return stationary
 
-    by_learner = [
-        by_bandit[m] if learner == m else specs[m].build(LearnerStreams(streams, m, learner))
-        for learner, m in enumerate(bandit.tolist())
-    ]
+    by_learner = []
+    for learner, m in enumerate(bandit.tolist()):
+        if learner == m:  # built above, with the same streams
+            by_learner.append(by_bandit[m])
+        else:
+            by_learner.append(specs[m].build(LearnerStreams(streams, m, learner)))
     return SimultaneousLearners(streams, by_learner, bandit)
 
 
@@ -355,4 +359,6 @@ def _build_stationary(streams: Streams, by_bandit: Sequence[Any], bandit: IntArr
 
     means = np.stack(np.broadcast_arrays(*(inner.means for inner in by_bandit)))
     sd = None if first.sd is None else float(first.sd[0])
-    return StationaryBandits(streams, means[:, :, 0] if means.shape[2] == 1 else means, sd, bandit)
+    if means.shape[2] == 1:  # all replications share the means
+        means = means[:, :, 0]
+    return StationaryBandits(streams, means, sd, bandit)
