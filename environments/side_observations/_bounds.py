@@ -20,7 +20,7 @@ def compute_gaussian_bound(
     means: FloatArray, graphs: Sequence[FeedbackGraph], edge_probability: float, noise_factor: float
 ) -> Bound | None:
     """Return the bound for Gaussian arms with the means (K,), at the true noise."""
-    graphs = [_fire_always(graph, noise_factor * graph.sd, edge_probability) for graph in graphs]
+    graphs = [_make_deterministic(graph, noise_factor * graph.sd, edge_probability) for graph in graphs]
     return _solve_program("Graves-Lai bound", means, graphs, kind="graves_lai")
 
 
@@ -33,12 +33,13 @@ def compute_family_bound(
     """
     gap = gaps(means)
     sd = np.sqrt(gap * terms / 2.0)
-    best_see_themselves = np.isfinite(graphs[0].own_sd[gap == 0]).all()
-    if best_see_themselves:
+    best_have_self_loops = np.isfinite(graphs[0].own_sd[gap == 0]).all()
+    if best_have_self_loops:
         name = "Graves-Lai bound"
     else:
         name = "relaxed Graves-Lai bound"
-    return _solve_program(name, means, [_fire_always(graph, sd[graph.seen], edge_probability) for graph in graphs])
+    graphs = [_make_deterministic(graph, sd[graph.seen], edge_probability) for graph in graphs]
+    return _solve_program(name, means, graphs)
 
 
 def _solve_program(name: str, means: FloatArray, graphs: Sequence[FeedbackGraph], **options: Any) -> Bound | None:
@@ -51,6 +52,6 @@ def _solve_program(name: str, means: FloatArray, graphs: Sequence[FeedbackGraph]
     return Bound(name, np.array([solution.value]), allocation=np.where(gaps(means) > 0, solution.allocation, np.nan))
 
 
-def _fire_always(graph: FeedbackGraph, sd: FloatArray, edge_probability: float) -> FeedbackGraph:
-    """Return a graph whose edges always fire, with the given edges' mean information at the levels ``sd`` (E,)."""
+def _make_deterministic(graph: FeedbackGraph, sd: FloatArray, edge_probability: float) -> FeedbackGraph:
+    """Replace random edges of noise ``sd`` (E,) by noisier deterministic edges with the same expected information."""
     return replace(graph, sd=sd / np.sqrt(graph.probabilities(edge_probability)))

@@ -31,9 +31,9 @@ Sigma = float | Sequence[float] | Sequence[Sequence[Entry]]
 Graph = BuiltIn | Sequence[Sequence[int]]
 Weights = Literal["sigma", "precision", "ignore"]
 
-_SEED = 15101508  # the seed of the numbered draws, whatever the seed of the run
-_MEANS = 0  # the round of the random stream that draws the means; each graph uses two later rounds
-_MOST_WARNINGS = 10
+_SEED = 15101508  # the seed of the instances draw=0, 1, ..., whatever the seed of the run
+_MEANS_ROUND = 0  # the round of the random stream that draws the means; each graph uses two later rounds
+_MAX_WARNINGS = 10
 
 
 class Graphs(NamedTuple):
@@ -88,16 +88,17 @@ def build_instance(
     means = resolved["means"]
     _check_draw(draw, prior, has_means=means is not None, has_random_graph=has_random_graph(resolved))
 
-    k = _count_arms(get_matrix_rows(resolved["sigma"]) if means is None else means, resolved["n_arms"])
+    per_arm = get_matrix_rows(resolved["sigma"]) if means is None else means
+    k = _count_arms(per_arm, resolved["n_arms"])
     draw = draw if prior is None else "each"
     if means is not None:
         mean = checks.vector("means", means)
     elif draw == "each":
         mean = build_means(streams, priors, means=None, n_arms=k, prior=prior or "uniform")
     else:
-        mean = _open_numbered_draw(draw).uniforms(_MEANS, k).ravel()
+        mean = _make_instance_stream(draw).uniforms(_MEANS_ROUND, k).ravel()
 
-    get_key = partial(_move_key, streams.instance.key)
+    get_key = partial(_make_replication_key, streams.instance.key)
     resolved |= {"n_arms": k, "density": density, "attachments": attachments, "draw": draw}
     return Instance(mean, build_graphs(resolved, streams.first, get_key))
 
@@ -113,21 +114,21 @@ def build_graphs(resolved: Mapping[str, Any], first: int, get_key: Callable[[int
     Raises:
         ValueError: Parameters contradict each other, or an entry is wrong.
     """
-    graphs_given = _list_graphs(resolved)
+    declared_graphs = _list_graphs(resolved)
     directed = bool(resolved.get("directed"))
     loops = resolved.get("self_loops") is not False
     if (weights := resolved.get("weights")) is not None:
         raise ValueError(f"weights={weights!r} needs a matrix, edges or a networkx graph as graph. Remove weights.")
-    if directed and all(graph is None or isinstance(graph, str) for graph in graphs_given):
+    if directed and all(graph is None or isinstance(graph, str) for graph in declared_graphs):
         raise ValueError(
-            f"directed needs a list of edges [i, j] as graph, got graph={graphs_given[0]!r}. Pass such a list, or "
+            f"directed needs a list of edges [i, j] as graph, got graph={declared_graphs[0]!r}. Pass such a list, or "
             "remove directed."
         )
-    _check_random(graphs_given, resolved["density"], resolved["attachments"])
+    _check_random(declared_graphs, resolved["density"], resolved["attachments"])
 
     k = resolved["n_arms"]
     if (rows := get_matrix_rows(resolved["sigma"])) is not None:
-        if graphs_given != [None]:
+        if declared_graphs != [None]:
             raise ValueError(
                 "sigma is a matrix, which already defines the feedback graph. Remove graph, or pass a scalar sigma."
             )
@@ -139,14 +140,14 @@ def build_graphs(resolved: Mapping[str, Any], first: int, get_key: Callable[[int
     if is_per_replication:
         key = get_key(first)
     else:
-        key = _open_numbered_draw(resolved["draw"]).key
+        key = _make_instance_stream(resolved["draw"]).key
     density = resolved["density"] or 0.0
     builder = _GraphBuilder(
         k, resolved["sigma"], directed, loops, resolved["edge_sd"], key, density, resolved["attachments"]
     )
-    built_graphs = warn_of_unobserved_arms(builder.build_all(graphs_given))
+    built_graphs = warn_of_unobserved_arms(builder.build_all(declared_graphs))
     if is_per_replication and has_random_graph(resolved):
-        return Graphs(built_graphs, partial(builder.build_for_replication, graphs_given, get_key))
+        return Graphs(built_graphs, partial(builder.build_for_replication, declared_graphs, get_key))
     return Graphs(built_graphs)
 
 
@@ -159,11 +160,11 @@ def _list_graphs(resolved: Mapping[str, Any]) -> list[Any]:
     return list(resolved["graphs"] or [resolved.get("graph")])
 
 
-def _open_numbered_draw(draw: int) -> Stream:
+def _make_instance_stream(draw: int) -> Stream:
     return Streams(_SEED, first=checks.whole("draw", draw, 0, 2**32 - 2)).instance
 
 
-def _move_key(key: Key, replication: int) -> Key:
+def _make_replication_key(key: Key, replication: int) -> Key:
     return key._replace(first=np.uint64(replication))
 
 
@@ -199,7 +200,9 @@ class _GraphBuilder:
 
     def build_all(self, graphs: Sequence[Graph]) -> list[FeedbackGraph]:
         """Return the graphs that take turns, or a list with the single graph."""
-        built_graphs = [self.build(graph, table=_MEANS + 1 + 2 * turn) for turn, graph in enumerate(graphs)]
+        built_graphs = [
+            self.build(graph, stream_round=_MEANS_ROUND + 1 + 2 * turn) for turn, graph in enumerate(graphs)
+        ]
 
         for turn, other in enumerate(built_graphs[1:], 1):
             for arm in np.flatnonzero(other.own_sd != built_graphs[0].own_sd):
@@ -215,16 +218,16 @@ class _GraphBuilder:
         """Return `build_all` with the random numbers of another replication."""
         return replace(self, key=get_key(replication)).build_all(graphs)
 
-    def build(self, graph: Graph, table: int) -> FeedbackGraph:
-        """Return the graph; a random graph is drawn from the rounds ``table`` and ``table + 1`` of the stream."""
+    def build(self, graph: Graph, stream_round: int) -> FeedbackGraph:
+        """Return the graph; a random graph uses ``stream_round`` and the next round of the random stream."""
         low, high = _read_noise_interval(self.sigma, graph)
         # The geometric mean. Equal levels are a special case, because both may be 0.
         loop_sd = low if low == high else low * math.sqrt(high / low)
         if graph == "random":
-            (played, seen), share = draw_erdos_renyi(self.key, table, self.n_arms, self.density)
-            levels = low + (high - low) * share
+            (played, seen), uniforms = draw_erdos_renyi(self.key, stream_round, self.n_arms, self.density)
+            levels = low + (high - low) * uniforms
         else:
-            played, seen = self._edges(graph, table)
+            played, seen = self._edges(graph, stream_round)
             levels = np.full(played.size, low)
         if self.edge_sd is not None:
             levels = np.resize(np.array(self.edge_sd, dtype=np.float64), played.size)  # again for the reverse edges
@@ -236,11 +239,10 @@ class _GraphBuilder:
             levels = np.concatenate([levels, np.full(loopless.size, loop_sd)])
         return FeedbackGraph.of_edges(self.n_arms, played, seen, levels)
 
-    def _edges(self, graph: Graph, table: int) -> Ends:
+    def _edges(self, graph: Graph, stream_round: int) -> Ends:
         if graph == "barabasi_albert":
-            return draw_barabasi_albert(
-                self.key, table, self.n_arms, 3 if self.attachments is None else self.attachments
-            )
+            attachments = 3 if self.attachments is None else self.attachments
+            return draw_barabasi_albert(self.key, stream_round, self.n_arms, attachments)
         if isinstance(graph, str):
             return build_named_edges(graph, self.n_arms)
         return build_listed_edges(graph, self.directed, self.n_arms)
@@ -258,7 +260,7 @@ def _check_random(graphs: Sequence[Graph | None], density: float | None, attachm
 
 
 def describe_graph(graph: object, problem: Problem, graphs: Graphs, noise_factor: float = 1.0) -> str | None:
-    """Return a run's note on the graph, unless the label names the graph, and on failing edges or misstated noise."""
+    """Describe for a run's note the graph (unless it is built in), any random edges, and any misspecified noise."""
     union = problem.feedback_graph
     assert union is not None  # these environments always have a graph
     size = describe_edges(union.n_arms, union.played, union.seen)
@@ -334,7 +336,7 @@ def warn_of_unobserved_arms(graphs: list[FeedbackGraph]) -> list[FeedbackGraph]:
     for graph in graphs:
         observed[graph.seen] = True
 
-    for j in np.flatnonzero(~observed)[:_MOST_WARNINGS]:
+    for j in np.flatnonzero(~observed)[:_MAX_WARNINGS]:
         warnings.warn(
             f"arm {j} is never observed: column {j} of sigma is infinite, so no agent can know whether it is the best",
             stacklevel=2,

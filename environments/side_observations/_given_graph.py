@@ -24,10 +24,10 @@ __all__ = ["MAX_ARMS", "BuiltIn", "resolve"]
 
 MAX_ARMS = 200_000  # a run stores every edge as text
 # Up to this size, a weighted graph is stored as a noise matrix. The keys of cells depend on that form.
-_MOST_ARMS_AS_MATRIX = 1000
+_MAX_ARMS_AS_MATRIX = 1000
 
 _MEANINGS = {"sigma": "'sigma' (standard deviations)", "precision": "'precision' (1 / variance)", "ignore": "'ignore'"}
-_OTHER_NAMES = {"ring": "cycle", "complete": "full"}  # aliases from the names of multi-agent networks
+_ALIASES = {"ring": "cycle", "complete": "full"}  # aliases from the names of multi-agent networks
 
 BuiltIn = Literal["standard", "full", "cycle", "star", "revealing", "random", "barabasi_albert"]
 Names = tuple[str, ...] | None
@@ -53,7 +53,7 @@ def resolve(
     """
     normalised = dict(parameters)
     if isinstance(name := normalised.get("graph"), str):
-        normalised["graph"] = _OTHER_NAMES.get(name, name)
+        normalised["graph"] = _ALIASES.get(name, name)
     if normalised.get("graphs") is not None:
         return _resolve_graphs(normalised, meanings, for_layer)
     if normalised.get("edge_sd") is not None:
@@ -77,7 +77,9 @@ def resolve(
     if isinstance(sigma, str | os.PathLike) or is_frame(sigma):
         normalised["sigma"], names = _load_noise_matrix(sigma, arms, names, means)
 
-    if is_given_graph(normalised.get("graph"), get_args(BuiltIn)) and not _is_plain(normalised, arms, means_by_name):
+    if is_given_graph(normalised.get("graph"), get_args(BuiltIn)) and not _is_stored_form(
+        normalised, arms, means_by_name
+    ):
         graph = read_graph(normalised["graph"], arms, weighted=normalised.get("weights") != "ignore")
         if for_layer and names is None and not graph.lists_nodes and not are_whole(graph.labels):
             raise ValueError(
@@ -164,7 +166,7 @@ def _load_noise_matrix(source: Any, arms: Nodes, names: Names, means: Any) -> tu
     return [[levels[position[i]][position[j]] for j in order] for i in order], order
 
 
-def _is_plain(parameters: Mapping[str, Any], arms: Nodes, means_by_name: Mapping[str, Any] | None) -> bool:
+def _is_stored_form(parameters: Mapping[str, Any], arms: Nodes, means_by_name: Mapping[str, Any] | None) -> bool:
     """Return whether the graph can be stored unchanged: as edges or cliques that list arms by position."""
     if parameters.get("edge_sd") is not None:  # the levels are in the order of these pairs
         return True
@@ -182,7 +184,7 @@ def _is_plain(parameters: Mapping[str, Any], arms: Nodes, means_by_name: Mapping
 
 
 def _are_cliques(graph: Any, directed: bool, n_arms: int) -> bool:
-    """Return whether a graph lists arms, and cannot be a matrix: no row repeats an arm, except a self-loop [i, i]."""
+    """Return whether the rows are edges or cliques, and not a matrix: only a self-loop [i, i] may repeat an arm."""
     rows = graph.tolist() if isinstance(graph, np.ndarray) else graph
     if not isinstance(rows, list | tuple) or not all(issubclass(kind, Collection) for kind in set(map(type, rows))):
         return False
@@ -194,10 +196,10 @@ def _are_cliques(graph: Any, directed: bool, n_arms: int) -> bool:
         pairs = [list(row) for row in rows]
         return pairs == [[0, 1], [1, 0]] or (directed and pairs == [[1, 0], [0, 1]])
 
-    large = [row for row in rows if len(row) > 2]
-    if not large and len(set(arms)) == n_arms:
-        return set(arms) == set(range(n_arms))  # else all nodes are there, under other numbers
-    return all(len(set(row)) == len(row) for row in large) and len(set(map(frozenset, large))) == len(large)
+    cliques = [row for row in rows if len(row) > 2]
+    if not cliques and len(set(arms)) == n_arms:
+        return set(arms) == set(range(n_arms))  # else the numbers are node labels, not arm indices
+    return all(len(set(row)) == len(row) for row in cliques) and len(set(map(frozenset, cliques))) == len(cliques)
 
 
 def _is_whole(value: Any) -> bool:
@@ -211,14 +213,14 @@ def _store_edges(parameters: dict[str, Any], graph: Graph, meanings: Collection[
     if directed and graph.form == "matrix" and not graph.directed:  # a symmetric matrix lists each edge once
         edges += [(j, i, weight) for i, j, weight in edges if i != j]
 
-    looped = {i for i, j, _ in edges if i == j}
+    arms_with_loop = {i for i, j, _ in edges if i == j}
     self_loops = parameters.get("self_loops")
-    if self_loops is None and graph.form == "matrix" and 0 < len(looped) < graph.n:
+    if self_loops is None and graph.form == "matrix" and 0 < len(arms_with_loop) < graph.n:
         raise ValueError(
-            f"only {len(looped)} of the {graph.n} arms have a self-loop in the adjacency matrix. Pass self_loops=True "
-            "if every arm observes itself, or self_loops=False if only these do."
+            f"only {len(arms_with_loop)} of the {graph.n} arms have a self-loop in the adjacency matrix. Pass "
+            "self_loops=True if every arm observes itself, or self_loops=False if only these do."
         )
-    if self_loops is None and graph.form == "matrix" and graph.directed and not looped:
+    if self_loops is None and graph.form == "matrix" and graph.directed and not arms_with_loop:
         warnings.warn(
             "the directed adjacency matrix has no self-loops, and one was added at every arm. Pass self_loops=True to "
             "confirm that, or self_loops=False if no arm observes itself.",
@@ -276,7 +278,7 @@ def _store_levels(
     if not isinstance(loop_sd, Real):
         raise ValueError("sigma must be one number beside a weighted graph: the level at which an arm observes itself")
 
-    if as_edges or n_arms > _MOST_ARMS_AS_MATRIX:
+    if as_edges or n_arms > _MAX_ARMS_AS_MATRIX:
         pairs = sorted((i, j) for i, j in edge_levels if directed or i <= j)
         edges = {"graph": [list(pair) for pair in pairs], "edge_sd": [edge_levels[pair] for pair in pairs]}
         return parameters | edges | {"directed": directed}

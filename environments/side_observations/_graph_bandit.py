@@ -20,9 +20,9 @@ from ._feedback_graph import Instance
 from ._kernels import DenseRound, Law, draw_along_edges, draw_reward, pick_played, play_round, reveal
 from ._on_graph import OnGraph
 
-# Share of all pairs from which a graph is dense: agents then get a table of all arms, for a vectorised update.
+# A graph with this edge density or more is dense: agents then get a table of all arms, for a vectorised update.
 _DENSE_SHARE = 1 / 8
-# Observations in a round of a batch up to which a dense graph is faster in the compiled loop, which passes lists.
+# Up to this many observations per round and batch, the compiled loop's sparse lists are faster even on a dense graph.
 _MOST_COMPILED_OBSERVATIONS = 512
 
 

@@ -83,7 +83,7 @@ def _make_observation(law: Law, arm: int, b: int, sd: float, number: float) -> f
 
 @inline
 def _list_revealed(key: Key, edges: Edges, draws: Draws, out: Revealed, t: int, action: IntArray) -> int:
-    """List the arms that the plays reveal, and return the count. The uniform in slot K + j fires the edge to j."""
+    """List the arms that the plays reveal, and return the count. The edge to arm j uses uniform K + j."""
     total = 0
     for b in range(action.size):
         row = b * edges.stride + action[b]
@@ -189,7 +189,7 @@ def observe_arm(mean: float, sd: FloatArray, action: IntArray, noise: FloatArray
 def observe_all(
     key: Key, t: int, means: FloatArray, sd: FloatArray, action: IntArray, noise: FloatArray, observations: FloatArray
 ) -> None:
-    """Draw what every lane sees of every arm (K, B); sd (K, K) has a row for each arm that is seen; noise is (2, B)."""
+    """Draw all observations (K, B). ``sd`` (K, K) is indexed by [observed, played]; ``noise`` (2, B) is scratch."""
     for k in range(means.size):
         if k % 2 == 0:
             draw_pair(key, t, k // 2, noise[0], noise[1])
@@ -220,7 +220,7 @@ def play_round(key: Key, dense: DenseRound, t: int, action: IntArray, reward: Fl
 def reveal(
     means: FloatArray, seen_by: BoolArray, action: IntArray, uniforms: FloatArray, observations: FloatArray
 ) -> None:
-    """Write the rewards (K, B) that the actions reveal, else 0; seen_by (K, K) has a row for each arm seen."""
+    """Write the rewards (K, B) that the actions reveal, else 0; ``seen_by`` is indexed by [observed, played]."""
     for j in range(means.size):
         for b in range(action.size):
             observations[j, b] = seen_by[j, unsigned(action[b])] & (uniforms[j, b] < means[j])

@@ -67,7 +67,9 @@ def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
     renamed = [resolve({"graph": graph})["graph"] if isinstance(graph, str) else graph for graph in graphs]
     if graphs is arguments.get("graphs"):
         return arguments | {"graphs": renamed}
-    return arguments | {"graph": renamed[0]} if "graph" in arguments else arguments
+    if "graph" in arguments:
+        return arguments | {"graph": renamed[0]}
+    return arguments
 
 
 def _is_stored(graph: object, n_arms: float) -> bool:
@@ -80,7 +82,7 @@ def _is_stored(graph: object, n_arms: float) -> bool:
 
 
 def _fit_to_arms(parameters: Mapping[str, Any], problem: Problem) -> dict[str, Any]:
-    """Return `resolve` of the layer's parameters, with the nodes of the graph as the arms of a problem."""
+    """Resolve the layer's parameters, matching the nodes of the graph to the arms of a problem."""
     arguments = {name: value for name, value in parameters.items() if value is not None}
     if problem.arm_names is not None:
         names = list(problem.arm_names)
@@ -93,7 +95,7 @@ def _fit_to_arms(parameters: Mapping[str, Any], problem: Problem) -> dict[str, A
 
 
 def is_computed(parameters: Mapping[str, Any]) -> bool:
-    """Return whether the graph follows from the instance."""
+    """Return whether the graph is computed from the inner environment's means or ``adjacency()``."""
     is_left_out = parameters["graph"] is None and parameters["graphs"] is None
     return parameters["graph"] == SIMILAR or (is_left_out and get_matrix_rows(parameters["sigma"] or 0.0) is None)
 
@@ -153,8 +155,8 @@ class LayerGraphs:
         keeps_levels = has_edge_levels(self._parameters)
         result = []
         for graph in graphs:
-            is_kept = keeps_levels & (graph.played != graph.seen)
-            result.append(replace(graph, sd=np.where(is_kept, graph.sd, self._reward_sd[graph.seen])))
+            has_own_level = keeps_levels & (graph.played != graph.seen)
+            result.append(replace(graph, sd=np.where(has_own_level, graph.sd, self._reward_sd[graph.seen])))
         return result
 
     def _find_lane(self, replication: int) -> tuple[Streams, int]:
@@ -258,5 +260,7 @@ class LayerGraphs:
             adjacent = (np.abs(np.subtract.outer(instance, instance)) < self._parameters["radius"]) & ~loops
         else:
             adjacent = instance
-        played, seen = np.nonzero(adjacent if self._parameters["self_loops"] is False else adjacent | loops)
+        if self._parameters["self_loops"] is not False:
+            adjacent = adjacent | loops
+        played, seen = np.nonzero(adjacent)
         return FeedbackGraph.of_edges(len(instance), played, seen, self._parameters["sigma"] or 0.0)

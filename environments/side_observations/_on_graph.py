@@ -30,7 +30,7 @@ class OnGraph(BaseEnvironment):
         problem: The problem without its graph.
         graphs: The feedback graphs.
         edge_probability: Probability that an edge between different arms fires.
-        draws_means: Whether the bound's means differ between replications.
+        draws_means: Whether each replication has its own means, and so its own bound.
 
     Attributes:
         graphs: The feedback graphs that take turns. With random graphs, all lanes have the first replication's graphs
@@ -66,7 +66,7 @@ class OnGraph(BaseEnvironment):
         self._sparse = SparseFeedback(empty(size), empty(size), lists=self._lists, n_arms=n_arms)
 
     def set_problem(self, problem: Problem) -> None:
-        """Tell agents this problem, with the graphs added."""
+        """Set ``self.problem`` to this problem with the feedback graphs added."""
         self.problem = problem.replace(
             noise_sd=problem.noise_sd if np.isfinite(self._union.own_sd).all() else None,
             observation_sd=self._union,
@@ -93,7 +93,9 @@ class OnGraph(BaseEnvironment):
         return self.graphs[(t - 1) % len(self.graphs)]
 
     def _get_edges(self, t: int) -> Edges:
-        return self._edges[(t - 1) % len(self._edges) if len(self._edges) > 1 else 0]  # t is not a number in a capture
+        if len(self._edges) == 1:  # t is only a placeholder while a round is captured for the compiled loop
+            return self._edges[0]
+        return self._edges[(t - 1) % len(self._edges)]
 
     def bound(self) -> Bound | None:
         """Return the Graves-Lai lower bound: the least asymptotic regret per log T of a consistent policy.

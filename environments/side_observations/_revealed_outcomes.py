@@ -29,7 +29,7 @@ from ._kernels import pick_along_edges
 from ._on_graph import OnGraph
 
 _CHECKED_ROUNDS = 64  # first rounds, in which a user's means are compared with the regret from `step`
-_ROUNDING = 1e-6  # tolerance that admits float32
+_TOLERANCE = 1e-6  # allows for the rounding of float32
 
 
 class RevealedOutcomes(OnGraph):
@@ -68,14 +68,14 @@ class RevealedOutcomes(OnGraph):
         is_user_class = not type(inner).__module__.startswith("bandits.")
         self._checks_regret = is_user_class and traits.regret_is_gap and not traits.regret_unknown
         if type(inner) is AnyArms and not has_user_methods(AnyArms):
-            self._plain_bound = inner.bound()
+            self._bound_without_graph = inner.bound()
         else:
-            self._plain_bound = None
+            self._bound_without_graph = None
 
     @property
     def has_bound(self) -> bool:
         """Whether the arms are known to be independent and stationary, and of a family with one parameter."""
-        return self._plain_bound is not None
+        return self._bound_without_graph is not None
 
     def step(self, t: int, action: IntArray) -> Feedback:
         means, rewards = self._outcomes(t)
@@ -113,7 +113,7 @@ class RevealedOutcomes(OnGraph):
         gap = play_outcomes(means, means, action, absent).regret if is_checked else None  # step may change the means
         regret: FloatArray = self._inner_step(t, action).regret
         if gap is not None and np.shape(regret) == gap.shape:
-            for b in np.flatnonzero(~np.isclose(regret, gap, _ROUNDING, _ROUNDING)):
+            for b in np.flatnonzero(~np.isclose(regret, gap, _TOLERANCE, _TOLERANCE)):
                 raise PlayError(
                     f"step gives arm {action[b]} the regret {regret[b]:g}, but its gap in the means of outcomes is "
                     f"{gap[b]:g}: return (means, rewards) of this round, in this order, or set regret_is_gap = False"
@@ -121,8 +121,12 @@ class RevealedOutcomes(OnGraph):
         return regret
 
     def _compute_lane_bound(self, lane: int, graphs: Sequence[FeedbackGraph]) -> Bound | None:
-        if not isinstance(self._inner, AnyArms) or self._plain_bound is None or self._plain_bound.allocation is None:
+        if (
+            not isinstance(self._inner, AnyArms)
+            or self._bound_without_graph is None
+            or self._bound_without_graph.allocation is None
+        ):
             return None
         means = self._inner.means[:, 0]
-        terms = (means.max() - means) * np.nan_to_num(self._plain_bound.allocation)
+        terms = (means.max() - means) * np.nan_to_num(self._bound_without_graph.allocation)
         return compute_family_bound(means, graphs, self._edge_probability, terms)

@@ -65,13 +65,13 @@ def _build_clique_edges(clique: Sequence[int]) -> Ends:
     return arms[played], arms[seen]
 
 
-def add_reverse_edges(one: IntArray, other: IntArray) -> Ends:
+def add_reverse_edges(left: IntArray, right: IntArray) -> Ends:
     """Return each undirected edge as two directed edges."""
-    return np.concatenate([one, other]), np.concatenate([other, one])
+    return np.concatenate([left, right]), np.concatenate([right, left])
 
 
 def check_pairs(subject: str, n_arms: int) -> None:
-    """Refuse a graph that takes time or memory for every pair of too many arms."""
+    """Refuse a graph with too many arms for a construction that takes time or memory K^2."""
     if n_arms > MAX_DENSE_ARMS:
         raise ValueError(
             f"{subject} has {n_arms:,} arms, but its limit is {MAX_DENSE_ARMS:,}, since it goes through all pairs. Use "
@@ -80,23 +80,25 @@ def check_pairs(subject: str, n_arms: int) -> None:
 
 
 @kernel
-def _draw_erdos_renyi_row(key: Key, table: int, first: int, density: float, seen: IntArray, share: FloatArray) -> int:
+def _draw_erdos_renyi_row(
+    key: Key, stream_round: int, first: int, density: float, seen: IntArray, uniforms: FloatArray
+) -> int:
     """Write one arm's out-neighbours and a uniform for each, and return their number. Draws begin at slot ``first``."""
     n = 0
     for j in range(seen.size):
-        if uniform_at(key, 0, table, first + j) < density:
+        if uniform_at(key, 0, stream_round, first + j) < density:
             seen[n] = j
-            share[n] = uniform_at(key, 0, table + 1, first + j)
+            uniforms[n] = uniform_at(key, 0, stream_round + 1, first + j)
             n += 1
     return n
 
 
-def draw_erdos_renyi(key: Key, table: int, n_arms: int, density: float) -> tuple[Ends, FloatArray]:
+def draw_erdos_renyi(key: Key, stream_round: int, n_arms: int, density: float) -> tuple[Ends, FloatArray]:
     """Draw each edge between different arms with probability ``density``, and a uniform for its noise level.
 
     Args:
         key: Key of the instance's random stream.
-        table: Round of that stream for the edges; the next round is for the noise levels.
+        stream_round: Round of that stream for the edges; the next round is for the noise levels.
         n_arms: Number of arms.
         density: Probability of each directed edge.
     """
@@ -105,21 +107,21 @@ def draw_erdos_renyi(key: Key, table: int, n_arms: int, density: float) -> tuple
     check_pairs("graph='random'", n_arms)
 
     row = np.empty(n_arms, dtype=np.int64)
-    row_shares = np.empty(n_arms)
+    row_uniforms = np.empty(n_arms)
     seen = []
-    shares = []
+    uniforms = []
     for arm in range(n_arms):
-        n = _draw_erdos_renyi_row(key, table, arm * n_arms, float(density), row, row_shares)
-        others = row[:n] != arm
-        seen.append(row[:n][others])
-        shares.append(row_shares[:n][others])
+        n = _draw_erdos_renyi_row(key, stream_round, arm * n_arms, float(density), row, row_uniforms)
+        is_not_loop = row[:n] != arm
+        seen.append(row[:n][is_not_loop])
+        uniforms.append(row_uniforms[:n][is_not_loop])
 
     played = np.repeat(np.arange(n_arms), [len(arms) for arms in seen])
-    return (played, np.concatenate(seen)), np.concatenate(shares)
+    return (played, np.concatenate(seen)), np.concatenate(uniforms)
 
 
 @kernel
-def _attach(key: Key, table: int, links: int, ends: IntArray) -> None:
+def _attach_preferentially(key: Key, stream_round: int, links: int, ends: IntArray) -> None:
     """Fill the edges (E, 2) after a star of ``links`` edges. Drawing a uniform endpoint picks an arm by degree."""
     slot = 0
     for edge in range(links):
@@ -129,7 +131,7 @@ def _attach(key: Key, table: int, links: int, ends: IntArray) -> None:
     for first in range(links, len(ends), links):
         edge = first
         while edge < first + links:
-            end = int(uniform_at(key, 0, table, slot) * 2 * first)
+            end = int(uniform_at(key, 0, stream_round, slot) * 2 * first)
             slot += 1
             target = ends[end >> 1, end & 1]
             is_new = True
@@ -141,19 +143,19 @@ def _attach(key: Key, table: int, links: int, ends: IntArray) -> None:
                 edge += 1
 
 
-def draw_barabasi_albert(key: Key, table: int, n_arms: int, links: int) -> Ends:
+def draw_barabasi_albert(key: Key, stream_round: int, n_arms: int, links: int) -> Ends:
     """Draw an undirected graph by preferential attachment: each arm links to earlier arms, chosen by their degrees.
 
     Args:
         key: Key of the instance's random stream.
-        table: Round of that stream.
+        stream_round: Round of that stream.
         n_arms: Number of arms.
-        links: Edges that each new arm brings.
+        links: Number of edges from each new arm to earlier arms.
     """
     checks.whole("attachments", links, 1, 100)
     if n_arms <= links:
         raise ValueError(f"attachments={links} needs more than {links} arms, got {n_arms}. Lower attachments.")
 
     ends = np.empty((links * (n_arms - links), 2), dtype=np.int64)
-    _attach(key, table, links, ends)
+    _attach_preferentially(key, stream_round, links, ends)
     return add_reverse_edges(ends[:, 0], ends[:, 1])

@@ -4,7 +4,7 @@ In round t every arm j draws ``X[t, j] = 1`` with probability ``means[j]``, else
 Playing arm i earns X[t, i], and reveals X[t, j] for every edge from i to j. Without a self-loop the reward is not
 observed: it is 0 in the feedback and in the log.
 
-Rewards in [0, 1] are sub-Gaussian with 1/2. So agents get a noise matrix with 1/2 on every edge, and agents for
+Rewards in [0, 1] are 1/2-sub-Gaussian. So agents get a noise matrix with 1/2 on every edge, and agents for
 Gaussian side observations can play, too. Such agents are not asymptotically optimal here.
 
 With gaps D and the best mean m, every consistent policy has ``liminf regret(T) / ln T >= C``, where
@@ -103,7 +103,7 @@ class BernoulliSideObservations(GraphBandit):
         if graph is None and graphs is None:
             raise ValueError("needs the parameter 'graph', such as graph='cycle'")
 
-        built_instance = build_instance(
+        instance = build_instance(
             streams,
             PRIORS,
             means=means,
@@ -119,9 +119,9 @@ class BernoulliSideObservations(GraphBandit):
             self_loops=self_loops,
             weights=weights,
         )
-        bernoulli.validate_probabilities(built_instance.means.reshape(len(built_instance.means), -1))
-        super().__init__(streams, built_instance, edge_probability, arm_names, noise_factor=None)
-        self.note = describe_graph(graph, self.problem, built_instance.graphs)
+        bernoulli.validate_probabilities(instance.means.reshape(len(instance.means), -1))
+        super().__init__(streams, instance, edge_probability, arm_names, noise_factor=None)
+        self.note = describe_graph(graph, self.problem, instance.graphs)
 
     @cached_property
     def sees(self) -> BoolArray:

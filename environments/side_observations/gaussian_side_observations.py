@@ -13,11 +13,11 @@ observed: it is 0 in the feedback and in the log. Agents that learn from rewards
 z[t, j] does not depend on the arm played, so agents that observe the same arm in the same round get the same z (common
 random numbers). On a sparse graph, only the observed z are drawn.
 
-Three options make the graph inexact, and the lower bound follows each. With ``noise_factor`` the bound is for the true
-noise. An edge that fires with probability p carries p times its information. Where graphs take turns, a policy can wait
-for the graph in which an arm shows most, so the linear program has a variable for each arm in each graph. Provenance:
-the first two put the true information of a play into the same bound; the third has no written proof, and is
-conjectured.
+The lower bound accounts for misspecified noise, random edges and time-varying graphs. With ``noise_factor`` the bound
+is for the true noise. An edge that fires with probability p carries p times its information. Where graphs take turns, a
+policy can wait for the graph in which an arm is most informative, so the linear program has a variable for each arm in
+each graph. Provenance: the first two cases put the true information of a play into the same bound; the third has no
+written proof, and is conjectured.
 
 References:
     [1] Wu, Gyorgy and Szepesvari, "Online Learning with Gaussian Payoffs and Side Observations", NeurIPS 2015.
@@ -146,7 +146,7 @@ class GaussianSideObservations(GraphBandit):
         edge_sd: Sequence[float] | None = None,
         prior: str | None = None,
     ) -> None:
-        built_instance = build_instance(
+        instance = build_instance(
             streams,
             PRIORS,
             means=means,
@@ -163,8 +163,8 @@ class GaussianSideObservations(GraphBandit):
             weights=weights,
             edge_sd=edge_sd,
         )
-        super().__init__(streams, built_instance, edge_probability, arm_names, noise_factor)
-        self.note = describe_graph(graph, self.problem, built_instance.graphs, noise_factor)
+        super().__init__(streams, instance, edge_probability, arm_names, noise_factor)
+        self.note = describe_graph(graph, self.problem, instance.graphs, noise_factor)
 
     @cached_property
     def sigma(self) -> FloatArray:

@@ -73,7 +73,7 @@ _WHY_UNSUPPORTED = {
     Feature.SIDE_OBSERVATIONS: "is there already: use an environment without one, such as gaussian",
 }
 # The optional methods of the inner environment that a graph does not change
-_PASSED_ON = ("log", "best_action", "informed_action", "best_single_arm", "gap_of", "renewed")
+_DELEGATED_METHODS = ("log", "best_action", "informed_action", "best_single_arm", "gap_of", "renewed")
 
 
 @register_environment("graph_feedback", source="Mannor and Shamir (2011)")
@@ -150,17 +150,19 @@ class GraphFeedback:
 
         self._rounds: GraphBandit | RevealedOutcomes
         if isinstance(inner, Gaussian | Bernoulli) and of.built_in and not has_user_methods(type(inner)):
-            self._rounds = _draw_along_edges(streams, inner, batch_graphs, edge_probability)
+            self._rounds = _build_graph_bandit(streams, inner, batch_graphs, edge_probability)
             has_bound = inner.bound() is not None
         else:
             scales_noise = has_edge_levels(graph_parameters)
             self._rounds = RevealedOutcomes(streams, inner, self.outcomes, batch_graphs, edge_probability, scales_noise)
             has_bound = self._rounds.has_bound
         self._has_bound = has_bound and not is_computed(graph_parameters)
-        self._follow_problem()
+        self._refresh_problem()
 
         traits = Traits.of(inner)
-        vars(self).update(vars(traits), **{name: method(inner, name) for name in _PASSED_ON if method(inner, name)})
+        vars(self).update(
+            vars(traits), **{name: method(inner, name) for name in _DELEGATED_METHODS if method(inner, name)}
+        )
         self.note = " ".join(filter(None, (traits.note, describe_graph(graph, self.problem, batch_graphs)))) or None
 
     @property
@@ -173,7 +175,7 @@ class GraphFeedback:
         """The means of the inner environment, for figures; None if there is no such attribute."""
         return getattr(self._inner, "means", None)
 
-    def _follow_problem(self) -> None:
+    def _refresh_problem(self) -> None:
         """Add the graph to the inner problem. A round reveals one row of a table, so ``n_items`` is dropped."""
         problem = self._inner.problem
         self._rounds.set_problem(problem.replace(n_items=None, arm_names=problem.arm_names or self._arm_names))
@@ -183,12 +185,12 @@ class GraphFeedback:
     def begin(self, horizon: int) -> None:
         if supports(self._inner, SupportsBegin):
             self._inner.begin(horizon)
-            self._follow_problem()
+            self._refresh_problem()
 
     def show_contexts(self, form: str) -> None:
         if supports(self._inner, SupportsContextForms):
             self._inner.show_contexts(form)
-            self._follow_problem()
+            self._refresh_problem()
 
     def draws_graphs(self) -> bool:
         return self._rounds.draws_graphs()
@@ -197,7 +199,7 @@ class GraphFeedback:
         self._rounds.use_graphs(replications)
 
     def watch(self, agent: object) -> None:
-        if self.problem.absent is not None and _reads_table(unwrap(agent)):
+        if self.problem.absent is not None and _reads_dense_observations(unwrap(agent)):
             raise UnsupportedProblem(
                 "reads feedback.observations, where an absent neighbour would count as a reward of 0: read "
                 "feedback.revealed, and declare reads_revealed"
@@ -271,16 +273,17 @@ def _find_reward_sd(problem: Problem, scale: float | None) -> FloatArray:
     return np.full(problem.n_arms, float(scale or (high - low) / 2))
 
 
-def _draw_along_edges(
+def _build_graph_bandit(
     streams: Streams, arms: Gaussian | Bernoulli, graphs: Graphs, edge_probability: float
 ) -> GraphBandit:
     """Return the fast path for stationary arms, which draws only the ``outcomes`` that a play reveals."""
     means = arms.means[:, 0] if arms.means.shape[1] == 1 else arms.means
-    return GraphBandit(streams, Instance(means, graphs), edge_probability, None, None if arms.sd is None else 1.0)
+    noise_factor = None if arms.sd is None else 1.0
+    return GraphBandit(streams, Instance(means, graphs), edge_probability, arm_names=None, noise_factor=noise_factor)
 
 
-def _reads_table(agent: object) -> bool:
-    """Return whether a user's agent may take side observations from the table of all arms."""
+def _reads_dense_observations(agent: object) -> bool:
+    """Return whether a user's agent may take side observations from the dense ``feedback.observations``."""
     update = method(agent, "update")
     if Abilities.of(agent).reads_revealed or is_built_in(update):
         return False
