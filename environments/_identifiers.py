@@ -1,4 +1,7 @@
-"""Keys and stored runs of tables with identifiers, which were features up to release 0.3.0."""
+"""Compatibility with release 0.3.0, which used a table's identifier columns as features.
+
+Later releases leave such columns out, and mark the table's digest, so that old and new runs have different keys.
+"""
 
 from __future__ import annotations
 
@@ -39,9 +42,9 @@ def add_identifier_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
 def list_former_features(
     data: str, digest: str | None, decimal: str | None, *roles: str | None, words: bool = True
 ) -> tuple[str, ...] | None:
-    """Return the default features of release 0.3.0: all columns but the ``roles``; text columns only if ``words``.
+    """Return the default features of release 0.3.0: all columns but the label and other ``roles``.
 
-    Return None if ``data`` is built in.
+    Text columns are included only if ``words`` is true. The result is None if ``data`` is built in.
     """
     if not is_file(data):
         return None

@@ -43,7 +43,7 @@ def resolve_reward_table(parameters: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _refuse_ambiguous_first_line(path: str) -> None:
-    """Refuse a first line that is like the rewards below it, but also like a list of prices or doses."""
+    """Refuse a first line of numbers that could be either rewards or a header, such as prices or doses."""
     names = find_doubtful_names(content_of(path))
     if looks_like_prices(names):
         raise ValueError(
@@ -60,7 +60,7 @@ def read_reward_columns(
     table = read_table(data, digest, decimal)
     names = [*map(table.find, columns)] or list(table.frame.columns)
     if not columns and len(table) > 2:
-        counters = [name for name in names if _may_number_rows(table, name, digest)]
+        counters = [name for name in names if _may_be_row_number(table, name, digest)]
         if counters:
             raise ValueError(
                 f"column '{counters[0]}' may number the rows: name the columns of the arms with columns=[...]"
@@ -74,7 +74,7 @@ def read_reward_columns(
     return values, " ".join(filter(None, (table.note, f"The arms are the columns {', '.join(listed_names)}.")))
 
 
-def _may_number_rows(table: Table, name: str, digest: str | None) -> bool:
+def _may_be_row_number(table: Table, name: str, digest: str | None) -> bool:
     if not is_former(digest) and is_key(table, name):
         return True
     column = table.frame[name]

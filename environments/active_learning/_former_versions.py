@@ -10,13 +10,13 @@ from .labels import Labels
 
 @former_version(0, last_release="0.3.0")
 class FailuresV0(Failures):
-    """Identifiers and row numbers were features."""
+    """Version 0, which uses identifiers and row numbers as features."""
 
     _keeps_identifiers = True
 
 
 @former_version(0, last_release="0.3.0")
 class LabelsV0(Labels):
-    """Identifiers and row numbers were features."""
+    """Version 0, which uses identifiers and row numbers as features."""
 
     _keeps_identifiers = True

@@ -98,11 +98,10 @@ class Failures(FromTable):
             raise ValueError(f"data must be made, digits or a file, such as answers.csv, got '{data}'")
         elif given_options := [name for name, value in columns.items() if value is not None]:
             raise ValueError(f"{given_options[0]} applies only to a file, but '{data}' is built in: leave it out")
+        elif data == "made":
+            items, wrong, guesses = make_synthetic_pool(streams)
         else:
-            if data == "made":
-                items, wrong, guesses = make_synthetic_pool(streams)
-            else:
-                items, wrong, guesses = make_digits_pool(streams.seed)
+            items, wrong, guesses = make_digits_pool(streams.seed)
 
         links = link_neighbours(items, neighbours)
         self.patterns = [
@@ -112,7 +111,7 @@ class Failures(FromTable):
 
         self._checked = np.zeros(self.wrong.shape, dtype=np.bool_)
         self._lane = np.arange(streams.size)
-        self._unknown = np.full(streams.size, np.nan)
+        self._unknown_regret = np.full(streams.size, np.nan)
         self.most_rounds = len(self.wrong)
         self.problem = Problem(
             n_arms=len(wrong), reward_range=(0.0, 1.0), arm_values=items, arm_groups=guesses, absent=self._checked_items
@@ -126,7 +125,7 @@ class Failures(FromTable):
         """Check an item of each replication."""
         is_new_error = self.wrong[action, self._lane] & ~self._checked[action, self._lane]
         self._checked[action, self._lane] = True
-        return Feedback(is_new_error.astype(np.float64), self._unknown)
+        return Feedback(is_new_error.astype(np.float64), self._unknown_regret)
 
     def log(self, t: int) -> dict[str, IntArray]:
         """Return the column ``patterns``: the number of patterns of which enough errors were found."""

@@ -124,7 +124,7 @@ class Labels(FromTable):
         self._noise = streams.reward
         self._sd = sd
         self._agent: SupportsEstimate | None = None
-        self._unknown = np.full(streams.size, np.nan)
+        self._all_nan = np.full(streams.size, np.nan)
         self.problem = Problem(n_arms=len(items), feedback="label", arm_values=items)
 
     def watch(self, agent: Any) -> None:
@@ -140,11 +140,11 @@ class Labels(FromTable):
         self._agent = agent
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        return Feedback(self._labels[action] + self._sd * self._noise.normal(t), self._unknown)
+        return Feedback(self._labels[action] + self._sd * self._noise.normal(t), self._all_nan)
 
     def log(self, t: int) -> dict[str, FloatArray]:
         """Return the column ``error``: the relative squared error of the agent's model."""
         if self._agent is None:
-            return {"error": self._unknown}
+            return {"error": self._all_nan}
         residual = self._agent.estimate() - self._labels[:, None]
         return {"error": (residual**2).sum(axis=0) / (self._labels**2).sum()}

@@ -31,12 +31,12 @@ __all__ = ["RewardSequence", "register_adversary"]
 F = TypeVar("F", bound=Callable[..., Any])
 
 
-def _compute_best_gain(before: FloatArray, rewards: FloatArray) -> FloatArray:
-    """Return how much the largest total grows when rewards are added to the totals ``before``: (K, n) to (n,).
+def _compute_best_gain(totals: FloatArray, rewards: FloatArray) -> FloatArray:
+    """Return how much the largest total grows when rewards are added to the arms' ``totals``: (K, n) to (n,).
 
     While one arm stays ahead, the gain equals that arm's reward to the last bit, so the arm's regret is exactly 0.
     """
-    gain: FloatArray = (rewards - (before.max(axis=0) - before)).max(axis=0)
+    gain: FloatArray = (rewards - (totals.max(axis=0) - totals)).max(axis=0)
     return gain
 
 
@@ -140,7 +140,7 @@ class RewardSequence(_Adversary):
 class _Adaptive(_Adversary):
     """Calls the function of `register_adversary` for each replication and round."""
 
-    declared: ClassVar[tuple[Callable[..., Any], int, tuple[float, float]]]
+    declared: ClassVar[tuple[Callable[..., Any], int, tuple[float, float]]]  # function, number of arms, reward range
 
     def __init__(self, streams: Streams, *, bernoulli: bool = False) -> None:
         super().__init__(streams, *self.declared[1:], bernoulli)
@@ -148,7 +148,7 @@ class _Adaptive(_Adversary):
         self._lane = np.arange(streams.size)
 
     def begin(self, horizon: int) -> None:
-        """Make room for the history."""
+        """Allocate the history of actions."""
         self._actions = np.empty((self._lane.size, horizon), dtype=np.int32)
 
     def step(self, t: int, action: IntArray) -> Feedback:

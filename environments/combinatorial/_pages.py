@@ -50,7 +50,7 @@ class PageLog:
 
     @property
     def rounds(self) -> int:
-        """Pages that any policy can show before the log is used up; 0 if an arm was never shown at some position."""
+        """The number of rounds that the log can replay for any policy; 0 if an arm was never shown at some position."""
         has_all_pairs = len(np.unique(self.pairs.action)) == len(self.arms.arms) * len(self.places)
         return int(self.pairs.rounds) if has_all_pairs else 0
 
@@ -59,9 +59,9 @@ class PageLog:
         rewards = [self.arms.reward[self.place == m] for m in range(len(self.places))]
         by_place = dataclasses.replace(self.arms, action=self.place, arms=self.places)
         return self.arms.about() | {
-            "mean": float(sum(at_place.mean() for at_place in rewards)),
-            "mean_error": float(np.sqrt(sum(at_place.var() / len(at_place) for at_place in rewards))),
-            "largest": float(sum(at_place.max() for at_place in rewards)),
+            "mean": float(sum(values.mean() for values in rewards)),
+            "mean_error": float(np.sqrt(sum(values.var() / len(values) for values in rewards))),
+            "largest": float(sum(values.max() for values in rewards)),
             "rounds": self.rounds,
             "features": [],
             "rule": None,

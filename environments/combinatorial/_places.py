@@ -28,25 +28,25 @@ class Lists(BaseEnvironment):
     """An environment whose action is a slate of arms. A subclass sets the best slate and its mean reward."""
 
     _best: IntArray  # (M, B)
-    _most: FloatArray  # (B,)
+    _best_mean: FloatArray  # (B,)
 
     def best_action(self, t: int) -> IntArray:
         """Return the best slate, (M, B), for the oracle."""
         return self._best
 
-    def _feedback(self, action: IntArray, mean: FloatArray, reward: FloatArray, shown: FloatArray) -> Feedback:
-        """Build the feedback for slates (M, B) with mean rewards ``mean`` (B,) and observations ``shown`` (M, B)."""
-        shown[action < 0] = np.nan  # an empty position is not observed
+    def _feedback(self, action: IntArray, mean: FloatArray, reward: FloatArray, observations: FloatArray) -> Feedback:
+        """Build the feedback for slates (M, B) with mean rewards ``mean`` (B,) and ``observations`` (M, B)."""
+        observations[action < 0] = np.nan  # an empty position is not observed
         # clipped, because rounding depends on the order of the arms
-        return Feedback(reward, np.maximum(self._most - mean, 0.0), shown)
+        return Feedback(reward, np.maximum(self._best_mean - mean, 0.0), observations)
 
 
 def build_bernoulli_means(
-    streams: Streams, means: Sequence[float] | None, n_arms: int | None, prior: str | None, called: str = "means"
+    streams: Streams, means: Sequence[float] | None, n_arms: int | None, prior: str | None, list_name: str = "means"
 ) -> FloatArray:
-    """Build probabilities (K, B) from a list or a prior of `bernoulli`. ``called`` names the list in errors."""
+    """Build probabilities (K, B) from a list or a prior of `bernoulli`. ``list_name`` names the list in errors."""
     values = validate_probabilities(
-        build_means(streams, PRIORS, means=means, n_arms=n_arms, prior=prior, list_name=called)
+        build_means(streams, PRIORS, means=means, n_arms=n_arms, prior=prior, list_name=list_name)
     )
     return np.ascontiguousarray(np.broadcast_to(values, (len(values), streams.size)))
 
@@ -77,9 +77,8 @@ def compute_multiple_plays_bound(means: FloatArray, n_places: int) -> Bound | No
     """Return the regret lower bound for multiple plays; None if the means (K, B) differ between replications."""
     if (means != means[:, :1]).any():
         return None
-    return Bound(
-        "Anantharam-Varaiya-Walrand bound", compute_information_terms(means[:, 0], n_places).sum(keepdims=True)
-    )
+    terms = compute_information_terms(means[:, 0], n_places)
+    return Bound("Anantharam-Varaiya-Walrand bound", terms.sum(keepdims=True))
 
 
 def validate_prices(prices: Sequence[float] | None, n_arms: int, arm: str = "arm") -> FloatArray:

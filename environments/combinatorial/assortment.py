@@ -66,7 +66,7 @@ class Assortment(Lists):
         self._prices = price_array
         self._noise = streams.reward
         self._best = best_assortment(self._attraction, price_array, n_places)
-        self._most = self._revenue(self._best, self._purchase_probabilities(self._best))
+        self._best_mean = self._revenue(self._best, self._purchase_probabilities(self._best))
         self.problem = Problem(n_arms=len(values), n_places=n_places, prices=price_array, reward_range=(0.0, 1.0))
 
     def _purchase_probabilities(self, action: IntArray) -> FloatArray:

@@ -72,7 +72,7 @@ class LoggedPages(FromTable):
         n_places = len(log.places)
         n_arms = len(log.arms.arms)
         self._replays = [Replay(log.pairs, streams) for _ in range(n_places)]
-        self._total, self._used = np.zeros((2, streams.size))
+        self._total_reward, self._rows_used = np.zeros((2, streams.size))
         self.most_rounds = log.rounds
         self.problem = Problem(n_arms=n_arms, n_places=n_places, reward_range=log.arms.reward_range)
 
@@ -87,20 +87,20 @@ class LoggedPages(FromTable):
             replay.advance(np.where(filled, requested_arm, pairs.action[replay.row]), skip=True)
             reward = np.where(filled, pairs.reward[replay.row], 0.0)
             observations[position, filled] = reward[filled]
-            self._used += filled / pairs.propensity[replay.row]
+            self._rows_used += filled / pairs.propensity[replay.row]
             replay.score(reward)
 
         total = np.nansum(observations, axis=0)
-        self._total += total
+        self._total_reward += total
         return Feedback(total, np.full(len(total), np.nan), observations)
 
     def log(self, t: int) -> dict[str, FloatArray]:
         """Return the reward on random halves of the log, and the share of the log that was used: see `logged`."""
         total = np.array([replay.half_total for replay in self._replays])
         rounds = np.array([replay.half_rounds for replay in self._replays])
-        halves = np.where((rounds > 0).all(axis=0), t * (total / np.maximum(rounds, 1)).sum(axis=0), self._total)
-        used = self._used / (len(self._log.place) * len(self._log.places))
-        return {"log_share": used, "halves": halves.astype(np.float32)}
+        halves = np.where((rounds > 0).all(axis=0), t * (total / np.maximum(rounds, 1)).sum(axis=0), self._total_reward)
+        log_share = self._rows_used / (len(self._log.place) * len(self._log.places))
+        return {"log_share": log_share, "halves": halves.astype(np.float32)}
 
     def about(self) -> dict[str, Any]:
         """Summarise the log in plain data."""

@@ -58,11 +58,11 @@ class PersonalRanking(Ranking):
         checks.at_least("n_features", n_features, 1)
         if not 0 < most <= 1:
             raise ValueError(f"most must be a probability above 0, got {most}")
-        unknown = [0.0] * checks.at_least("n_arms", n_arms, 1)  # placeholders until the first context is drawn
-        super().__init__(streams, clicks=clicks, n_places=n_places, attraction=unknown, looks=looks, stays=stays)
+        placeholder = [0.0] * checks.at_least("n_arms", n_arms, 1)  # until the first context is drawn
+        super().__init__(streams, clicks=clicks, n_places=n_places, attraction=placeholder, looks=looks, stays=stays)
 
         self._parameter = most * streams.instance.uniforms(0, n_features)
-        self._visitors = streams.context
+        self._context_stream = streams.context
         self._shape = (n_features, n_arms, streams.size)
 
         norm = float(most * np.sqrt(n_features))
@@ -73,11 +73,11 @@ class PersonalRanking(Ranking):
 
     def observe(self, t: int) -> FloatArray:
         """Draw the features of the articles in round t, (d, K, B)."""
-        draws = self._visitors.exponentials(t, self._shape[0] * self._shape[1]).reshape(self._shape)
+        draws = self._context_stream.exponentials(t, self._shape[0] * self._shape[1]).reshape(self._shape)
         context: FloatArray = draws / draws.sum(axis=0)
         self.means = np.einsum("dkb,db->kb", context, self._parameter)
         self._best = best_arms(self.means, len(self._best))
-        self._most = self._value(self._best)
+        self._best_mean = self._value(self._best)
         return context
 
     def bound(self) -> None:

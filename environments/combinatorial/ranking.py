@@ -75,14 +75,14 @@ class Ranking(Lists):
                 )
 
         self._clicks = clicks
-        self._looks = _validate_position_probabilities("looks", looks, n_places)
+        self._examination = _validate_position_probabilities("looks", looks, n_places)
         if stays is None:
-            leaves = np.ones(n_places)
+            termination = np.ones(n_places)
         else:
-            leaves = 1.0 - np.array(stays, dtype=np.float64)
-        self._leaves = _validate_position_probabilities("1 - stays", leaves.tolist(), n_places)
+            termination = 1.0 - np.array(stays, dtype=np.float64)
+        self._termination = _validate_position_probabilities("1 - stays", termination.tolist(), n_places)
         self._best = best_arms(self.means, n_places)
-        self._most = self._value(self._best)
+        self._best_mean = self._value(self._best)
 
         self._noise = streams.reward
         self._draws = empty((2 * n_places, streams.size))
@@ -90,19 +90,19 @@ class Ranking(Lists):
             n_arms=len(self.means),
             n_places=n_places,
             reward_range=(0.0, 1.0),
-            looks=self._looks if clicks == "anywhere" else None,
+            looks=self._examination if clicks == "anywhere" else None,
         )
 
     def _value(self, action: IntArray) -> FloatArray:
         """Return the expected reward (B,) of slates (M, B)."""
         attractive = look_up_slate(self.means, action)
         if self._clicks == "anywhere":
-            value: FloatArray = (self._looks[:, None] * attractive).sum(axis=0)
+            value: FloatArray = (self._examination[:, None] * attractive).sum(axis=0)
             return value
         # probability of leaving satisfied, given that the position is examined
-        leaves = self._leaves[:, None] * attractive
-        stayed = np.cumprod(1.0 - leaves, axis=0)[:-1]
-        satisfied: FloatArray = leaves[0] + (leaves[1:] * stayed).sum(axis=0)
+        termination = self._termination[:, None] * attractive
+        reach_probability = np.cumprod(1.0 - termination, axis=0)[:-1]
+        satisfied: FloatArray = termination[0] + (termination[1:] * reach_probability).sum(axis=0)
         return satisfied
 
     def step(self, t: int, action: IntArray) -> Feedback:
@@ -111,10 +111,10 @@ class Ranking(Lists):
         n = len(action)
         attractive = draws[:n] < look_up_slate(self.means, action)
         if self._clicks == "anywhere":
-            clicks = (attractive & (draws[n:] < self._looks[:, None])).astype(np.float64)
+            clicks = (attractive & (draws[n:] < self._examination[:, None])).astype(np.float64)
             return self._feedback(action, self._value(action), clicks.sum(axis=0), clicks)
 
-        satisfied = attractive & (draws[n:] < self._leaves[:, None])
+        satisfied = attractive & (draws[n:] < self._termination[:, None])
         has_left = np.cumsum(satisfied, axis=0) - satisfied > 0  # the user was satisfied at an earlier position
         clicks = (attractive & ~has_left).astype(np.float64)
         last_click = np.where(clicks.any(axis=0), n - 1 - clicks[::-1].argmax(axis=0), n)
@@ -138,14 +138,13 @@ class Ranking(Lists):
             return Bound("cascade bound", terms.sum(keepdims=True))
 
         total = 0.0
-        for other in descending[n:][descending[n:] < descending[n - 1]]:
+        for attraction in descending[n:][descending[n:] < descending[n - 1]]:
             costs = []
-            for position, examination_rate in enumerate(self._looks):
-                slate = np.insert(descending[: n - 1], position, other)
-                regret = (self._looks * (descending[:n] - slate)).sum()
-                costs.append(
-                    regret * _compute_reciprocal_kl(examination_rate * other, examination_rate * descending[n - 1])
-                )
+            for position, examination_rate in enumerate(self._examination):
+                slate = np.insert(descending[: n - 1], position, attraction)
+                regret = (self._examination * (descending[:n] - slate)).sum()
+                n_plays = _compute_reciprocal_kl(examination_rate * attraction, examination_rate * descending[n - 1])
+                costs.append(regret * n_plays)
             total += min(costs)
         return Bound("position bound", np.array([total]))
 
@@ -156,11 +155,8 @@ def _validate_position_probabilities(name: str, values: Sequence[float] | None, 
         probabilities = np.ones(n_places)
     else:
         probabilities = np.array(values, dtype=np.float64)
-    if (
-        probabilities.shape != (n_places,)
-        or not ((probabilities > 0) & (probabilities <= 1)).all()
-        or (np.diff(probabilities) > 0).any()
-    ):
+    is_valid = probabilities.shape == (n_places,) and ((probabilities > 0) & (probabilities <= 1)).all()
+    if not is_valid or (np.diff(probabilities) > 0).any():
         raise ValueError(
             f"{name} must be {n_places} probabilities above 0, one for each position and non-increasing, got "
             f"{[*(values or [])]}"

@@ -71,7 +71,7 @@ class SeveralArms(Lists):
 
         self.problem = Problem(n_arms=len(self.means), n_places=slate_size, lists=allowed, reward_range=(0.0, 1.0))
         self._best = self.problem.best_list(self.means)
-        self._most = look_up_slate(self.means, self._best).sum(axis=0)
+        self._best_mean = look_up_slate(self.means, self._best).sum(axis=0)
         self._noise = streams.reward
         self._draws = empty((slate_size, streams.size))
 

@@ -16,6 +16,7 @@ from bandits.text.wording import join_first_names, one_line
 
 __all__ = ["fit_bradley_terry", "fit_ratings"]
 
+# Usual names of the columns with the two options and with the winner, and usual words for a tie
 PAIRS = (("model_a", "model_b"), ("option_a", "option_b"), ("left", "right"), ("a", "b"), ("first", "second"))
 WINNERS = ("winner", "preferred", "choice", "vote")
 TIES = ("tie", "both", "draw", "equal", "neither", "none")
@@ -40,10 +41,10 @@ def fit_ratings(data: str, digest: str | None) -> tuple[list[float], str]:
     _check_connected(table.name, options, first, second)
     ratings = fit_bradley_terry(first, second, _read_outcomes(table, pair, option_names, names), len(options))
 
-    listed = ", ".join(
+    rating_list = ", ".join(
         f"{k} {name} {rating:.0f}" for k, (name, rating) in enumerate(zip(options, ratings, strict=True))
     )
-    note = f"Elo ratings from {len(first):,} votes: {listed}."
+    note = f"Elo ratings from {len(first):,} votes: {rating_list}."
     return ratings, " ".join(filter(None, (table.note, note)))
 
 
@@ -74,7 +75,7 @@ def fit_bradley_terry(first: IntArray, second: IntArray, share: FloatArray, n_op
         first: The first option of each vote, (n,).
         second: The second option of each vote, (n,).
         share: 1 if the first was preferred, 0 if the second, 0.5 for a tie, (n,).
-        n_options: K.
+        n_options: Number of options K.
     """
     n_duels = np.zeros((n_options, n_options))
     np.add.at(n_duels, (first, second), 1.0)
@@ -83,9 +84,9 @@ def fit_bradley_terry(first: IntArray, second: IntArray, share: FloatArray, n_op
 
     strength = np.ones(n_options)
     for _ in range(10_000):  # minorisation and maximisation (Hunter, 2004)
-        before = strength
+        previous = strength
         strength = (n_wins + 0.5) / ((n_duels / (strength[:, None] + strength)).sum(axis=1) + 1.0 / (strength + 1.0))
-        if np.abs(strength / before - 1.0).max() < 1e-9:
+        if np.abs(strength / previous - 1.0).max() < 1e-9:
             break
 
     elo = np.array([400.0 / log(10.0) * log(float(value)) for value in strength])
@@ -93,7 +94,7 @@ def fit_bradley_terry(first: IntArray, second: IntArray, share: FloatArray, n_op
     return rounded
 
 
-def _read_outcomes(table: Table, pair: Sequence[str], shown: Sequence[Any], names: dict[str, str]) -> FloatArray:
+def _read_outcomes(table: Table, pair: Sequence[str], option_names: Sequence[Any], names: dict[str, str]) -> FloatArray:
     """Return 1 where the first option was preferred, 0 where the second was, 0.5 for a tie."""
     indicator_columns = [f"winner_{name}" for name in pair]
     if set(indicator_columns) <= names.keys():  # a column of 0 and 1 for each side
@@ -106,18 +107,18 @@ def _read_outcomes(table: Table, pair: Sequence[str], shown: Sequence[Any], name
 
     words = [str(cell).strip() for cell in table.as_written(column)]
     sides = [{pair[0], "a", "left", "1", "first"}, {pair[1], "b", "right", "2", "second"}]
-    shares = []
-    for row, (word, left, right) in enumerate(zip(words, *shown, strict=True)):
+    outcomes = []
+    for row, (word, left, right) in enumerate(zip(words, *option_names, strict=True)):
         folded = word.casefold()
         if word in (left, right) and left != right:
-            shares.append(1.0 if word == left else 0.0)
+            outcomes.append(1.0 if word == left else 0.0)
         elif folded in sides[0] | sides[1]:
-            shares.append(1.0 if folded in sides[0] else 0.0)
-        elif any(even in folded for even in TIES):
-            shares.append(0.5)
+            outcomes.append(1.0 if folded in sides[0] else 0.0)
+        elif any(tie_word in folded for tie_word in TIES):
+            outcomes.append(0.5)
         else:
             raise ValueError(
                 f"{table.name}: column '{column}', row {row + 1} is '{one_line(word)}', expected {pair[0]}, "
                 f"{pair[1]}, the name of one of the two, or tie"
             )
-    return np.array(shares)
+    return np.array(outcomes)

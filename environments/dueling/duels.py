@@ -58,9 +58,9 @@ def condorcet_winner(wins: FloatArray) -> IntArray:
 def compute_evidence(wins: FloatArray) -> FloatArray:
     """Return the evidence against i from a duel with j: ``kl(P[i, j], 1/2)`` if i is worse, else 0; (K, K)."""
     with np.errstate(divide="ignore", invalid="ignore"):
-        lost = np.where(wins > 0, wins * np.log(2 * wins), 0.0)
-        won = np.where(wins < 1, (1 - wins) * np.log(2 * (1 - wins)), 0.0)
-    return np.where(wins < 0.5, lost + won, 0.0)
+        win_term = np.where(wins > 0, wins * np.log(2 * wins), 0.0)
+        loss_term = np.where(wins < 1, (1 - wins) * np.log(2 * (1 - wins)), 0.0)
+    return np.where(wins < 0.5, win_term + loss_term, 0.0)
 
 
 def dueling_bound(wins: FloatArray, winner: int) -> float:
@@ -176,11 +176,11 @@ def _validate_preferences(wins: Sequence[Sequence[float]]) -> FloatArray:
         raise ValueError(f"wins must be a square matrix, such as [[0.5, 0.7], [0.3, 0.5]], got shape {table.shape}")
     if not ((table >= 0) & (table <= 1)).all():
         raise ValueError("wins must hold probabilities, from 0 to 1")
-    wrong = np.argwhere(np.abs(table + table.T - 1) > 1e-6)  # the tolerance admits float32
-    if len(wrong):
-        i, j = wrong[0]
-        raise ValueError(
-            f"wins[{i}][{j}] and wins[{j}][{i}] must add up to 1, got {table[i, j]:g} and {table[j, i]:g}"
-            + (": an option wins half of the comparisons with itself" if i == j else "")
-        )
+    inconsistent = np.argwhere(np.abs(table + table.T - 1) > 1e-6)  # the tolerance admits float32
+    if len(inconsistent):
+        i, j = inconsistent[0]
+        message = f"wins[{i}][{j}] and wins[{j}][{i}] must add up to 1, got {table[i, j]:g} and {table[j, i]:g}"
+        if i == j:
+            message += ": an option wins half of the comparisons with itself"
+        raise ValueError(message)
     return table[:, :, None]

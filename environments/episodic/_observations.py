@@ -13,7 +13,7 @@ from bandits.text.wording import shorten_text
 
 __all__ = ["FiniteStates", "Vectors", "format_briefly", "make_observation_converter"]
 
-_MOST_FEATURES = 100_000  # states, or numbers of a vector: the context has a row for each
+_MAX_FEATURES = 100_000  # states, or numbers of a vector: the context has a row for each
 
 
 class FiniteStates:
@@ -25,7 +25,7 @@ class FiniteStates:
         size: Number of replications B.
 
     Attributes:
-        ended: The number of the extra state.
+        ended: The index of the extra, terminal state.
         state: The states that were shown last, (B,).
     """
 
@@ -33,14 +33,14 @@ class FiniteStates:
         self._lowest = lowest
         self._sizes = sizes
         self.ended = math.prod(sizes)
-        if self.ended > _MOST_FEATURES:
-            raise ValueError(f"has {self.ended:,} states, but at most {_MOST_FEATURES:,} fit: use a coarser space")
+        if self.ended > _MAX_FEATURES:
+            raise ValueError(f"has {self.ended:,} states, but at most {_MAX_FEATURES:,} fit: use a coarser space")
         self.context = Context(n_features=self.ended + 1, per_arm=False, feature_norm=1.0, feature_range=(0.0, 1.0))
         self.state = np.zeros(size, dtype=np.int64)
-        self._shown = np.zeros((self.ended + 1, size))
+        self._one_hot = np.zeros((self.ended + 1, size))
 
     def read(self, observation: Any) -> int:
-        """Return the number of an observation, from 0; the last coordinate varies fastest."""
+        """Return the state index of an observation, from 0; the last coordinate varies fastest."""
         if isinstance(observation, int):
             coordinates = [observation]
         else:
@@ -55,22 +55,22 @@ class FiniteStates:
     def show(self, states: list[Any]) -> FloatArray:
         """Return B states as one-hot vectors, (S + 1, B)."""
         lane = np.arange(len(states))
-        self._shown[self.state, lane] = 0.0
+        self._one_hot[self.state, lane] = 0.0
         self.state[:] = states
-        self._shown[self.state, lane] = 1.0
-        return self._shown
+        self._one_hot[self.state, lane] = 1.0
+        return self._one_hot
 
 
 class Vectors:
-    """Observations of d numbers in Gymnasium's units, followed by a 0; an episode that has ended shows zeros and a 1.
+    """Vector states: the d unscaled numbers of an observation, and a flag that is 1 once the episode has ended.
 
     Attributes:
-        ended: The state of such an episode.
+        ended: The terminal state: d zeros and a 1.
     """
 
     def __init__(self, n_numbers: int) -> None:
-        if n_numbers > _MOST_FEATURES:
-            raise ValueError(f"observes {n_numbers:,} numbers, but at most {_MOST_FEATURES:,} fit: use fewer")
+        if n_numbers > _MAX_FEATURES:
+            raise ValueError(f"observes {n_numbers:,} numbers, but at most {_MAX_FEATURES:,} fit: use fewer")
         self.context = Context(n_features=n_numbers + 1, per_arm=False, shape=(n_numbers + 1,))
         self.ended = (0.0,) * n_numbers + (1.0,)
 

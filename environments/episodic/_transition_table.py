@@ -17,8 +17,8 @@ class TransitionTable:
 
     Args:
         table: ``table[observation][action]`` lists tuples (probability, next observation, reward, terminated).
-        to_state: Returns the number of an observation, below ``ended``.
-        ended: Number of the last state, which pays nothing and is never left.
+        to_state: Returns the state index of an observation, below ``ended``.
+        ended: Index of the last state, which is absorbing and has reward 0.
         first_action: The action that is arm 0.
         n_arms: Number of actions K.
     """
@@ -33,7 +33,7 @@ class TransitionTable:
         ]
         self._possible = {row[:4] for row in rows}
         self._shape = (ended + 1, n_arms)
-        state, arm, self._following, self._reward, self._probability = map(np.array, zip(*rows, strict=True))
+        state, arm, self._next_state, self._reward, self._probability = map(np.array, zip(*rows, strict=True))
         self._pair = state * n_arms + arm
         self.reward_range = float(self._reward.min()), float(self._reward.max())
 
@@ -58,7 +58,7 @@ class TransitionTable:
         values = np.empty((episode, *self._shape))
         next_values = np.zeros(self._shape[0])
         for h in reversed(range(episode)):
-            terms = self._probability * (self._reward + next_values[self._following])
+            terms = self._probability * (self._reward + next_values[self._next_state])
             values[h] = np.bincount(self._pair, terms, minlength=values[h].size).reshape(self._shape)
             next_values = values[h].max(axis=1)
         return values

@@ -83,14 +83,14 @@ class FromGymnasium(BaseEnvironment):
         self._episode = checks.at_least("episode", episode, 1)
 
         self._table = None
-        self._range = None
+        self._reward_range = None
         if isinstance(self._states, FiniteStates):
-            self._shown = self._states.state
+            self._current_state = self._states.state
             table = _find_transition_table(gymnasium, [copy.env for copy in self._copies])
             if table is not None:
                 self._table = TransitionTable(table, self._states.read, self._states.ended, self._first_action, n_arms)
         if isinstance(self._states, FiniteStates) or reward_range is not None:  # tabular agents need bounds
-            self._range = _choose_reward_range(reward_range, self._table)
+            self._reward_range = _choose_reward_range(reward_range, self._table)
         if not use_table:  # the table may still have supplied the reward range
             self._table = None
         self.regret_unknown = self._table is None
@@ -100,9 +100,9 @@ class FromGymnasium(BaseEnvironment):
             self.best_action = self._best_action
 
         self._seeds = streams.context
-        self._next: list[Any] = [self._states.ended] * streams.size
+        self._next_state: list[Any] = [self._states.ended] * streams.size
         self.problem = Problem(
-            n_arms=n_arms, reward_range=self._range, context=self._states.context, episode=self._episode
+            n_arms=n_arms, reward_range=self._reward_range, context=self._states.context, episode=self._episode
         )
 
     @staticmethod
@@ -120,23 +120,23 @@ class FromGymnasium(BaseEnvironment):
         """Return the state, as a one-hot vector or a vector of observations."""
         if (t - 1) % self._episode == 0:
             seeds = self._seeds.integers(t, 2**40).tolist()
-            self._next = [self._states.read(copy.reset(s)) for copy, s in zip(self._copies, seeds, strict=True)]
-        return self._states.show(self._next)
+            self._next_state = [self._states.read(copy.reset(s)) for copy, s in zip(self._copies, seeds, strict=True)]
+        return self._states.show(self._next_state)
 
     def step(self, t: int, action: IntArray) -> Feedback:
         reward = np.zeros(action.size)
-        for b, state in enumerate(self._next):
+        for b, state in enumerate(self._next_state):
             if state == self._states.ended:
                 continue
             arm = int(action[b])
             observation, step_reward, is_over = self._copies[b].step(arm + self._first_action)
             next_state = self._states.ended if is_over else self._states.read(observation)
-            self._check(state, arm, next_state, float(step_reward))
-            self._next[b] = next_state
+            self._check_step(state, arm, next_state, float(step_reward))
+            self._next_state[b] = next_state
             reward[b] = step_reward
         if self._table is None:
             return Feedback(reward, np.full(action.size, np.nan))
-        return Feedback(reward, self._gaps[(t - 1) % self._episode, self._shown, action])
+        return Feedback(reward, self._gaps[(t - 1) % self._episode, self._current_state, action])
 
     def remarks(self, agent: Agent) -> list[str]:
         """Warn if two copies with the same seeds play differently: the environment has unseeded randomness."""
@@ -159,10 +159,10 @@ class FromGymnasium(BaseEnvironment):
             outcomes.append((self._states.ended if is_over else self._states.read(observation), float(step_reward)))
         return outcomes
 
-    def _check(self, state: Any, arm: int, next_state: Any, reward: float) -> None:
-        """Refuse a step that contradicts what regret, or an agent, relies on."""
-        if self._range is not None and not self._range[0] <= reward <= self._range[1]:
-            raise PlayError(f"the reward {reward:g} lies outside {list(self._range)}: pass a wider reward_range")
+    def _check_step(self, state: Any, arm: int, next_state: Any, reward: float) -> None:
+        """Refuse a step that contradicts the reward range or the transition table."""
+        if self._reward_range is not None and not self._reward_range[0] <= reward <= self._reward_range[1]:
+            raise PlayError(f"the reward {reward:g} lies outside {list(self._reward_range)}: pass a wider reward_range")
         if self._table is not None and not self._table.allows(state, arm, next_state, reward):
             raise PlayError(
                 f"action {arm} in state {state} had an outcome that the transition table P does not list, so regret "
@@ -170,7 +170,7 @@ class FromGymnasium(BaseEnvironment):
             )
 
     def _best_action(self, t: int) -> IntArray:
-        best: IntArray = self._gaps[(t - 1) % self._episode, self._shown].argmin(axis=1)
+        best: IntArray = self._gaps[(t - 1) % self._episode, self._current_state].argmin(axis=1)
         return best
 
 
@@ -237,13 +237,15 @@ def _find_transition_table(gymnasium: Any, copies: Sequence[Any]) -> Any:
     return table
 
 
-def _choose_reward_range(given: Sequence[float] | None, table: TransitionTable | None) -> tuple[float, float]:
-    """Return the interval of rewards, with the 0 of an episode that has ended."""
-    if given is None:
+def _choose_reward_range(reward_range: Sequence[float] | None, table: TransitionTable | None) -> tuple[float, float]:
+    """Return the reward range, widened to include the terminal state's reward of 0."""
+    if reward_range is None:
         if table is None:
             raise ValueError("has no transition table to show the rewards of a step: pass reward_range=[low, high]")
-        given = table.reward_range
-    elif len(given) != 2 or not -math.inf < given[0] <= given[1] < math.inf:
-        raise ValueError(f"reward_range must be two finite numbers [low, high], got {format_briefly(list(given))}")
-    low, high = min(given[0], 0.0), max(given[1], 0.0)
+        reward_range = table.reward_range
+    elif len(reward_range) != 2 or not -math.inf < reward_range[0] <= reward_range[1] < math.inf:
+        raise ValueError(
+            f"reward_range must be two finite numbers [low, high], got {format_briefly(list(reward_range))}"
+        )
+    low, high = min(reward_range[0], 0.0), max(reward_range[1], 0.0)
     return (low, high) if low < high else (0.0, 1.0)

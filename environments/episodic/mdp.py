@@ -44,18 +44,18 @@ def best_values(transitions: FloatArray, rewards: FloatArray, episode: int) -> F
 
 @kernel
 def move(
-    state: IntArray, action: IntArray, rewards: FloatArray, gaps: FloatArray, reached: FloatArray,
-    noise: FloatArray, uniform: FloatArray, reward: FloatArray, regret: FloatArray, following: IntArray,
+    state: IntArray, action: IntArray, rewards: FloatArray, gaps: FloatArray, cdf: FloatArray,
+    noise: FloatArray, uniform: FloatArray, reward: FloatArray, regret: FloatArray, next_state: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Write reward, regret and the ``following`` state, whose distribution function is ``reached``, (S, K, S)."""
+    """Write each lane's reward, regret and next state. ``cdf`` (S, K, S) has cumulative transition probabilities."""
     for b in range(state.size):
         s, a = unsigned(state[b]), unsigned(action[b])
         reward[b] = 1.0 if noise[b] < rewards[s, a] else 0.0
         regret[b] = gaps[s, a]
-        other = 0
-        while other < reached.shape[2] - 1 and uniform[b] >= reached[s, a, unsigned(other)]:
-            other += 1
-        following[b] = other
+        successor = 0
+        while successor < cdf.shape[2] - 1 and uniform[b] >= cdf[s, a, unsigned(successor)]:
+            successor += 1
+        next_state[b] = successor
 
 
 @register_environment("mdp", source="Bellman (1957)")
@@ -88,11 +88,11 @@ class MDP(BaseEnvironment):
 
         self._streams = streams
         self._means = means
-        self._reached = probabilities.cumsum(axis=2)
+        self._transition_cdf = probabilities.cumsum(axis=2)
         self._best = values.argmax(axis=2)
         self._gaps = values.max(axis=2, keepdims=True) - values
-        self._state, self._next = np.zeros((2, streams.size), dtype=np.int64)
-        self._seen = np.zeros((n_states, streams.size))
+        self._state, self._next_state = np.zeros((2, streams.size), dtype=np.int64)
+        self._one_hot = np.zeros((n_states, streams.size))
         self._feedback = Feedback(np.empty(streams.size), np.empty(streams.size))
 
         self.problem = Problem(
@@ -104,15 +104,16 @@ class MDP(BaseEnvironment):
 
     def observe(self, t: int) -> FloatArray:
         """Return the state, as a vector with a single 1."""
-        self._state[:] = self._next if self._round(t) else 0
-        np.equal(np.arange(len(self._seen))[:, None], self._state, out=self._seen)
-        return self._seen
+        self._state[:] = self._next_state if self._round(t) else 0
+        np.equal(np.arange(len(self._one_hot))[:, None], self._state, out=self._one_hot)
+        return self._one_hot
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        out, streams = self._feedback, self._streams
+        out = self._feedback
+        streams = self._streams
         move(
-            self._state, action, self._means, self._gaps[self._round(t)], self._reached,
-            streams.reward.uniform(t), streams.context.uniform(t), out.reward, out.regret, self._next,
+            self._state, action, self._means, self._gaps[self._round(t)], self._transition_cdf,
+            streams.reward.uniform(t), streams.context.uniform(t), out.reward, out.regret, self._next_state,
         )  # fmt: skip
         return out
 
@@ -129,7 +130,8 @@ class MDP(BaseEnvironment):
 def _validate_mdp(transitions: Any, rewards: Any) -> tuple[FloatArray, FloatArray]:
     """Return transitions and rewards as arrays, after checking that they describe an MDP."""
     try:
-        probabilities, means = np.array(transitions, dtype=np.float64), np.array(rewards, dtype=np.float64)
+        probabilities = np.array(transitions, dtype=np.float64)
+        means = np.array(rewards, dtype=np.float64)
     except ValueError:
         raise ValueError("transitions and rewards must be rectangular arrays, of shapes (S, K, S) and (S, K)") from None
     if means.ndim != 2 or not means.size or probabilities.shape != (*means.shape, len(means)):
@@ -141,9 +143,9 @@ def _validate_mdp(transitions: Any, rewards: Any) -> tuple[FloatArray, FloatArra
     if not ((means >= 0.0) & (means <= 1.0)).all():
         raise ValueError("rewards must lie in [0, 1]: they are the probability of a reward of 1")
     # the tolerance admits float32
-    wrong = ~((probabilities >= 0.0).all(axis=2) & (np.abs(probabilities.sum(axis=2) - 1.0) < 1e-6))
-    if wrong.any():
-        s, a = np.argwhere(wrong)[0]
+    invalid = ~((probabilities >= 0.0).all(axis=2) & (np.abs(probabilities.sum(axis=2) - 1.0) < 1e-6))
+    if invalid.any():
+        s, a = np.argwhere(invalid)[0]
         raise ValueError(
             f"transitions[{s}][{a}] must be probabilities with the sum 1, got {probabilities[s, a].tolist()}"
         )

@@ -76,11 +76,11 @@ class PreferredEpisodes(MDP):
         n_states, n_arms = self._means.shape
         self._sharpness = sharpness
         size = streams.size
-        self._pair = np.zeros((2, size), dtype=np.int64)
-        self._total = np.zeros((2, size))
-        self._asked = np.zeros(size)
-        self._after = self._pair, self._total  # the states and returns after this round
-        self._pairs = np.arange(n_states**2)[:, None]
+        self._state_pair = np.zeros((2, size), dtype=np.int64)
+        self._returns = np.zeros((2, size))
+        self._n_queries = np.zeros(size)
+        self._after_step = self._state_pair, self._returns  # the states and returns after this round
+        self._pair_indices = np.arange(n_states**2)[:, None]
         self.problem = Problem(
             n_arms=n_arms**2,
             n_options=n_arms,
@@ -92,43 +92,44 @@ class PreferredEpisodes(MDP):
 
     def observe(self, t: int) -> FloatArray:
         """Return the states of both trajectories, as a single one-hot vector."""
-        self._pair, self._total = self._after
+        self._state_pair, self._returns = self._after_step
         if self._round(t) == 0:
-            self._pair = np.zeros_like(self._pair)
-            self._total = np.zeros_like(self._total)
-        seen: FloatArray = (self._pairs == self._pair[0] * len(self._means) + self._pair[1]).astype(np.float64)
-        return seen
+            self._state_pair = np.zeros_like(self._state_pair)
+            self._returns = np.zeros_like(self._returns)
+        pair_index = self._state_pair[0] * len(self._means) + self._state_pair[1]
+        one_hot: FloatArray = (self._pair_indices == pair_index).astype(np.float64)
+        return one_hot
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Advance both trajectories by one round, or answer the query."""
         h = self._round(t)
-        half = np.full(action.size, 0.5)
+        no_preference = np.full(action.size, 0.5)
         if h == len(self._gaps):
             asks = action > 0
-            self._asked += asks
-            win_probability = 1 / (1 + exponentials(-self._sharpness * (self._total[0] - self._total[1])))
+            self._n_queries += asks
+            win_probability = 1 / (1 + exponentials(-self._sharpness * (self._returns[0] - self._returns[1])))
             won = (self._streams.reward.uniform(t) < win_probability).astype(np.float64)
-            return Feedback(np.where(asks, won, half), np.zeros(action.size))
+            return Feedback(np.where(asks, won, no_preference), np.zeros(action.size))
 
-        chosen = np.stack(np.divmod(action, self._means.shape[1]))
-        regret = self._gaps[h][self._pair, chosen]
-        above = self._streams.context.uniforms(t, 2)[:, :, None] >= self._reached[self._pair, chosen]
+        action_pair = np.stack(np.divmod(action, self._means.shape[1]))
+        regret = self._gaps[h][self._state_pair, action_pair]
+        above = self._streams.context.uniforms(t, 2)[:, :, None] >= self._transition_cdf[self._state_pair, action_pair]
         next_states = np.minimum(above.sum(axis=2), len(self._means) - 1)
-        self._after = next_states, self._total + self._means[self._pair, chosen]
-        return Feedback(half, regret[0] + regret[1])
+        self._after_step = next_states, self._returns + self._means[self._state_pair, action_pair]
+        return Feedback(no_preference, regret[0] + regret[1])
 
     def best_action(self, t: int) -> IntArray:
         """Return the optimal pair of actions, for the oracle, which never asks: shape (B,)."""
         h = self._round(t)
         if h == len(self._best):
-            return np.zeros(self._pair.shape[1], dtype=np.int64)
-        first, second = self._best[h][self._pair]
+            return np.zeros(self._state_pair.shape[1], dtype=np.int64)
+        first, second = self._best[h][self._state_pair]
         best: IntArray = first * self._means.shape[1] + second
         return best
 
     def log(self, t: int) -> dict[str, FloatArray]:
         """Return the column ``asked``: the number of preference queries so far."""
-        return {"asked": self._asked}
+        return {"asked": self._n_queries}
 
     def _round(self, t: int) -> int:
         """Return the position of round t in its episode, from 0. The last position is the query."""

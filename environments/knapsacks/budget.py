@@ -80,44 +80,45 @@ class Budget(BaseEnvironment):
                 f"budget has {len(budgets)} entries, but costs describes {len(mean_costs)} resources. "
                 f"Pass one budget for each resource."
             )
-        worth = validate_prices(prices, len(mean_rewards))
+        arm_prices = validate_prices(prices, len(mean_rewards))
 
         shape = (len(mean_rewards) + 1, streams.size)  # the last arm skips the round
-        self._pays = np.zeros(shape)
-        self._spends = np.zeros((len(budgets), *shape))
-        self._pays[:-1], self._spends[:, :-1] = mean_rewards, mean_costs
-        self._worth = np.append(worth, 0.0)
-        self._sells = means is not None and costs is None
-        self._left = np.repeat(budgets[:, None], streams.size, axis=1)
-        self._plan_pays = np.full(streams.size, np.nan)
+        self._success_probability = np.zeros(shape)
+        self._mean_costs = np.zeros((len(budgets), *shape))
+        self._success_probability[:-1] = mean_rewards
+        self._mean_costs[:, :-1] = mean_costs
+        self._prices = np.append(arm_prices, 0.0)
+        self._success_costs_unit = means is not None and costs is None
+        self._remaining = np.repeat(budgets[:, None], streams.size, axis=1)
+        self._lp_value = np.full(streams.size, np.nan)
         self._noise = streams.reward
         self._lane = np.arange(streams.size)
         self._draws = empty((len(budgets), streams.size))
-        self.problem = Problem(n_arms=shape[0], reward_range=(0.0, float(worth.max())), budgets=budgets)
+        self.problem = Problem(n_arms=shape[0], reward_range=(0.0, float(arm_prices.max())), budgets=budgets)
 
     def begin(self, horizon: int) -> None:
         """Solve the LP relaxation for this horizon, whose value per round is the benchmark of regret."""
-        value = self._pays * self._worth[:, None]
-        plan = best_plan(value, self._spends, self._left / horizon)
-        self._plan_pays = (plan * value).sum(axis=0)
+        value = self._success_probability * self._prices[:, None]
+        plan = best_plan(value, self._mean_costs, self._remaining / horizon)
+        self._lp_value = (plan * value).sum(axis=0)
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play one round. The feedback's ``costs`` (D, B) are the units spent."""
-        has_budget = (self._left >= 1.0).all(axis=0)
-        probability = np.where(has_budget, self._pays[action, self._lane], 0.0)
-        paid = self._noise.uniform(t) < probability
-        if self._sells:
-            spent = paid[None].astype(np.float64)
+        has_budget = (self._remaining >= 1.0).all(axis=0)
+        probability = np.where(has_budget, self._success_probability[action, self._lane], 0.0)
+        success = self._noise.uniform(t) < probability
+        if self._success_costs_unit:
+            spent = success[None].astype(np.float64)
         else:
-            self._noise.uniforms(t, len(self._left), self._draws)
-            spent = ((self._draws < self._spends[:, action, self._lane]) & has_budget).astype(np.float64)
-        self._left -= spent
-        price = self._worth[action]
-        return Feedback(paid * price, self._plan_pays - probability * price, costs=spent)
+            self._noise.uniforms(t, len(self._remaining), self._draws)
+            spent = ((self._draws < self._mean_costs[:, action, self._lane]) & has_budget).astype(np.float64)
+        self._remaining -= spent
+        price = self._prices[action]
+        return Feedback(success * price, self._lp_value - probability * price, costs=spent)
 
     def log(self, t: int) -> dict[str, FloatArray]:
         """Return the column ``budget_left``: the smallest remaining budget of any resource."""
-        return {"budget_left": self._left.min(axis=0)}
+        return {"budget_left": self._remaining.min(axis=0)}
 
 
 def _validate_arms(

@@ -52,6 +52,7 @@ def branin(point: FloatArray) -> FloatArray:
     return value
 
 
+# The constants alpha, A and P of Hartmann's function
 HEIGHTS = np.array([1.0, 1.2, 3.0, 3.2])
 WIDTHS = np.array(
     [[10, 3, 17, 3.5, 1.7, 8], [0.05, 10, 17, 0.1, 8, 14], [3, 3.5, 1.7, 10, 17, 8], [17, 8, 0.05, 10, 0.1, 14]]
@@ -82,7 +83,7 @@ FUNCTIONS = {
 
 
 class Minimised(BaseEnvironment):
-    """A function to minimise.
+    """Base class of environments that evaluate an objective function at the agent's points.
 
     Args:
         function: The function.
@@ -104,12 +105,12 @@ class Minimised(BaseEnvironment):
         self._agent: Any = None
         self._start = np.repeat(start[:, None], size, axis=1)  # evaluated if no agent is watched
         if function.best is None:
-            self._least = np.full(size, np.nan)
+            self._global_minimum = np.full(size, np.nan)
         else:
-            self._least = function.values(self._start)
-        self._lowest = np.full(size, np.inf)
-        self._best = self._start.copy()
-        self._gap = np.zeros(size)
+            self._global_minimum = function.values(self._start)
+        self._lowest_observed = np.full(size, np.inf)
+        self._best_point = self._start.copy()
+        self._simple_regret = np.zeros(size)
         self.problem = Problem(n_arms=1, box=box)
 
     def watch(self, agent: Any) -> None:
@@ -120,20 +121,20 @@ class Minimised(BaseEnvironment):
         """Evaluate the points."""
         point = self._start if self._agent is None else self._agent.point
         value = self._function.values(point)
-        regret = np.maximum(value - self._least, 0.0)
+        regret = np.maximum(value - self._global_minimum, 0.0)
         observed = value + self._sd * self._noise.normal(t) if self._sd else value
 
-        better = observed < self._lowest
-        self._lowest = np.where(better, observed, self._lowest)
-        self._gap = np.where(better, regret, self._gap)
-        self._best = np.where(better, point, self._best)
+        better = observed < self._lowest_observed
+        self._lowest_observed = np.where(better, observed, self._lowest_observed)
+        self._simple_regret = np.where(better, regret, self._simple_regret)
+        self._best_point = np.where(better, point, self._best_point)
         return Feedback(-observed, regret)
 
     def log(self, t: int) -> dict[str, FloatArray]:
         """Return the columns ``lowest`` and ``simple_regret``; for a user's function, ``lowest`` and the best point."""
         if self._function.best is not None:
-            return {"lowest": self._lowest, "simple_regret": self._gap}
-        return {"lowest": self._lowest, **dict(zip(self._function.box, self._best, strict=True))}
+            return {"lowest": self._lowest_observed, "simple_regret": self._simple_regret}
+        return {"lowest": self._lowest_observed, **dict(zip(self._function.box, self._best_point, strict=True))}
 
 
 @register_environment("black_box", source="Dixon and Szego (1978)")
@@ -178,10 +179,10 @@ def register_function(name: str, **box: tuple[float, float]) -> Callable[[Callab
         >>> environment("oven", sd=0.1).label
         'oven(sd=0.1)'
     """
-    for argument, side in box.items():
-        if len(side) != 2 or not -np.inf < side[0] < side[1] < np.inf:
+    for argument, bounds in box.items():
+        if len(bounds) != 2 or not -np.inf < bounds[0] < bounds[1] < np.inf:
             raise BadParameter(
-                f"{argument} must have finite bounds (low, high) with low < high, such as (0, 1), got {side}"
+                f"{argument} must have finite bounds (low, high) with low < high, such as (0, 1), got {bounds}"
             )
     if not box:
         raise BadParameter('Bounds are required for each argument: @register_function("oven", heat=(150, 250))')

@@ -32,12 +32,12 @@ def apply_operator(u: FloatArray, s: float, n: int, out: FloatArray) -> None:
         first = max(1, k - n + 1)
         last = min(k, n)
         before = u[k - 1]
-        here = u[k]
+        centre = u[k]
         after = u[k + 1]
         row = out[k]
         for i in range(first, last + 1):
             neighbour_sum = before[i - 1] + before[i] + after[i] + after[i + 1]
-            row[i] = here[i] + s * (4.0 * here[i] - neighbour_sum)
+            row[i] = centre[i] + s * (4.0 * centre[i] - neighbour_sum)
 
 
 @kernel
@@ -45,19 +45,19 @@ def precondition(r: FloatArray, s: float, omega: float, n: int, z: FloatArray) -
     """Compute ``z = M^-1 r`` by forward and backward substitution."""
     diagonal = 1.0 + 4.0 * s
     inverse = 1.0 / diagonal
-    share = omega * s / diagonal
+    coupling = omega * s / diagonal
     for k in range(1, 2 * n):
         before = z[k - 1]
         row = z[k]
         right = r[k]
         for i in range(max(1, k - n + 1), min(k, n) + 1):
-            row[i] = right[i] * inverse + share * (before[i - 1] + before[i])
+            row[i] = right[i] * inverse + coupling * (before[i - 1] + before[i])
 
     for k in range(2 * n - 1, 0, -1):
         row = z[k]
         after = z[k + 1]
         for i in range(max(1, k - n + 1), min(k, n) + 1):
-            row[i] += share * (after[i] + after[i + 1])
+            row[i] += coupling * (after[i] + after[i + 1])
 
 
 @kernel
@@ -139,8 +139,8 @@ def compute_diffusion(time: float) -> float:
 
 def make_bump(points: int, x: float, y: float, radius: float) -> FloatArray:
     """Return the bump ``exp(1 - 1 / (1 - |.|^2 / radius^2))`` around (x, y) on the grid (n, n), and 0 outside."""
-    at = np.arange(1, points + 1) / (points + 1)
-    square = ((at[:, None] - x) ** 2 + (at[None, :] - y) ** 2) / radius**2
+    grid = np.arange(1, points + 1) / (points + 1)
+    square = ((grid[:, None] - x) ** 2 + (grid[None, :] - y) ** 2) / radius**2
     inside = square < 1.0
     return np.where(inside, np.exp(1.0 - 1.0 / np.where(inside, 1.0 - square, 1.0)), 0.0)
 
@@ -183,18 +183,18 @@ class HeatCosts:
 
     def _advance(self, step: int) -> None:
         n, dt = self.points, self.dt
-        before = step * dt
-        after = (step + 1) * dt
-        half = 0.5 * dt * (n + 1) ** 2
+        start_time = step * dt
+        end_time = (step + 1) * dt
+        diffusion_scale = 0.5 * dt * (n + 1) ** 2
         rhs = np.zeros_like(self.field)
-        apply_operator(self.field, -half * compute_diffusion(before), n, rhs)
-        rhs += skew_field(0.5 * dt * (compute_source(n, before) + compute_source(n, after)))
+        apply_operator(self.field, -diffusion_scale * compute_diffusion(start_time), n, rhs)
+        rhs += skew_field(0.5 * dt * (compute_source(n, start_time) + compute_source(n, end_time)))
 
-        s = half * compute_diffusion(after)
+        s = diffusion_scale * compute_diffusion(end_time)
         self.costs.append([self._solve(rhs, s, omega)[0] for omega in self.omegas])
         self.others.append((self._solve(rhs, s, 0.0)[0], self._search_golden_section(rhs, s)))
         self.field = self._solve(rhs, s, 1.0)[1]
-        self.context.append(compute_diffusion(after))
+        self.context.append(compute_diffusion(end_time))
 
     def _solve(self, rhs: FloatArray, s: float, omega: float) -> tuple[int, FloatArray]:
         x = self.field.copy()

@@ -27,16 +27,16 @@ __all__ = ["SorBatch"]
 
 SLOTS = 32  # systems side by side; a constant, so that the compiler knows how far apart neighbours lie
 FEW = 6  # this many systems, or fewer, are faster one by one
-NEVER = 2**62
+NEVER = 2**62  # the iteration limit of an empty slot
 
 
 @kernel
 def sweep(
-    delta: FloatArray, keep: FloatArray, step: FloatArray, squares: FloatArray, partial: FloatArray, norm: FloatArray
+    delta: FloatArray, kappa: FloatArray, step: FloatArray, squares: FloatArray, partial: FloatArray, norm: FloatArray
 ) -> None:
     """Advance the step of every slot by one iteration, and write the squared residual norms to ``norm`` (SLOTS,).
 
-    ``delta`` is (n + 2, (n + 2) SLOTS), the slot running fastest; ``keep`` is kappa and ``step`` omega / (4 + c), once
+    ``delta`` is (n + 2, (n + 2) SLOTS), the slot running fastest; ``kappa`` and ``step = omega / (4 + c)`` are repeated
     for each point of a row; ``squares`` and ``partial`` are scratch of the same shape (n SLOTS,).
     """
     n = (delta.shape[0] - 2) * SLOTS
@@ -46,10 +46,10 @@ def sweep(
         line = delta[i]
         above = delta[i - 1, SLOTS:]
         below = delta[i + 1, SLOTS:]
-        here = delta[i, SLOTS:]
+        centre = delta[i, SLOTS:]
         right = delta[i, 2 * SLOTS :]
         for q in range(n):
-            residual = keep[q] * here[q] + right[q] + below[q]
+            residual = kappa[q] * centre[q] + right[q] + below[q]
             squares[q] += residual * residual
             partial[q] = residual + above[q]
         for q in range(SLOTS, n + SLOTS):
@@ -65,7 +65,7 @@ def sweep(
 @inline
 def load(delta: FloatArray, row: FloatArray, s: int, rhs: FloatArray, diagonal: float, omega: float) -> float:
     """Load a system into slot s with its first step from x = 0. Return the squared norm of ``rhs`` (n n,)."""
-    keep, step = row[0], row[1]
+    kappa, step = row[0], row[1]
     n = delta.shape[0] - 2
     total = 0.0
     for i in range(n):
@@ -76,40 +76,47 @@ def load(delta: FloatArray, row: FloatArray, s: int, rhs: FloatArray, diagonal: 
             delta[i + 1, (j + 1) * SLOTS + s] = (r + neighbour_sum) * (omega / diagonal)
 
     for j in range(n):
-        keep[j * SLOTS + s] = diagonal * (1.0 / omega - 1.0)
+        kappa[j * SLOTS + s] = diagonal * (1.0 / omega - 1.0)
         step[j * SLOTS + s] = omega / diagonal
     return total
 
 
 @kernel
 def finish(
-    delta: FloatArray, s: int, keep: float, step: float, target: float, done: int, last: int, alone: FloatArray
+    delta: FloatArray,
+    s: int,
+    kappa: float,
+    step: float,
+    target: float,
+    n_sweeps: int,
+    max_sweeps: int,
+    grid: FloatArray,
 ) -> tuple[int, bool]:
-    """Finish slot s alone, bit for bit like `sweep`. Return the iterations, and whether it converged by ``last``.
+    """Finish slot s alone, bit for bit like `sweep`. Return the iterations, and whether it converged in time.
 
-    ``alone`` (n + 3, n + 2) is scratch; its last row gathers the squares.
+    ``grid`` (n + 3, n + 2) is scratch; its last row gathers the squares.
     """
-    n = alone.shape[1] - 2
-    squares = alone[n + 2]
+    n = grid.shape[1] - 2
+    squares = grid[n + 2]
     for i in range(n + 2):
         for j in range(n + 2):
-            alone[i, j] = delta[i, j * SLOTS + s]
+            grid[i, j] = delta[i, j * SLOTS + s]
 
     while True:
         squares[:] = 0.0
         for i in range(1, n + 1):
             left = 0.0
             for j in range(1, n + 1):
-                residual = keep * alone[i, j] + alone[i, j + 1] + alone[i + 1, j]
+                residual = kappa * grid[i, j] + grid[i, j + 1] + grid[i + 1, j]
                 squares[j] += residual * residual
-                left = (residual + alone[i - 1, j] + left) * step
-                alone[i, j] = left
+                left = (residual + grid[i - 1, j] + left) * step
+                grid[i, j] = left
         norm = squares[1]
         for j in range(2, n + 1):
             norm += squares[j]
-        done += 1
-        if norm < target or done >= last:
-            return done, norm < target
+        n_sweeps += 1
+        if norm < target or n_sweeps >= max_sweeps:
+            return n_sweeps, norm < target
 
 
 @kernel
@@ -131,7 +138,7 @@ def count_iterations(
     """
     n_omegas, size = omega.shape
     delta, row, slot = scratch
-    keep = row[0]
+    kappa = row[0]
     step = row[1]
     squares = row[2]
     partial = row[3]
@@ -139,64 +146,64 @@ def count_iterations(
 
     lane = np.full(SLOTS, -1)
     arm = np.full(SLOTS, -1)
-    done = np.full(SLOTS, 0)
-    last = np.full(SLOTS, NEVER)
+    n_sweeps = np.full(SLOTS, 0)
+    max_sweeps = np.full(SLOTS, NEVER)
     cost = np.empty(omega.shape, np.int64)
     solved = np.empty(omega.shape, np.int64)
     min_iterations = np.full(size, cap)
     delta[:] = 0.0
     row[:] = 0.0
 
-    waiting, active = 0, 0
+    next_system, n_active = 0, 0
     while True:
         for s in range(SLOTS):
-            if arm[s] < 0 and waiting < n_omegas * size:
-                b, k = waiting // n_omegas, waiting % n_omegas
+            if arm[s] < 0 and next_system < n_omegas * size:
+                b, k = next_system // n_omegas, next_system % n_omegas
                 target[s] = tolerance * tolerance * load(delta, row, s, rhs[:, b], diagonal[b], omega[k, b])
                 lane[s] = b
                 arm[s] = k
-                done[s] = 0
-                last[s] = min_iterations[b] if best_only else cap
-                waiting += 1
-                active += 1
+                n_sweeps[s] = 0
+                max_sweeps[s] = min_iterations[b] if best_only else cap
+                next_system += 1
+                n_active += 1
             elif arm[s] < 0:
                 target[s] = -1.0
                 lane[s] = -1
-                done[s] = 0
-                last[s] = NEVER
-        if active <= FEW:
+                n_sweeps[s] = 0
+                max_sweeps[s] = NEVER
+        if n_active <= FEW:
             break
 
-        over = 0
-        while over == 0:
-            sweep(delta, keep, step, squares, partial, norm)
+        n_stopped = 0
+        while n_stopped == 0:
+            sweep(delta, kappa, step, squares, partial, norm)
             for s in range(SLOTS):
-                done[s] += 1
-                over += (norm[s] < target[s]) | (done[s] >= last[s])
+                n_sweeps[s] += 1
+                n_stopped += (norm[s] < target[s]) | (n_sweeps[s] >= max_sweeps[s])
 
         for s in range(SLOTS):
             finished = norm[s] < target[s]
-            if finished or done[s] >= last[s]:
+            if finished or n_sweeps[s] >= max_sweeps[s]:
                 b, k = lane[s], arm[s]
-                cost[k, b] = done[s] + (1 - finished) * best_only
+                cost[k, b] = n_sweeps[s] + (1 - finished) * best_only
                 solved[k, b] = finished
                 arm[s] = -1
-                active -= 1
+                n_active -= 1
                 for q in range(s, step.size, SLOTS):
-                    keep[q] = 0.0
+                    kappa[q] = 0.0
                     step[q] = 0.0
-                if finished and done[s] < min_iterations[b]:
-                    min_iterations[b] = done[s]
+                if finished and n_sweeps[s] < min_iterations[b]:
+                    min_iterations[b] = n_sweeps[s]
                     if best_only:
                         for other in range(SLOTS):
-                            last[other] = done[s] if lane[other] == b else last[other]
+                            max_sweeps[other] = n_sweeps[s] if lane[other] == b else max_sweeps[other]
 
-    alone = np.empty((len(delta) + 1, len(delta)))
+    grid = np.empty((len(delta) + 1, len(delta)))
     for s in range(SLOTS):
         if arm[s] >= 0:
             b, k = lane[s], arm[s]
             iteration_limit = min_iterations[b] if best_only else cap
-            n_iterations, finished = finish(delta, s, keep[s], step[s], target[s], done[s], iteration_limit, alone)
+            n_iterations, finished = finish(delta, s, kappa[s], step[s], target[s], n_sweeps[s], iteration_limit, grid)
             cost[k, b] = n_iterations + (1 - finished) * best_only
             solved[k, b] = finished
             if finished and n_iterations < min_iterations[b]:
@@ -210,7 +217,7 @@ class SorBatch:
     Args:
         points: Grid points n on a side.
         tolerance: Norm of the residual at which to stop, relative to the initial norm.
-        cap: Most iterations.
+        cap: Maximum number of iterations.
     """
 
     def __init__(self, points: int, tolerance: float, cap: int) -> None:

@@ -84,12 +84,12 @@ class HeatEquation(BaseEnvironment):
         check_stopping(tolerance, cap)
 
         self._parameters = (points, tuple(arms.tolist()), float(dt), float(tolerance), cap)
-        self._first = streams.instance.integers(0, offset + 1)
+        self._first_step = streams.instance.integers(0, offset + 1)
         self._cap = cap
         self._cost = np.empty((arms.size, streams.size), dtype=np.int64)
-        self._others = np.empty((2, streams.size), dtype=np.int64)
+        self._baseline_costs = np.empty((2, streams.size), dtype=np.int64)
         self._context = np.empty((1, streams.size))
-        self._plain, self._golden, self._unsolved = np.zeros((3, streams.size))
+        self._plain_iterations, self._golden_iterations, self._unsolved = np.zeros((3, streams.size))
 
         self.problem = Problem(
             n_arms=arms.size,
@@ -100,19 +100,19 @@ class HeatEquation(BaseEnvironment):
 
     def observe(self, t: int) -> FloatArray:
         """Return the diffusion at the end of the round's time step, shape (1, B)."""
-        steps = (self._first + t - 1).tolist()
+        steps = (self._first_step + t - 1).tolist()
         table = get_heat_costs(*self._parameters)
         table.ensure(max(steps) + 1)
         self._cost = np.array([table.costs[step] for step in steps], dtype=np.int64).T
-        self._others = np.minimum([table.others[step] for step in steps], self._cap).T
+        self._baseline_costs = np.minimum([table.others[step] for step in steps], self._cap).T
         self._context[0] = [table.context[step] for step in steps]
         return self._context
 
     def step(self, t: int, action: IntArray) -> Feedback:
         played_cost = np.take_along_axis(self._cost, action[None], axis=0)[0]
         self._unsolved += played_cost > self._cap
-        self._plain += self._others[0]
-        self._golden += self._others[1]
+        self._plain_iterations += self._baseline_costs[0]
+        self._golden_iterations += self._baseline_costs[1]
         cost = np.minimum(played_cost, self._cap).astype(np.float64)
         return Feedback(reward=-cost, regret=cost - np.minimum(self._cost.min(axis=0), self._cap))
 
@@ -127,4 +127,8 @@ class HeatEquation(BaseEnvironment):
 
     def log(self, t: int) -> dict[str, FloatArray]:
         """Return the columns ``plain_iterations``, ``golden_iterations`` and ``unsolved``, all totals."""
-        return {"plain_iterations": self._plain, "golden_iterations": self._golden, "unsolved": self._unsolved}
+        return {
+            "plain_iterations": self._plain_iterations,
+            "golden_iterations": self._golden_iterations,
+            "unsolved": self._unsolved,
+        }

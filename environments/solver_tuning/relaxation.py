@@ -173,7 +173,7 @@ class Relaxation(BaseEnvironment):
         self._unsolved += 1 - solved[0]
         self._optimal_iterations += iterations[1]
         cost = iterations[0].astype(np.float64)
-        return Feedback(reward=-cost, regret=cost - self._least()[0])
+        return Feedback(reward=-cost, regret=cost - self._find_best()[0])
 
     def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
         """Return minus each arm's iterations on this round's system, as means and as rewards, (K, B)."""
@@ -187,7 +187,7 @@ class Relaxation(BaseEnvironment):
 
     def best_action(self, t: int) -> IntArray:
         """Return the fastest arm for this round's system, shape (B,), for the oracle. Ties go to the lowest arm."""
-        return self._least()[1]
+        return self._find_best()[1]
 
     def informed_action(self, t: int) -> IntArray:
         """Return the lowest arm with the least spectral radius, (B,), for the oracle that knows c but not b."""
@@ -198,7 +198,7 @@ class Relaxation(BaseEnvironment):
         """Return the columns ``optimal_iterations``, the total cost of omega*(c), and ``unsolved``, a count."""
         return {"optimal_iterations": self._optimal_iterations, "unsolved": self._unsolved}
 
-    def _least(self) -> tuple[IntArray, IntArray]:
+    def _find_best(self) -> tuple[IntArray, IntArray]:
         """Return this round's least cost on the grid, and the arm that attains it; computed once in each round."""
         if self._best is None:
             self._best = self._solver.best(self.rhs, 4.0 + self.context[0], self._omegas)

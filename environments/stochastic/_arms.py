@@ -72,23 +72,23 @@ def bernoulli_round(
 
 @inline
 def draw_and_play(
-    means: FloatArray, gaps: FloatArray, sd: FloatArray, key: Key, noise: FloatArray, since: IntArray,
+    means: FloatArray, gaps: FloatArray, sd: FloatArray, key: Key, noise: FloatArray, first_round: IntArray,
     t: int, action: IntArray, reward: FloatArray, regret: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Play a round of Gaussian arms, or of Bernoulli arms if ``sd`` is empty.
 
-    ``noise`` holds the random numbers of several rounds, from round ``since[0]`` on, and is refilled when used up.
+    ``noise`` holds the random numbers of several rounds, from ``first_round[0]`` on, and is refilled when used up.
     """
-    if not since[0] <= t < since[0] + len(noise):
-        since[0] = t - t % 2  # two rounds share a block of the generator
+    if not first_round[0] <= t < first_round[0] + len(noise):
+        first_round[0] = t - t % 2  # two rounds share a block of the generator
         if sd.size:
-            fill_normal_series(noise, key, since[0], NORMAL_SERIES)
+            fill_normal_series(noise, key, first_round[0], NORMAL_SERIES)
         else:
-            fill_uniform_series(noise, key, since[0], UNIFORM_SERIES)
+            fill_uniform_series(noise, key, first_round[0], UNIFORM_SERIES)
     if sd.size:
-        gaussian_round(means, gaps, sd, action, noise[t - since[0]], reward, regret)
+        gaussian_round(means, gaps, sd, action, noise[t - first_round[0]], reward, regret)
     else:
-        bernoulli_round(means, gaps, action, noise[t - since[0]], reward, regret)
+        bernoulli_round(means, gaps, action, noise[t - first_round[0]], reward, regret)
 
 
 class Arms:
@@ -110,8 +110,8 @@ class Arms:
         self._feedback = Feedback(empty(streams.size), empty(streams.size))
         self._noise_ahead = empty((_ROUNDS_AHEAD, streams.size))
         self._first_round_ahead = np.full(1, -_ROUNDS_AHEAD)  # so early that round 1 draws anew
-        self._is_users = not type(self).__module__.startswith("bandits.")
-        self._as_set: tuple[FloatArray, FloatArray] | None = None  # means and gaps, for a user's subclass
+        self._is_user_subclass = not type(self).__module__.startswith("bandits.")
+        self._means_snapshot: tuple[FloatArray, FloatArray] | None = None  # means and gaps, for a user's subclass
         self.sd = sd
         self.set_means(means)
 
@@ -121,14 +121,14 @@ class Arms:
         self.gaps: FloatArray = self.means.max(axis=0) - self.means
         best = np.argmax(self.means, axis=0).astype(np.int64)
         self._best = np.ascontiguousarray(np.broadcast_to(best, self._feedback.reward.shape))
-        if self._is_users:
-            self._as_set = self.means.copy(), self.gaps.copy()
+        if self._is_user_subclass:
+            self._means_snapshot = self.means.copy(), self.gaps.copy()
 
-    def _follow_means(self) -> None:
+    def _refresh_gaps(self) -> None:
         """Compute gaps and best arms again, if a user's subclass has changed ``means`` alone, without `set_means`."""
-        if self._as_set is None:
+        if self._means_snapshot is None:
             return
-        means, gaps = self._as_set
+        means, gaps = self._means_snapshot
         if not np.array_equal(self.means, means) and np.array_equal(self.gaps, gaps):
             self.set_means(np.asarray(self.means, dtype=np.float64).reshape(len(means), -1))
 
@@ -137,19 +137,19 @@ class Arms:
 
     def best_action(self, t: int) -> IntArray:
         """Return the best arm of round t, shape (B,), for the oracle. Ties go to the lowest arm."""
-        self._follow_means()
+        self._refresh_gaps()
         return self._best
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
         """Return the gap of each replication's arm to the best mean of round t, (B,)."""
-        self._follow_means()
+        self._refresh_gaps()
         instance = np.arange(action.size) if self.gaps.shape[1] > 1 else 0
         gaps: FloatArray = self.gaps[action, instance]
         return gaps
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play one round: reward, and regret against the best arm of this round, are float64 of shape (B,)."""
-        self._follow_means()
+        self._refresh_gaps()
         out = self._feedback
         if self.sd is None:
             launch(bernoulli_round, self.means, self.gaps, action, self._noise.uniform(t), out.reward, out.regret)
@@ -160,7 +160,7 @@ class Arms:
 
     def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
         """Return the means and independent rewards of all arms in round t, both (K, B)."""
-        self._follow_means()
+        self._refresh_gaps()
         n_arms = len(self.means)
         means = np.broadcast_to(self.means, (n_arms, self._noise.size))
         if self.sd is None:
@@ -169,7 +169,7 @@ class Arms:
 
     def round_kernel(self) -> partial[None]:
         """Return `step` as a kernel for the compiled loop."""
-        self._follow_means()
+        self._refresh_gaps()
         sd = np.empty(0) if self.sd is None else self.sd
         return partial(
             draw_and_play, self.means, self.gaps, sd, self._noise.key, self._noise_ahead, self._first_round_ahead

@@ -18,7 +18,7 @@ from ._distributions import Distributions
 
 __all__ = ["Clipped", "Truncated"]
 
-_DEPTH = 37.0  # where the density is below e^-37 of its peak, there is less mass than a float can show
+_LOG_CUTOFF = 37.0  # where the density is below e^-37 of its peak, the mass is below float precision
 _SIMPSON = np.array([1.0, *[4.0, 2.0] * 4095, 4.0, 1.0])
 
 
@@ -26,7 +26,7 @@ _SIMPSON = np.array([1.0, *[4.0, 2.0] * 4095, 4.0, 1.0])
 def _find_window(a: float, b: float) -> tuple[float, float, float]:
     """Return the subinterval of [a, b] that holds nearly all its standard normal mass, and the mode on [a, b]."""
     peak = min(max(a, 0.0), b)
-    reach = np.sqrt(peak * peak + 2.0 * _DEPTH)
+    reach = np.sqrt(peak * peak + 2.0 * _LOG_CUTOFF)
     return max(a, -reach), min(b, reach), peak
 
 
@@ -47,12 +47,12 @@ class _Bounded(Distributions):
         self._sd = sd
         self.support = interval
         self._ends = (np.array(interval) - centres[:, None]) / sd  # in standard units, (K, 2)
-        self._log_mass, self._inside = np.array([_integrate_normal(a, b) for a, b in self._ends]).T
+        self._log_mass, self._truncated_mean = np.array([_integrate_normal(a, b) for a, b in self._ends]).T
 
     def _log_ratio(self, best: int) -> FloatArray:
         """Return the mean log ratio of each arm's Gaussian density to the best arm's, conditioned on the interval."""
         shift = (self._centres[best] - self._centres) / self._sd
-        ratio: FloatArray = shift * (0.5 * shift - self._inside)
+        ratio: FloatArray = shift * (0.5 * shift - self._truncated_mean)
         return ratio
 
 
@@ -74,12 +74,12 @@ class Truncated(_Bounded):
 
     def __init__(self, centres: FloatArray, sd: float, interval: tuple[float, float]) -> None:
         super().__init__(centres, sd, interval)
-        self.means = centres + sd * self._inside
+        self.means = centres + sd * self._truncated_mean
 
     def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
         z = np.empty(action.size)
         _draw_truncated(self._ends, stream.key, t, action, z)
-        return np.clip(self._centres[action] + self._sd * z, *self.support)  # against rounding
+        return np.clip(self._centres[action] + self._sd * z, *self.support)  # rounding may leave the interval
 
     def divergences(self, best: int) -> FloatArray:
         kl: FloatArray = self._log_ratio(best) + self._log_mass[best] - self._log_mass
@@ -93,15 +93,15 @@ class Clipped(_Bounded):
         super().__init__(centres, sd, interval)
         log_tails = [(_integrate_normal(-math.inf, a)[0], _integrate_normal(b, math.inf)[0]) for a, b in self._ends]
         self._log_tails = np.array(log_tails).T
-        self._shares = exponentials(np.vstack([self._log_tails, self._log_mass]))
-        self._shares /= np.cumsum(self._shares, axis=0)[-1]
-        below, above, inside = self._shares
-        self.means = below * interval[0] + above * interval[1] + inside * (centres + sd * self._inside)
+        self._masses = exponentials(np.vstack([self._log_tails, self._log_mass]))
+        self._masses /= np.cumsum(self._masses, axis=0)[-1]
+        below, above, inside = self._masses
+        self.means = below * interval[0] + above * interval[1] + inside * (centres + sd * self._truncated_mean)
 
     def draw(self, stream: Stream, t: int, action: IntArray) -> FloatArray:
         return np.clip(self._centres[action] + self._sd * stream.normal(t), *self.support)
 
     def divergences(self, best: int) -> FloatArray:
         ratios = np.vstack([self._log_tails - self._log_tails[:, [best]], self._log_ratio(best)])
-        kl: FloatArray = (self._shares * ratios).sum(axis=0)
+        kl: FloatArray = (self._masses * ratios).sum(axis=0)
         return kl

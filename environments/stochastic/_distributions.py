@@ -161,11 +161,17 @@ def _obeys_markov(mean: float, quantile: Any, low: float, high: float) -> bool:
 
     Some formulas of SciPy return a number where the mean is infinite, as for the Frechet distribution.
     """
-    if math.isfinite(low) == math.isfinite(high):  # bounded, so the mean exists; or without an end to measure from
+    if math.isfinite(low) == math.isfinite(high):  # bounded, so the mean exists; or unbounded on both sides
         return True
 
-    sign = 1.0 if math.isfinite(low) else -1.0  # the direction of the unbounded tail
-    end, levels = (low, 1.0 - _TAILS) if sign > 0 else (high, _TAILS)
+    if math.isfinite(low):  # the upper tail is unbounded
+        sign = 1.0
+        end = low
+        levels = 1.0 - _TAILS
+    else:
+        sign = -1.0
+        end = high
+        levels = _TAILS
     try:
         tails = sign * (quantile(levels) - end)
     except RuntimeError:  # SciPy's search for a quantile gave up, as it does for zipf: nothing is known

@@ -39,7 +39,7 @@ def build_means(
     list_name: str = "means",
     takes_gap: bool = False,
 ) -> FloatArray:
-    """Build the means from the one way in which the user described them.
+    """Build the means from exactly one of: a list, a best mean and a gap, or a prior.
 
     Args:
         streams: Streams of the batch; a prior draws from ``streams.instance``.

@@ -128,7 +128,7 @@ class AnyArms(_Stationary):
         digest: str | None = None,
         decimal: str | None = None,
     ) -> None:
-        source = _choose_way(family, means, distributions, data)
+        source = _choose_source(family, means, distributions, data)
         arguments = {
             "means": means,
             "shape": shape,
@@ -162,7 +162,7 @@ class AnyArms(_Stationary):
         return resolve_reward_table(parameters)
 
 
-def _choose_way(
+def _choose_source(
     family: Family | None, means: Sequence[float] | None, distributions: Sequence[str] | None, data: str | None
 ) -> str:
     """Return the one way in which the user gave the arms, as a key of `_PARAMETERS`."""

@@ -28,13 +28,13 @@ def draw_smooth_rates(stream: Stream, n_arms: int, low: float, high: float, leng
     """Draw means (K, B) that are about uniform between two numbers, and change smoothly from arm to arm."""
     if low > high:
         raise ValueError(f"prior smooth takes the lower rate first, got smooth:{low:g},{high:g},{length:g}")
-    shares = draw_smooth_means(stream, n_arms, length)
-    to_shares(shares)
-    return low + (high - low) * shares
+    draws = draw_smooth_means(stream, n_arms, length)
+    map_to_uniforms(draws)
+    return low + (high - low) * draws
 
 
 @kernel
-def to_shares(normals: FloatArray) -> None:
+def map_to_uniforms(normals: FloatArray) -> None:
     """Map standard normals (K, B) to uniforms on (0, 1), by a logistic curve within 0.01 of the normal CDF."""
     for k in range(normals.shape[0]):
         for b in range(normals.shape[1]):

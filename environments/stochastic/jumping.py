@@ -42,20 +42,20 @@ class Jumping(Arms):
         if not 0.0 <= low <= high <= 1.0:
             raise ValueError(f"low and high must lie in [0, 1], the lower number first, got {low:g} and {high:g}")
 
-        self._when = streams.context
-        self._drawn = streams.instance
+        self._change_stream = streams.context
+        self._mean_stream = streams.instance
         self._range = (low, high)
-        self._chance = 1.0 / every
+        self._change_probability = 1.0 / every
         super().__init__(streams, draw_uniform_means(streams.instance, n_arms, low, high), None)
         self.problem = Problem(n_arms=n_arms, reward_range=(0.0, 1.0))
 
     def observe(self, t: int) -> None:
         """Draw new means in some replications. There is no context."""
-        jumps = self._when.uniform(t) < self._chance
+        jumps = self._change_stream.uniform(t) < self._change_probability
         if jumps.any():
             low, high = self._range
-            new = low + (high - low) * self._drawn.uniforms(t, self.problem.n_arms)
-            self.set_means(np.where(jumps, new, self.means))
+            new_means = low + (high - low) * self._mean_stream.uniforms(t, self.problem.n_arms)
+            self.set_means(np.where(jumps, new_means, self.means))
 
     def bound(self) -> None:
         """Return None: no lower bound is known."""

@@ -45,31 +45,31 @@ class ReplacedArms(Arms):
             if not 0.01 <= value <= 1e12:
                 raise ValueError(f"{name} must lie in [0.01, 1e12], got {value:g}: Beta(1, 1) is uniform")
 
-        self._when = streams.context
-        self._drawn = streams.instance
-        self._replaced = replaced
+        self._change_stream = streams.context
+        self._mean_stream = streams.instance
+        self._replace_probability = replaced
         self._a = np.full((n_arms, streams.size), a)
         self._b = np.full((n_arms, streams.size), b)
-        super().__init__(streams, self._drawn.betas(0, self._a, self._b), None)
-        self._new: IntArray | None = None
+        super().__init__(streams, self._mean_stream.betas(0, self._a, self._b), None)
+        self._new_arm: IntArray | None = None
         self.problem = Problem(n_arms=n_arms, reward_range=(0.0, 1.0))
 
     def observe(self, t: int) -> None:
         """Replace an arm in some replications. There is no context."""
-        uniform = self._when.uniform(t)
-        retires = uniform < self._replaced
-        self._new = None
+        uniform = self._change_stream.uniform(t)
+        retires = uniform < self._replace_probability
+        self._new_arm = None
         if retires.any():
             # Given that an arm retires, ``uniform / replaced`` is uniform, too.
-            arm = (uniform / self._replaced * self.problem.n_arms).astype(np.int64)
-            self._new = np.where(retires, arm, -1)
-            newcomers = self._drawn.betas(t, self._a[:1], self._b[:1])
-            is_new = np.arange(self.problem.n_arms)[:, None] == self._new
-            self.set_means(np.where(is_new, newcomers, self.means))
+            arm = (uniform / self._replace_probability * self.problem.n_arms).astype(np.int64)
+            self._new_arm = np.where(retires, arm, -1)
+            new_means = self._mean_stream.betas(t, self._a[:1], self._b[:1])
+            is_new = np.arange(self.problem.n_arms)[:, None] == self._new_arm
+            self.set_means(np.where(is_new, new_means, self.means))
 
     def renewed(self, t: int) -> IntArray | None:
         """Return each lane's new arm in this round, or -1; None if no lane has a new arm."""
-        return self._new
+        return self._new_arm
 
     def bound(self) -> None:
         """Return None: no lower bound is known."""
