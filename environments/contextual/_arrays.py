@@ -71,10 +71,9 @@ def convert_arrays(parameters: dict[str, Any]) -> dict[str, Any]:
 
     feature_names = parameters.get("features") or frame.columns
     categorical = frame.select_dtypes("category")
-    if numeric_categories := [
-        name for name in categorical if name in feature_names and is_number(frame[name].cat.categories)
-    ]:
-        parameters.setdefault("categories", numeric_categories)
+    numeric = [name for name in categorical if name in feature_names and is_number(frame[name].cat.categories)]
+    if numeric:
+        parameters.setdefault("categories", numeric)
 
     _check_labels(labels, len(frame))
     used_names = {column.strip().lower() for column in frame.columns}

@@ -182,9 +182,8 @@ def _fit_effects(period: IntArray, action: IntArray, reward: FloatArray, weight:
 
     def cell_weights(k: int) -> FloatArray:
         """Return the weight of each cell in the value of arm k."""
-        weights: FloatArray = (
-            mass * (solved[k] - (mass_share @ solved[k])[:, None]) + period_share[:, None] * mass_share
-        )
+        effect_weights = mass * (solved[k] - (mass_share @ solved[k])[:, None])
+        weights: FloatArray = effect_weights + period_share[:, None] * mass_share
         return arms[k : k + 1] if len(rows) == 1 else weights
 
     def sum_weighted(cells: FloatArray, power: int) -> FloatArray:
@@ -234,7 +233,6 @@ def _find_uneven_arms(action: IntArray, propensity: FloatArray) -> BoolArray:
     maxima = np.zeros(action.max() + 1)
     np.minimum.at(minima, action, propensity)
     np.maximum.at(maxima, action, propensity)
-    lacks_weight = len(action) - np.bincount(action, 1 / propensity) > CRITICAL_Z * np.sqrt(
-        np.bincount(action, propensity**-2.0)
-    )
+    deficit = len(action) - np.bincount(action, 1 / propensity)
+    lacks_weight = deficit > CRITICAL_Z * np.sqrt(np.bincount(action, propensity**-2.0))
     return (maxima > MAX_RATIO * minima) | (lacks_weight & (maxima > minima).any())

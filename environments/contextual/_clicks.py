@@ -95,9 +95,8 @@ class ClickLog:
         """The row numbers, with repeats for very small propensities, and the acceptance probability of each entry."""
         acceptance = self.chance / self.propensity
         n_copies = np.ceil(acceptance - 1e-9).astype(np.int64)
-        return np.repeat(np.arange(len(n_copies)), n_copies), np.repeat(
-            np.minimum(acceptance / n_copies, 1.0), n_copies
-        )
+        rows = np.repeat(np.arange(len(n_copies)), n_copies)
+        return rows, np.repeat(np.minimum(acceptance / n_copies, 1.0), n_copies)
 
     @property
     def reward_range(self) -> tuple[float, float]:

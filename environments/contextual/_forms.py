@@ -245,9 +245,8 @@ def _scale_columns(n_rows: int, raw: Raw, standardise: Standardise) -> tuple[Spa
     indices = np.repeat(np.arange(len(raw)), [len(column_rows) for column_rows in rows[1:]])
     numbers = SparseRows.of_entries((n_rows, len(raw)), np.concatenate(rows), indices, np.concatenate(values))
     mean, sd, low, high = statistics
-    return numbers, replace(
-        preparation, sources=tuple(source for source, _ in raw), mean=mean, sd=sd, low=low, high=high
-    )
+    sources = tuple(source for source, _ in raw)
+    return numbers, replace(preparation, sources=sources, mean=mean, sd=sd, low=low, high=high)
 
 
 def _compute_nonzero_scale(nonzeros: FloatArray) -> float:

@@ -29,16 +29,13 @@ def make_file_features(name: str, file: SparseFile, encoding: Encoding, intercep
         return sparse
 
     nonzero_columns = np.unique(rows.entries["index"])
+    n_columns = len(nonzero_columns)
     if form is None:
-        is_cheap = len(nonzero_columns) <= MOST_COLUMNS and is_cheap_to_write_out(
-            len(rows), len(nonzero_columns), len(rows.entries)
-        )
+        is_cheap = n_columns <= MOST_COLUMNS and is_cheap_to_write_out(len(rows), n_columns, len(rows.entries))
         is_dense = file.is_libsvm and encoding.encoder != HASHING and is_cheap
     else:
-        n_cells = len(rows) * len(nonzero_columns)
-        is_dense = (
-            len(nonzero_columns) <= MOST_COLUMNS or n_cells <= MOST_DENSE_CELLS
-        ) and PER_CELL * n_cells <= memory()
+        n_cells = len(rows) * n_columns
+        is_dense = (n_columns <= MOST_COLUMNS or n_cells <= MOST_DENSE_CELLS) and PER_CELL * n_cells <= memory()
     if not is_dense:
         return sparse
 

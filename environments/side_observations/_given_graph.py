@@ -77,9 +77,8 @@ def resolve(
     if isinstance(sigma, str | os.PathLike) or is_frame(sigma):
         normalised["sigma"], names = _load_noise_matrix(sigma, arms, names, means)
 
-    if is_given_graph(normalised.get("graph"), get_args(BuiltIn)) and not _is_stored_form(
-        normalised, arms, means_by_name
-    ):
+    is_user_graph = is_given_graph(normalised.get("graph"), get_args(BuiltIn))
+    if is_user_graph and not _is_stored_form(normalised, arms, means_by_name):
         graph = read_graph(normalised["graph"], arms, weighted=normalised.get("weights") != "ignore")
         if for_layer and names is None and not graph.lists_nodes and not are_whole(graph.labels):
             raise ValueError(

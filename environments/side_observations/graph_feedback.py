@@ -160,9 +160,8 @@ class GraphFeedback:
         self._refresh_problem()
 
         traits = Traits.of(inner)
-        vars(self).update(
-            vars(traits), **{name: method(inner, name) for name in _DELEGATED_METHODS if method(inner, name)}
-        )
+        delegated = {name: method(inner, name) for name in _DELEGATED_METHODS if method(inner, name)}
+        vars(self).update(vars(traits), **delegated)
         self.note = " ".join(filter(None, (traits.note, describe_graph(graph, self.problem, batch_graphs)))) or None
 
     @property
