@@ -1,4 +1,4 @@
-"""Round kernels by capture, for agents whose ``act`` and ``update`` only launch kernels."""
+"""Compiled rounds for agents whose ``act`` and ``update`` only launch kernels: the launches are recorded and fused."""
 
 from __future__ import annotations
 
@@ -27,10 +27,10 @@ class CapturedKernels:
         agent = cast(Agent, self)
         revealed = self._allocate_revealed()
 
-        with Capture() as acting:
+        with Capture() as act_capture:
             action = agent.act(ROUND)
         unused_stop = np.zeros(1, dtype=np.int64)
-        act = acting.fuse(unused_stop, ROUND, action)
+        act = act_capture.fuse(unused_stop, ROUND, action)
 
         return LastingKernels(act, capture_update(agent, action, revealed), action, revealed)
 

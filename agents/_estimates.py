@@ -19,16 +19,18 @@ def average(total: FloatArray, count: FloatArray | IntArray) -> FloatArray:
     return total / np.where(count > 0, count, np.nan)
 
 
-def describe_outdated(name: str, formula: str, kept: FloatArray, expected: FloatArray, count: FloatArray) -> str | None:
-    """Return a warning if an array that is kept for speed no longer follows its formula; else None.
+def describe_outdated(
+    name: str, formula: str, cached: FloatArray, expected: FloatArray, count: FloatArray
+) -> str | None:
+    """Return a warning if a cached array no longer follows its formula; else None.
 
     Args:
         name: The attribute that holds the array.
         formula: The array's definition, for the message.
-        kept: The array's values, (K, B).
+        cached: The array's values, (K, B).
         expected: The values of the formula, (K, B).
         count: Observations of each arm, (K, B). Arms without any are not compared.
     """
-    if np.allclose(kept[count > 0], expected[count > 0], rtol=1e-6, atol=1e-9):
+    if np.allclose(cached[count > 0], expected[count > 0], rtol=1e-6, atol=1e-9):
         return None
     return f"its base class chooses by self.{name}, which is no longer {formula}: if that is not meant, update it, too"
