@@ -37,7 +37,9 @@ class ExponentialFamily(NamedTuple):
 
     def statistic(self, reward: FloatArray) -> FloatArray:
         """Return the sufficient statistic of rewards (n,)."""
-        return _log_ratios(reward, self.minimum, np.empty(reward.size)) if self.minimum else reward
+        if self.minimum:
+            return _log_ratios(reward, self.minimum, np.empty(reward.size))
+        return reward
 
     def mean_reward(self, statistic: FloatArray) -> FloatArray:
         """Convert a mean of the statistic to a mean reward, which can be infinite for Pareto rewards."""

@@ -16,18 +16,20 @@ from .glr_kl_ucb import GLRKLUCB
 
 @former_version(1, last_release="0.1.0")
 class GLRKLUCBV1(GLRKLUCB):
-    """GLR-klUCB of 0.1.0: the budget of the code, twice the exploration, and K in both formulas with any restart."""
+    """GLR-klUCB of 0.1.0: ``budget="code"``, twice the exploration, and K in both formulas with any restart."""
 
     def __init__(
         self, problem: Problem, streams: Streams, *, changes: int = 1, delta: float | None = None,
         exploration: float | None = None, every: int = 10, restart: Literal["arm", "all"] = "arm", tie: Tie = "first",
     ) -> None:  # fmt: skip  # the parameters of GLRKLUCB, without budget
         horizon = problem.horizon
-        alarms = problem.n_arms * changes
-        if horizon is not None and alarms > 0:
-            delta = 1.0 / math.sqrt(alarms * horizon) if delta is None else delta
-            default_share = min(1.0, math.sqrt(alarms * log(horizon) / horizon) / 10.0)
-            exploration = default_share if exploration is None else exploration
+        n_restarts = problem.n_arms * changes
+        if horizon is not None and n_restarts > 0:
+            if delta is None:
+                delta = 1.0 / math.sqrt(n_restarts * horizon)
+            default_share = min(1.0, math.sqrt(n_restarts * log(horizon) / horizon) / 10.0)
+            if exploration is None:
+                exploration = default_share
 
         super().__init__(
             problem, streams, changes=changes, delta=delta, exploration=exploration, every=every, restart=restart,

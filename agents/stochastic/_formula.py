@@ -113,25 +113,25 @@ class FormulaPolicy(IndexPolicy):
     """
 
     formula: Callable[..., float]
-    _asks: list[str]
-    _own: list[str]
-    _loops: tuple[Any, Any, Any]
+    _asks: list[str]  # the formula's arguments before the *
+    _own: list[str]  # the formula's keyword-only parameters
+    _loops: tuple[Any, Any, Any]  # the three kernels of `_build_kernels`
 
     def __init_subclass__(cls) -> None:
         super().__init_subclass__()
         if hasattr(cls, "formula"):
-            cls._follow_formula()
+            cls._refresh_kernels()
 
     @classmethod
-    def _follow_formula(cls) -> None:
+    def _refresh_kernels(cls) -> None:
         """Build the loops around the formula if they are missing, or if the formula was reassigned or reloaded."""
         source = (cls.formula, cls.formula.__code__)
         if hasattr(cls, "_loops") and _sources.get(cls._loops[0]) == source:
             return
 
-        accepted = inspect.signature(cls.formula).parameters
-        cls._own = [name for name, p in accepted.items() if p.kind is p.KEYWORD_ONLY]
-        cls._asks = [name for name in accepted if name not in cls._own]
+        arguments = inspect.signature(cls.formula).parameters
+        cls._own = [name for name, p in arguments.items() if p.kind is p.KEYWORD_ONLY]
+        cls._asks = [name for name in arguments if name not in cls._own]
         if unknown := sorted(set(cls._asks) - set(KNOWN)):
             raise BadParameter(
                 f"the formula of {cls.__name__} has the unknown argument '{unknown[0]}': "
@@ -152,7 +152,7 @@ class FormulaPolicy(IndexPolicy):
         shift: float = 0.0,
         factor: float = 1.0,
     ) -> None:
-        self._follow_formula()
+        self._refresh_kernels()
         if "horizon" in self._asks and problem.horizon is None:
             raise UnsupportedProblem("needs the horizon, got none")
 
@@ -163,9 +163,9 @@ class FormulaPolicy(IndexPolicy):
         self._scale = reward_scale(problem, None)
         self._rescaling = (float(shift), float(factor))
         self._constants = (float(problem.n_arms), float(problem.horizon or 0), *(parameters[n] for n in self._own))
-        self._try_plainly(parameters)
+        self._check_formula(parameters)
 
-    def _try_plainly(self, parameters: Mapping[str, float]) -> None:
+    def _check_formula(self, parameters: Mapping[str, float]) -> None:
         """Compute one index as plain Python: an error in the formula names the author's line, not the compiler's."""
         example = {"mean": 0.5, "pulls": 2.0, "variance": 0.25, "square_sum": 1.0, "scale": 1.0, "t": 3.0}
         example |= {"n_arms": self._constants[0], "horizon": self._constants[1]}
@@ -210,19 +210,20 @@ class FormulaPolicy(IndexPolicy):
 
 def _build_agent_class(formula: Formula, unplayed: bool, unit_interval: bool) -> type[FormulaPolicy]:
     """Build the class of an agent that plays by the formula, with the formula's parameters as keywords."""
-    extra = {name: p for name, p in inspect.signature(formula).parameters.items() if p.kind is p.KEYWORD_ONLY}
+    keywords = {name: p for name, p in inspect.signature(formula).parameters.items() if p.kind is p.KEYWORD_ONLY}
 
     def __init__(self: FormulaPolicy, problem: Problem, streams: Streams, *, tie: Tie = "first", **given: Any) -> None:
         if unit_interval:
             need_unit_interval(problem)
-        FormulaPolicy.__init__(self, problem, streams, tie, {n: given.get(n, p.default) for n, p in extra.items()})
+        values = {name: given.get(name, parameter.default) for name, parameter in keywords.items()}
+        FormulaPolicy.__init__(self, problem, streams, tie, values)
         if "scale" in self._asks:
             warn_of_unknown_scale(problem, self, "declare the problem's reward_range or noise_sd")
         self._unplayed = 0 if unplayed else 1
 
-    first = [p for name, p in inspect.signature(__init__).parameters.items() if name not in ("tie", "given")]
+    positional = [p for name, p in inspect.signature(__init__).parameters.items() if name not in ("tie", "given")]
     tie = inspect.signature(__init__).parameters["tie"]
-    __init__.__signature__ = inspect.Signature([*first, *extra.values(), tie])  # type: ignore[attr-defined]  # for inspect
+    __init__.__signature__ = inspect.Signature([*positional, *keywords.values(), tie])  # type: ignore[attr-defined]  # for inspect
     __init__.__annotations__ = {**typing.get_type_hints(formula), **typing.get_type_hints(__init__)}
 
     body = {

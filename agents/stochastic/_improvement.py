@@ -40,13 +40,13 @@ def compute_expected_excess(c: float) -> float:
             total += term
             if term < 1e-17 * total:  # the rest changes no bit
                 break
-        above = density - x * (0.5 - density * total)
+        excess = density - x * (0.5 - density * total)
     else:
         fraction = x
         for n in range(60, 0, -1):
             fraction = x + n / fraction
-        above = density * (1.0 - x / fraction)
-    return above if c > 0.0 else above - c
+        excess = density * (1.0 - x / fraction)
+    return excess if c > 0.0 else excess - c
 
 
 @inline
@@ -61,41 +61,41 @@ def compute_log_expected_excess(c: float) -> float:
 
 
 @inline
-def compute_knowledge_gradient(a: FloatArray, b: FloatArray, keep: IntArray, start: FloatArray) -> float:
-    """Return the expected improvement ``E max(a + b Z) - max(a)``; ``keep`` and ``start`` are scratch, all (K,).
+def compute_knowledge_gradient(a: FloatArray, b: FloatArray, envelope: IntArray, breakpoints: FloatArray) -> float:
+    """Return the expected improvement ``E max(a + b Z) - max(a)``, and sort a and b by slope, in place.
 
-    The arrays a and b are sorted by slope, in place.
+    All arrays are (K,). ``envelope`` and ``breakpoints`` are scratch for the upper envelope of the lines.
     """
     for i in range(1, a.size):
         j = i - 1
-        height = a[i]
+        intercept = a[i]
         slope = b[i]
-        while j >= 0 and (b[j] > slope or (b[j] == slope and a[j] > height)):
+        while j >= 0 and (b[j] > slope or (b[j] == slope and a[j] > intercept)):
             a[j + 1] = a[j]
             b[j + 1] = b[j]
             j -= 1
-        a[j + 1] = height
+        a[j + 1] = intercept
         b[j + 1] = slope
 
     n = 0
     for i in range(a.size):
-        if n > 0 and b[i] == b[keep[n - 1]]:  # the line before is nowhere higher
+        if n > 0 and b[i] == b[envelope[n - 1]]:  # the line before is nowhere higher
             n -= 1
-        takes_over = -HUGE
+        crossing = -HUGE
         while n > 0:
-            j = keep[n - 1]
-            takes_over = (a[j] - a[i]) / (b[i] - b[j])
-            if takes_over > start[n - 1]:
+            j = envelope[n - 1]
+            crossing = (a[j] - a[i]) / (b[i] - b[j])
+            if crossing > breakpoints[n - 1]:
                 break
             n -= 1
-            takes_over = -HUGE
-        keep[n] = i
-        start[n] = takes_over
+            crossing = -HUGE
+        envelope[n] = i
+        breakpoints[n] = crossing
         n += 1
 
     total = 0.0
     for i in range(1, n):
-        total += (b[keep[i]] - b[keep[i - 1]]) * compute_expected_excess(abs(start[i]))
+        total += (b[envelope[i]] - b[envelope[i - 1]]) * compute_expected_excess(abs(breakpoints[i]))
     return total
 
 
@@ -103,6 +103,7 @@ class ImprovingPolicy(SmoothPolicy):
     """Plays the arm whose reward is expected to improve the final recommendation most."""
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        np.divide(self.mean, 1.0 if self.noise is None else self.noise.level, out=self._scores)
+        noise_level = 1.0 if self.noise is None else self.noise.level
+        np.divide(self.mean, noise_level, out=self._scores)
         self.score(t, self._scores)
         return self.largest(t, self._scores)

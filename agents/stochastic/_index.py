@@ -126,7 +126,7 @@ class IndexPolicy(ScorePolicy, CapturedKernels):
         self._needs_every_index = self._tie is not None or problem.absent is not None
         self._has_user_methods = has_user_methods(type(self))
         self._index = zeros(shape)
-        self._unplayed = 1
+        self._unplayed = 1  # non-zero while some arm may be unplayed
 
     def index(self, t: int, out: FloatArray) -> None:
         """Write every arm's index for round t into ``out``, shape (K, B); arms never played are handled by `act`."""
@@ -162,7 +162,9 @@ class IndexPolicy(ScorePolicy, CapturedKernels):
     def _describe_inconsistency(self, t: int) -> str | None:
         if np.isnan(self._index[self.pulls > 0]).any() and not self._unplayed:
             return "an arm's index is NaN, so the choice is arbitrary: look for a root of a negative number"
-        return self._describe_outdated() if is_built_in(self.index) else None
+        if is_built_in(self.index):
+            return self._describe_outdated()
+        return None
 
     def _describe_outdated(self) -> str | None:
         """Return a warning if an array that `index` reads in place of the pulls is out of date; else None."""
@@ -203,9 +205,9 @@ class CountingPolicy(IndexPolicy):
         super().learn_each(t, action, success, lanes)
 
 
-def check_prior(a: float, b: float, least: float = 0.0) -> None:
+def check_prior(a: float, b: float, minimum: float = 0.0) -> None:
     """Refuse parameters of a Beta prior that are not positive, or below what the agent can draw from."""
     for name, value in (("a", a), ("b", b)):
-        if not (0.0 < value < np.inf and value >= least):
-            bound = f"at least {least:g} and finite" if least else "positive"
+        if not (0.0 < value < np.inf and value >= minimum):
+            bound = f"at least {minimum:g} and finite" if minimum else "positive"
             raise ValueError(f"{name} must be {bound}, got {value}: the prior is Beta(a, b), and Beta(1, 1) is uniform")

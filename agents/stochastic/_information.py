@@ -35,7 +35,7 @@ __all__ = ["CELLS", "REACH", "choose_by_ids", "compute_spread", "draw_from_best_
 
 CELLS = 60  # grid cells over the possible values of the largest mean
 CELLS_BELOW = 20  # further cells for each arm's posterior below that range
-REACH = 6.0  # standard deviations that count: beyond is a probability of 1e-9
+REACH = 6.0  # posteriors are cut off at this many standard deviations, where the tail is 1e-9
 
 
 @inline
@@ -96,14 +96,14 @@ def weigh_best(
     for k in range(n_arms):
         start = mean[k] - measure_tail(mean[k], width[k], wins[k], losses[k])
         start = max(start, 0.0) if bounded else start
-        part = (low - start) / CELLS_BELOW
+        lower_step = (low - start) / CELLS_BELOW
         total = 0.0
         moment = 0.0
-        if part > 0.0:
-            fill_density(mean[k], width[k], wins[k], losses[k], start, part, density[:CELLS_BELOW])
+        if lower_step > 0.0:
+            fill_density(mean[k], width[k], wins[k], losses[k], start, lower_step, density[:CELLS_BELOW])
             for n in range(CELLS_BELOW):
-                total += part * density[n]
-                moment += part * density[n] * (start + (n + 0.5) * part)
+                total += lower_step * density[n]
+                moment += lower_step * density[n] * (start + (n + 0.5) * lower_step)
 
         fill_density(mean[k], width[k], wins[k], losses[k], low, step, density)
         for n in range(CELLS):
@@ -172,7 +172,7 @@ def compute_spread(k: int, p_best: FloatArray, mean_if_best: FloatArray) -> floa
 def draw_from_best_mixture(regret: FloatArray, gain: FloatArray, uniform: float) -> int:
     """Draw from the mixture of two arms with the least ratio of squared regret to gain."""
     choice = 0
-    least = np.inf
+    best_ratio = np.inf
     for i in range(regret.size):
         for j in range(i + 1):
             d, g = regret[i] - regret[j], gain[i] - gain[j]
@@ -180,9 +180,9 @@ def draw_from_best_mixture(regret: FloatArray, gain: FloatArray, uniform: float)
             for share in (min(max(q, 0.0), 1.0), 0.0, 1.0):
                 loss, information = regret[j] + share * d, gain[j] + share * g
                 ratio = loss * loss / max(information, 1e-300)
-                if ratio < least:
+                if ratio < best_ratio:
                     choice = i if uniform < share else j
-                    least = ratio
+                    best_ratio = ratio
     return choice
 
 

@@ -119,11 +119,15 @@ class Evidence:
 
     def statistic(self, reward: FloatArray) -> FloatArray:
         """Return the sufficient statistic of rewards (n,), which the empirical means average."""
-        return reward if self._family is None else self._family.statistic(reward)
+        if self._family is None:
+            return reward
+        return self._family.statistic(reward)
 
     def mean_reward(self, statistic: FloatArray) -> FloatArray:
         """Return the mean reward that goes with a mean of the statistic."""
-        return statistic if self._family is None else self._family.mean_reward(statistic)
+        if self._family is None:
+            return statistic
+        return self._family.mean_reward(statistic)
 
     def refresh(self, mean: FloatArray, action: IntArray, lanes: IntArray | None = None) -> None:
         """Update the cached entropy of the arm that was played."""

@@ -44,10 +44,10 @@ MARGIN = 1e-13  # more than the rounding of a bound
 _UNPLAYED = 3.0  # above every index
 _PLAYED = 2.0  # an arm whose record has changed: the index is unknown
 _ABSENT = -1.0  # below every index
-_MARK = 0.25  # where the mark lies between the second largest index and the largest
+_MARK_POSITION = 0.25  # where the mark lies between the second largest index and the largest
 _COMPARISONS = 4  # comparisons with marks that are tried before indices are computed
-_VECTOR = 8  # comparisons are made in multiples of this: a vectorised loop would take the rest one by one
-_MEMO = 64  # size of a cache of indices that lanes share in a round: early on, few records are distinct
+_SIMD_WIDTH = 8  # comparisons are made in multiples of this: a vectorised loop would take the rest one by one
+_MEMO_SIZE = 64  # size of a cache of indices that lanes share in a round: early on, few records are distinct
 
 
 PlainTuple = tuple[Any, ...]  # a plain tuple: numba takes microseconds in each call to type a named tuple
@@ -73,8 +73,8 @@ class Known(NamedTuple):
 def make_initial_bounds(n_arms: int, size: int) -> PlainTuple:
     """Return the fields of `Known` for unplayed arms, each (K, B) as agents store them: equal, above any index."""
     unplayed = np.full((size, n_arms), _UNPLAYED)
-    flat = np.zeros((size, n_arms))
-    return unplayed.T, unplayed.copy().T, flat.T
+    slopes = np.zeros((size, n_arms))
+    return unplayed.T, unplayed.copy().T, slopes.T
 
 
 class Leaders:
@@ -94,9 +94,9 @@ class Leaders:
         self._lead = zeros((len(lead_type._fields), 1, size))  # the engine would take the rows of a matrix for arms
         self._limit = lead_type._fields.index("limit")
         self._lead[self._limit] = -HUGE
-        self._behind = zeros(1, np.int64)
-        rows = zeros((11, size + -size % _VECTOR))
-        self.scratch = zeros(size, np.int8), zeros(size, np.int64), zeros(n_arms), rows, zeros((6, _MEMO))
+        self._behind = zeros(1, np.int64)  # whether the agent's arrays lack the leaders' latest rewards
+        rows = zeros((11, size + -size % _SIMD_WIDTH))
+        self.scratch = zeros(size, np.int8), zeros(size, np.int64), zeros(n_arms), rows, zeros((6, _MEMO_SIZE))
 
     def follow_arms(self, problem: Problem, known: PlainTuple) -> bool:
         """Keep absent arms below all others, if the set of arms only grows; return whether the set only grows."""
@@ -145,8 +145,8 @@ def find_top_two(bound: FloatArray) -> tuple[int, float]:
     for k in range(1, bound.size):
         value = bound[k]
         better = value > first
-        rest = first if better else value
-        second = rest if rest > second else second
+        smaller = first if better else value
+        second = smaller if smaller > second else second
         first = value if better else first
         a = k if better else a
     return a, second
@@ -157,8 +157,8 @@ def _find_level_limit(known: Known, mark: float, leader: int, b: int) -> float:
     """Return the level up to which the other arms' bounds stay below the mark, and drop the leader's bounds."""
     level, known.anchor[b, leader], known.slope[b, leader] = np.inf, -1.0, 0.0  # exclude the leader
     for k in range(known.slope.shape[1]):
-        reached = (mark - known.anchor[b, k]) / known.slope[b, k]
-        level = reached if reached < level else level
+        crossing = (mark - known.anchor[b, k]) / known.slope[b, k]
+        level = crossing if crossing < level else level
     drop_bounds(known, leader, b)
     return level
 
@@ -174,7 +174,7 @@ def _store_record(record: PlainTuple, known: Known, a: int, b: int, total: float
 
 
 def build_lazy_kernels(
-    lead_type: Any, get_level: LaneFunction, holds: LaneFunction, follow: LaneFunction, near: LaneFunction,
+    lead_type: Any, get_level: LaneFunction, holds: LaneFunction, update_lead: LaneFunction, approximate: LaneFunction,
     compare: LaneFunction, compute_index: LaneFunction, begin_lead: LaneFunction, end_lead: LaneFunction,
 ) -> tuple[Any, Any]:  # fmt: skip  # arguments in rows that belong together
     """Make the kernels ``act`` and ``learn`` of an agent, from compiled functions that work on one lane.
@@ -189,8 +189,8 @@ def build_lazy_kernels(
             and ``offset`` if arms have offsets.
         get_level: ``(t, parameter)`` returns the common level.
         holds: ``(lead, b, level)`` says whether the leader of lane b is still above its mark.
-        follow: ``(lead, b, reward)`` absorbs a reward of the leader.
-        near: ``(total, pulls, arm_level)`` returns an approximate index.
+        update_lead: ``(lead, b, reward)`` absorbs a reward of the leader.
+        approximate: ``(total, pulls, arm_level)`` returns an approximate index.
         compare: ``(total, pulls, mark)`` returns five numbers: the mark, possibly moved; the level at which the index
             reaches the mark; a bound on the errors of that level and of the log slope; the slope of the index there;
             and a ``proof`` for ``begin_lead``. A negative slope means that the index is above the mark at every level,
@@ -208,7 +208,7 @@ def build_lazy_kernels(
         return lead_type(*fields[:n_rows])
 
     @lean_kernel
-    def settle(
+    def resolve_exactly(
         record: PlainTuple, offset: FloatArray | None, known: Known, bound: FloatArray, memo: FloatArray,
         level: float, b: int,
     ) -> tuple[int, float]:  # fmt: skip  # arguments in rows that belong together
@@ -222,7 +222,7 @@ def build_lazy_kernels(
             total = reward_sum[a, b]
             n = pulls[a, b]
             arm_level = level if offset is None else level + offset[a, b]
-            j = int(11.0 * n + total) % _MEMO
+            j = int(11.0 * n + total) % _MEMO_SIZE
             if memo[0, j] != n or memo[1, j] != total or memo[2, j] != arm_level:
                 memo[0, j] = n
                 memo[1, j] = total
@@ -239,12 +239,12 @@ def build_lazy_kernels(
 
     @lean_kernel
     def act(
-        record: PlainTuple, known: PlainTuple, leads: FloatArray, behind: IntArray,
+        record: PlainTuple, known: PlainTuple, leads: FloatArray, is_stale: IntArray,
         offset: FloatArray | None, scratch: PlainTuple, parameter: Any, t: int, action: IntArray,
     ) -> None:  # fmt: skip  # arguments in rows that belong together
         """Replace the leaders ``action`` (B,) whose marks fail by the arm with the largest index, the lowest of equals.
 
-        ``record`` is mean, pulls and sum of every arm; ``behind[0]`` says that the record lacks rewards of the leaders.
+        ``record`` is mean, pulls and sum of every arm; ``is_stale[0]`` says that it lacks the leaders' rewards.
         """
         known = Known(*known)
         lead = unpack_lead(leads)
@@ -253,7 +253,7 @@ def build_lazy_kernels(
         failed, lanes, bound, rows, memo = scratch
 
         # List the lanes whose mark has failed.
-        if offset is not None and not behind[0]:
+        if offset is not None and not is_stale[0]:
             for b in range(action.size):
                 lead.offset[b] = offset[unsigned(action[b]), b]
         for b in range(action.size):
@@ -265,16 +265,16 @@ def build_lazy_kernels(
         if not m:
             return
 
-        for j in range(_MEMO):  # the engine may have reset parts of the cache, when it replaced an arm
+        for j in range(_MEMO_SIZE):  # the engine may have reset parts of the cache, when it replaced an arm
             memo[0, j] = 0.0
-        tries = rows[0]
+        attempts = rows[0]
         total = rows[1]
         n = rows[2]
         arm_level = rows[3]
         largest = rows[4]
         second = rows[5]
         mark = rows[6]
-        needed = rows[7]
+        mark_level = rows[7]
         error = rows[8]
         slope = rows[9]
         proof = rows[10]
@@ -283,13 +283,13 @@ def build_lazy_kernels(
         for i in range(m):
             lane = unsigned(lanes[i])
             a = unsigned(action[lane])
-            if behind[0]:  # false when serving: a policy saves no marks, so saved bounds must not rely on marks
+            if is_stale[0]:  # false when serving: a policy saves no marks, so saved bounds must not rely on marks
                 _store_record(record, known, a, lane, lead.total[lane], lead.pulls[lane])
                 anchor, rise = end_lead(lead, lane, level)
                 if lead.limit[lane] > -HUGE and 0.0 < rise < HUGE:
                     _store_bounds(known, a, lane, 0.0, anchor + MARGIN, rise)
             lead.limit[lane] = -HUGE
-            tries[i] = 0.0
+            attempts[i] = 0.0
 
         # Propose a leader and a mark in each such lane. Accept the mark, or tighten the arm's bound and repeat.
         while m:
@@ -297,12 +297,12 @@ def build_lazy_kernels(
                 lane = unsigned(lanes[i])
                 for k in range(bound.size):
                     bound[k] = known.anchor[lane, k] + known.slope[lane, k] * level
-                top, below = find_top_two(bound)
-                if tries[i] >= _COMPARISONS or bound[unsigned(top)] == below < 1.0:
-                    top, below = settle(record, offset, known, bound, memo, level, lane)
+                top, runner_up = find_top_two(bound)
+                if attempts[i] >= _COMPARISONS or bound[unsigned(top)] == runner_up < 1.0:
+                    top, runner_up = resolve_exactly(record, offset, known, bound, memo, level, lane)
                 action[lane] = top
                 largest[i] = bound[unsigned(top)]
-                second[i] = below
+                second[i] = runner_up
 
             for i in range(m):
                 lane = unsigned(lanes[i])
@@ -311,39 +311,41 @@ def build_lazy_kernels(
                 arm_level[i] = level if offset is None else level + offset[a, lane]
                 if offset is not None:
                     lead.offset[lane] = offset[a, lane]
-                high = largest[i] if largest[i] < 1.0 or n[i] == 0.0 else near(total[i], n[i], arm_level[i])
-                mark[i] = min(high, second[i] + _MARK * (high - second[i]))
+                high = largest[i] if largest[i] < 1.0 or n[i] == 0.0 else approximate(total[i], n[i], arm_level[i])
+                mark[i] = min(high, second[i] + _MARK_POSITION * (high - second[i]))
 
-            for i in range(m + -m % _VECTOR):
-                mark[i], needed[i], error[i], slope[i], proof[i] = compare(total[i], n[i], mark[i])
+            for i in range(m + -m % _SIMD_WIDTH):
+                mark[i], mark_level[i], error[i], slope[i], proof[i] = compare(total[i], n[i], mark[i])
 
             undecided = 0
             for i in range(m):
                 lane = unsigned(lanes[i])
                 a = unsigned(action[lane])
-                above = second[i] + MARGIN
+                min_mark = second[i] + MARGIN
                 is_index = known.least[lane, a] == largest[i]
-                if is_index and not above < largest[i] < 1.0:  # tied, or never played
+                if is_index and not min_mark < largest[i] < 1.0:  # tied, or never played
                     continue
 
-                if mark[i] > above and (slope[i] < 0.0 or (slope[i] > 0.0 and needed[i] + error[i] < arm_level[i])):
+                if mark[i] > min_mark and (
+                    slope[i] < 0.0 or (slope[i] > 0.0 and mark_level[i] + error[i] < arm_level[i])
+                ):
                     lead.mark[lane], lead.limit[lane] = mark[i], _find_level_limit(known, mark[i], a, lane)
                     begin_lead(lead, lane, proof[i], error[i], slope[i])
                 elif not is_index:
                     bounded = arm_level[i] > 0.0 and 0.0 < slope[i] < HUGE
                     if bounded:
-                        excess = arm_level[i] - needed[i] + error[i]
+                        excess = arm_level[i] - mark_level[i] + error[i]
                         rise = slope[i] * (1.0 + error[i])
-                        now = mark[i] + (excess + abs(excess) * error[i]) * slope[i]
-                        _store_bounds(known, a, lane, 0.0, now + MARGIN - rise * level, rise)
+                        upper_bound = mark[i] + (excess + abs(excess) * error[i]) * slope[i]
+                        _store_bounds(known, a, lane, 0.0, upper_bound + MARGIN - rise * level, rise)
                     lanes[undecided] = lane
-                    tries[undecided] = tries[i] + 1.0 if bounded else _COMPARISONS
+                    attempts[undecided] = attempts[i] + 1.0 if bounded else _COMPARISONS
                     undecided += 1
             m = undecided
 
     @lean_kernel
     def learn(
-        record: PlainTuple, known: PlainTuple, leads: FloatArray, behind: IntArray, leader: IntArray, last: int,
+        record: PlainTuple, known: PlainTuple, leads: FloatArray, is_stale: IntArray, leader: IntArray, last: int,
         t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None,
     ) -> None:  # fmt: skip  # arguments in rows that belong together
         """Learn from rewards. If only leaders are played up to round ``last``, the record is written in that round.
@@ -352,9 +354,9 @@ def build_lazy_kernels(
         """
         known = Known(*known)
         lead = unpack_lead(leads)
-        behind[0] = t < last
+        is_stale[0] = t < last
         for i in range(action.size):
-            follow(lead, lane_of(i, lanes), reward[i])
+            update_lead(lead, lane_of(i, lanes), reward[i])
 
         if t >= last:
             for i in range(action.size):

@@ -54,12 +54,12 @@ def _near_stirling_rest(x: float) -> float:
 class Fraction(NamedTuple):
     """The continued fraction of [1], equation (9), after m terms: the ratio of two series with a common recurrence."""
 
-    above: float
-    below: float
-    last_above: float
-    last_below: float
+    above: float  # numerator
+    below: float  # denominator
+    last_above: float  # numerator after m - 1 terms
+    last_below: float  # denominator after m - 1 terms
     before: float  # b + 2 m - 1, except for m = 0
-    now: float  # b + 2 m + 1
+    current: float  # b + 2 m + 1
 
 
 @inline
@@ -71,14 +71,16 @@ def _first_term(y: float, a: float, b: float) -> Fraction:
 @inline
 def _next_term(fraction: Fraction, m: int, y: float, a: float, b: float) -> Fraction:
     """Add term m, scaled so that no step divides."""
-    above, below, last_above, last_below, before, now = fraction
+    above, below, last_above, last_below, before, current = fraction
     n = a + b
     first = b + 1.0
-    after = now + 2.0
+    after = current + 2.0
     scale = 1.0 / (first * first)
     top = (b + m - 1.0) * (n + m - 1.0) * m * (a - m) * (y * y) * (scale * before) * (scale * after)
-    bottom = scale * (now * after * m + m * (a - m) * y * after + (b + m) * (first - n * y + m * (2.0 - y)) * now)
-    return Fraction(bottom * above + top * last_above, bottom * below + top * last_below, above, below, now, after)
+    bottom = scale * (
+        current * after * m + m * (a - m) * y * after + (b + m) * (first - n * y + m * (2.0 - y)) * current
+    )
+    return Fraction(bottom * above + top * last_above, bottom * below + top * last_below, above, below, current, after)
 
 
 @inline
@@ -89,13 +91,13 @@ def _last_change(fraction: Fraction) -> tuple[float, float]:
 
 
 @inline
-def _compute_tail(terms: Fraction, x: float, a: float, b: float, rest: float) -> tuple[float, float]:
+def _compute_tail(terms: Fraction, x: float, a: float, b: float, remainder: float) -> tuple[float, float]:
     """Return the log tail and the hazard. The tail is ``x^a y^b / (B(a, b) F)``, for y = 1 - x and the fraction F."""
     y = 1.0 - x
     n = a + b
     fraction = terms.above / terms.below
     log_tail = a * log(x * n / a) + b * log(y * n / b) + 0.5 * log(a * b / (2.0 * np.pi * n * fraction * fraction))
-    return log_tail + rest, fraction / (x * y)
+    return log_tail + remainder, fraction / (x * y)
 
 
 @kernel
@@ -111,8 +113,8 @@ def beta_tail(x: float, a: float, b: float, precision: float) -> tuple[float, fl
     terms = _first_term(1.0 - x, a, b)
     for m in range(1, 100_000):
         terms = _next_term(terms, m, 1.0 - x, a, b)
-        change, whole = _last_change(terms)
-        if change <= precision * whole:
+        change, reference = _last_change(terms)
+        if change <= precision * reference:
             break
         if terms.below > 1e100:
             terms = Fraction(1e-100 * terms[0], 1e-100 * terms[1], 1e-100 * terms[2], 1e-100 * terms[3], *terms[4:])
@@ -129,10 +131,10 @@ def far_beta_tail(x: float, a: float, b: float) -> tuple[float, float, float]:
     terms = _first_term(1.0 - x, a, b)
     for m in range(1, 9):
         terms = _next_term(terms, m, 1.0 - x, a, b)
-    rest = _near_stirling_rest(a + b) - _near_stirling_rest(a) - _near_stirling_rest(b)
-    log_tail, hazard = _compute_tail(terms, x, a, b, rest)
-    change, whole = _last_change(terms)
-    return log_tail, hazard, 2.0 * change / abs(whole) + 1e-5
+    remainder = _near_stirling_rest(a + b) - _near_stirling_rest(a) - _near_stirling_rest(b)
+    log_tail, hazard = _compute_tail(terms, x, a, b, remainder)
+    change, reference = _last_change(terms)
+    return log_tail, hazard, 2.0 * change / abs(reference) + 1e-5
 
 
 @inline
@@ -183,15 +185,15 @@ def beta_upper_quantile(a: float, b: float, level: float, normal: float) -> tupl
         anchor = x + log_tail * slope
 
         newton = (log_tail + level) * slope
-        bend = hazard + (a - 1.0) / x - (b - 1.0) / (1.0 - x)  # derivative of log(hazard), not negative
-        factor = 1.0 + 0.5 * newton * bend
+        curvature = hazard + (a - 1.0) / x - (b - 1.0) / (1.0 - x)  # derivative of log(hazard), not negative
+        factor = 1.0 + 0.5 * newton * curvature
         step = newton / (factor if factor > 0.5 else 0.5)
 
-        last = x
+        previous = x
         x = x + step
-        x = x if x < 1.0 else 0.5 * (1.0 + last)
-        x = x if x > 0.0 else 0.5 * last
-        if -1e-5 * last * (1.0 - last) < step < 1e-5 * last * (1.0 - last):
+        x = x if x < 1.0 else 0.5 * (1.0 + previous)
+        x = x if x > 0.0 else 0.5 * previous
+        if -1e-5 * previous * (1.0 - previous) < step < 1e-5 * previous * (1.0 - previous):
             break
     return x, anchor, slope
 
@@ -234,9 +236,9 @@ _FAR_TAIL = (
 def _ratio(x: float, polynomials: tuple[tuple[float, ...], tuple[float, ...]]) -> float:
     """Evaluate a ratio of two polynomials of degree 7 by Horner's rule."""
     a, b = polynomials
-    above = ((((((a[0] * x + a[1]) * x + a[2]) * x + a[3]) * x + a[4]) * x + a[5]) * x + a[6]) * x + a[7]
-    below = ((((((b[0] * x + b[1]) * x + b[2]) * x + b[3]) * x + b[4]) * x + b[5]) * x + b[6]) * x + b[7]
-    return above / below
+    numerator = ((((((a[0] * x + a[1]) * x + a[2]) * x + a[3]) * x + a[4]) * x + a[5]) * x + a[6]) * x + a[7]
+    denominator = ((((((b[0] * x + b[1]) * x + b[2]) * x + b[3]) * x + b[4]) * x + b[5]) * x + b[6]) * x + b[7]
+    return numerator / denominator
 
 
 @kernel

@@ -118,7 +118,9 @@ def noise_scale(problem: Problem, scale: float | None) -> FloatArray:
 def twice_sub_gaussian(problem: Problem, scale: float | None) -> FloatArray:
     """Return each arm's scale, (K,): as given, else twice the known noise level, else the interval's width."""
     checks.positive("scale", scale, "it is twice the rewards' sub-Gaussian constant", optional=True)
-    return 2.0 * noise_scale(problem, None) if scale is None else np.full(problem.n_arms, float(scale))
+    if scale is None:
+        return 2.0 * noise_scale(problem, None)
+    return np.full(problem.n_arms, float(scale))
 
 
 _USUAL_WIDTHS = (0.99, 2.0)  # widths for clicks, clicks less a cost, and rewards between -1 and 1
@@ -148,19 +150,18 @@ class NoiseLevel:
     def __init__(self, problem: Problem, scale: float | None, size: int) -> None:
         self.level: float | FloatArray = float(noise_scale(problem, scale).max())
         low, high = problem.reward_range or (0.0, 1.0)
-        self.learnt = (
-            scale is None and problem.noise_sd is None and not _USUAL_WIDTHS[0] <= high - low <= _USUAL_WIDTHS[1]
-        )
+        has_usual_width = _USUAL_WIDTHS[0] <= high - low <= _USUAL_WIDTHS[1]
+        self.learnt = scale is None and problem.noise_sd is None and not has_usual_width
         self.ridge = 1.0
-        self._most = self.level
+        self._most = self.level  # upper limit of a learnt level
         if self.learnt:
             self.level = np.full(size, self.level)
             self.first, self.count, self.mean, self.squares = np.zeros((4, size))
 
     def centred(self, reward: FloatArray, seen: BoolArray) -> FloatArray:
         """Subtract each replication's first reward, for models whose prior mean is 0."""
-        first = seen & (self.count == 0.0)
-        self.first[first] = reward[first]
+        is_first = seen & (self.count == 0.0)
+        self.first[is_first] = reward[is_first]
         return reward - self.first
 
     def see(self, reward: FloatArray, seen: BoolArray) -> None:
@@ -197,14 +198,18 @@ def _describe_rewards(problem: Problem) -> str:
         is_proper_name = problem.family in ("poisson", "pareto")
         family = problem.family.title() if is_proper_name else problem.family
         return f"{family} rewards"
-    return "rewards of unknown range" if problem.noise_sd is None else "Gaussian rewards"
+    if problem.noise_sd is None:
+        return "rewards of unknown range"
+    return "Gaussian rewards"
 
 
 def _suggest_remedy(problem: Problem, remedy: str) -> str:
     """Return the remedy and suitable agents. These agents ignore contexts, so with contexts the remedy is preferred."""
     if remedy and problem.context is not None:
         return remedy
-    return f"{remedy}{', or ' * bool(remedy)}use {_name_suitable_agents(problem)}"
+    if remedy:
+        return f"{remedy}, or use {_name_suitable_agents(problem)}"
+    return f"use {_name_suitable_agents(problem)}"
 
 
 def _name_suitable_agents(problem: Problem) -> str:

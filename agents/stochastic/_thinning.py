@@ -97,33 +97,34 @@ def compute_reaches(
     shapes: FloatArray,
     log_norm: FloatArray,
     leader: IntArray,
-    lead: FloatArray,
+    leader_draw: FloatArray,
     scratch: FloatArray,
     reach: FloatArray,
-    clear: FloatArray,
+    p_none: FloatArray,
     uniform: FloatArray,
 ) -> None:
-    """Write reach (K, B), 0 for the leader and 1 for an arm to draw in full, and clear (B,), the product of 1 - reach.
+    """Write ``reach`` (K, B), and ``p_none`` (B,), the probability of no candidate: the product of 1 - reach.
 
-    ``lead`` holds the leader's sample m and 1 - m, (2, B). The uniform of each lane, (B,), is drawn here, too.
+    The reach is 0 for the leader, and 1 for an arm to draw in full.
+    ``leader_draw`` holds the leader's sample m and 1 - m, (2, B). The uniform of each lane, (B,), is drawn here, too.
     """
     n_arms, size = reach.shape
     log_m, log_rest = scratch[0], scratch[1]
     for i in range(size):
-        log_m[i] = log(lead[0, i])
-        log_rest[i] = log(lead[1, i])
-        clear[i] = 1.0
+        log_m[i] = log(leader_draw[0, i])
+        log_rest[i] = log(leader_draw[1, i])
+        p_none[i] = 1.0
         uniform[i] = uniform_of_round(key, i, t, UNIFORM_SERIES)
 
     for k in range(n_arms):
         for i in range(size):
             a, b = shapes[0, k, i], shapes[1, k, i]
             density = exp(a * log_m[i] + b * log_rest[i] - log_norm[k, i])  # f(m), times m (1 - m)
-            rate = (b - 1.0) * lead[0, i] - (a - 1.0) * lead[1, i]  # also times m (1 - m)
+            rate = (b - 1.0) * leader_draw[0, i] - (a - 1.0) * leader_draw[1, i]  # also times m (1 - m)
             q = density / rate if density < 0.5 * rate else 1.0
             q = 0.0 if leader[i] == k else q
             reach[k, i] = q
-            clear[i] *= 1.0 - q
+            p_none[i] *= 1.0 - q
 
 
 @kernel
@@ -132,7 +133,7 @@ def list_pairs(
     t: int,
     uniform: FloatArray,
     reach: FloatArray,
-    clear: FloatArray,
+    p_none: FloatArray,
     full: IntArray,
     candidates: IntArray,
 ) -> tuple[int, int]:
@@ -140,7 +141,7 @@ def list_pairs(
     n_arms, size = reach.shape
     n_full, n_candidates = 0, 0
     for i in range(size):
-        if uniform[i] < clear[i]:
+        if uniform[i] < p_none[i]:
             continue
         u = uniform[i]
         product = 1.0
@@ -167,7 +168,7 @@ def try_candidates(
     pairs: IntArray,
     n_pairs: int,
     shapes: FloatArray,
-    lead: FloatArray,
+    leader_draw: FloatArray,
     scratch: FloatArray,
     sample: FloatArray,
 ) -> None:
@@ -178,17 +179,17 @@ def try_candidates(
     for i in range(n_pairs):
         a1[i] = shapes[0, arms[i], lanes[i]] - 1.0
         b1[i] = shapes[1, arms[i], lanes[i]] - 1.0
-        x[i] = lead[0, lanes[i]]
-        y[i] = lead[1, lanes[i]]
+        x[i] = leader_draw[0, lanes[i]]
+        y[i] = leader_draw[1, lanes[i]]
 
     for i in range(n_pairs):
         u, v = uniform_pair(key, lanes[i], t, arms[i])
         rate = b1[i] / y[i] - a1[i] / x[i]
         step = -log(u) / rate
-        above, rest = x[i] + step, y[i] - step
-        safe = rest if rest > 1e-300 else 1e-300
-        log_ratio = a1[i] * log(above / x[i]) + b1[i] * log(safe / y[i]) + rate * step  # f(x) / envelope(x)
-        x[i] = above if (rest > 0.0) & (log(v) < log_ratio) else -1.0
+        proposal, rest = x[i] + step, y[i] - step
+        clipped_rest = rest if rest > 1e-300 else 1e-300
+        log_ratio = a1[i] * log(proposal / x[i]) + b1[i] * log(clipped_rest / y[i]) + rate * step  # f(x) / envelope(x)
+        x[i] = proposal if (rest > 0.0) & (log(v) < log_ratio) else -1.0
 
 
 @kernel
@@ -209,19 +210,19 @@ def race(
 
     Outside the compiled loop this function runs as Python, which saves compiling it.
     """
-    leader, full, candidates, lead, reach, clear, uniform, scratch, sample = workspace
+    leader, full, candidates, leader_draw, reach, p_none, uniform, scratch, sample = workspace
     argmax(mean, action, best)
     copy_vector(action, leader[1])
-    draw_betas(key, t, leader, action.size, shapes, scratch, lead)
-    copy_vector(lead[0], best)
+    draw_betas(key, t, leader, action.size, shapes, scratch, leader_draw)
+    copy_vector(leader_draw[0], best)
 
-    compute_reaches(key, t, shapes, log_norm, action, lead, scratch, reach, clear, uniform)
-    n_full, n_candidates = list_pairs(key, t, uniform, reach, clear, full, candidates)
+    compute_reaches(key, t, shapes, log_norm, action, leader_draw, scratch, reach, p_none, uniform)
+    n_full, n_candidates = list_pairs(key, t, uniform, reach, p_none, full, candidates)
     if n_full:
         draw_betas(key, t, full, n_full, shapes, scratch, sample)
         keep_largest(full, n_full, sample, action, best)
     if n_candidates:
-        try_candidates(key, t, candidates, n_candidates, shapes, lead, scratch, sample)
+        try_candidates(key, t, candidates, n_candidates, shapes, leader_draw, scratch, sample)
         keep_largest(candidates, n_candidates, sample, action, best)
 
 
@@ -255,7 +256,7 @@ class BetaRace:
         leader = np.array([np.arange(size), np.zeros(size, dtype=np.int64)])  # lane and arm
         pairs = leader, np.empty_like(self._full), np.empty_like(self._full)  # `race` overwrites them
         per_lane = np.empty((2, size)), np.empty(self._shape), np.empty(size), np.empty(size)
-        self._room = (*pairs, *per_lane, self._scratch, self._sample)  # in the order of `race`
+        self._room = (*pairs, *per_lane, self._scratch, self._sample)  # the workspace of `race`
         self._action = np.empty(size, dtype=np.int64)
         self.best = np.empty(size)
 

@@ -30,7 +30,9 @@ class Always:
     def __init__(self, problem: Problem, streams: Streams, *, arm: int | None = None) -> None:
         if arm is not None and not 0 <= arm < problem.n_arms:
             raise UnsupportedProblem(f"arm must be a number from 0 to {problem.n_arms - 1}, got {arm}")
-        self._find = problem.best_single_arm or (problem.best_action if problem.context is None else None)
+        self._find = problem.best_single_arm  # a function of the round that returns the best arm
+        if not self._find and problem.context is None:
+            self._find = problem.best_action
         if arm is None and self._find is None:
             raise UnsupportedProblem("needs an environment that knows its best fixed arm: otherwise pass arm=")
         self._arm = None if arm is None else np.full(streams.size, arm)

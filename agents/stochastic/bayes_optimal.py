@@ -54,18 +54,18 @@ class Plan(NamedTuple):
 def plan_back(a: float, b: float, start: IntArray, second: NDArray[np.int8]) -> float:
     """Find the better arm in each state, the last round first; return the value of the first state."""
     horizon = start.shape[0]
-    later = np.zeros((horizon + 1, horizon + 1, horizon + 1))  # by plays of the first arm, its wins, wins of the second
+    value = np.zeros((horizon + 1, horizon + 1, horizon + 1))  # by plays of the first arm, its wins, wins of the second
     for n in range(horizon - 1, -1, -1):
         for i in range(n + 1):
             j = n - i
             for s in range(i + 1):
                 for r in range(j + 1):
-                    first, other = (a + s) / (a + b + i), (a + r) / (a + b + j)
-                    play_first = first * (1.0 + later[i + 1, s + 1, r]) + (1.0 - first) * later[i + 1, s, r]
-                    play_other = other * (1.0 + later[i, s, r + 1]) + (1.0 - other) * later[i, s, r]
-                    second[start[n, i] + s * (j + 1) + r] = play_other > play_first
-                    later[i, s, r] = play_other if play_other > play_first else play_first
-    return float(later[0, 0, 0])
+                    p_first, p_second = (a + s) / (a + b + i), (a + r) / (a + b + j)
+                    play_first = p_first * (1.0 + value[i + 1, s + 1, r]) + (1.0 - p_first) * value[i + 1, s, r]
+                    play_second = p_second * (1.0 + value[i, s, r + 1]) + (1.0 - p_second) * value[i, s, r]
+                    second[start[n, i] + s * (j + 1) + r] = play_second > play_first
+                    value[i, s, r] = play_second if play_second > play_first else play_first
+    return float(value[0, 0, 0])
 
 
 @lru_cache(maxsize=1)

@@ -42,19 +42,19 @@ from ._rewards import noise_or_unit_interval
 
 __all__ = ["BayesUCB"]
 
-_EXPIRES = 1024  # plays after which a mark is renewed, before rounding errors add up
+_MARK_LIFETIME = 1024  # plays after which a mark is renewed, before rounding errors add up
 _ROUNDING = 1e-11  # bound on the accumulated rounding error of a tail probability
-_ERROR = 0.1  # largest error of a log tail probability that is still compared
-_FACTOR = 1e-6  # largest error of the logarithm of a factor that all of a lead's probabilities share
+_MAX_LOG_ERROR = 0.1  # largest error of a log tail probability that is still compared
+_FACTOR_ERROR = 1e-6  # largest error of the logarithm of a factor that all of a lead's probabilities share
 
 
 class Lead(NamedTuple):
-    """State that certifies the leader of each lane, shapes (B,).
+    """State that certifies the leader of each lane, (B,): only its quantile is above a threshold, the mark.
 
     Attributes:
         mark, total, pulls, limit: See `build_lazy_kernels`.
         tail: Probability that the leader's mean exceeds the mark, or a little less.
-        doubt: Largest amount by which ``tail`` is too small.
+        tail_error: Largest amount by which ``tail`` is too small.
         change: ``mark^a (1 - mark)^b / B(a, b)`` for the leader's posterior Beta(a, b).
     """
 
@@ -63,21 +63,21 @@ class Lead(NamedTuple):
     pulls: FloatArray
     limit: FloatArray
     tail: FloatArray
-    doubt: FloatArray
+    tail_error: FloatArray
     change: FloatArray
 
 
 @inline
-def compute_level(t: int, extra: float) -> float:
+def compute_level(t: int, level_offset: float) -> float:
     """Return the level: minus the logarithm of the probability above the quantile."""
-    level: float = log(t) + extra
+    level: float = log(t) + level_offset
     return level if level > 1e-9 else 1e-9
 
 
 @kernel
-def beta_indices(reward_sum: FloatArray, pulls: FloatArray, extra: float, t: int, out: FloatArray) -> None:
+def beta_indices(reward_sum: FloatArray, pulls: FloatArray, level_offset: float, t: int, out: FloatArray) -> None:
     """Write the posterior quantile of every arm, shapes (K, B)."""
-    level = compute_level(t, extra)
+    level = compute_level(t, level_offset)
     z = normal_upper_quantile(level)
     for k in range(pulls.shape[0]):
         for b in range(pulls.shape[1]):
@@ -87,7 +87,7 @@ def beta_indices(reward_sum: FloatArray, pulls: FloatArray, extra: float, t: int
 
 @inline
 def _lead_holds(lead: Lead, b: int, level: float) -> Any:
-    return lead.tail[b] > exp(-level) * (1.0 + _FACTOR) + _ROUNDING
+    return lead.tail[b] > exp(-level) * (1.0 + _FACTOR_ERROR) + _ROUNDING
 
 
 @inline
@@ -103,8 +103,8 @@ def _update_lead(lead: Lead, b: int, reward: float) -> None:
     share = lead.change[b] / (s if won else n - s)  # a or b of the posterior before this reward
     lead.tail[b] += share if won else -share
     lead.change[b] = (n + 1.0) * share * (x if won else 1.0 - x)
-    goes_on = (won | (reward == 0.0)) & (np.floor(n / _EXPIRES) != n / _EXPIRES)
-    lead.total[b], lead.pulls[b], lead.limit[b] = s, n, min(lead.limit[b], HUGE if goes_on else -HUGE)
+    is_valid = (won | (reward == 0.0)) & (np.floor(n / _MARK_LIFETIME) != n / _MARK_LIFETIME)
+    lead.total[b], lead.pulls[b], lead.limit[b] = s, n, min(lead.limit[b], HUGE if is_valid else -HUGE)
 
 
 @inline
@@ -114,11 +114,12 @@ def _approximate_index(total: float, pulls: float, level: float) -> float:
 
 @inline
 def _compare_with_mark(total: float, pulls: float, mark: float) -> tuple[float, float, float, float, float]:
+    """Compare an arm's quantile with the mark; `build_lazy_kernels` describes the results under ``compare``."""
     a = 1.0 + total
     b = 1.0 + pulls - total
     mark = max(mark, far_from_mean(a, b))
     log_tail, hazard, error = far_beta_tail(mark, a, b)
-    return mark, -log_tail, error, 1.0 / hazard if error < _ERROR else np.nan, exp(log_tail)
+    return mark, -log_tail, error, 1.0 / hazard if error < _MAX_LOG_ERROR else np.nan, exp(log_tail)
 
 
 @inline
@@ -130,7 +131,7 @@ def _compute_index(total: float, pulls: float, level: float) -> tuple[float, flo
 @inline
 def _begin_lead(lead: Lead, b: int, tail: float, error: float, slope: float) -> None:
     lead.tail[b] = tail * (1.0 - error)
-    lead.doubt[b] = 2.0 * tail * error
+    lead.tail_error[b] = 2.0 * tail * error
     lead.change[b] = tail / slope * lead.mark[b] * (1.0 - lead.mark[b])
 
 
@@ -138,11 +139,11 @@ def _begin_lead(lead: Lead, b: int, tail: float, error: float, slope: float) -> 
 def _end_lead(lead: Lead, b: int, level: float) -> tuple[float, float]:
     """Bound the tangent ``mark + (log(tail) + level) * tail / density`` from above, term by term."""
     x = lead.mark[b]
-    least = lead.tail[b] - _ROUNDING
-    most = lead.tail[b] + lead.doubt[b] + _ROUNDING
-    log_tail = log_above(most, exp(-level)) - level + _FACTOR
-    per_density = x * (1.0 - x) / lead.change[b]
-    return x + log_tail * (least if log_tail < 0.0 else most) * per_density, most * per_density
+    min_tail = lead.tail[b] - _ROUNDING
+    max_tail = lead.tail[b] + lead.tail_error[b] + _ROUNDING
+    log_tail = log_above(max_tail, exp(-level)) - level + _FACTOR_ERROR
+    inverse_density = x * (1.0 - x) / lead.change[b]
+    return x + log_tail * (min_tail if log_tail < 0.0 else max_tail) * inverse_density, max_tail * inverse_density
 
 
 _act, _learn = build_lazy_kernels(
@@ -160,10 +161,10 @@ _act, _learn = build_lazy_kernels(
 
 @kernel
 def gaussian_indices(
-    mean: FloatArray, pulls: FloatArray, sd: FloatArray, extra: float, t: int, out: FloatArray
+    mean: FloatArray, pulls: FloatArray, sd: FloatArray, level_offset: float, t: int, out: FloatArray
 ) -> None:
     """Write the posterior quantile ``mean + sd z / sqrt(pulls)`` of every arm, shapes (K, B), sd is (K,)."""
-    z = normal_upper_quantile(compute_level(t, extra))
+    z = normal_upper_quantile(compute_level(t, level_offset))
     for k in range(mean.shape[0]):
         for b in range(mean.shape[1]):
             out[k, b] = mean[k, b] + sd[k] * z / np.sqrt(pulls[k, b])
@@ -187,8 +188,11 @@ class BayesUCB(IndexPolicy):
         super().__init__(problem, streams, tie)
         self.sd = noise_or_unit_interval(problem)
         horizon = problem.horizon or 1
-        self._extra = c * log(log(horizon)) if c > 0 and horizon > 2 else 0.0
-        self.known = make_initial_bounds(*self.mean.shape)
+        if c > 0 and horizon > 2:
+            self._extra = c * log(log(horizon))
+        else:
+            self._extra = 0.0
+        self.known = make_initial_bounds(*self.mean.shape)  # cached bounds on the indices
         self._leaders = Leaders(Lead, *self.mean.shape)
         if self.sd is None and tie == "first" and self._leaders.follow_arms(problem, self.known):
             self._needs_every_index = False
@@ -219,4 +223,6 @@ class BayesUCB(IndexPolicy):
         state = self._leaders.state(self)
         act = partial(_act, *state, None, self._leaders.scratch, self._extra)
         learn = partial(_learn, *state, self._action, last)
-        return RoundKernels(act, learn, self._action) if self._can_skip_index() else None
+        if self._can_skip_index():
+            return RoundKernels(act, learn, self._action)
+        return None

@@ -42,39 +42,39 @@ __all__ = ["ConversionUCB"]
 @kernel
 def count_plays(
     plays: FloatArray,
-    hidden: FloatArray,
-    closed: FloatArray,
+    pending: FloatArray,
+    censored: FloatArray,
     decay: float,
     action: IntArray,
-    closes: IntArray,
-    rest: float,
+    expiring: IntArray,
+    lost_share: float,
 ) -> None:
-    """Count a round: ``plays - hidden - closed`` is the sum of tau above, all (K, B).
+    """Count a round: ``plays - pending - censored`` is the sum of tau above, all (K, B).
 
-    ``closes`` (B,) has the arms whose window closes now, or -1. A share ``rest`` of such a play stays hidden for good.
+    ``expiring`` (B,) has the arms whose window closes now, or -1. ``lost_share`` is ``1 - tau(window)``.
     """
     for b in range(action.size):
         plays[action[b], b] += 1.0
-        hidden[action[b], b] += 1.0
+        pending[action[b], b] += 1.0
     for k in range(plays.shape[0]):
         for b in range(action.size):
-            hidden[k, b] *= decay
+            pending[k, b] *= decay
     for b in range(action.size):
-        if closes[b] >= 0:
-            hidden[closes[b], b] -= rest
-            closed[closes[b], b] += rest
+        if expiring[b] >= 0:
+            pending[expiring[b], b] -= lost_share
+            censored[expiring[b], b] += lost_share
 
 
 @kernel
 def write_index(
-    plays: FloatArray, hidden: FloatArray, closed: FloatArray, won: FloatArray, log_t: float, out: FloatArray
+    plays: FloatArray, pending: FloatArray, censored: FloatArray, conversions: FloatArray, log_t: float, out: FloatArray
 ) -> None:
     """Write the index of every arm, (K, B), by the formula in the module's docstring."""
     for k in range(plays.shape[0]):
         for b in range(plays.shape[1]):
             n = plays[k, b]
-            seen = n - hidden[k, b] - closed[k, b]
-            index = (won[k, b] + np.sqrt(0.5 * n * log_t)) / seen
+            seen = n - pending[k, b] - censored[k, b]
+            index = (conversions[k, b] + np.sqrt(0.5 * n * log_t)) / seen
             out[k, b] = index if n > 0.0 else HUGE
 
 
@@ -101,14 +101,15 @@ class ConversionUCB(ScorePolicy):
         super().__init__(problem, streams)
         shape = (problem.n_arms, streams.size)
         self._decay = math.exp(-1.0 / mean_delay) if mean_delay > 0 else 0.0
-        self._rest = 0.0 if window is None else self._decay ** (window + 1)
+        self._rest = 0.0 if window is None else self._decay ** (window + 1)  # 1 - tau(window)
 
         self.plays = zeros(shape)
-        self.hidden = zeros(shape)
-        self.closed = zeros(shape)
-        self.won = zeros(shape)
-        self.last = np.full((1 if window is None else window + 1, streams.size), -1)
-        self._none = np.full(streams.size, -1) if window is None else None
+        self.hidden = zeros(shape)  # sum of 1 - tau over the plays whose window is open
+        self.closed = zeros(shape)  # the same sum over the plays whose window has closed
+        self.won = zeros(shape)  # conversions
+        n_rows = 1 if window is None else window + 1
+        self.last = np.full((n_rows, streams.size), -1)  # ring buffer of the latest actions
+        self._none = np.full(streams.size, -1) if window is None else None  # without a window, no play expires
         self._index = empty(shape)
 
     def act(self, t: int, context: Any = None) -> IntArray:
@@ -118,8 +119,11 @@ class ConversionUCB(ScorePolicy):
     def played(self, t: int, action: IntArray) -> None:
         """Count the plays, and close the window of the plays that are old enough."""
         self.last[t % len(self.last)] = action
-        closes = self.last[(t + 1) % len(self.last)] if self._none is None else self._none
-        count_plays(self.plays, self.hidden, self.closed, self._decay, action, closes, self._rest)
+        if self._none is None:
+            expiring = self.last[(t + 1) % len(self.last)]
+        else:
+            expiring = self._none
+        count_plays(self.plays, self.hidden, self.closed, self._decay, action, expiring, self._rest)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Count conversions. A reward of 0 carries no new information."""

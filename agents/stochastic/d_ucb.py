@@ -57,9 +57,9 @@ def write_indices(
     for b in range(rounds.size):
         root[b] = np.sqrt(xi * log(rounds[b] if rounds[b] > 1.0 else 1.0))
     for k in range(total.shape[0]):
-        twice = 2.0 * scale[k]
+        double_scale = 2.0 * scale[k]
         for b in range(total.shape[1]):
-            index = total[k, b] / weight[k, b] + twice * root[b] / np.sqrt(weight[k, b])
+            index = total[k, b] / weight[k, b] + double_scale * root[b] / np.sqrt(weight[k, b])
             out[k, b] = index if weight[k, b] > 0.0 else HUGE
 
 

@@ -48,7 +48,7 @@ class DelayedThompson(IndexPolicy):
     def __init__(
         self, problem: Problem, streams: Streams, *, a: float = 1.0, b: float = 1.0, longest_delay: int | None = None
     ) -> None:
-        check_prior(a, b, least=0.01)
+        check_prior(a, b, minimum=0.01)
         need_unit_interval(problem)
         super().__init__(problem, streams)
         self.a = a
@@ -57,10 +57,10 @@ class DelayedThompson(IndexPolicy):
         self.outstanding = Outstanding(self.pulls.shape, longest_delay)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        won = self.a + self.reward_sum
+        successes = self.a + self.reward_sum
         plays = self.a + self.b + self.pulls
         inflation = 1.0 + self.outstanding.plays / plays
-        return self.largest(t, self._stream.betas(t, won * inflation, (plays - won) * inflation))
+        return self.largest(t, self._stream.betas(t, successes * inflation, (plays - successes) * inflation))
 
     def played(self, t: int, action: IntArray) -> None:
         self.outstanding.played(t, action)

@@ -65,7 +65,7 @@ class Outstanding:
     def __init__(self, shape: tuple[int, ...], longest_delay: int | None) -> None:
         checks.at_least("longest_delay", longest_delay, 1, "it counts rounds; leave it out for no limit", optional=True)
         self.plays = zeros(shape)
-        self.older = zeros(shape)
+        self.older = zeros(shape)  # the plays that were already outstanding at the previous check
         self._longest = longest_delay
 
     def played(self, t: int, action: IntArray) -> None:

@@ -62,7 +62,7 @@ class DiscountedThompson(ScorePolicy):
         a: float = 1.0,
         b: float = 1.0,
     ) -> None:
-        check_prior(a, b, least=0.01)
+        check_prior(a, b, minimum=0.01)
         need_unit_interval(problem)
         self.gamma = discount_factor(problem, changes, gamma)
         super().__init__(problem, streams)

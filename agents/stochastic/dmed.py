@@ -50,21 +50,21 @@ def remove_from_list(
 
 @kernel
 def extend_next_list(
-    waiting: FloatArray, following: FloatArray, evidence: FloatArray, log_pulls: FloatArray, log_t: float
+    waiting: FloatArray, next_list: FloatArray, evidence: FloatArray, log_pulls: FloatArray, log_t: float
 ) -> None:
     """Let arms join the next list; where the list is used up, start the next one."""
-    left = np.zeros(waiting.shape[1])
+    n_waiting = np.zeros(waiting.shape[1])
     for k in range(waiting.shape[0]):
-        for b in range(left.size):
+        for b in range(n_waiting.size):
             joins = (waiting[k, b] == 0.0) & (evidence[k, b] + log_pulls[k, b] <= log_t)
-            following[k, b] = 1.0 if joins else following[k, b]
-            left[b] += waiting[k, b]
+            next_list[k, b] = 1.0 if joins else next_list[k, b]
+            n_waiting[b] += waiting[k, b]
 
     for k in range(waiting.shape[0]):
-        for b in range(left.size):
-            empty = left[b] == 0.0
-            waiting[k, b] = following[k, b] if empty else waiting[k, b]
-            following[k, b] = 0.0 if empty else following[k, b]
+        for b in range(n_waiting.size):
+            is_empty = n_waiting[b] == 0.0
+            waiting[k, b] = next_list[k, b] if is_empty else waiting[k, b]
+            next_list[k, b] = 0.0 if is_empty else next_list[k, b]
 
 
 @register_agent("dmed", source="Honda and Takemura (2010), Sect. 3")
@@ -90,7 +90,7 @@ class DMED:
         self.following = np.zeros(shape)
         self._plus = 1.0 if plus else 0.0
         self.evidence = Evidence(problem, streams.size)
-        self._against = np.empty(shape)
+        self._against = np.empty(shape)  # the evidence against each arm
         self.log_pulls = np.zeros(shape)
         self._action = np.zeros(streams.size, dtype=np.int64)
         self._best = np.empty(streams.size)

@@ -137,12 +137,14 @@ class EpsilonGreedy(IndexPolicy):
             self._unplayed = 0
 
         self._fixed = epsilon
-        self._slope = c * problem.n_arms / (d * d) if decay and d is not None else None
+        self._slope = c * problem.n_arms / (d * d) if decay and d is not None else None  # epsilon(t) = slope / t
         self._stream = streams.agent
 
     def epsilon(self, t: int) -> float:
         """Return the probability to explore in round t."""
-        return self._fixed if self._slope is None else evaluate(decaying_epsilon, t, self._slope)
+        if self._slope is None:
+            return self._fixed
+        return evaluate(decaying_epsilon, t, self._slope)
 
     def index(self, t: int, out: FloatArray) -> None:
         launch(copy_matrix, self.mean, out)

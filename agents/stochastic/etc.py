@@ -36,7 +36,9 @@ __all__ = ["ETC"]
 def rounds_per_arm(horizon: int, n_arms: int, sigma: float, gap: float | None) -> int:
     """Return the length of the exploration phase per arm, between 1 and T / K rounded up."""
     if gap is None:
-        m = power(horizon / n_arms, 2.0 / 3.0) * (power(log(horizon), 1.0 / 3.0) if horizon > 1 else 1.0)
+        m = power(horizon / n_arms, 2.0 / 3.0)
+        if horizon > 1:
+            m *= power(log(horizon), 1.0 / 3.0)
     else:
         signal = gap * gap / (4.0 * sigma * sigma)
         m = log(horizon * signal) / signal
@@ -73,7 +75,7 @@ class ETC(IndexPolicy):
             warn_of_unknown_scale(problem, self, "pass m=")
             m = rounds_per_arm(horizon, problem.n_arms, sub_gaussian(problem), gap)
         self.m = m
-        self.committed = np.full(streams.size, -1)
+        self.committed = np.full(streams.size, -1)  # the arm of each replication; -1 while it explores
         self._explores = True
 
     def act(self, t: int, context: Any = None) -> IntArray:
@@ -94,16 +96,17 @@ class ETC(IndexPolicy):
             return
         explores = self.committed < 0
         if not explores.all():
-            lanes = np.arange(action.size) if lanes is None else lanes
-            wanted = explores[lanes]
-            action = action[wanted]
-            reward = reward[wanted]
-            lanes = lanes[wanted]
+            if lanes is None:
+                lanes = np.arange(action.size)
+            is_exploring = explores[lanes]
+            action = action[is_exploring]
+            reward = reward[is_exploring]
+            lanes = lanes[is_exploring]
         super().learn_each(t, action, reward, lanes)
 
 
 def sub_gaussian(problem: Problem) -> float:
-    """Largest sub-Gaussian constant of the arms: the noise level, half the interval's width, or 1 if unknown."""
+    """Return the arms' largest sub-Gaussian constant: the noise level, half the interval's width, or 1 if unknown."""
     if problem.noise_sd is not None:
         return max(float(np.max(problem.noise_sd)), 1e-100)
     low, high = problem.reward_range or (0.0, 2.0)

@@ -41,20 +41,22 @@ MAX_PLAYS = 2000  # plays: the table takes 32 MB, and some seconds
 @kernel
 def fill_indices(a: float, b: float, discount: float, index: FloatArray) -> None:
     """Write the index after n plays and s successes into ``index[n, s]``."""
-    most = index.shape[0]
-    worth = np.empty((most + 1, N_SURE_REWARDS + 1))  # by successes and sure reward, after n + 1 plays
-    for s in range(most + 1):
+    max_plays = index.shape[0]
+    worth = np.empty((max_plays + 1, N_SURE_REWARDS + 1))  # by successes and sure reward, after n + 1 plays
+    for s in range(max_plays + 1):
         for g in range(N_SURE_REWARDS + 1):
-            worth[s, g] = max(g / N_SURE_REWARDS, (a + s) / (a + b + most)) / (1.0 - discount)
+            worth[s, g] = max(g / N_SURE_REWARDS, (a + s) / (a + b + max_plays)) / (1.0 - discount)
 
-    advantage = np.empty(N_SURE_REWARDS + 1)  # of playing on over the sure reward; falls as that reward grows
-    for n in range(most - 1, -1, -1):
+    advantage = np.empty(N_SURE_REWARDS + 1)  # gain of playing on over retiring; falls as the sure reward grows
+    for n in range(max_plays - 1, -1, -1):
         for s in range(n + 1):
             mean = (a + s) / (a + b + n)
             for g in range(N_SURE_REWARDS + 1):
-                sure = g / N_SURE_REWARDS / (1.0 - discount)
-                advantage[g] = mean + discount * (mean * worth[s + 1, g] + (1.0 - mean) * worth[s, g]) - sure
-                worth[s, g] = sure + max(advantage[g], 0.0)
+                retirement_value = g / N_SURE_REWARDS / (1.0 - discount)
+                advantage[g] = (
+                    mean + discount * (mean * worth[s + 1, g] + (1.0 - mean) * worth[s, g]) - retirement_value
+                )
+                worth[s, g] = retirement_value + max(advantage[g], 0.0)
 
             g = min(int(mean * N_SURE_REWARDS), N_SURE_REWARDS - 1)
             while g < N_SURE_REWARDS - 1 and advantage[g + 1] > 0.0:
@@ -65,8 +67,8 @@ def fill_indices(a: float, b: float, discount: float, index: FloatArray) -> None
 @lru_cache(maxsize=4)
 def tabulate_indices(a: float, b: float, discount: float) -> FloatArray:
     """Return the index after n plays (row) and s successes (column)."""
-    most = min(int(10 / (1 - discount)) + 1, MAX_PLAYS)
-    index = np.zeros((most, most))
+    max_plays = min(int(10 / (1 - discount)) + 1, MAX_PLAYS)
+    index = np.zeros((max_plays, max_plays))
     fill_indices(a, b, discount, index)
     return index
 

@@ -18,7 +18,7 @@ the regrets of 74 and 113 that [2] reports for its first two problems. With ``bu
 Differences from [1]: the smaller threshold and the twentieth of the exploration that [2] recommends, and fewer tests.
 Tests are made at every ``every``-th reward of an arm, for splits s at multiples of a step, which is ``every`` for the
 first 128 splits. From then on the step doubles whenever there are 128 splits, so that the memory does not grow with the
-horizon (here derived).
+horizon (this project's addition).
 
 References:
     [1] Besson, Kaufmann, Maillard and Seznec, "Efficient Change-Point Detection for Tackling Piecewise-Stationary
@@ -114,13 +114,13 @@ def choose(
     largest.
     """
     known = Known(*known)
-    oldest = compute_budget(t, weight, extra)
+    full_budget = compute_budget(t, weight, extra)
 
     for b in range(action.size):
         leader = unsigned(action[b])
         largest = 0.0
         for k in range(bound.size):
-            budget = compute_budget(t - forgotten[k, b], weight, extra) if forgotten[k, b] else oldest
+            budget = compute_budget(t - forgotten[k, b], weight, extra) if forgotten[k, b] else full_budget
             bound[k] = known.anchor[b, k] + known.slope[b, k] * budget
             largest = bound[k] if bound[k] > largest and unsigned(k) != leader else largest
 
@@ -142,10 +142,12 @@ def choose(
             q = kl_ucb_index(p, n, budget)
             slope = q * (1.0 - q) / (n * (q - p)) if q > p else HUGE
             anchor = q - slope * budget + MARGIN
-            since = forgotten[a, b]
+            restart_round = forgotten[a, b]
 
             for k in range(bound.size):  # all arms with this record, of which there may be many
-                if k == a or (pulls[k, b] == n and mean[k, b] == p and forgotten[k, b] == since):  # p may be NaN
+                if k == a or (
+                    pulls[k, b] == n and mean[k, b] == p and forgotten[k, b] == restart_round
+                ):  # p may be NaN
                     bound[k] = q
                     known.least[b, k] = q
                     known.anchor[b, k] = anchor
@@ -163,12 +165,12 @@ def has_changed(sums: FloatArray, step: int, a: int, b: int, total: float, n: fl
         if s >= n or spread <= 0.0:
             break
 
-        first = sums[a, unsigned(j), b]
-        rest = total - sums[a, unsigned(j), b]
-        gap = first * n - total * s
+        sum_before = sums[a, unsigned(j), b]
+        sum_after = total - sums[a, unsigned(j), b]
+        gap = sum_before * n - total * s
         if gap * gap < threshold * spread * s * (n - s):  # kl(p, q) <= (p - q)^2 / (q (1 - q)) spares the logarithms
             continue
-        ratio = s * negative_entropy(first / s) + (n - s) * negative_entropy(rest / (n - s))
+        ratio = s * negative_entropy(sum_before / s) + (n - s) * negative_entropy(sum_after / (n - s))
         if ratio - n * negative_entropy(mean) >= threshold:
             return True
     return False
@@ -267,9 +269,10 @@ class GLRKLUCB(IndexPolicy):
         super().__init__(problem, streams, tie)
         n = problem.n_arms
         horizon = problem.horizon or 1
-        alarms = changes if restart == "all" else n * changes
-        delta = 1.0 / math.sqrt(alarms * horizon) if delta is None else delta
-        default_share = min(1.0, math.sqrt(alarms * log(horizon) / horizon) / 20.0)
+        n_restarts = changes if restart == "all" else n * changes
+        if delta is None:
+            delta = 1.0 / math.sqrt(n_restarts * horizon)
+        default_share = min(1.0, math.sqrt(n_restarts * log(horizon) / horizon) / 20.0)
         share = default_share if exploration is None else exploration
         checks.within("delta", delta, "(0, 1]", "it is the probability of a false alarm")
         checks.within("exploration", share, "[0, 1]", "it is a share of the rounds")
@@ -283,7 +286,7 @@ class GLRKLUCB(IndexPolicy):
         self.forgotten = np.zeros((n, streams.size), dtype=np.int64)
         self.sums = np.zeros((n, _SPLITS, streams.size))
         self.step = np.full((n, streams.size), every)
-        self.known = make_initial_bounds(n, streams.size)
+        self.known = make_initial_bounds(n, streams.size)  # cached bounds on the indices
         self._bound = np.empty(n)
 
     @property

@@ -34,25 +34,25 @@ def write_gradients(root: FloatArray, noise: FloatArray, out: FloatArray) -> Non
     """
     n_arms = out.shape[0]
     means = np.empty(n_arms)
-    height = np.empty(n_arms)
+    intercept = np.empty(n_arms)
     slope = np.empty(n_arms)
-    keep = np.empty(n_arms, np.int64)
-    start = np.empty(n_arms)
+    envelope = np.empty(n_arms, np.int64)
+    breakpoints = np.empty(n_arms)
 
     for b in range(out.shape[1]):
         for k in range(n_arms):
             means[k] = out[k, b]
         for k in range(n_arms):
-            total = noise[k] * noise[k] + 1e-300
+            reward_variance = noise[k] * noise[k] + 1e-300
             for j in range(n_arms):
-                total += root[k, j, b] * root[k, j, b]
+                reward_variance += root[k, j, b] * root[k, j, b]
             for i in range(n_arms):
                 covariance = 0.0
                 for j in range(n_arms):
                     covariance += root[i, j, b] * root[k, j, b]
-                height[i] = means[i]
-                slope[i] = covariance / np.sqrt(total)
-            out[k, b] = compute_knowledge_gradient(height, slope, keep, start)
+                intercept[i] = means[i]
+                slope[i] = covariance / np.sqrt(reward_variance)
+            out[k, b] = compute_knowledge_gradient(intercept, slope, envelope, breakpoints)
 
 
 @register_agent("gp_kg", source="Frazier, Powell and Dayanik (2009)")

@@ -92,15 +92,15 @@ def update_posterior(
 @kernel
 def add_widths(root: FloatArray, factor: float, out: FloatArray) -> None:
     """Add ``factor`` times the standard deviation of every arm to out (K, B)."""
-    square = np.empty(out.shape[1])
+    variance = np.empty(out.shape[1])
     for k in range(out.shape[0]):
-        for b in range(square.size):
-            square[b] = 0.0
+        for b in range(variance.size):
+            variance[b] = 0.0
         for j in range(out.shape[0]):
-            for b in range(square.size):
-                square[b] += root[k, j, b] * root[k, j, b]
-        for b in range(square.size):
-            out[k, b] += factor * np.sqrt(square[b])
+            for b in range(variance.size):
+                variance[b] += root[k, j, b] * root[k, j, b]
+        for b in range(variance.size):
+            out[k, b] += factor * np.sqrt(variance[b])
 
 
 @kernel
@@ -168,8 +168,10 @@ class SmoothPolicy(ScorePolicy):
                 scale = 1.0
 
         low, high = problem.reward_range or (0.0, 0.0)
-        center = 0.5 * (low + high) if center is None else center
-        spread = 0.5 * (high - low) if spread is None else spread
+        if center is None:
+            center = 0.5 * (low + high)
+        if spread is None:
+            spread = 0.5 * (high - low)
         if not (0 < spread < math.inf and math.isfinite(center)):
             raise ValueError(f"center must be finite, and spread positive and finite, got {center} and {spread}")
 
@@ -214,7 +216,8 @@ class SmoothPolicy(ScorePolicy):
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the posterior means, (K, B)."""
-        return self.mean + (0.0 if self.noise is None else self.noise.first)
+        offset = 0.0 if self.noise is None else self.noise.first
+        return self.mean + offset
 
 
 def normalise_positions(positions: Sequence[float] | Sequence[Sequence[float]] | None, problem: Problem) -> FloatArray:
@@ -223,19 +226,19 @@ def normalise_positions(positions: Sequence[float] | Sequence[Sequence[float]] |
         return positions_in_a_row(problem.n_arms)
 
     try:
-        numbers = np.array(problem.arm_values if positions is None else positions, dtype=np.float64)
+        coordinates = np.array(problem.arm_values if positions is None else positions, dtype=np.float64)
     except ValueError:
-        numbers = np.empty(0)
-    if len(numbers) != problem.n_arms or not numbers.size or not (np.abs(numbers) < 1e100).all():
+        coordinates = np.empty(0)
+    if len(coordinates) != problem.n_arms or not coordinates.size or not (np.abs(coordinates) < 1e100).all():
         raise ValueError(
             f"positions must have one number, or one vector of equal length, for each of the {problem.n_arms} arms, "
             f"got {positions}"
         )
 
-    rows = numbers.reshape(len(numbers), -1) - numbers.min(axis=0)
+    rows = coordinates.reshape(len(coordinates), -1) - coordinates.min(axis=0)
     widths = rows.max(axis=0)
-    shares: FloatArray = rows / np.where(widths > 0.0, widths, 1.0)
-    return shares
+    normalised: FloatArray = rows / np.where(widths > 0.0, widths, 1.0)
+    return normalised
 
 
 @register_agent("gp_ucb", source="Srinivas et al. (2010), Alg. 1")

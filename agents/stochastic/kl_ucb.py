@@ -13,9 +13,9 @@ Gaussian rewards, where the index is ``mean + sd sqrt(2 budget / pulls)``. The r
 for Bernoulli rewards ([1], Theorem 2), and that of KL-UCB++ is of order sqrt(K T) besides ([2], Theorem 1).
 Exponential, gamma, Poisson and Pareto rewards have their own divergence: see `_families`.
 
-`_leader` says how the largest Bernoulli index is found without computing every index. An index is above a mark m as
-long as the *information* ``pulls[a] * kl(mean[a], m)`` is below the budget. The index is a concave function of the
-budget.
+`_leader` says how the largest Bernoulli index is found without computing every index. An index is above a threshold m,
+the *mark*, as long as the *information* ``pulls[a] * kl(mean[a], m)`` is below the budget. The index is a concave
+function of the budget.
 
 References:
     [1] Garivier and Cappe, "The KL-UCB Algorithm for Bounded Stochastic Bandits and Beyond", COLT 2011.
@@ -45,8 +45,8 @@ from ._rewards import noise_or_unit_interval
 
 __all__ = ["KLUCB", "KLUCBPlus", "KLUCBPlusPlus"]
 
-_TOP = 1.0 - 1e-15  # largest q whose logarithms are taken
-_STEPS = 200  # never reached: a dozen steps suffice
+_MAX_Q = 1.0 - 1e-15  # largest q whose logarithms are taken
+_MAX_STEPS = 200  # never reached: a dozen steps suffice
 
 
 @inline
@@ -59,11 +59,15 @@ def common_budget(t: int, c: float) -> float:
 @inline
 def near_kl_ucb_index(mean: float, target: float) -> float:
     """Approximate the largest q with ``kl(mean, q) <= target`` by the first terms of a series in ``sqrt(target)``."""
-    rest = 1.0 - mean
+    complement = 1.0 - mean
     bend = (1.0 + mean) / 3.0
-    q: float = mean + (rest - mean) * target / 1.5 + np.sqrt((2.0 * mean * rest + bend * bend * target) * target)
+    q: float = (
+        mean + (complement - mean) * target / 1.5 + np.sqrt((2.0 * mean * complement + bend * bend * target) * target)
+    )
     if q > 0.5 * (1.0 + mean):
-        ceiling = 1.0 - exp((negative_entropy(mean) - target) / rest)  # -(1 - p) log(1 - q) alone uses up the budget
+        ceiling = 1.0 - exp(
+            (negative_entropy(mean) - target) / complement
+        )  # -(1 - p) log(1 - q) alone uses up the budget
         q = ceiling if ceiling < q else q
     return q
 
@@ -75,19 +79,19 @@ def kl_ucb_index(mean: float, pulls: float, budget: float) -> float:
     Halley's method starts at `near_kl_ucb_index`.
     """
     target = (budget if budget > 0.0 else 0.0) / pulls
-    rest = 1.0 - mean
-    variance = mean * rest
+    complement = 1.0 - mean
+    variance = mean * complement
     q = near_kl_ucb_index(mean, target)
-    per_mean, per_rest = 1.0 / mean, 1.0 / rest
+    inverse_mean, inverse_complement = 1.0 / mean, 1.0 / complement
 
-    for _ in range(_STEPS):
-        q = q if q < _TOP else _TOP
+    for _ in range(_MAX_STEPS):
+        q = q if q < _MAX_Q else _MAX_Q
         gap = q - mean
         if gap < 1e-150:
             return mean
 
-        excess = -mean * log(q * per_mean) - rest * log((1.0 - q) * per_rest) - target
-        if q == _TOP and excess < 0.0:
+        excess = -mean * log(q * inverse_mean) - complement * log((1.0 - q) * inverse_complement) - target
+        if q == _MAX_Q and excess < 0.0:
             return 1.0
         square = gap * gap
         step = excess * q * (1.0 - q) * gap / (square - 0.5 * excess * (square + variance))
@@ -133,11 +137,12 @@ def _compute_level(t: int, parameter: tuple[float, float]) -> float:
 
 @inline
 def _lead_holds(lead: Lead, b: int, base: float) -> Any:
+    """Return whether the leader's index in lane b is still above the mark."""
     return (lead.spent[b] < base + lead.offset[b]) | (lead.total[b] > lead.mark[b] * lead.pulls[b])
 
 
 @inline
-def _update_lead(lead: Lead, b: int, won: float) -> None:
+def _update_lead(lead: Lead, b: int, success: float) -> None:
     """Add an upper bound on the growth of the leader's information from one reward.
 
     For s successes and f failures, n in all, the information is
@@ -148,11 +153,11 @@ def _update_lead(lead: Lead, b: int, won: float) -> None:
     s = lead.total[b]
     n = lead.pulls[b]
     mark = lead.mark[b]
-    rest = 1.0 - lead.mark[b]
-    lost = 1.0 - won
-    ratio = won * (s + 0.5 * won) * rest + lost * (n - s + 0.5 * lost) * mark
-    lead.spent[b] += log_above(ratio * (n + 0.5), n * (n + 1.0) * mark * rest)
-    lead.total[b] = s + won
+    complement = 1.0 - lead.mark[b]
+    failure = 1.0 - success
+    ratio = success * (s + 0.5 * success) * complement + failure * (n - s + 0.5 * failure) * mark
+    lead.spent[b] += log_above(ratio * (n + 0.5), n * (n + 1.0) * mark * complement)
+    lead.total[b] = s + success
     lead.pulls[b] = n + 1.0
 
 
@@ -163,14 +168,16 @@ def _approximate_index(total: float, pulls: float, budget: float) -> float:
 
 @inline
 def _compare_with_mark(total: float, pulls: float, mark: float) -> tuple[float, float, float, float, float]:
-    mark = mark if mark < _TOP else _TOP
-    lost, expected = pulls - total, pulls * mark
-    information = -total * log(expected / total) - lost * log(pulls * (1.0 - mark) / lost)
+    """Compare an arm's index with the mark; `build_lazy_kernels` describes the results under ``compare``."""
+    mark = mark if mark < _MAX_Q else _MAX_Q
+    failures, expected = pulls - total, pulls * mark
+    information = -total * log(expected / total) - failures * log(pulls * (1.0 - mark) / failures)
     return mark, information, pulls * MARGIN, mark * (1.0 - mark) / (expected - total), information
 
 
 @inline
 def _compute_index(total: float, pulls: float, budget: float) -> tuple[float, float, float]:
+    """Return the index, and the value and slope of its tangent as a function of the budget."""
     p = total / pulls
     q = kl_ucb_index(p, pulls, budget)
     return q, q, q * (1.0 - q) / (pulls * (q - p)) if q > p else 0.0  # a budget <= 0 never becomes positive
@@ -252,7 +259,7 @@ class KLUCB(IndexPolicy):
         self.sd = None if self._family else noise_or_unit_interval(problem)
 
         self.offset = np.zeros_like(self.mean)  # each arm's budget minus the common part
-        self.known = make_initial_bounds(*self.mean.shape)
+        self.known = make_initial_bounds(*self.mean.shape)  # cached bounds on the indices
         self._leaders = Leaders(Lead, *self.mean.shape)
         if self._family:
             self._needs_every_index = True
@@ -275,14 +282,15 @@ class KLUCB(IndexPolicy):
     def act(self, t: int, context: Any = None) -> IntArray:
         if self.sd is not None or not self._can_skip_index():
             return super().act(t)
-        _act(
-            *self._leaders.state(self), self.offset, self._leaders.scratch, (0.0, float(self.base(t))), t, self._action
-        )
+        state = self._leaders.state(self)
+        _act(*state, self.offset, self._leaders.scratch, (0.0, float(self.base(t))), t, self._action)
         return self._action
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         if self.sd is not None or not self._can_skip_index():
-            super().learn_each(t, action, self._family.statistic(reward) if self._family else reward, lanes)
+            if self._family:
+                reward = self._family.statistic(reward)
+            super().learn_each(t, action, reward, lanes)
         else:
             launch(_learn, *self._leaders.state(self), self._action, 0, t, action, reward, lanes)
         self.refresh_offset(action, lanes)
@@ -295,7 +303,9 @@ class KLUCB(IndexPolicy):
         state = self._leaders.state(self)
         act = partial(_act, *state, self.offset, self._leaders.scratch, (float(self.c), np.nan))
         learn = partial(_learn, *state, self._action, last)
-        return RoundKernels(act, learn, self._action) if self._can_skip_index() else None
+        if self._can_skip_index():
+            return RoundKernels(act, learn, self._action)
+        return None
 
     def refresh_offset(self, action: IntArray, lanes: IntArray | None) -> None:
         """Recompute the offset of the arm that was played."""
@@ -303,7 +313,9 @@ class KLUCB(IndexPolicy):
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the maximum likelihood estimates of the mean rewards, (K, B)."""
         means = super().estimate_rewards()
-        return means if self._family is None else self._family.mean_reward(means)
+        if self._family is None:
+            return means
+        return self._family.mean_reward(means)
 
 
 @kernel

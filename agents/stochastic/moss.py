@@ -107,9 +107,13 @@ class MOSS(IndexPolicy):
             raise UnsupportedProblem("needs the horizon, got none: pass anytime=True")
         super().__init__(problem, streams, tie)
         self.anytime = anytime
-        self.scale = twice_sub_gaussian(problem, scale) * (np.sqrt((1.0 + alpha) / 2.0) if anytime else 1.0)
+        self.scale = twice_sub_gaussian(problem, scale)
+        if anytime:
+            self.scale = self.scale * np.sqrt((1.0 + alpha) / 2.0)
         self.share = (problem.horizon or 0) / problem.n_arms
-        self.indices, self.rate, self.log_share = (np.zeros_like(self.mean) for _ in range(3))
+        self.indices = np.zeros_like(self.mean)
+        self.rate = np.zeros_like(self.mean)  # 1 / pulls
+        self.log_share = np.zeros_like(self.mean)  # log(K pulls)
 
     def index(self, t: int, out: FloatArray) -> None:
         if self.anytime:

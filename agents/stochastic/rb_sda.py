@@ -70,7 +70,7 @@ def _duel(state: State, key: Key, forced: bool, b: int) -> None:
         if pulls[k, b] > pulls[leader, b] or (pulls[k, b] == pulls[leader, b] and total[k, b] > total[leader, b]):
             leader = k
 
-    least = np.sqrt(log(phase)) if forced else 0.0
+    min_pulls = np.sqrt(log(phase)) if forced else 0.0
     challenged = False
     for k in range(len(pulls)):
         n = pulls[k, b]
@@ -79,7 +79,7 @@ def _duel(state: State, key: Key, forced: bool, b: int) -> None:
             before = _get_prefix_sum(start, state.sums, state.pages, leader, b)
             after = _get_prefix_sum(start + n, state.sums, state.pages, leader, b)
             rounding = 1e-15 * n * (abs(before) + abs(after))  # so that equal rewards tie
-            if n < least or total[k, b] >= after - before - rounding:
+            if n < min_pulls or total[k, b] >= after - before - rounding:
                 state.waiting[k, b] = 1.0
                 challenged = True
     state.waiting[leader, b] = 0.0 if challenged else 1.0
@@ -105,10 +105,10 @@ def _learn(
         state.total[a, b] += reward[i]
         state.sums[state.pages[page, a, b] + n - (1 << page), b] = state.total[a, b]
 
-        left = 0.0
+        n_waiting = 0.0
         for k in range(len(state.pulls)):
-            left += state.waiting[k, b]
-        if left == 0.0:
+            n_waiting += state.waiting[k, b]
+        if n_waiting == 0.0:
             state.phase[b] += 1
             _duel(state, key, forced, b)
     return action.size
@@ -178,15 +178,15 @@ class RBSDA:
         if lanes is None:
             lanes = self._lanes
 
-        done = 0
+        n_learnt = 0
         while True:
-            done = _learn(self._state, self._stream.key, self._forced, action, reward, lanes, done)
-            if done >= action.size:
+            n_learnt = _learn(self._state, self._stream.key, self._forced, action, reward, lanes, n_learnt)
+            if n_learnt >= action.size:
                 return
 
-            grown = zeros((2 * len(self.sums), self._lanes.size))
-            grown[: len(self.sums)] = self.sums
-            self.sums = grown
+            enlarged = zeros((2 * len(self.sums), self._lanes.size))
+            enlarged[: len(self.sums)] = self.sums
+            self.sums = enlarged
 
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the empirical means, (K, B)."""

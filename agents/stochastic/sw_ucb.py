@@ -83,17 +83,17 @@ def learn(
         n = ring.held[b]
 
         while n == rows or (n > 0 and ring.rounds[unsigned(first), b] <= t - window):
-            old = unsigned(ring.arms[unsigned(first), b])
-            pulls[old, b] -= 1.0
-            total[old, b] = total[old, b] - ring.rewards[unsigned(first), b] if pulls[old, b] > 0.0 else 0.0
-            mean[old, b] = total[old, b] / max(pulls[old, b], 1.0)
+            old_arm = unsigned(ring.arms[unsigned(first), b])
+            pulls[old_arm, b] -= 1.0
+            total[old_arm, b] = total[old_arm, b] - ring.rewards[unsigned(first), b] if pulls[old_arm, b] > 0.0 else 0.0
+            mean[old_arm, b] = total[old_arm, b] / max(pulls[old_arm, b], 1.0)
             first = first + 1 if first + 1 < rows else 0
             n -= 1
 
-        free = unsigned(first + n if first + n < rows else first + n - rows)
-        ring.arms[free, b] = action[i]
-        ring.rewards[free, b] = reward[i]
-        ring.rounds[free, b] = t
+        free_row = unsigned(first + n if first + n < rows else first + n - rows)
+        ring.arms[free_row, b] = action[i]
+        ring.rewards[free_row, b] = reward[i]
+        ring.rounds[free_row, b] = t
         ring.oldest[b] = first
         ring.held[b] = n + 1
         add_reward(mean, pulls, total, a, b, reward[i])
@@ -140,7 +140,10 @@ class SWUCB(FormulaPolicy):
 
         self.xi = xi
         self.scale = twice_sub_gaussian(problem, scale)
-        self.window = window_length(problem, changes) if window is None else window
+        if window is None:
+            self.window = window_length(problem, changes)
+        else:
+            self.window = window
         super().__init__(problem, streams, tie, {"xi": float(xi), "window": float(self.window)})
         self._scale = self.scale
 

@@ -45,12 +45,19 @@ class ThompsonJeffreys(IndexPolicy):
     def index(self, t: int, out: FloatArray) -> None:
         """Write a sample of every arm's posterior."""
         n = np.maximum(self.pulls, 1.0)
-        shape = self._family.shape
+        shape = self._family.shape  # 0 for Poisson rewards
+        if shape:
+            shapes = np.clip(n * shape, 0.01, None)
+        else:
+            shapes = np.clip(self.reward_sum + 0.5, 0.01, None)
+
         # 1e12 is the largest shape that can be drawn; larger shapes keep the relative width of a millionth
-        shapes = np.clip(n * shape if shape else self.reward_sum + 0.5, 0.01, None)
-        drawn = np.minimum(shapes, 1e12)
-        gammas = np.maximum(self._stream.gammas(t, drawn) * (shapes / drawn), 1e-40)
-        out[:] = shape * self.reward_sum / gammas if shape else gammas / n
+        capped_shapes = np.minimum(shapes, 1e12)
+        gammas = np.maximum(self._stream.gammas(t, capped_shapes) * (shapes / capped_shapes), 1e-40)
+        if shape:
+            out[:] = shape * self.reward_sum / gammas
+        else:
+            out[:] = gammas / n
 
     def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
         super().learn_each(t, action, self._family.statistic(reward), lanes)

@@ -61,33 +61,33 @@ def choose(
     The loop takes three arms at a time, so that ``action`` and the scratch ``best`` (B,) are accessed a third as often.
     """
     n_arms = mean.shape[0]
-    by_three = n_arms - (n_arms - 1) % 3
+    unrolled_end = n_arms - (n_arms - 1) % 3
 
     factor0 = factor * scale[0]
     for b in range(action.size):
         best[b] = mean[0, b] + factor0 * width[0, b]
         action[b] = 0
 
-    for k in range(1, by_three, 3):
+    for k in range(1, unrolled_end, 3):
         factor0 = factor * scale[k]
         factor1 = factor * scale[k + 1]
         factor2 = factor * scale[k + 2]
         for b in range(action.size):
-            leader, arm = best[b], action[b]
+            best_index, arm = best[b], action[b]
             index = mean[k, b] + factor0 * width[k, b]
-            better = index > leader
-            leader = index if better else leader
+            better = index > best_index
+            best_index = index if better else best_index
             arm = k if better else arm
             index = mean[k + 1, b] + factor1 * width[k + 1, b]
-            better = index > leader
-            leader = index if better else leader
+            better = index > best_index
+            best_index = index if better else best_index
             arm = k + 1 if better else arm
             index = mean[k + 2, b] + factor2 * width[k + 2, b]
-            better = index > leader
-            best[b] = index if better else leader
+            better = index > best_index
+            best[b] = index if better else best_index
             action[b] = k + 2 if better else arm
 
-    for k in range(by_three, n_arms):
+    for k in range(unrolled_end, n_arms):
         factor0 = factor * scale[k]
         for b in range(action.size):
             index = mean[k, b] + factor0 * width[k, b]
