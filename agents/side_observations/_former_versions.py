@@ -65,7 +65,7 @@ class _UnscaledProgram(ProgramPolicy):
 @former_version(1, last_release="0.4.0")
 @keeps_compiled_loop
 class InformationIndexV1(InformationIndex):
-    """No pending plays, the stated variance of bounded rewards, unlimited distrust."""
+    """Ignores pending plays, uses the stated variance for bounded rewards, and lets c lower z^2 without limit."""
 
     def __init__(self, problem: Problem, streams: Streams, *, a: float = 1.25, c: float = 8.0) -> None:
         super().__init__(problem, streams, a=a, c=c)
@@ -97,7 +97,7 @@ class WGSV2(WGS, _UnscaledProgram):
 
 @former_version(2, last_release="0.4.0")
 class LPTrackingV2(LPTracking, _UnscaledProgram):
-    """It counts on faint edges, and its targets have no margin."""
+    """Relies even on very noisy edges of the leader, and adds no margin to the target numbers of plays."""
 
     _track = TrackingPolicy._track
 

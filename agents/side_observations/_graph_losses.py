@@ -38,10 +38,10 @@ def add_estimates(observers: Edges, p: FloatArray, revealed: Revealed, loss_sum:
     for b in range(revealed.count.size):
         for n in range(revealed.count[b]):
             j = revealed.arms[n, b]
-            observed = 0.0
+            p_observed = 0.0
             for edge in range(observers.start[j], observers.start[j + 1]):
-                observed += p[unsigned(observers.end[unsigned(edge)]), b]
-            loss_sum[j, b] += (1.0 - revealed.values[n, b]) / observed
+                p_observed += p[unsigned(observers.end[unsigned(edge)]), b]
+            loss_sum[j, b] += (1.0 - revealed.values[n, b]) / p_observed
 
 
 class GraphLossEstimator(DrawnArm):
@@ -93,18 +93,18 @@ def compute_independence_number(graph: FeedbackGraph) -> int:
     undirected = FeedbackGraph.of_edges(graph.n_arms, *ends, sd=1.0)  # undirected, with all self-loops
 
     degrees = undirected.degrees.astype(np.float64)  # among the arms that are left; infinite for the others
-    n_left = graph.n_arms
-    n_taken = 0
-    while n_left > _MAX_EXACT_ARMS:
-        n_taken += 1
+    n_remaining = graph.n_arms
+    n_chosen = 0
+    while n_remaining > _MAX_EXACT_ARMS:
+        n_chosen += 1
         for arm in undirected.seen[undirected.edges_of(int(degrees.argmin()))]:
             if degrees[arm] < np.inf:
                 degrees[arm] = np.inf
                 degrees[undirected.seen[undirected.edges_of(arm)]] -= 1.0
-                n_left -= 1
+                n_remaining -= 1
 
-    left = frozenset(np.flatnonzero(degrees < np.inf).tolist())
-    neighbours = {arm: left.intersection(undirected.seen[undirected.edges_of(arm)].tolist()) for arm in left}
+    remaining = frozenset(np.flatnonzero(degrees < np.inf).tolist())
+    neighbours = {arm: remaining.intersection(undirected.seen[undirected.edges_of(arm)].tolist()) for arm in remaining}
 
     @cache
     def search_largest_set(arms: frozenset[int]) -> int:
@@ -112,7 +112,7 @@ def compute_independence_number(graph: FeedbackGraph) -> int:
         choices = min((neighbours[arm] & arms for arm in arms), key=len, default=())
         return max((1 + search_largest_set(arms - neighbours[arm]) for arm in choices), default=0)
 
-    return n_taken + search_largest_set(left)
+    return n_chosen + search_largest_set(remaining)
 
 
 def find_dominating_set(graph: FeedbackGraph, targets: BoolArray) -> list[int]:

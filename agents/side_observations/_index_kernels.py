@@ -1,4 +1,8 @@
-"""Kernels of `information_index`, whose module has the formulas. Each kernel works on one replication b at a time."""
+"""Kernels of `information_index`, whose module has the formulas. Each kernel works on one replication b at a time.
+
+An arm's *doubt* is half the posterior density of a tie with the leader. Its *price*, variance times doubt, is the value
+of knowing its mean. A *sweep* recomputes all indices; between sweeps, the leader's terms are cached (*frozen*).
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ _SWEEP = 32  # entries of the graph that a sweep may visit for each observation
 _REFRESHES = 8  # most arms that are brought up to date in a choice between sweeps
 _UNSEEN_PRICE = 1e100  # price of an arm that was never observed
 _HALF_DENSITY = 0.2  # phi(0) / 2
-_NEGLIGIBLE = 200.0  # an arm with at least this z^2 is no rival of the leader
+_NEGLIGIBLE = 200.0  # an arm with at least this z^2 counts as certainly worse than the leader
 
 # rows of `State.frozen`: the noise factor f, the leader's mean, variance, inflated variance and price, and H / t
 FROZEN_ROWS = 6
@@ -93,14 +97,14 @@ def _get_edge_range(graph: Graph, arm: int, b: int) -> tuple[int, int]:
 @inline
 def _compute_variance(rule: Rule, state: State, j: int, b: int) -> float:
     """Return the variance v of an observed arm's mean, against the frozen leader."""
-    stated = float(state.frozen[_FACTOR, b] / state.information[j, b])
+    nominal = float(state.frozen[_FACTOR, b] / state.information[j, b])
     if rule.span == 0.0:
-        return stated
+        return nominal
 
     n = state.count[j, b]
-    between = ((state.mean[j, b] + 2.0 * state.frozen[_MEAN, b]) / 3.0 - rule.low) / rule.span
-    x = (n * min(max(between, 0.0), 1.0) + 0.5) / (n + 1.0)
-    return min(stated, float(rule.span * rule.span * x * (1.0 - x) / n))
+    weighted_mean = ((state.mean[j, b] + 2.0 * state.frozen[_MEAN, b]) / 3.0 - rule.low) / rule.span
+    x = (n * min(max(weighted_mean, 0.0), 1.0) + 0.5) / (n + 1.0)
+    return min(nominal, float(rule.span * rule.span * x * (1.0 - x) / n))
 
 
 @inline
@@ -145,11 +149,11 @@ def _compute_share(graph: Graph, state: State, edge: int, b: int) -> float:
     """Return the expected share of an arm's variance that a play removes along this edge, after the pending plays."""
     j = unsigned(graph.seen[edge])
     precision = graph.precision[edge]
-    known = state.information[j, b]
-    expected = known + state.pending[j, b]
+    information = state.information[j, b]
+    expected = information + state.pending[j, b]
     share = graph.probability[edge] * precision / (expected + precision)
-    if 0.0 < known < expected:
-        share *= known / expected
+    if 0.0 < information < expected:
+        share *= information / expected
     return float(share)
 
 
@@ -219,16 +223,16 @@ def _sweep(graph: Graph, rule: Rule, state: State, t: int, b: int) -> int:
     price = state.price
     leader = state.leader[b]
 
-    doubts = rivals = 0.0
+    total_doubt = n_better = 0.0
     for j in range(price.size):
         price[j] = _UNSEEN_PRICE
         if state.count[j, b] > 0 and j != leader:
             variance, doubt, probability = _compare_with_leader(rule, state, j, b)
             price[j] = variance * doubt
-            doubts += doubt
-            rivals += probability
-    state.frozen[_PRICE, b] = state.frozen[_VARIANCE, b] * doubts
-    state.frozen[_WEIGHT, b] = rule.a / max(1.0, 0.5 * rivals)
+            total_doubt += doubt
+            n_better += probability
+    state.frozen[_PRICE, b] = state.frozen[_VARIANCE, b] * total_doubt
+    state.frozen[_WEIGHT, b] = rule.a / max(1.0, 0.5 * n_better)
     if leader >= 0:
         price[leader] = state.frozen[_PRICE, b]
 
@@ -328,17 +332,17 @@ def choose(whole_graph: Graph, graph: Graph, rule: Rule, state: State, t: int, a
 def _absorb_observation(rule: Rule, state: State, j: int, b: int, value: float, sd: float) -> None:
     """Add an observation to an arm's mean, and its standardised residual to the estimate of the noise factor."""
     precision = compute_precision(sd)
-    known = state.information[j, b]
-    share = precision / (known + precision)
+    information = state.information[j, b]
+    share = precision / (information + precision)
     residual = value - state.mean[j, b]
 
     measurable = 1.0 / HUGE < precision < HUGE and sd > 1e-12 * abs(value)  # else the residual is a rounding error
-    if known > 0.0 and rule.learns_noise and measurable:
-        state.residuals[0, b] += known * share * residual * residual
+    if information > 0.0 and rule.learns_noise and measurable:
+        state.residuals[0, b] += information * share * residual * residual
         state.residuals[1, b] += 1.0
 
-    state.mean[j, b] = state.mean[j, b] + share * residual if known > 0.0 else value
-    state.information[j, b] = known + precision
+    state.mean[j, b] = state.mean[j, b] + share * residual if information > 0.0 else value
+    state.information[j, b] = information + precision
     state.count[j, b] += 1
     state.concentration[j, b] = state.concentration[j, b] * (1.0 - share) * (1.0 - share) + share * share
 

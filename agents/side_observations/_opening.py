@@ -17,13 +17,13 @@ from ._side_information import Edges, SideInformation
 
 __all__ = ["join_openings", "observe_missed_arms", "plan_greedy_opening"]
 
-_STEPS = 1024.0  # the largest share; shares are integers, so that sums do not depend on the order of the arms
+_MAX_SHARE = 1024.0  # the largest share; shares are integers, so that sums do not depend on the order of the arms
 
 
 @inline
-def _mark_seen(arm: int, shown: Edges, shares: Edges, unseen: BoolArray, gain: FloatArray) -> None:
+def _mark_seen(arm: int, out_edges: Edges, shares: Edges, unseen: BoolArray, gain: FloatArray) -> None:
     """Mark the arms that ``arm`` observes as seen, and subtract their shares from their observers' gains."""
-    for j in shown.end[shown.start[arm] : shown.start[arm + 1]]:
+    for j in out_edges.end[out_edges.start[arm] : out_edges.start[arm + 1]]:
         if unseen[j]:
             unseen[j] = False
             for edge in range(shares.start[j], shares.start[j + 1]):
@@ -32,7 +32,7 @@ def _mark_seen(arm: int, shown: Edges, shares: Edges, unseen: BoolArray, gain: F
 
 @kernel
 def _write_opening(
-    shown: Edges, shares: Edges, needed: IntArray, gains: FloatArray, unseen: BoolArray, plays: IntArray
+    out_edges: Edges, shares: Edges, sole_observers: IntArray, gains: FloatArray, unseen: BoolArray, plays: IntArray
 ) -> None:
     """Write the opening plays of each replication.
 
@@ -42,11 +42,11 @@ def _write_opening(
     for b in range(plays.shape[0]):
         gain = gains[b]
         for n in range(plays.shape[1]):
-            arm = needed[n] if n < needed.size else int(gain.argmax())
-            if n >= needed.size and gain[arm] < 1.0:
+            arm = sole_observers[n] if n < sole_observers.size else int(gain.argmax())
+            if n >= sole_observers.size and gain[arm] < 1.0:
                 break
             plays[b, n] = arm
-            _mark_seen(arm, shown, shares, unseen[b], gain)
+            _mark_seen(arm, out_edges, shares, unseen[b], gain)
 
 
 def plan_greedy_opening(side: SideInformation, priority: FloatArray) -> IntArray:
@@ -59,13 +59,15 @@ def plan_greedy_opening(side: SideInformation, priority: FloatArray) -> IntArray
     n_arms, size = priority.shape
     start, observer, precision = side.observers
     n_observers = np.diff(start)
-    best = np.repeat(np.where(side.visible, side.best_precision, 1.0), n_observers)
-    shares = np.ceil(_STEPS * (precision / best))
+    best_precision = np.repeat(np.where(side.visible, side.best_precision, 1.0), n_observers)
+    shares = np.ceil(_MAX_SHARE * (precision / best_precision))
 
-    needed = np.unique(observer[start[:-1][n_observers == 1]])
+    sole_observers = np.unique(observer[start[:-1][n_observers == 1]])
     gains = np.ascontiguousarray(np.bincount(observer, shares, n_arms) + 0.5 * priority.T)
     plays = np.full((size, n_arms), -1)
-    _write_opening(side.shown, Edges(start, observer, shares), needed, gains, np.tile(side.visible, (size, 1)), plays)
+    _write_opening(
+        side.shown, Edges(start, observer, shares), sole_observers, gains, np.tile(side.visible, (size, 1)), plays
+    )
     return np.ascontiguousarray(plays[:, (plays >= 0).any(axis=0)].T)
 
 

@@ -1,4 +1,6 @@
-"""Base of agents with side observations: pooled estimates, after an opening that observes every arm.
+"""Base of agents with side observations: pooled estimates of the means.
+
+The first rounds, the *opening*, observe every arm once.
 
 Every observation of an arm counts, whichever arm was played. With a fixed weight ``w[i, j]`` for an observation of arm
 j from a play of arm i (0 without that edge), each lane keeps for every arm j
@@ -58,7 +60,7 @@ class Estimates(NamedTuple):
 
 @kernel
 def absorb_arm(
-    weight: FloatArray, seen: FloatArray, information: FloatArray, mean: FloatArray, width: FloatArray
+    weight: FloatArray, observations: FloatArray, information: FloatArray, mean: FloatArray, width: FloatArray
 ) -> None:
     """Add one arm's observations to its weighted mean; the weight is 0 in lanes that saw nothing. All are (B,)."""
     for b in range(weight.size):
@@ -66,7 +68,7 @@ def absorb_arm(
         information[b] = total
         root = inverse_root(total if total > 1e-200 else 1e-200)  # not seen so far: the mean stays, root is 1e100
         width[b] = root
-        mean[b] += weight[b] * root * root * (seen[b] - mean[b])
+        mean[b] += weight[b] * root * root * (observations[b] - mean[b])
 
 
 @kernel
@@ -74,22 +76,22 @@ def absorb_table(
     weights: FloatArray,
     visible: BoolArray,
     action: IntArray,
-    seen: FloatArray,
+    observations: FloatArray,
     information: FloatArray,
     mean: FloatArray,
     width: FloatArray,
 ) -> None:
-    """Absorb all observations of a round: seen and the state are (K, B).
+    """Absorb all observations of a round: the observations and the state are (K, B).
 
     ``weights`` (K, K) has a row for each observed arm. Weights are looked up in a separate loop, so that the update is
     vectorised.
     """
     weight = np.empty(action.size)
-    for k in range(seen.shape[0]):
+    for k in range(observations.shape[0]):
         if visible[k]:
             for b in range(action.size):
                 weight[b] = weights[k, unsigned(action[b])]
-            absorb_arm(weight, seen[k], information[k], mean[k], width[k])
+            absorb_arm(weight, observations[k], information[k], mean[k], width[k])
 
 
 @inline
@@ -214,11 +216,13 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
         self._priority[~self.side.visible] = 0.0  # of equal observers, prefer one whose mean can be learnt
 
         graph = self.side.graph
-        sides = [self.side]
+        side_informations = [self.side]
         if graph.n_graphs > 1:
-            sides = [SideInformation(self._problem.replace(observation_sd=part)) for part in graph.unstack()]
+            side_informations = [
+                SideInformation(self._problem.replace(observation_sd=part)) for part in graph.unstack()
+            ]
 
-        by_graph = list(zip(sides, np.hsplit(self._priority, len(sides)), strict=True))
+        by_graph = list(zip(side_informations, np.hsplit(self._priority, len(side_informations)), strict=True))
         self._opening = join_openings([plan_greedy_opening(side, priority) for side, priority in by_graph])
         self._best_observer = np.hstack([side.best_observers(priority.copy()) for side, priority in by_graph])
 
@@ -271,7 +275,10 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
         """
         plays: IntArray | None = self._opening[t - 1] if t <= len(self._opening) else None
         if self._edges_may_fail:
-            plays = np.full(self._action.size, -1) if plays is None else plays.copy()
+            if plays is None:
+                plays = np.full(self._action.size, -1)
+            else:
+                plays = plays.copy()
             observe_missed_arms(self.information, self.side.visible, self._best_observer, self._priority, plays)
         return plays
 

@@ -1,6 +1,6 @@
 """A test of whether a user's agent takes each update as a sample of the given arm, as `each_observation` needs.
 
-Spare copies of the agent get the same made-up samples. What the copies learn must not depend on the order of samples
+Copies of the agent get the same synthetic samples. What the copies learn must not depend on the order of samples
 within a round, which rules out a window or a discount per update. Calls of ``act`` must not matter either, which rules
 out importance weights. In doubt, the test refuses the agent; ``learns_any_arm = True`` overrules the refusal.
 """
@@ -40,17 +40,17 @@ _REMEDY = (
 
 
 class _Rehearsal(NamedTuple):
-    """The result of updating a spare agent with made-up samples.
+    """The result of updating a temporary agent with synthetic samples.
 
     Attributes:
         state: The agent's final state.
-        learnt: The parts of the state that any update changed.
-        counted: The parts of the state that the last update changed.
+        ever_changed: The parts of the state that any update changed.
+        last_changed: The parts of the state that the last update changed.
     """
 
     state: State
-    learnt: set[Path]
-    counted: set[Path]
+    ever_changed: set[Path]
+    last_changed: set[Path]
 
 
 def find_reason_to_refuse(learner: Spec, agent: Agent, problem: Problem, size: int, is_declared: bool) -> str | None:
@@ -64,32 +64,36 @@ def find_reason_to_refuse(learner: Spec, agent: Agent, problem: Problem, size: i
         is_declared: Whether the agent sets ``learns_any_arm = True``.
     """
     user_methods = [name for name in _LEARNING_METHODS if method(agent, name) and not is_built_in(method(agent, name))]
-    masks_itself = supports(agent, SupportsMaskedUpdate) or find_learn_each(agent) is not None
-    if not (user_methods or supports(agent, SupportsPlainObjects)) or (is_declared and masks_itself):
+    has_masked_update = supports(agent, SupportsMaskedUpdate) or find_learn_each(agent) is not None
+    if not (user_methods or supports(agent, SupportsPlainObjects)) or (is_declared and has_masked_update):
         return None
 
     try:
         with warnings.catch_warnings(action="ignore"):
-            usual = _rehearse(learner, problem, size, swaps=False, acts=True)
+            baseline = _rehearse(learner, problem, size, swaps=False, acts=True)
             swapped = _rehearse(learner, problem, size, swaps=True, acts=True)
             passive = _rehearse(learner, problem, size, swaps=False, acts=False)
     except Exception as error:
-        return None if is_declared else f"raised {error!r:.80} in a trial with several updates a round. {_REMEDY}"
+        if is_declared:
+            return None
+        return f"raised {error!r:.80} in a trial with several updates a round. {_REMEDY}"
 
-    scalars = {path for path in usual.counted if len(path) == 1 and getattr(usual.state.get(path), "ndim", 1) == 0}
-    if scalars and not masks_itself:
+    scalars = {
+        path for path in baseline.last_changed if len(path) == 1 and getattr(baseline.state.get(path), "ndim", 1) == 0
+    }
+    if scalars and not has_masked_update:
         return (
             f"changes the number '{_name_first(scalars)}' with each update, but replications observe different "
             "numbers of arms: use the round t, or an array whose last axis is the replication"
         )
     if is_declared:
         return None
-    if paths := usual.learnt & _find_differences(usual.state, passive.state):
+    if paths := baseline.ever_changed & _find_differences(baseline.state, passive.state):
         return f"learns '{_name_first(paths)}' from its own choices, as with importance weights. {_REMEDY}"
-    if paths := usual.learnt & _find_differences(usual.state, swapped.state):
+    if paths := baseline.ever_changed & _find_differences(baseline.state, swapped.state):
         return f"keeps the order of updates in '{_name_first(paths)}', as a window or a discount does. {_REMEDY}"
 
-    if counters := {path for path in scalars if usual.state[path] in (3 * _ROUNDS, 3 * _ROUNDS + 1)}:
+    if counters := {path for path in scalars if baseline.state[path] in (3 * _ROUNDS, 3 * _ROUNDS + 1)}:
         warnings.warn(
             f"'{_name_first(counters)}' of {learner.label} counts observations here, not rounds. For the round, take "
             "the parameter t. If that count is meant, set learns_any_arm = True",
@@ -99,7 +103,7 @@ def find_reason_to_refuse(learner: Spec, agent: Agent, problem: Problem, size: i
 
 
 def _rehearse(learner: Spec, problem: Problem, size: int, *, swaps: bool, acts: bool) -> _Rehearsal:
-    """Give a spare agent three samples a round.
+    """Give a temporary agent three samples a round.
 
     ``swaps`` exchanges the first two samples of each round. Without ``acts``, ``act`` is called only in round 1.
     """
@@ -110,19 +114,21 @@ def _rehearse(learner: Spec, problem: Problem, size: int, *, swaps: bool, acts: 
     context = _make_context(problem, size)
     low, high = problem.reward_range or (1.0, 2.0)  # the ends of a range are not rounded at random
 
-    learnt: set[Path] = set()
+    ever_changed: set[Path] = set()
     for t in range(1, _ROUNDS + 1):
         if acts or t == 1:
             agent.act(t, context)
         pair = [(t - 1, low), (t, high)]
+        if swaps:
+            pair.reverse()
         state = _copy_state(agent)
-        for arm, reward in (*(pair[::-1] if swaps else pair), (t + 1, high)):
+        for arm, reward in (*pair, (t + 1, high)):
             feedback = Feedback(np.full(size, float(reward)), np.full(size, np.nan))
             agent.update(t, np.full(size, arm % problem.n_arms), feedback)
             before, state = state, _copy_state(agent)
             changed = _find_differences(before, state)
-            learnt |= changed
-    return _Rehearsal(state, learnt, changed)
+            ever_changed |= changed
+    return _Rehearsal(state, ever_changed, changed)
 
 
 def _make_context(problem: Problem, size: int) -> FloatArray | None:
@@ -139,7 +145,8 @@ def _make_context(problem: Problem, size: int) -> FloatArray | None:
 def _copy_state(agent: Agent) -> State:
     """Return an agent's numbers as arrays, and other data as bytes. Random generators are left out."""
     state: State = {}
-    for leaf in walk_state(agent.objects_of(0)[0] if supports(agent, SupportsPlainObjects) else agent):
+    unwrapped = agent.objects_of(0)[0] if supports(agent, SupportsPlainObjects) else agent
+    for leaf in walk_state(unwrapped):
         is_numeric = isinstance(leaf.value, int | float | np.generic | np.ndarray)
         if is_numeric and np.asarray(leaf.value).dtype.kind in "biuf":
             state[leaf.path] = np.array(leaf.value, dtype=np.float64)

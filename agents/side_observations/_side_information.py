@@ -92,9 +92,9 @@ def draw_tie_breakers(streams: Streams, n_arms: int) -> FloatArray:
 
 
 @inline
-def comes_before(value: float, least: float, priority: FloatArray, arm: int, holder: int, b: int) -> bool:
-    """Return whether an arm's value is below ``least``, the value of ``holder``, or equal with a higher priority."""
-    return value < least or (value == least < np.inf and priority[arm, b] > priority[holder, b])
+def comes_before(value: float, least: float, priority: FloatArray, arm: int, best_arm: int, b: int) -> bool:
+    """Return whether an arm's value is below ``least``, the value of ``best_arm``, or equal with a higher priority."""
+    return value < least or (value == least < np.inf and priority[arm, b] > priority[best_arm, b])
 
 
 def warn_of_dense_cost(n_arms: int, purpose: str, shared: int, per_replication: int) -> None:

@@ -41,13 +41,13 @@ _NEGLIGIBLE_ALLOCATION = 1e-12  # plays per unit of f(t) that count as none
 
 
 class Observers(NamedTuple):
-    """The fixed facts about the feedback graph that the kernels need.
+    """The constant properties of the feedback graph that the kernels need.
 
     Attributes:
         best: The best observer of each arm, (K, B).
         priority: Random tie-breaker of each arm, (K, B).
-        per_look: 1 over the precision of each arm's best observer, (K,). This factor converts information into looks,
-            or plays of that observer. The factor is infinite for an unobservable arm, whose looks are then NaN and
+        per_look: 1 over the precision of each arm's best observer, (K,). This factor converts information into
+            plays of that observer. The factor is infinite for an unobservable arm, whose plays are then NaN and
             never the minimum.
         mute: Arms that observe nothing, (K,).
     """
@@ -75,27 +75,27 @@ def force_exploration(
     List the other uncertain lanes in ``lanes`` (B,), padded with -1, and return their number.
     """
     n_arms = observers.per_look.size
-    required_looks = np.empty(action.size)
+    required_plays = np.empty(action.size)
     n = n_tracking = 0
     for lane in range(action.size):
         exploring[lane] = not certain[lane]
         lanes[n] = lane
-        required_looks[n] = explored[lane] + 1
+        required_plays[n] = explored[lane] + 1
         n += exploring[lane]
 
     for s in range(n):  # a separate loop, which is vectorised
-        required_looks[s] = a * power(required_looks[s], b) / n_arms
+        required_plays[s] = a * power(required_plays[s], b) / n_arms
 
     for s in range(n):
         lane = unsigned(lanes[s])
-        weakest = 0
+        least_observed = 0
         least = np.inf
         for j in range(n_arms):
-            looks = information[j, lane] * observers.per_look[j]
-            if comes_before(looks, least, observers.priority, j, weakest, lane):
-                weakest, least = j, looks
-        if least < required_looks[s]:
-            action[lane] = observers.best[weakest, lane]
+            equivalent_plays = information[j, lane] * observers.per_look[j]
+            if comes_before(equivalent_plays, least, observers.priority, j, least_observed, lane):
+                least_observed, least = j, equivalent_plays
+        if least < required_plays[s]:
+            action[lane] = observers.best[least_observed, lane]
         else:
             lanes[n_tracking] = lane
             n_tracking += 1
@@ -125,9 +125,9 @@ def track_allocation(
         lead = action[b]
         arm = -1 if observers.mute[lead] else lead
         for i in range(n_arms):
-            wanted = allocation[i, b]
-            behind = i != lead and wanted > _NEGLIGIBLE_ALLOCATION and pulls[i, b] < wanted * budget
-            if not behind:
+            rate = allocation[i, b]
+            is_behind = i != lead and rate > _NEGLIGIBLE_ALLOCATION and pulls[i, b] < rate * budget
+            if not is_behind:
                 continue
             if arm < 0 or pulls[i, b] < pulls[arm, b]:
                 arm = i
@@ -202,10 +202,8 @@ class TrackingPolicy(ProgramPolicy):
             self.solve(self._all)
 
         state = self.information, self._observers, self.explored, self._exploring
-        force_and_count_tracking = partial(
-            force_exploration, self._certain, self.a, self.b, *state, action, self._tracking
-        )
-        launch_if(force_and_count_tracking, partial(self._explore, t, budget))
+        force = partial(force_exploration, self._certain, self.a, self.b, *state, action, self._tracking)
+        launch_if(force, partial(self._explore, t, budget))  # if any uncertain lane was not forced
         return action
 
     def _explore(self, t: int, budget: float) -> None:

@@ -59,8 +59,8 @@ class Atsidakou(TrackingPolicy):
         self.alpha = alpha
 
         visible = self.side.visible
-        per_look = self._observers.per_look
-        per_look[visible] = per_look[visible].max(initial=0.0)  # s^2, the same unit for every arm
+        best_variance = self._observers.per_look
+        best_variance[visible] = best_variance[visible].max(initial=0.0)  # s^2, the same unit for every arm
 
     def budget(self, t: int) -> float:
         return evaluate(logarithmic_budget, t, 4.0 * self.alpha)

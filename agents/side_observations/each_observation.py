@@ -32,7 +32,7 @@ from ._rehearsal import find_reason_to_refuse
 
 __all__ = ["EachObservation"]
 
-_READS_THEM_ITSELF = "learns from side observations itself: play it without each_observation"
+_ALREADY_USES_OBSERVATIONS = "learns from side observations itself: play it without each_observation"
 
 
 @register_agent("each_observation", source="this project, after Caron et al. (2012)")
@@ -60,13 +60,14 @@ class EachObservation(ObservationUpdates):
         try:
             agent = build_adapted_agent(learner, problem_without_graph, streams)
         except NeedsSideObservations as error:
-            raise UnsupportedProblem(f"{learner.label} {_READS_THEM_ITSELF}") from error
-        abilities = Abilities.of(agent.objects_of(0)[0] if supports(agent, SupportsPlainObjects) else agent)
+            raise UnsupportedProblem(f"{learner.label} {_ALREADY_USES_OBSERVATIONS}") from error
+        if supports(agent, SupportsPlainObjects):
+            abilities = Abilities.of(agent.objects_of(0)[0])
+        else:
+            abilities = Abilities.of(agent)
         _refuse(learner, _why_declared_unsuitable(abilities))
-        _refuse(
-            learner,
-            find_reason_to_refuse(learner, agent, problem_without_graph, streams.size, bool(abilities.learns_any_arm)),
-        )
+        is_declared = bool(abilities.learns_any_arm)
+        _refuse(learner, find_reason_to_refuse(learner, agent, problem_without_graph, streams.size, is_declared))
 
         super().__init__(agent, problem, streams)
 
@@ -82,10 +83,9 @@ def _why_class_is_unsuitable(learner: Spec) -> str | None:
     abilities = entry.abilities
     if not abilities.learns_from:
         return "learns nothing: play it without each_observation"
-    if not supports(entry.target, SupportsPlainObjects) and (
-        abilities.reads_revealed or "observations" in abilities.learns_from
-    ):
-        return _READS_THEM_ITSELF
+    reads_observations = abilities.reads_revealed or "observations" in abilities.learns_from
+    if not supports(entry.target, SupportsPlainObjects) and reads_observations:
+        return _ALREADY_USES_OBSERVATIONS
     if abilities.plays_population:
         return "is a multi-agent algorithm: use an agent for one learner, such as imed"
     if learner.gives_answers:

@@ -34,7 +34,7 @@ __all__ = ["EpsilonGreedyLP"]
 
 @kernel
 def explore(cumulative: FloatArray, uniform: FloatArray, epsilon: float, action: IntArray) -> None:
-    """Play a random arm of the cover in lanes whose uniform is below epsilon; cumulative (K,) ends at 1.
+    """Play a random arm of the dominating set in lanes whose uniform is below epsilon; cumulative (K,) ends at 1.
 
     In these lanes, ``uniform / epsilon`` is uniform again, and chooses the arm.
     """
@@ -68,7 +68,10 @@ class EpsilonGreedyLP(PooledPolicy):
         total = float(plays.sum())
         self.cover_plays = plays
         self._slope = c * total / (d * d)
-        self._cumulative = np.cumsum(plays) / total if total > 0 else np.ones(self.n_arms)
+        if total > 0:
+            self._cumulative = np.cumsum(plays) / total
+        else:
+            self._cumulative = np.ones(self.n_arms)
         self._stream = streams.agent
 
     def choose(self, t: int) -> IntArray:

@@ -19,9 +19,10 @@ constraints of the lower-bound LP as the dual variables do. An arm that was neve
 share ``P / (u + P)``, which makes the first rounds a greedy cover of the graph.
 
 - ``H = a t / max(1, N / 2)`` stands for the rounds that profit from the information. N estimates how many arms are
-  better than the leader: the improvements of many rivals overlap.
-- c distrusts means of few observations. With c = 0, a best arm that starts badly is more often left for thousands of
-  rounds. n is Kish's effective sample size, in which very noisy observations hardly count. c lowers z^2 by at most 10.
+  better than the leader: the improvements of many such arms overlap.
+- c inflates the variance of means of few observations. With c = 0, a best arm that starts badly is more often left for
+  thousands of rounds. n is Kish's effective sample size, in which very noisy observations hardly count. c lowers z^2 by
+  at most 10.
 - ``exploration="light"`` multiplies a by ``1.6 / sqrt(K)``, within [0.4, 1], and c by ``2 / K``.
 - A play is pending once the next round begins without its feedback. u is halved whenever t doubles, and is no part of
   z, so feedback that never arrives cannot make the agent sure.
@@ -144,11 +145,13 @@ class InformationIndex(CapturedKernels):
         self.work = np.zeros(size, np.int64)
         self.unanswered = np.zeros(size, np.int64)
 
-        private: dict[str, Any] = {
+        other_fields: dict[str, Any] = {
             "priority": np.asfortranarray(draw_tie_breakers(streams, n_arms)),
             "price": np.zeros(n_arms),
         }
-        self._state = State(**{name: getattr(self, name) for name in State._fields if name not in private}, **private)
+        self._state = State(
+            **{name: getattr(self, name) for name in State._fields if name not in other_fields}, **other_fields
+        )
         self._action = np.zeros(size, np.int64)
 
     def _make_rule(self) -> Rule:
@@ -167,7 +170,10 @@ class InformationIndex(CapturedKernels):
 
     def act(self, t: int, context: Any = None) -> IntArray:
         graph_at = self._problem.graph_at
-        graph = self._graph if graph_at is None else self._convert_graph(graph_at(t))
+        if graph_at is None:
+            graph = self._graph
+        else:
+            graph = self._convert_graph(graph_at(t))
         launch(choose, self._graph, graph, self._rule, self._state, t, self._action)
         return self._action
 

@@ -70,16 +70,18 @@ def find_edge_precision(observers: Edges, played: int, seen: int) -> float:
 
 @inline
 def find_lagging_observer(
-    observers: Edges, doubt: int, b: int, allocation: FloatArray, pulls: IntArray, priority: FloatArray, default: int
+    observers: Edges, doubtful: int, b: int, allocation: FloatArray, pulls: IntArray, priority: FloatArray, default: int
 ) -> int:
-    """Return the observer of ``doubt`` with the fewest pulls per allocation; ``default`` if all allocations are 0."""
+    """Return the observer of ``doubtful`` with the fewest pulls per allocation; ``default`` if none is allocated."""
     observer = default
-    least = np.inf
-    for edge in range(observers.start[doubt], observers.start[doubt + 1]):
+    least_ratio = np.inf
+    for edge in range(observers.start[doubtful], observers.start[doubtful + 1]):
         i = observers.end[edge]
-        if allocation[i, b] > 0.0 and comes_before(pulls[i, b] / allocation[i, b], least, priority, i, observer, b):
+        if allocation[i, b] > 0.0 and comes_before(
+            pulls[i, b] / allocation[i, b], least_ratio, priority, i, observer, b
+        ):
             observer = i
-            least = pulls[i, b] / allocation[i, b]
+            least_ratio = pulls[i, b] / allocation[i, b]
     return observer
 
 
@@ -113,27 +115,29 @@ def resolve_doubts(knowledge: Knowledge, limited: bool, t: int, leader: IntArray
     If ``limited``, the leader takes the place of an observer that `is_overpaid`.
     """
     observers, blind, best_observer, priority, mean, width, pulls, allocation = knowledge
-    needed = 2.0 * log(t) / t
+    threshold = 2.0 * log(t) / t
     for b in range(action.size):
         lead, sampled = leader[b], action[b]
         if sampled == lead:
             continue
 
-        doubt = sampled
+        doubtful = sampled
         if blind[lead] and width[lead, b] > width[sampled, b]:  # a leader that does not see itself may be less known
-            doubt = lead
+            doubtful = lead
 
-        leader_precision = find_edge_precision(observers, lead, doubt)
+        leader_precision = find_edge_precision(observers, lead, doubtful)
         if leader_precision > 0.0:
-            gap = mean[lead, b] - mean[doubt, b]
-            best_precision = find_edge_precision(observers, best_observer[doubt, b], doubt)
-            is_faint = leader_precision < 0.02 * best_precision and leader_precision * gap * gap < needed
+            gap = mean[lead, b] - mean[doubtful, b]
+            best_precision = find_edge_precision(observers, best_observer[doubtful, b], doubtful)
+            is_faint = leader_precision < 0.02 * best_precision and leader_precision * gap * gap < threshold
             action[b] = sampled if is_faint or allocation[sampled, b] > 0.0 else lead
             continue
 
-        observer = find_lagging_observer(observers, doubt, b, allocation, pulls, priority, best_observer[doubt, b])
+        observer = find_lagging_observer(
+            observers, doubtful, b, allocation, pulls, priority, best_observer[doubtful, b]
+        )
         action[b] = observer
-        if limited and blind[doubt]:
+        if limited and blind[doubtful]:
             spread = math.sqrt(width[lead, b] * width[lead, b] + width[sampled, b] * width[sampled, b])
             if is_overpaid(pulls[observer, b], mean[lead, b] - mean[observer, b], spread, t):
                 action[b] = lead
@@ -151,7 +155,7 @@ class LPThompson(ProgramPolicy):
         self._key = streams.agent.key
         self._normals = np.empty((2, streams.size))
         self._leader = np.empty(streams.size, dtype=np.int64)
-        self._doubting = np.full(streams.size, -1)
+        self._doubting = np.full(streams.size, -1)  # the lanes whose sampled arm is not the leader
 
     def _collect_knowledge(self) -> Knowledge:
         return Knowledge(

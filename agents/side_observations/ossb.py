@@ -54,22 +54,22 @@ def explore(
         leader = action[b]
         least_pulled = -1
         most_behind = -1
-        enough = True
-        least = math.inf
+        meets_targets = True
+        least_share = math.inf
         for i in range(n_arms):
-            wanted = allocation[i, b]
+            rate = allocation[i, b]
             if visible[i] and (
                 least_pulled < 0 or comes_before(pulls[i, b], pulls[least_pulled, b], priority, i, least_pulled, b)
             ):
                 least_pulled = i
-            if i != leader and wanted > 0.0:
-                enough &= pulls[i, b] >= target * wanted
-                share = pulls[i, b] / wanted
-                if comes_before(share, least, priority, i, most_behind, b):
-                    most_behind, least = i, share
+            if i != leader and rate > 0.0:
+                meets_targets &= pulls[i, b] >= target * rate
+                share = pulls[i, b] / rate
+                if comes_before(share, least_share, priority, i, most_behind, b):
+                    most_behind, least_share = i, share
 
-        exploring[b] = 0 if enough else 1
-        if not enough:
+        exploring[b] = 0 if meets_targets else 1
+        if not meets_targets:
             forced = pulls[least_pulled, b] <= epsilon * (explored[b] + 1)
             action[b] = least_pulled if forced else most_behind
 

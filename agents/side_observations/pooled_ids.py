@@ -41,7 +41,7 @@ def choose_with_capped_spreads(
     """Sample as `choose_by_ids` does, with a cap on the spread of each posterior that is narrower than a cell."""
     gain = np.empty(means.shape[0])
     for b in range(action.size):
-        regret, chance, mean_if_best = weigh_best(means, widths, shapes, b)
+        regret, p_best, mean_if_best = weigh_best(means, widths, shapes, b)
 
         low = high = -np.inf
         for k in range(gain.size):
@@ -51,10 +51,10 @@ def choose_with_capped_spreads(
         cell = max((high - low) / CELLS, 1e-12 * (1.0 + abs(high)))
 
         for k in range(gain.size):
-            spread = compute_spread(k, chance, mean_if_best)
+            spread = compute_spread(k, p_best, mean_if_best)
             if widths[k, b] < cell:
-                narrow = widths[k, b] * widths[k, b] / cell
-                spread = min(spread, narrow * narrow)
+                root_of_cap = widths[k, b] * widths[k, b] / cell
+                spread = min(spread, root_of_cap * root_of_cap)
             for i in range(gain.size):
                 gain[i] += precision[i, k] * spread
 

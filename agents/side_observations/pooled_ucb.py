@@ -115,7 +115,7 @@ class PooledUCB(PooledPolicy):
 
         self._largest_weight = np.zeros(self.n_arms)
         np.maximum.at(self._largest_weight, self.side.graph.seen, self._edge_weights)
-        self._any_blind = bool(self.side.blind.any())
+        self._any_blind = bool(self.side.blind.any())  # whether some arm lacks a self-loop
 
     def index(self, t: int, out: FloatArray) -> None:
         """Write every arm's index for round t, shape (K, B)."""

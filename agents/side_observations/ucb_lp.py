@@ -46,11 +46,11 @@ __all__ = ["UCBLP"]
 def play_phase(
     phases: FloatArray,
     targets: FloatArray,
-    stand_in: IntArray,
+    observer: IntArray,
     mean: FloatArray,
-    seen: FloatArray,
+    counts: FloatArray,
     pulls: IntArray,
-    left: BoolArray,
+    active: BoolArray,
     phase: IntArray,
     action: IntArray,
 ) -> None:
@@ -59,11 +59,11 @@ def play_phase(
     Args:
         phases: Each phase's n, r, and least number of arms for which the cover is used, (M, 3).
         targets: Plays of the cover in each phase, (M, K).
-        stand_in: The arm to play in order to observe each arm, (K,).
+        observer: The arm to play in order to observe each arm, (K,).
         mean: Mean of each arm's observations, (K, B).
-        seen: Number of observations of each arm, (K, B).
+        counts: Number of observations of each arm, (K, B).
         pulls: Number of plays of each arm, (K, B).
-        left: The arms that are not eliminated, (K, B).
+        active: The arms that are not eliminated, (K, B).
         phase: The phase of each lane, (B,).
         action: Receives the arms, (B,).
     """
@@ -72,32 +72,32 @@ def play_phase(
         arm = -1
         while arm < 0:
             m = phase[b]
-            n_left = 0
-            top = -1
+            n_active = 0
+            leader = -1
             for k in range(n_arms):
-                if left[k, b]:
-                    n_left += 1
-                    leads = top < 0 or mean[k, b] > mean[top, b]
-                    top = k if leads else top
-            if n_left <= 1 or m >= phases.shape[0]:
-                arm = max(top, 0)
+                if active[k, b]:
+                    n_active += 1
+                    leads = leader < 0 or mean[k, b] > mean[leader, b]
+                    leader = k if leads else leader
+            if n_active <= 1 or m >= phases.shape[0]:
+                arm = max(leader, 0)
                 break
 
             n = phases[m, 0]
             radius = phases[m, 1]
-            fewest = phases[m, 2]
+            min_arms = phases[m, 2]
             for k in range(n_arms):
-                if n_left >= fewest:
+                if n_active >= min_arms:
                     if pulls[k, b] < targets[m, k]:
                         arm = k
                         break
-                elif left[k, b] and seen[k, b] < n:
-                    arm = stand_in[k]
+                elif active[k, b] and counts[k, b] < n:
+                    arm = observer[k]
                     break
 
             if arm < 0:
                 for k in range(n_arms):
-                    left[k, b] = left[k, b] and mean[k, b] + radius >= mean[top, b] - radius
+                    active[k, b] = active[k, b] and mean[k, b] + radius >= mean[leader, b] - radius
                 phase[b] = m + 1
         action[b] = arm
 
@@ -134,9 +134,10 @@ class UCBLP(PooledPolicy):
             sigma = float(side.graph.sd.max(initial=0.0))
         self._phases = build_phase_table(horizon, sigma, float(self.cover_plays.sum()), cover_while)
         self._targets = np.ceil(np.outer(self._phases[:, 0], self.cover_plays) - 1e-9)
+        # the arm to play in order to observe each arm
         self._stand_in = np.where(side.blind, side.best_observer, np.arange(self.n_arms))
 
-        self.left = np.repeat(side.visible[:, None], streams.size, axis=1)
+        self.left = np.repeat(side.visible[:, None], streams.size, axis=1)  # the arms that are not eliminated
         self.phase = np.zeros(streams.size, dtype=np.int64)
         self.pulls = np.zeros(self.mean.shape, dtype=np.int64)
 
@@ -165,7 +166,7 @@ def build_phase_table(horizon: int, sigma: float, cover: float, cover_while: str
     while horizon * resolution**2 >= math.e:
         budget = log(horizon * resolution**2)
         n = math.ceil(2.0 * budget / resolution**2)
-        fewest = cover if cover_while == "arms" else cover / (2.0 * resolution)
-        rows.append((n, 2.0 * sigma * math.sqrt(budget / (2.0 * n)), fewest - 1e-9))
+        min_arms = cover if cover_while == "arms" else cover / (2.0 * resolution)
+        rows.append((n, 2.0 * sigma * math.sqrt(budget / (2.0 * n)), min_arms - 1e-9))
         resolution /= 2.0
     return np.array(rows).reshape(-1, 3)

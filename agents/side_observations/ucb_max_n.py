@@ -33,13 +33,13 @@ __all__ = ["UCBMaxN"]
 
 
 @kernel
-def choose_best_neighbour(mean: FloatArray, shown: Edges, best_observer: IntArray, action: IntArray) -> None:
+def choose_best_neighbour(mean: FloatArray, out_edges: Edges, best_observer: IntArray, action: IntArray) -> None:
     """Replace each lane's arm by its out-neighbour of largest mean; ``mean`` and ``best_observer`` are (K, B)."""
     for b in range(action.size):
         chosen = action[b]
         action[b] = best_observer[chosen, b]
         best = -np.inf
-        for k in shown.end[shown.start[chosen] : shown.start[chosen + 1]]:
+        for k in out_edges.end[out_edges.start[chosen] : out_edges.start[chosen + 1]]:
             if mean[k, b] > best or (k == chosen and mean[k, b] == best):
                 action[b] = k
                 best = mean[k, b]
