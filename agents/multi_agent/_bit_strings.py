@@ -17,7 +17,7 @@ __all__ = ["Bytes", "gamma_length", "read", "read_gamma", "read_statistics", "wr
 Bytes = NDArray[np.uint8]
 
 _STEPS = 8.0  # quantisation steps of a Gaussian sum per standard error
-_MOST_STEPS = 2.0**60  # so that a sum fits into an integer
+_MAX_STEPS = 2.0**60  # so that a sum fits into an integer
 
 
 @inline
@@ -36,45 +36,45 @@ def gamma_length(x: int) -> int:
 
 
 @lean_kernel
-def write(message: Bytes, at: int, x: int, width: int) -> int:
+def write(message: Bytes, offset: int, x: int, width: int) -> int:
     """Write x in ``width`` bits, the highest first, into a zeroed message. Pass an empty message to only count bits."""
     if message.size:
         for i in range(width):
-            message[(at + i) >> 3] |= ((x >> (width - 1 - i)) & 1) << ((at + i) & 7)
-    return at + width
+            message[(offset + i) >> 3] |= ((x >> (width - 1 - i)) & 1) << ((offset + i) & 7)
+    return offset + width
 
 
 @lean_kernel
-def read(message: Bytes, at: int, width: int) -> tuple[int, int]:
+def read(message: Bytes, offset: int, width: int) -> tuple[int, int]:
     """Read a number of ``width`` bits."""
     x = 0
-    for i in range(at, at + width):
+    for i in range(offset, offset + width):
         x = 2 * x + ((message[i >> 3] >> (i & 7)) & 1)
-    return x, at + width
+    return x, offset + width
 
 
 @lean_kernel
-def write_gamma(message: Bytes, at: int, x: int) -> int:
+def write_gamma(message: Bytes, offset: int, x: int) -> int:
     """Write x >= 1 in the Elias gamma code: a zero for each of its digits but the first, then the digits."""
     width = bit_length(x)
-    return write(message, at + width - 1, x, width)
+    return write(message, offset + width - 1, x, width)
 
 
 @lean_kernel
-def read_gamma(message: Bytes, at: int) -> tuple[int, int]:
+def read_gamma(message: Bytes, offset: int) -> tuple[int, int]:
     """Read a number in the Elias gamma code."""
     width = 1
-    while read(message, at, 1)[0] == 0:
-        at += 1
+    while read(message, offset, 1)[0] == 0:
+        offset += 1
         width += 1
-    return read(message, at, width)
+    return read(message, offset, width)
 
 
 @inline
 def quantise_sum(pulls: float, total: float) -> int:
     """Return a Gaussian sum as a whole number of steps."""
     steps = np.rint(_STEPS * total / np.sqrt(pulls))
-    return int(min(max(steps, -_MOST_STEPS), _MOST_STEPS))
+    return int(min(max(steps, -_MAX_STEPS), _MAX_STEPS))
 
 
 @inline
@@ -84,24 +84,24 @@ def dequantise_sum(pulls: float, steps: int) -> float:
 
 
 @lean_kernel
-def write_statistics(message: Bytes, at: int, pulls: float, total: float, gaussian: bool) -> int:
+def write_statistics(message: Bytes, offset: int, pulls: float, total: float, gaussian: bool) -> int:
     """Write the pulls and the sum of one entry."""
-    at = write_gamma(message, at, int(pulls))
+    offset = write_gamma(message, offset, int(pulls))
     if not gaussian:
-        return write(message, at, int(total), bit_length(int(pulls)))
+        return write(message, offset, int(total), bit_length(int(pulls)))
     steps = quantise_sum(pulls, total)
-    at = write(message, at, int(steps < 0), 1)
-    return write_gamma(message, at, abs(steps) + 1)
+    offset = write(message, offset, int(steps < 0), 1)
+    return write_gamma(message, offset, abs(steps) + 1)
 
 
 @lean_kernel
-def read_statistics(message: Bytes, at: int, gaussian: bool) -> tuple[float, float, int]:
+def read_statistics(message: Bytes, offset: int, gaussian: bool) -> tuple[float, float, int]:
     """Read the pulls and the sum of one entry."""
-    pulls, at = read_gamma(message, at)
+    pulls, offset = read_gamma(message, offset)
     if not gaussian:
-        successes, at = read(message, at, bit_length(pulls))
-        return float(pulls), float(successes), at
-    negative, at = read(message, at, 1)
-    size, at = read_gamma(message, at)
-    steps = 1 - size if negative else size - 1
-    return float(pulls), dequantise_sum(float(pulls), steps), at
+        successes, offset = read(message, offset, bit_length(pulls))
+        return float(pulls), float(successes), offset
+    negative, offset = read(message, offset, 1)
+    magnitude, offset = read_gamma(message, offset)
+    steps = 1 - magnitude if negative else magnitude - 1
+    return float(pulls), dequantise_sum(float(pulls), steps), offset

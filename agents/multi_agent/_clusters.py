@@ -32,10 +32,10 @@ from ._records import Table, Tables, get_table
 __all__ = ["MOST_ODDS", "Learner", "borrow_all"]
 
 MOST_ODDS = 1e100  # so that odds stay finite
-_VETO = 4.0  # most evidence, in nats, that one arm gives against a learner
-_CONTEST = 2.0  # evidence beyond ln G that makes an arm contested
-_ALARM = 4.0  # factor on the squared share of contested arms
-_CAP = 4.0  # pulls that are borrowed from one member, for each own pull
+_EVIDENCE_CLIP = 4.0  # most evidence, in nats, that one arm gives against a learner
+_CONTEST_MARGIN = 2.0  # evidence beyond ln G that makes an arm contested
+_CONTEST_PENALTY = 4.0  # factor on the squared share of contested arms
+_BORROW_RATIO = 4.0  # pulls that are borrowed from one member, for each own pull
 _EM_STEPS = 5
 
 
@@ -66,20 +66,20 @@ def similarity(sample: FloatArray, pulls: FloatArray, sums: FloatArray, prior: P
     """Return the similarity L between a sample (2, K) and the pulls and sums, (K,), of another sample."""
     total = 0.0
     for k in range(pulls.size):
-        total += max(evidence(sample[0, k], sample[1, k], pulls[k], sums[k], prior), -_VETO)
+        total += max(evidence(sample[0, k], sample[1, k], pulls[k], sums[k], prior), -_EVIDENCE_CLIP)
     return total
 
 
 @lean_kernel
-def fit_sharing_log_odds(similarities: FloatArray, heard: BoolArray, n_heard: int) -> float:
-    """Fit the prior log odds that a learner marked in ``heard``, (S,), plays the same bandit (step 1)."""
-    log_odds = -log(float(n_heard))
+def fit_sharing_log_odds(similarities: FloatArray, has_record: BoolArray, n_records: int) -> float:
+    """Fit the prior log odds that a learner marked in ``has_record``, (S,), plays the same bandit (step 1)."""
+    log_odds = -log(float(n_records))
     for _ in range(_EM_STEPS):
         expected = 0.0
-        for j in range(heard.size):
-            if heard[j]:
+        for j in range(has_record.size):
+            if has_record[j]:
                 expected += logistic(similarities[j] + log_odds)
-        share = (expected + 0.5) / (n_heard + 2.0)
+        share = (expected + 0.5) / (n_records + 2.0)
         log_odds = log(share / (1.0 - share))
     return log_odds
 
@@ -104,7 +104,7 @@ def grow_cluster(
         for other in range(similarities.size):
             if similarities[other] > similarities[j]:
                 j = other
-        if similarities[j] < -_VETO:
+        if similarities[j] < -_EVIDENCE_CLIP:
             return size
         similarities[j] = -np.inf
         if similarity(pool, pulls[j], sums[j], prior) + log_odds > 0.0:
@@ -120,7 +120,7 @@ def is_contested(
     pulls: FloatArray, sums: FloatArray, cluster: IntArray, pool: FloatArray, k: int, prior: Prior
 ) -> bool:
     """Return whether a member of the cluster contradicts the rest of the pool on arm k (step 3)."""
-    threshold = -_CONTEST - log(float(cluster.size))
+    threshold = -_CONTEST_MARGIN - log(float(cluster.size))
     for j in cluster:
         if evidence(pulls[j, k], sums[j, k], pool[0, k] - pulls[j, k], pool[1, k] - sums[j, k], prior) < threshold:
             return True
@@ -129,7 +129,7 @@ def is_contested(
 
 @lean_kernel
 def estimate_heterogeneity(
-    own: FloatArray, pulls: FloatArray, sums: FloatArray, cluster: IntArray, gaussian: bool
+    own_sample: FloatArray, pulls: FloatArray, sums: FloatArray, cluster: IntArray, gaussian: bool
 ) -> float:
     """Estimate the variance of the members' means, divided by the variance of a reward.
 
@@ -137,29 +137,29 @@ def estimate_heterogeneity(
     members that have at least a quarter of the learner's pulls of that arm.
     """
     k = 0
-    for arm in range(own.shape[1]):
-        if own[0, arm] > own[0, k]:
+    for arm in range(own_sample.shape[1]):
+        if own_sample[0, arm] > own_sample[0, k]:
             k = arm
 
-    count, total = own[0, k], own[1, k]
+    count, total = own_sample[0, k], own_sample[1, k]
     squared_counts = count * count
     weighted_squares = total * total / count
-    freedom = 0.0  # degrees of freedom of Cochran's Q
+    dof = 0.0  # degrees of freedom of Cochran's Q
     for j in cluster:
-        if 4.0 * pulls[j, k] >= own[0, k]:
+        if 4.0 * pulls[j, k] >= own_sample[0, k]:
             count += pulls[j, k]
             total += sums[j, k]
             squared_counts += pulls[j, k] * pulls[j, k]
             weighted_squares += sums[j, k] * sums[j, k] / pulls[j, k]
-            freedom += 1.0
+            dof += 1.0
 
     noise = 1.0
     if not gaussian:
         mean = (total + 1.0) / (count + 2.0)
         noise = mean * (1.0 - mean)
     cochran = (weighted_squares - total * total / count) / noise
-    excess = cochran - freedom - 2.0 * np.sqrt(2.0 * freedom)
-    if freedom == 0.0 or excess <= 0.0:
+    excess = cochran - dof - 2.0 * np.sqrt(2.0 * dof)
+    if dof == 0.0 or excess <= 0.0:
         return 0.0
     return float(excess / (count - squared_counts / count))
 
@@ -174,7 +174,7 @@ def borrow_entry(
     """
     count = total = 0.0
     for j in cluster:
-        share = min(1.0, _CAP * (1.0 + own_pulls) / max(pulls[j, k], 1.0))
+        share = min(1.0, _BORROW_RATIO * (1.0 + own_pulls) / max(pulls[j, k], 1.0))
         count += share * pulls[j, k]
         total += share * sums[j, k]
 
@@ -188,16 +188,16 @@ def borrow_entry(
 @kernel
 def borrow(learner: Learner, table: Table, gaussian: bool, robust_weight: float) -> None:
     """Find one learner's cluster, and borrow from the members. ``table.in_cluster`` must start false, and is filled."""
-    own, moments, borrowed, odds = learner
+    own_sample, moments, borrowed, odds = learner
     pulls = table.pulls
     sums = table.sums
     n_slots, n_arms = pulls.shape
-    heard = np.zeros(n_slots, dtype=np.bool_)
-    n_heard = 0
+    has_record = np.zeros(n_slots, dtype=np.bool_)
+    n_records = 0
     for j in range(n_slots):
-        heard[j] = j != table.own and table.version[j] > 0
-        n_heard += heard[j]
-    if n_heard == 0:
+        has_record[j] = j != table.own and table.version[j] > 0
+        n_records += has_record[j]
+    if n_records == 0:
         return
 
     fit_moments(pulls, sums, gaussian, moments)
@@ -205,11 +205,11 @@ def borrow(learner: Learner, table: Table, gaussian: bool, robust_weight: float)
 
     similarities = np.full(n_slots, -np.inf)
     for j in range(n_slots):
-        if heard[j]:
-            similarities[j] = similarity(own, pulls[j], sums[j], prior)
-    log_odds = fit_sharing_log_odds(similarities, heard, n_heard)
+        if has_record[j]:
+            similarities[j] = similarity(own_sample, pulls[j], sums[j], prior)
+    log_odds = fit_sharing_log_odds(similarities, has_record, n_records)
 
-    pool = own.copy()
+    pool = own_sample.copy()
     members = np.empty(n_slots, dtype=np.int64)
     cluster = members[: grow_cluster(pulls, sums, similarities, log_odds, prior, pool, members)]
     if cluster.size == 0:
@@ -217,22 +217,22 @@ def borrow(learner: Learner, table: Table, gaussian: bool, robust_weight: float)
     for j in cluster:
         table.in_cluster[j] = True
 
-    spread = estimate_heterogeneity(own, pulls, sums, cluster, gaussian)
+    spread = estimate_heterogeneity(own_sample, pulls, sums, cluster, gaussian)
     contested = 0.0  # share of the arms
     for k in range(n_arms):
         if is_contested(pulls, sums, cluster, pool, k, prior):
             contested += 1.0 / n_arms
         else:
-            borrowed[0, k], borrowed[1, k] = borrow_entry(own[0, k], pulls, sums, cluster, k, spread, gaussian)
+            borrowed[0, k], borrowed[1, k] = borrow_entry(own_sample[0, k], pulls, sums, cluster, k, spread, gaussian)
 
     for k in range(n_arms):  # from here on, the pool excludes the learner's own sample
-        pool[0, k] -= own[0, k]
-        pool[1, k] -= own[1, k]
-    wrong_cluster = logistic(-similarity(own, pool[0], pool[1], prior) - log_odds)
-    weight = min(robust_weight + wrong_cluster + _ALARM * contested * contested, 1.0)
+        pool[0, k] -= own_sample[0, k]
+        pool[1, k] -= own_sample[1, k]
+    wrong_cluster = logistic(-similarity(own_sample, pool[0], pool[1], prior) - log_odds)
+    weight = min(robust_weight + wrong_cluster + _CONTEST_PENALTY * contested * contested, 1.0)
     for k in range(n_arms):
         if borrowed[0, k] > 0.0:
-            bayes_factor = exp(evidence(own[0, k], own[1, k], borrowed[0, k], borrowed[1, k], prior))
+            bayes_factor = exp(evidence(own_sample[0, k], own_sample[1, k], borrowed[0, k], borrowed[1, k], prior))
             odds[k] = min((1.0 - weight) / weight * bayes_factor, MOST_ODDS)
 
 

@@ -69,11 +69,14 @@ class Consensus(Family, ABC):
         self._inbox = problem.inbox if problem.inbox is not None and problem.inbox.is_delayed else None
         self._may_be_cut_off = self._expects_outages(network)
 
-        peers = design.group_size if members is None else (members >= 0).sum(axis=1)
+        if members is None:
+            n_peers = design.group_size
+        else:
+            n_peers = (members >= 0).sum(axis=1)
         self.remarks = [
-            f"the network connects learner {i} with {self.mixer.size[i] - 1} of its {peers[i] - 1} peers: learners "
+            f"the network connects learner {i} with {self.mixer.size[i] - 1} of its {n_peers[i] - 1} peers: learners "
             "average within their connected parts only"
-            for i in np.flatnonzero(self.mixer.size < peers)[:1]
+            for i in np.flatnonzero(self.mixer.size < n_peers)[:1]
         ]
         if "splits" in network.faults:
             self.remarks.append(

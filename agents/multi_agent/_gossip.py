@@ -39,11 +39,11 @@ def find_most_played(slots: Slots, ending: BoolArray, offer: IntArray) -> None:
     for i in range(offer.shape[0]):
         for b in range(offer.shape[1]):
             if ending[i, b]:
-                most = -1.0
+                max_plays = -1.0
                 for s in range(slots.pulls.shape[1]):
                     plays = slots.pulls[i, s, b] - slots.before[i, s, b]
-                    if plays > most:
-                        most = plays
+                    if plays > max_plays:
+                        max_plays = plays
                         offer[i, b] = slots.arms[i, s, b]
 
 
@@ -69,14 +69,16 @@ def keep_winner(first: int, slots: Slots, ending: BoolArray) -> None:
 
 
 @kernel
-def adopt_arms(news: IntArray, slot: int, stored_pulls: FloatArray, stored_sum: FloatArray, slots: Slots) -> None:
-    """Put the recommended arm ``news`` (N, B), -1 for none, into a slot, unless the arm is already active.
+def adopt_arms(
+    recommended: IntArray, slot: int, stored_pulls: FloatArray, stored_sum: FloatArray, slots: Slots
+) -> None:
+    """Put the recommended arm ``recommended`` (N, B), -1 for none, into a slot, unless the arm is already active.
 
     The statistics of arms without a slot are in ``stored_pulls`` and ``stored_sum``, each (N, K, B).
     """
-    for i in range(news.shape[0]):
-        for b in range(news.shape[1]):
-            arm = news[i, b]
+    for i in range(recommended.shape[0]):
+        for b in range(recommended.shape[1]):
+            arm = recommended[i, b]
             skip = arm < 0
             for s in range(slots.arms.shape[1]):
                 skip |= slots.arms[i, s, b] == arm
@@ -102,12 +104,12 @@ class Gossip(Phased):
 
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
-        self._before = np.zeros_like(self.pulls)
-        stored = (0, 0, 0)  # without dynamic slots, no arm ever leaves
+        self._before = np.zeros_like(self.pulls)  # pulls at the start of the phase
+        stored_shape = (0, 0, 0)  # without dynamic slots, no arm ever leaves
         if self.has_dynamic:
-            stored = (len(self.arms), problem.n_arms, streams.size)
-        self._stored_pulls = np.zeros(stored)
-        self._stored_sum = np.zeros(stored)
+            stored_shape = (len(self.arms), problem.n_arms, streams.size)
+        self._stored_pulls = np.zeros(stored_shape)
+        self._stored_sum = np.zeros(stored_shape)
         self.offers = self.arms[:, 0].copy()
         self._everyone = np.ones(self.offers.shape, dtype=np.bool_)
 

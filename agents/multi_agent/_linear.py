@@ -155,7 +155,8 @@ class LinearLearners(Family):
 
         d = problem.context.n_features
         self._shape = (require_field(problem.n_learners, "n_learners"), streams.size)
-        self.statistics = np.zeros((*self._shape, 1 if problem.context.per_arm else problem.n_arms, d + 1, d))
+        n_regressions = 1 if problem.context.per_arm else problem.n_arms
+        self.statistics = np.zeros((*self._shape, n_regressions, d + 1, d))
         self.models = np.zeros_like(self.statistics)
         self.models[..., :d, :] = np.eye(d) / ridge
 
@@ -173,7 +174,8 @@ class LinearLearners(Family):
             model_index = np.take_along_axis(model_index, problem.arriving_learner(t)[None], axis=0)
 
         shape = (problem.n_arms, *model_index.shape)
-        contexts = context.reshape(len(context), problem.n_arms if self._per_arm else 1, -1, shape[-1])
+        n_vectors = problem.n_arms if self._per_arm else 1
+        contexts = context.reshape(len(context), n_vectors, -1, shape[-1])
         absent = np.zeros((1, 1), dtype=np.bool_) if problem.absent is None else problem.absent(t)
         absent = absent.reshape(len(absent), -1, absent.shape[-1])
 

@@ -72,13 +72,13 @@ def draw_components(
         uniform = uniforms[k % 2]
         for p in range(chosen.shape[0]):
             for lane in range(size):  # both are loaded first, so that the loop has no branch
-                without, with_borrowed = robust[p, k, lane], informative[p, k, lane]
-                chosen[p, k, lane] = with_borrowed if uniform[lane] * (1.0 + odds[k, lane]) > 1.0 else without
+                own_only, with_borrowed = robust[p, k, lane], informative[p, k, lane]
+                chosen[p, k, lane] = with_borrowed if uniform[lane] * (1.0 + odds[k, lane]) > 1.0 else own_only
 
 
 @kernel
 def update_posteriors(
-    own: FloatArray,
+    own_samples: FloatArray,
     borrowed: FloatArray,
     moments: FloatArray,
     odds: FloatArray,
@@ -93,7 +93,7 @@ def update_posteriors(
     for play in range(action.size):
         lane = lane_of(play, lanes)
         k = unsigned(action[play])
-        pulls, total = own[lane, 0, k], own[lane, 1, k]
+        pulls, total = own_samples[lane, 0, k], own_samples[lane, 1, k]
         pooled_pulls = pulls + borrowed[lane, 0, k]
         pooled_total = total + borrowed[lane, 1, k]
         if odds[k, lane] > 0.0:
@@ -101,8 +101,8 @@ def update_posteriors(
             ratio = likelihood_ratio(reward[play], pooled_pulls, pooled_total, pulls, total, mean, variance, gaussian)
             odds[k, lane] = min(odds[k, lane] * ratio, MOST_ODDS)
             write_posterior(informative, k, lane, pooled_pulls + 1.0, pooled_total + reward[play], gaussian)
-        own[lane, 0, k] = pulls + 1.0
-        own[lane, 1, k] = total + reward[play]
+        own_samples[lane, 0, k] = pulls + 1.0
+        own_samples[lane, 1, k] = total + reward[play]
         write_posterior(robust, k, lane, pulls + 1.0, total + reward[play], gaussian)
 
 

@@ -13,16 +13,16 @@ __all__ = ["form_peer_groups"]
 def form_peer_groups(design: Design, network: Network, r: int) -> tuple[IntArray, list[str]]:
     """Return the members of each learner's group, (N, at most r), and warnings of small groups and extra links."""
     checks.at_least("r", r, 1, "it is the size of a peer group")
-    most = int(design.group_size.max())
-    fewest = int(design.group_size.min())
+    max_size = int(design.group_size.max())
+    min_size = int(design.group_size.min())
 
     remarks = []
-    if r > most:
-        remarks.append(f"no bandit has more than {most} learners, so groups of r = {r} have {most} at most")
-    elif r > fewest:
-        remarks.append(f"a bandit has {fewest} learners, fewer than r = {r}, so its groups are smaller")
+    if r > max_size:
+        remarks.append(f"no bandit has more than {max_size} learners, so groups of r = {r} have {max_size} at most")
+    elif r > min_size:
+        remarks.append(f"a bandit has {min_size} learners, fewer than r = {r}, so its groups are smaller")
 
-    members = design.groups(min(r, most))
+    members = design.groups(min(r, max_size))
     peers = edges_to_peers(members)
     extra_links = peers.select(network.neighbours.look_up(peers.asker, peers.partner) == 0)
     if extra_links.partner.size:

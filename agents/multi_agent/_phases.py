@@ -97,10 +97,10 @@ class Phased(ActiveArms, ABC):
         self.sticky_share = None
         if sticky == "random":
             self.sticky_share = np.full(sizes.size, self.n_sticky / problem.n_arms)
-            miss = miss_probability(design, problem.n_arms, self.n_sticky)
+            p_miss = miss_probability(design, problem.n_arms, self.n_sticky)
             self.remarks.append(
                 f"random sticky sets of {self.n_sticky} arms: some bandit's best arm is in none of its learners' sets, "
-                f"with probability at most {miss:.6g}"
+                f"with probability at most {p_miss:.6g}"
             )
 
         self._phase = 1
@@ -132,8 +132,8 @@ class Phased(ActiveArms, ABC):
 
     def keeps(self, arm: IntArray) -> BoolArray:
         """Return whether each learner's ``arm``, (N,), is in that learner's sticky set: shape (N, B)."""
-        sticks: BoolArray = (self.arms[:, : self.n_sticky] == arm[:, None, None]).any(axis=1)
-        return sticks
+        is_sticky: BoolArray = (self.arms[:, : self.n_sticky] == arm[:, None, None]).any(axis=1)
+        return is_sticky
 
     def upper_bound(self, gaps: FloatArray) -> FloatArray | None:
         """Return an asymptotic bound on each learner's regret per ln T, (N,), from the gaps (N, K).

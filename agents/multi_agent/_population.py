@@ -60,38 +60,38 @@ def choose_slots(reward_sum: FloatArray, width: FloatArray, scale: float, alpha:
     n_slots = width.shape[1]
     best = np.empty(slot.shape[1])
     best_slot = np.empty(slot.shape[1])
-    by_four = n_slots - n_slots % 4
+    unrolled_end = n_slots - n_slots % 4
     factor = bonus_factor(scale, alpha, t)
 
     for i in range(width.shape[0]):
         for b in range(best.size):
             best[b] = -HUGE
             best_slot[b] = 0.0
-        for k in range(0, by_four, 4):
+        for k in range(0, unrolled_end, 4):
             k0 = float(k)
             k1 = float(k + 1)
             k2 = float(k + 2)
             k3 = float(k + 3)
             for b in range(best.size):
-                leader, choice = best[b], best_slot[b]
+                best_index, choice = best[b], best_slot[b]
                 index = compute_index(reward_sum[i, k, b], width[i, k, b], factor)
-                better = index > leader
-                leader = index if better else leader
+                better = index > best_index
+                best_index = index if better else best_index
                 choice = k0 if better else choice
                 index = compute_index(reward_sum[i, k + 1, b], width[i, k + 1, b], factor)
-                better = index > leader
-                leader = index if better else leader
+                better = index > best_index
+                best_index = index if better else best_index
                 choice = k1 if better else choice
                 index = compute_index(reward_sum[i, k + 2, b], width[i, k + 2, b], factor)
-                better = index > leader
-                leader = index if better else leader
+                better = index > best_index
+                best_index = index if better else best_index
                 choice = k2 if better else choice
                 index = compute_index(reward_sum[i, k + 3, b], width[i, k + 3, b], factor)
-                better = index > leader
-                best[b] = index if better else leader
+                better = index > best_index
+                best[b] = index if better else best_index
                 best_slot[b] = k3 if better else choice
 
-        for k in range(by_four, n_slots):
+        for k in range(unrolled_end, n_slots):
             last = float(k)
             for b in range(best.size):
                 index = compute_index(reward_sum[i, k, b], width[i, k, b], factor)
@@ -189,8 +189,8 @@ class ActiveArms(Family):
 
     def holds(self, arm: IntArray) -> BoolArray:
         """Return whether each learner's ``arm``, (N,), is in that learner's active set: shape (N, B)."""
-        held: BoolArray = (self.arms == arm[:, None, None]).any(axis=1)
-        return held
+        is_active: BoolArray = (self.arms == arm[:, None, None]).any(axis=1)
+        return is_active
 
 
 def require_field(value: T | None, name: str) -> T:

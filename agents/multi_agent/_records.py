@@ -39,8 +39,8 @@ from ._bit_strings import Bytes, gamma_length, read, read_gamma, read_statistics
 __all__ = ["Records", "Table", "Tables", "get_table"]
 
 # Shares of a bounded table's slots. With 64 slots and up to 400 learners, these matched the regret of unbounded tables.
-_MOST_NEW = 3 / 8  # new records that a learner without a cluster asks for
-_FEWEST_NEW = 1 / 16  # the same for a learner with a full cluster, whose records would otherwise grow old
+_MAX_NEW_SHARE = 3 / 8  # new records that a learner without a cluster asks for
+_MIN_NEW_SHARE = 1 / 16  # the same for a learner with a full cluster, whose records would otherwise grow old
 _FULL_CLUSTER = 3 / 4
 
 
@@ -188,10 +188,10 @@ def choose_news(tables: Tables, partner: IntArray, wanted: IntArray) -> IntArray
                 version = tables.version[b, j, slot]
                 if version == 0 or author == i:
                     continue
-                held = find_slot(tables.author[b, i], author)
-                if held >= 0 and version > tables.version[b, i, held]:
-                    since[b, i, slot] = tables.version[b, i, held]
-                elif held < 0 and n_new < wanted[i, b]:
+                asker_slot = find_slot(tables.author[b, i], author)
+                if asker_slot >= 0 and version > tables.version[b, i, asker_slot]:
+                    since[b, i, slot] = tables.version[b, i, asker_slot]
+                elif asker_slot < 0 and n_new < wanted[i, b]:
                     since[b, i, slot] = 0
                     n_new += 1
     return since
@@ -203,29 +203,29 @@ def encode_reply(table: Table, epoch: int, since: IntArray, code: Code, message:
     by_author = np.empty(since.size, dtype=np.int64)
     argsort_slots(table.author, by_author)
 
-    at = write_gamma(message, 0, epoch)
+    offset = write_gamma(message, 0, epoch)
     last_author = -1
     for slot in by_author:
         if since[slot] < 0:
             continue
 
-        at = write(message, at, 1, 1)
-        at = write_gamma(message, at, table.author[slot] - last_author)
-        at = write_gamma(message, at, epoch - table.version[slot] + 1)
+        offset = write(message, offset, 1, 1)
+        offset = write_gamma(message, offset, table.author[slot] - last_author)
+        offset = write_gamma(message, offset, epoch - table.version[slot] + 1)
         if code.bounded:
-            at = write(message, at, int(since[slot] == 0), 1)
+            offset = write(message, offset, int(since[slot] == 0), 1)
         last_author = table.author[slot]
 
         last_arm = -1
         for k in range(table.pulls.shape[1]):
             if table.changed[slot, k] > since[slot]:
-                at = write(message, at, 1, 1)
-                at = write_gamma(message, at, k - last_arm)
-                at = write_gamma(message, at, table.version[slot] - table.changed[slot, k] + 1)
-                at = write_statistics(message, at, table.pulls[slot, k], table.sums[slot, k], code.gaussian)
+                offset = write(message, offset, 1, 1)
+                offset = write_gamma(message, offset, k - last_arm)
+                offset = write_gamma(message, offset, table.version[slot] - table.changed[slot, k] + 1)
+                offset = write_statistics(message, offset, table.pulls[slot, k], table.sums[slot, k], code.gaussian)
                 last_arm = k
-        at += 1  # the 0 after the entries
-    return at + 1  # the 0 after the records
+        offset += 1  # the 0 after the entries
+    return offset + 1  # the 0 after the records
 
 
 @kernel
@@ -262,17 +262,17 @@ def free_slot(table: Table, is_new: BoolArray) -> int:
 def decode_reply(table: Table, code: Code, message: Bytes) -> None:
     """Merge a reply into a table."""
     is_new = np.zeros(table.version.size, dtype=np.bool_)
-    epoch, at = read_gamma(message, 0)
+    epoch, offset = read_gamma(message, 0)
     author = -1
-    while read(message, at, 1)[0]:
-        step, at = read_gamma(message, at + 1)
-        age, at = read_gamma(message, at)
+    while read(message, offset, 1)[0]:
+        step, offset = read_gamma(message, offset + 1)
+        age, offset = read_gamma(message, offset)
         author += step
         version = epoch - age + 1
 
         slot = find_slot(table.author, author)
         if code.bounded:
-            is_whole, at = read(message, at, 1)
+            is_whole, offset = read(message, offset, 1)
             if slot < 0 and is_whole:  # a partial record is useless if the record was dropped since the request
                 slot = free_slot(table, is_new)
                 table.author[slot] = author
@@ -280,16 +280,16 @@ def decode_reply(table: Table, code: Code, message: Bytes) -> None:
 
         is_newer = slot >= 0 and version > table.version[slot]  # a late reply may have been overtaken
         k = -1
-        while read(message, at, 1)[0]:
-            step, at = read_gamma(message, at + 1)
-            age, at = read_gamma(message, at)
-            pulls, total, at = read_statistics(message, at, code.gaussian)
+        while read(message, offset, 1)[0]:
+            step, offset = read_gamma(message, offset + 1)
+            age, offset = read_gamma(message, offset)
+            pulls, total, offset = read_statistics(message, offset, code.gaussian)
             k += step
             if is_newer:
                 table.pulls[slot, k] = pulls
                 table.sums[slot, k] = total
                 table.changed[slot, k] = version - age + 1
-        at += 1  # the 0 after the entries
+        offset += 1  # the 0 after the entries
         if is_newer:
             table.version[slot] = version
 
@@ -346,7 +346,7 @@ class Records:
         self._factor = factor
 
     def request(self, t: int, pulls: FloatArray, sums: FloatArray) -> None:
-        """Begin an epoch: every learner publishes its statistics, both (N, K, B), and asks a partner for news."""
+        """Begin an epoch: every learner publishes its statistics, both (N, K, B), and asks a partner for updates."""
         self.epoch += 1
         publish(self.tables, self.epoch, np.ascontiguousarray(pulls), np.ascontiguousarray(sums), self._factor)
         for forger in self._network.forgers.tolist():
@@ -360,7 +360,7 @@ class Records:
         """Return how many new records each learner asks for, (N, B): the larger the cluster, the fewer."""
         n_slots = self.tables.version.shape[2]
         members = self.tables.in_cluster.sum(axis=2).T
-        share = np.maximum(_MOST_NEW * (1.0 - members / (_FULL_CLUSTER * n_slots)), _FEWEST_NEW)
+        share = np.maximum(_MAX_NEW_SHARE * (1.0 - members / (_FULL_CLUSTER * n_slots)), _MIN_NEW_SHARE)
         return np.ascontiguousarray(np.rint(share * n_slots), dtype=np.int64)
 
     def receive(self, t: int) -> None:

@@ -61,32 +61,32 @@ def miss_probability(design: Design, n_arms: int, size: IntArray | int) -> float
 
 
 def build_active_sets(
-    design: Design, streams: Streams, n_arms: int, sticky: Sticky, wanted: int, dynamic: int
+    design: Design, streams: Streams, n_arms: int, sticky: Sticky, n_sticky: int, dynamic: int
 ) -> tuple[IntArray, int]:
-    """Build the initial active sets: S = ``wanted`` sticky arms, then the ``dynamic`` arms that follow their block.
+    """Build the initial active sets: S = ``n_sticky`` sticky arms, then the ``dynamic`` arms that follow their block.
 
     Returns:
-        The lists, shape (N, S + dynamic), or (N, S + dynamic, B) if replications differ, and S. If S + dynamic exceeds
-        K, each list has all arms in order, and all arms are sticky.
+        The sets, shape (N, S + dynamic), or (N, S + dynamic, B) if replications differ, and S. If S + dynamic exceeds
+        K, each set has all arms in order, and all arms are sticky.
     """
     n_learners = design.rank.size
-    if wanted + dynamic > n_arms:
+    if n_sticky + dynamic > n_arms:
         return np.broadcast_to(np.arange(n_arms, dtype=np.int64), (n_learners, n_arms)), n_arms
 
-    start = _number_blocks(design, sticky) * wanted
+    start = _number_blocks(design, sticky) * n_sticky
     if sticky != "random":
-        block = (start[:, None] + np.arange(wanted + dynamic)) % n_arms
-        return block.astype(np.int64), wanted
+        block = (start[:, None] + np.arange(n_sticky + dynamic)) % n_arms
+        return block.astype(np.int64), n_sticky
 
-    lists = np.empty((n_learners, wanted + dynamic, streams.size), dtype=np.int64)
-    held = np.empty((n_arms, streams.size), dtype=np.bool_)
+    active_sets = np.empty((n_learners, n_sticky + dynamic, streams.size), dtype=np.int64)
+    is_sticky = np.empty((n_arms, streams.size), dtype=np.bool_)
     for i in range(n_learners):
-        lists[i, :wanted] = np.sort(streams.agent.permutation(i, n_arms)[:wanted], axis=0)
-        held.fill(False)
-        np.put_along_axis(held, lists[i, :wanted], True, axis=0)
-        candidates = (start[i] + wanted + np.arange(n_arms)) % n_arms
-        lists[i, wanted:] = candidates[np.argsort(held[candidates], axis=0, kind="stable")[:dynamic]]
-    return lists, wanted
+        active_sets[i, :n_sticky] = np.sort(streams.agent.permutation(i, n_arms)[:n_sticky], axis=0)
+        is_sticky.fill(False)
+        np.put_along_axis(is_sticky, active_sets[i, :n_sticky], True, axis=0)
+        candidates = (start[i] + n_sticky + np.arange(n_arms)) % n_arms
+        active_sets[i, n_sticky:] = candidates[np.argsort(is_sticky[candidates], axis=0, kind="stable")[:dynamic]]
+    return active_sets, n_sticky
 
 
 def _number_blocks(design: Design, sticky: Sticky) -> IntArray:

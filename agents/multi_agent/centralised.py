@@ -74,7 +74,7 @@ class Centralised:
         self._round = 0
 
         members = [np.flatnonzero(bandit == m) for m in np.unique(bandit)]
-        self._teams = []  # bandits with equally many learners count rounds alike, so their copies are one batch
+        self._teams = []  # bandits with equally many learners have equal round numbers, and form one batch
         for n in sorted({len(group) for group in members}):
             turns = np.column_stack([group for group in members if len(group) == n])  # (n, bandits)
             self._in_turn = turns[0]
@@ -83,10 +83,12 @@ class Centralised:
                 pooled_problem = pooled_problem.replace(absent=self._find_absent)
             self._teams.append((build_copies(learner, pooled_problem, streams, turns.shape[1], family=n), turns))
 
-    def _find_absent(self, own_round: int) -> BoolArray:
+    def _find_absent(self, copy_round: int) -> BoolArray:
         """Return the sleeping arms of the learners whose turn it is."""
         absent = require_field(self._problem.absent, "absent")(self._round)
-        return absent[:, self._in_turn] if absent.ndim == 3 else absent
+        if absent.ndim == 3:
+            return absent[:, self._in_turn]
+        return absent
 
     def act(self, t: int, context: Any = None) -> IntArray:
         if self._arriving is not None:
@@ -97,11 +99,14 @@ class Centralised:
         self._round = t
         has_own_contexts = context is not None and self._problem.context_per_learner
         for copies, turns in self._teams:
-            for own_round, learners in enumerate(turns, start=(t - 1) * len(turns) + 1):
+            for copy_round, learners in enumerate(turns, start=(t - 1) * len(turns) + 1):
                 self._in_turn = learners
-                shown = context[..., learners, :] if has_own_contexts else context
-                arm = self._action[learners] = copies.act(own_round, shown)
-                copies.update(own_round, arm, Feedback(self._play(t, learners, arm), self._regret))
+                if has_own_contexts:
+                    turn_context = context[..., learners, :]
+                else:
+                    turn_context = context
+                arm = self._action[learners] = copies.act(copy_round, turn_context)
+                copies.update(copy_round, arm, Feedback(self._play(t, learners, arm), self._regret))
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:

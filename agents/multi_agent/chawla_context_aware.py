@@ -92,39 +92,42 @@ class ChawlaContextAware(ChawlaContextUnaware):
         elif messages.from_peers:
             np.maximum(self.last_told, messages.sent * self.as_set(arm), out=self.last_told)
         else:
-            told = self.as_set(arm)
-            accepted = told if self._always else told & ~self._listed()
+            recommended = self.as_set(arm)
+            accepted = recommended if self._always else recommended & ~self._find_latest_recommendations()
             self.recommendation = np.where(accepted.any(axis=1), arm, self.recommendation)
-            self.last_told[told] = t
+            self.last_told[recommended] = t
             self.network.pull_all_peers(t, arm, self.members, "recommendation")
         self._outdated = True
 
     def next_active(self) -> BoolArray:
         """Return the active sets, (N, K, B)."""
-        active = super().next_active() | self._share(self._listed())
+        active = super().next_active() | self._select_share(self._find_latest_recommendations())
         for favourite in self.peer_favourites:
             active |= self.as_set(favourite)
         return active
 
-    def _listed(self) -> BoolArray:
+    def _find_latest_recommendations(self) -> BoolArray:
         """Return the M most recent distinct recommendations, (N, K, B)."""
         listed = np.zeros(self.last_told.shape, dtype=np.bool_)
         latest_first = np.argsort(-self.last_told, axis=1, kind="stable")
         np.put_along_axis(listed, latest_first[:, : self._n_bandits], True, axis=1)
         return listed & (self.last_told > 0)
 
-    def _share(self, listed: BoolArray) -> BoolArray:
+    def _select_share(self, listed: BoolArray) -> BoolArray:
         """Return each learner's share of the sorted list of recommendations; both are masks (N, K, B)."""
         block = (np.cumsum(listed, axis=1) - 1) // self._share_size[:, None, None]
         share: BoolArray = listed & (block == self._rank[:, None, None])
         return share
 
     def _recurrent(self, best: BoolArray, sticky: BoolArray) -> tuple[BoolArray, IntArray]:
-        """Find the recurrent arms. Any arm can stay in a share, unless all learners keep hearing of M best arms."""
+        """Find the arms that are recommended for ever, and how many other arms can stay active.
+
+        Any arm can stay in a share, unless M distinct best arms keep being recommended to all learners.
+        """
         recommended, no_stale_arms = super()._recurrent(best, sticky)
         distinct_best_arms = best.sum() == len(best) and recommended[0].sum() == self._n_bandits
         if not (self.network.complete and distinct_best_arms):
             return recommended, self._share_size
         if self._always or not self.network.reliable:
             return recommended, no_stale_arms
-        return self._share(recommended[:, :, None])[:, :, 0], no_stale_arms
+        return self._select_share(recommended[:, :, None])[:, :, 0], no_stale_arms

@@ -48,6 +48,7 @@ class ChawlaContextUnaware(Phased):
         super().__init__(problem, streams, **shared)
         self._sticky = np.zeros((len(self.arms), problem.n_arms, streams.size), dtype=np.bool_)
         np.put_along_axis(self._sticky, self.arms[:, : self.n_sticky], True, axis=1)
+        # Pulls and sums of all K arms, and the pulls at the start of the phase
         self._all_pulls, self._all_sums, self._before = np.zeros((3, *self._sticky.shape))
         self.favourite, self.recommendation = np.full((2, *self._action.shape), -1)
         self.active = self._sticky
@@ -88,10 +89,10 @@ class ChawlaContextUnaware(Phased):
 
     def _store(self) -> None:
         """Copy the statistics of the active arms from their slots."""
-        live = np.take_along_axis(self.active, self.arms, axis=1)
+        is_active = np.take_along_axis(self.active, self.arms, axis=1)
         for table, slots in ((self._all_pulls, self.pulls), (self._all_sums, self.reward_sum)):
             stored = np.take_along_axis(table, self.arms, axis=1)
-            np.put_along_axis(table, self.arms, np.where(live, slots, stored), axis=1)
+            np.put_along_axis(table, self.arms, np.where(is_active, slots, stored), axis=1)
 
     def _activate(self, active: BoolArray) -> None:
         """Fill the dynamic slots with the active arms that are not sticky, in order, and give the rest a low index."""
@@ -103,12 +104,12 @@ class ChawlaContextUnaware(Phased):
         order = np.argsort(priority, axis=1, kind="stable")
         self.arms[:, self.n_sticky :] = order[:, : self.arms.shape[1] - self.n_sticky]
 
-        live = np.take_along_axis(active, self.arms, axis=1)
+        is_active = np.take_along_axis(active, self.arms, axis=1)
         pulls = np.take_along_axis(self._all_pulls, self.arms, axis=1)
         sums = np.take_along_axis(self._all_sums, self.arms, axis=1)
         self.pulls[:] = pulls
-        self.reward_sum[:] = np.where(live, sums, -HUGE)
-        self.width[:] = np.where(live & (pulls == 0), HUGE, 1.0 / np.sqrt(np.maximum(pulls, 1.0)))
+        self.reward_sum[:] = np.where(is_active, sums, -HUGE)
+        self.width[:] = np.where(is_active & (pulls == 0), HUGE, 1.0 / np.sqrt(np.maximum(pulls, 1.0)))
 
     def _recurrent(self, best: BoolArray, sticky: BoolArray) -> tuple[BoolArray, IntArray]:
         """Return the best arms of all bandits as recurrent; no other arm can stay."""

@@ -10,7 +10,7 @@ with theta and V from all rewards of the user's cluster. After the reward, each 
 
     |theta[i] - theta[j]| > alpha2 * (width(n[i]) + width(n[j])),      width(n) = sqrt((1 + log(1 + n)) / (1 + n)).
 
-The first graph is complete for few users, and else random and connected, so that memory follows the number of users.
+The initial graph is complete for few users, and else random and connected, so that memory is linear in N.
 The recommender sees all rewards without messages, so the network has no effect.
 
 Provenance: from memory of [1], not checked against its text. The width is also in the code of [2].
@@ -44,7 +44,7 @@ class Clustering(NamedTuple):
     """The graph on the users and its components, in B replications.
 
     Attributes:
-        start, partner: The first graph, as in `Edges`, with both directions of each edge.
+        start, partner: The initial graph, as in `Edges`, with both directions of each edge.
         reverse: The position of each edge's other direction, (E,).
         kept: Whether each edge is still there, (B, E).
         leader: The lowest user in each user's cluster, (N, B).
@@ -93,11 +93,11 @@ def _delete_edges(
         if not clusters.kept[lane, edge]:
             continue
         other = clusters.partner[edge]
-        square = 0.0
+        squared_distance = 0.0
         for g, i in np.ndindex(models.shape[2], models.shape[4]):
-            square += (models[user, lane, g, -1, i] - models[other, lane, g, -1, i]) ** 2
+            squared_distance += (models[user, lane, g, -1, i] - models[other, lane, g, -1, i]) ** 2
 
-        if math.sqrt(square) > alpha2 * (own_width + _compute_width(counts[other, lane])):
+        if math.sqrt(squared_distance) > alpha2 * (own_width + _compute_width(counts[other, lane])):
             clusters.kept[lane, edge] = clusters.kept[lane, clusters.reverse[edge]] = False
             deleted = True
     return deleted
@@ -194,6 +194,6 @@ def _draw_graph(n_users: int, degree: int, seed: int) -> Edges:
         return complete_edges(n_users)
 
     cycles = Streams(seed, degree // 2).agent.permutation(0, n_users)
-    one = cycles.ravel()
-    other = np.roll(cycles, 1, axis=0).ravel()
-    return pairs_to_edges(n_users, np.append(one, other), np.append(other, one))
+    sources = cycles.ravel()
+    targets = np.roll(cycles, 1, axis=0).ravel()
+    return pairs_to_edges(n_users, np.append(sources, targets), np.append(targets, sources))

@@ -126,19 +126,22 @@ class ClusteredThompson:
             self._phase_end = math.ceil(self._growth * t)
 
     def _request(self, t: int) -> None:
+        """Publish each learner's pulls and sums, and ask a partner for newer records."""
         unit = self._learners.unit
-        own = self._learners.own.reshape(*self.in_cluster.shape[:2], 2, -1)
-        pulls, sums = own.transpose(2, 1, 3, 0)
+        own_samples = self._learners.own.reshape(*self.in_cluster.shape[:2], 2, -1)
+        pulls, sums = own_samples.transpose(2, 1, 3, 0)
         pulls, sums = self._network.reported(pulls, sums * unit)
         self.records.request(t, pulls, sums / unit)
 
     def _borrow(self) -> None:
+        """Find each learner's cluster, and replace the statistics that the learner borrows."""
         learners = self._learners
         by_learner = self.in_cluster.shape[:2]
-        own = learners.own.reshape(*by_learner, 2, -1)
+        own_samples = learners.own.reshape(*by_learner, 2, -1)
         moments = learners.moments.reshape(*by_learner, 2)
-        borrowed = np.zeros_like(own)
-        odds = np.zeros((*by_learner, own.shape[-1]))
+        borrowed = np.zeros_like(own_samples)
+        odds = np.zeros((*by_learner, own_samples.shape[-1]))
         self.in_cluster.fill(False)
-        borrow_all(Learner(own, moments, borrowed, odds), self.records.tables, learners.gaussian, self._robust_weight)
-        learners.borrow(borrowed.reshape(learners.own.shape), odds.reshape(-1, own.shape[-1]))
+        state = Learner(own_samples, moments, borrowed, odds)
+        borrow_all(state, self.records.tables, learners.gaussian, self._robust_weight)
+        learners.borrow(borrowed.reshape(learners.own.shape), odds.reshape(-1, own_samples.shape[-1]))

@@ -103,7 +103,7 @@ class DDUCB(Consensus):
         self.steps = steps or stage_length(int(self.n.max()), self.mixer.second_eigenvalue, epsilon)
         self.mixing, self.mixed, self._previous = np.zeros((3, *self.statistics.shape))
         self._n_arms = problem.n_arms
-        self._stage = self.steps * self.mixer.rounds
+        self._stage = self.steps * self.mixer.rounds  # rounds per stage
         self._momentum = 1.0
 
     def scores(self, t: int) -> FloatArray:
@@ -151,7 +151,10 @@ class DDUCB(Consensus):
             self.mixed = latest / self.n[:, None]
             self.mixing = latest
         elif self.accelerated:
-            self.mixed = self.mixing if finished == 1 else self.mixed + self.mixing
+            if finished == 1:
+                self.mixed = self.mixing
+            else:
+                self.mixed = self.mixed + self.mixing
             self.mixing = latest
         else:
             self.mixed = self.mixing

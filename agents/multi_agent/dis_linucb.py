@@ -95,7 +95,9 @@ class DisLinUCB(LinearLearners):
         super().__init__(problem, streams, alpha=alpha, ridge=ridge)
         n_learners, _, n_regressions, _, d = self.statistics.shape
         if threshold is None:
-            all_plays = require_field(problem.horizon, "horizon") * (1 if problem.arriving_learner else n_learners)
+            all_plays = require_field(problem.horizon, "horizon")
+            if not problem.arriving_learner:
+                all_plays *= n_learners
             threshold = all_plays * log(float(all_plays)) / (n_regressions * d * n_learners**2)
         self.threshold = threshold
 
@@ -142,9 +144,9 @@ class DisLinUCB(LinearLearners):
     def _aggregate(self, t: int, upload: _Transfer) -> None:
         """Store the uploads, and send each learner the sum of the others' statistics."""
         self._at_server[upload.arrives] = upload.statistics
-        has_news = upload.arrives.any(axis=0)
-        stored = self._at_server[:, has_news]
+        has_upload = upload.arrives.any(axis=0)
+        stored = self._at_server[:, has_upload]
         sum_of_others = stored.cumsum(axis=0)[-1] - stored  # unlike sum, cumsum adds in one order for any batch
 
-        arrives = self._server.download(t, np.broadcast_to(np.where(has_news, self._bits, -1), self._shape))
-        self._downloads[t + self._server.delay] = _Transfer(arrives, sum_of_others[arrives[:, has_news]])
+        arrives = self._server.download(t, np.broadcast_to(np.where(has_upload, self._bits, -1), self._shape))
+        self._downloads[t + self._server.delay] = _Transfer(arrives, sum_of_others[arrives[:, has_upload]])

@@ -40,6 +40,7 @@ class FullSharing(CentralisedUCB):
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float = 4.0) -> None:
         super().__init__(problem, streams, alpha=alpha)
         self._network = require_field(problem.network, "network")
+        # number of other learners of the same bandit
         self._others = require_field(problem.design, "design").group_size[:, None] - 1
         self._is_gaussian = problem.noise_sd is not None
 
@@ -53,9 +54,9 @@ class FullSharing(CentralisedUCB):
         elif all_binary(feedback.reward.ravel()):
             self._network.charge(self._others, arm_bits + 1)
         else:
-            is_long = (feedback.reward != 0.0) & (feedback.reward != 1.0)
-            long_per_bandit = np.zeros_like(self._choice)
-            np.add.at(long_per_bandit, self._bandit, is_long)
-            long_messages = long_per_bandit[self._bandit] - is_long
-            self._network.charge(long_messages, arm_bits + 64)
-            self._network.charge(self._others - long_messages, arm_bits + 1)
+            is_float = (feedback.reward != 0.0) & (feedback.reward != 1.0)
+            floats_per_bandit = np.zeros_like(self._choice)
+            np.add.at(floats_per_bandit, self._bandit, is_float)
+            float_messages = floats_per_bandit[self._bandit] - is_float
+            self._network.charge(float_messages, arm_bits + 64)
+            self._network.charge(self._others - float_messages, arm_bits + 1)

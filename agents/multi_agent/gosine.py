@@ -57,7 +57,7 @@ class Gosine(Gossip):
         self.sequential = sequential
 
     def finish_phase(self, t: int) -> None:
-        """Recommend, keep the winner, and ask: all at once, or one after the other."""
+        """Recommend an arm, keep the more played of U and L, and ask a neighbour: all learners at once, or in turn."""
         if not self.sequential or not self.has_dynamic:
             super().finish_phase(t)
             return

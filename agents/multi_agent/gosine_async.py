@@ -72,7 +72,7 @@ class GosineAsync(Gossip):
         self._phases = np.zeros_like(self.offers)
         self._ends = np.zeros_like(self.offers)
         self._shortest = self._longest = np.zeros(1, dtype=np.int64)
-        self._soonest = self._next(0)
+        self._soonest = self._draw_phases(0)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Learn from one round, let learners whose phase ends ask a partner, and process the messages that arrive."""
@@ -84,15 +84,15 @@ class GosineAsync(Gossip):
         ending = self._ends == t
         self.close(ending)
         self.network.pull(t, self.offers, asking=ending)
-        self._soonest = self._next(t)
+        self._soonest = self._draw_phases(t)
 
-    def _next(self, t: int) -> int:
+    def _draw_phases(self, t: int) -> int:
         """Draw the phases that begin after round t; return the earliest end of any phase."""
         if int(self._phases.max()) + 1 >= self._shortest.size:
-            self._extend(2 * self._shortest.size + 64)
+            self._tabulate_lengths(2 * self._shortest.size + 64)
         return int(draw_next_phases(self._key, t, self._shortest, self._longest, self._phases, self._ends))
 
-    def _extend(self, phases: int) -> None:
+    def _tabulate_lengths(self, phases: int) -> None:
         """Tabulate the shortest and longest length of each phase, from phase 1."""
         ends = [0, *(phase_end(j, self.beta) for j in range(1, phases))]
         lengths = np.diff(ends, prepend=0)

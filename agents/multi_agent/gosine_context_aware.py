@@ -54,12 +54,12 @@ def pick_reply(key: Key, t: int, members: IntArray, receiver: IntArray, arm: Int
 
             picked[i, b] = -1
             if n_replies:
-                left = int(uniform_at(key, b, t, i) * n_replies)
+                n_to_skip = int(uniform_at(key, b, t, i) * n_replies)
                 for n in members[i]:
                     if n >= 0 and receiver[n, b] == i:
-                        if left == 0:
+                        if n_to_skip == 0:
                             picked[i, b] = arm[n, b]
-                        left -= 1
+                        n_to_skip -= 1
 
 
 @register_agent("gosine_context_aware", source="this project, derived from Chawla et al. (2020)", version=2)
@@ -98,13 +98,13 @@ class GosineContextAware(Gossip):
 
     def hear(self, t: int, messages: Messages) -> None:
         """Put a peer's recommendation into slot B, or a random reply of a partner into slot L."""
-        last = self.arms.shape[1] - 1
+        last_slot = self.arms.shape[1] - 1
         if messages.from_peers:
-            self.take(messages.arm, last)
+            self.take(messages.arm, last_slot)
             return
         picked = np.empty_like(messages.arm)
         pick_reply(self._key, t, self.members, messages.receiver, messages.arm, picked)
-        self.take(picked, last - 1)
+        self.take(picked, last_slot - 1)
 
     def _recommended(self, best: BoolArray) -> BoolArray:
         """Return the best arms of all bandits that are handed over to each learner, (N, K)."""

@@ -109,10 +109,11 @@ class GossipWrapper:
         self.remarks: list[str] = []
         if sticky == "random":
             self.sticky_share = sizes / n_arms
-            listed = " or ".join(map(str, np.unique(sizes)))
-            miss = miss_probability(design, n_arms, sizes)
+            sizes_text = " or ".join(map(str, np.unique(sizes)))
+            p_miss = miss_probability(design, n_arms, sizes)
             self.remarks.append(
-                f"random sticky sets of {listed} arms miss some bandit's best arm with probability at most {miss:.6g}"
+                f"random sticky sets of {sizes_text} arms miss some bandit's best arm with probability "
+                f"at most {p_miss:.6g}"
             )
 
     def _choose_sticky_sizes(

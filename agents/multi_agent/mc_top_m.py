@@ -50,11 +50,11 @@ class MCTopM:
         need_unit_interval(problem)
         shape = (problem.n_arms, n_players, streams.size)
         self._stream = streams.agent
-        self._now = np.zeros(shape)
+        self._now = np.zeros(shape)  # the indices of this round
         self.pulls, self.reward_sum, self.index = np.zeros((3, *shape))
         self.arm = np.zeros(shape[1:], dtype=np.int64)
         self.seated, self.met = np.zeros((2, *shape[1:]), dtype=np.bool_)
-        self._sits = self.seated
+        self._sits = self.seated  # the value of ``seated`` after this round
 
     def _indices(self, t: int) -> FloatArray:
         """Return the KL-UCB indices of round t, (K, N, B)."""
@@ -73,13 +73,13 @@ class MCTopM:
             self._sits = np.zeros_like(self.seated)
             return np.asarray(draws.argmax(axis=0), dtype=np.int64)
 
-        top = np.zeros(self.pulls.shape, dtype=np.bool_)
-        np.put_along_axis(top, best_arms(self._now.reshape(k, n * b), n).reshape(n, n, b), True, axis=0)
-        leaves = ~np.take_along_axis(top, self.arm[None], axis=0)[0]
-        lower = top & (self.index <= np.take_along_axis(self.index, self.arm[None], axis=0))
-        choices = np.where(leaves & lower.any(axis=0), lower, top)
+        is_top = np.zeros(self.pulls.shape, dtype=np.bool_)
+        np.put_along_axis(is_top, best_arms(self._now.reshape(k, n * b), n).reshape(n, n, b), True, axis=0)
+        must_leave = ~np.take_along_axis(is_top, self.arm[None], axis=0)[0]
+        was_lower = is_top & (self.index <= np.take_along_axis(self.index, self.arm[None], axis=0))
+        choices = np.where(must_leave & was_lower.any(axis=0), was_lower, is_top)
 
-        moves = leaves | (self.met & ~self.seated)
+        moves = must_leave | (self.met & ~self.seated)
         self._sits = ~moves
         random_choice = np.where(choices, draws, -1.0).argmax(axis=0)
         return np.where(moves, random_choice, self.arm)

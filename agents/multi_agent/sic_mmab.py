@@ -39,7 +39,7 @@ from ._population import count_colliding_players
 
 __all__ = ["SICMMAB"]
 
-SEEK, COUNT, EXPLORE, TALK, STAY = range(5)  # what a player is doing
+SEEK, COUNT, EXPLORE, TALK, STAY = range(5)  # the stages of a player
 
 
 class Players(NamedTuple):
@@ -78,29 +78,29 @@ def choose(players: Players, drawn: IntArray, action: IntArray) -> None:
     n_arms = players.open.shape[0]
     for i in range(action.shape[0]):
         for b in range(action.shape[1]):
-            doing = players.doing[i, b]
-            since = players.since[i, b]
+            stage = players.doing[i, b]
+            elapsed = players.since[i, b]
             seat = players.seat[i, b]
             rank, n_open = players.rank[i, b], players.n_open[i, b]
-            if doing == SEEK and seat < 0:
+            if stage == SEEK and seat < 0:
                 action[i, b] = drawn[i, b]
-            elif doing == COUNT and since >= 2 * seat:
-                action[i, b] = (since - seat + 1) % n_arms
-            elif doing == EXPLORE:
-                action[i, b] = players.open[(rank + since) % n_open, i, b]
-            elif doing == TALK:
-                sender, receiver, arm, bit = locate_bit(since, players.n_players[i, b], n_open, players.phase[i, b])
-                says_one = sender == rank and (int(players.own[players.open[arm, i, b], i, b]) >> bit) % 2 == 1
-                target = receiver if says_one else rank  # a collision with the receiver is a 1
+            elif stage == COUNT and elapsed >= 2 * seat:
+                action[i, b] = (elapsed - seat + 1) % n_arms
+            elif stage == EXPLORE:
+                action[i, b] = players.open[(rank + elapsed) % n_open, i, b]
+            elif stage == TALK:
+                sender, receiver, arm, bit = locate_bit(elapsed, players.n_players[i, b], n_open, players.phase[i, b])
+                sends_one = sender == rank and (int(players.own[players.open[arm, i, b], i, b]) >> bit) % 2 == 1
+                target = receiver if sends_one else rank  # a collision with the receiver is a 1
                 action[i, b] = players.open[target % n_open, i, b]
             else:
                 action[i, b] = seat
 
 
 @kernel
-def locate_bit(since: int, n_players: int, n_open: int, phase: int) -> tuple[int, int, int, int]:
+def locate_bit(elapsed: int, n_players: int, n_open: int, phase: int) -> tuple[int, int, int, int]:
     """Return sender, receiver, open arm and bit position of a round of the communication phase."""
-    rest, bit = divmod(since, phase + 2)
+    rest, bit = divmod(elapsed, phase + 2)
     rest, arm = divmod(rest, n_open)
     sender, receiver = divmod(rest, n_players - 1)
     return sender, receiver + (receiver >= sender), arm, bit
@@ -114,42 +114,42 @@ def learn(
     n_arms = players.open.shape[0]
     for i in range(action.shape[0]):
         for b in range(action.shape[1]):
-            doing = players.doing[i, b]
-            since = players.since[i, b]
+            stage = players.doing[i, b]
+            elapsed = players.since[i, b]
             arm = action[i, b]
-            players.since[i, b] = since + 1
-            if doing == SEEK:
-                last = since + 1 == seeking
-                if players.seat[i, b] < 0 and (last or collided[i, b] == 0.0):  # the last round always seats
+            players.since[i, b] = elapsed + 1
+            if stage == SEEK:
+                is_last = elapsed + 1 == seeking
+                if players.seat[i, b] < 0 and (is_last or collided[i, b] == 0.0):  # at the end, take any arm
                     players.seat[i, b] = arm
-                if last:
+                if is_last:
                     players.doing[i, b] = COUNT
                     players.since[i, b] = 0
-            elif doing == COUNT:
+            elif stage == COUNT:
                 if collided[i, b] > 0.0:
                     players.n_players[i, b] += 1
-                    players.rank[i, b] += since < 2 * players.seat[i, b]
-                if since + 1 == 2 * n_arms:
+                    players.rank[i, b] += elapsed < 2 * players.seat[i, b]
+                if elapsed + 1 == 2 * n_arms:
                     players.doing[i, b] = EXPLORE
                     players.since[i, b] = 0
                     while 2 ** players.phase[i, b] < players.n_players[i, b]:
                         players.phase[i, b] += 1
-            elif doing == EXPLORE:
+            elif stage == EXPLORE:
                 players.own[arm, i, b] += reward[i, b]
                 players.total[arm, i, b] += reward[i, b]
-                if since + 1 == 2 ** (players.phase[i, b] + 1) * players.n_open[i, b]:
+                if elapsed + 1 == 2 ** (players.phase[i, b] + 1) * players.n_open[i, b]:
                     players.doing[i, b] = TALK
                     players.since[i, b] = 0
                     if players.n_players[i, b] == 1:
                         finish_phase(players, i, b, arm, log_horizon)
-            elif doing == TALK:
+            elif stage == TALK:
                 n_players = players.n_players[i, b]
                 n_open = players.n_open[i, b]
                 phase = players.phase[i, b]
-                sender, _, open_index, bit = locate_bit(since, n_players, n_open, phase)
+                sender, _, open_index, bit = locate_bit(elapsed, n_players, n_open, phase)
                 if sender != players.rank[i, b] and collided[i, b] > 0.0:
                     players.total[players.open[open_index, i, b], i, b] += 2.0**bit
-                if since + 1 == n_players * (n_players - 1) * n_open * (phase + 2):
+                if elapsed + 1 == n_players * (n_players - 1) * n_open * (phase + 2):
                     finish_phase(players, i, b, arm, log_horizon)
 
 
@@ -168,18 +168,18 @@ def finish_phase(players: Players, i: int, b: int, arm: int, log_horizon: float)
         mean[k] = players.total[players.open[k, i, b], i, b] / pulls
 
     for k in range(n_open):
-        better = 0
-        worse = 0
+        n_better = 0
+        n_worse = 0
         open_arm = players.open[k, i, b]
         for other in mean:
-            better += other > mean[k] + margin
-            worse += other < mean[k] - margin
-        if worse >= n_open - n_players:
+            n_better += other > mean[k] + margin
+            n_worse += other < mean[k] - margin
+        if n_worse >= n_open - n_players:
             if n_accepted == players.rank[i, b]:
                 players.doing[i, b] = STAY
                 players.seat[i, b] = open_arm
             n_accepted += 1
-        elif better < n_players:
+        elif n_better < n_players:
             players.open[n_left, i, b] = open_arm
             n_left += 1
 
@@ -215,10 +215,10 @@ class SICMMAB:
         self._seeking = max(1, math.ceil(math.e * problem.n_arms * self._log_horizon))
 
         shape = (n_players, streams.size)
-        numbers = {name: np.zeros(shape, dtype=np.int64) for name in Players._fields[:-3]}
+        counters = {name: np.zeros(shape, dtype=np.int64) for name in Players._fields[:-3]}
         all_arms = np.arange(problem.n_arms)[:, None, None]
         self.players = Players(
-            **numbers | {"seat": np.full(shape, -1), "n_players": np.ones(shape, dtype=np.int64)},
+            **counters | {"seat": np.full(shape, -1), "n_players": np.ones(shape, dtype=np.int64)},
             open=np.broadcast_to(all_arms, (problem.n_arms, *shape)).copy(),
             own=np.zeros((problem.n_arms, *shape)),
             total=np.zeros((problem.n_arms, *shape)),
