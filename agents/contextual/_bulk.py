@@ -69,9 +69,9 @@ class BulkPolicy(ScorePolicy, ABC):
         if n < TILE // 4 or not self._can("act") or self.uses_round:
             return 0
 
-        needed = -(-n // TILE)  # tiles, rounded up
-        fitting = 2**16 // (TILE * self.models.dimension)  # every lane has a copy of theta
-        return TILE * int(np.clip(min(needed, fitting), 1, 32))
+        tiles_needed = -(-n // TILE)  # tiles, rounded up
+        max_tiles = 2**16 // (TILE * self.models.dimension)  # every lane has a copy of theta
+        return TILE * int(np.clip(min(tiles_needed, max_tiles), 1, 32))
 
     def learns_all(self, n: int) -> bool:
         """Return whether `learn_all` is possible, and faster than n updates, though each model is solved in O(d^3)."""
@@ -87,9 +87,9 @@ class BulkPolicy(ScorePolicy, ABC):
 
     def for_requests(self, problem: Problem, streams: Streams) -> BulkPolicy:
         """Return a copy that can only act, with the first replication's knowledge in every lane of the streams."""
-        wide = _copy_to_all_lanes(self, streams)
-        wide._problem = problem
-        return wide
+        clone = _copy_to_all_lanes(self, streams)
+        clone._problem = problem
+        return clone
 
     @abstractmethod
     def learn_all(self, x: FloatArray, action: IntArray, reward: FloatArray) -> None:
@@ -108,19 +108,22 @@ class BulkPolicy(ScorePolicy, ABC):
         return changed
 
 
-def _copy_to_all_lanes(holder: T, streams: Streams) -> T:
+def _copy_to_all_lanes(original: T, streams: Streams) -> T:
     """Copy an agent, or a part of an agent, and repeat the first lane in all lanes."""
-    wide = copy.copy(holder)
-    for name, value in vars(holder).items():
+    clone = copy.copy(original)
+    for name, value in vars(original).items():
         if isinstance(value, np.ndarray):
-            setattr(wide, name, np.repeat(value[..., :1], streams.size, axis=-1))
+            setattr(clone, name, np.repeat(value[..., :1], streams.size, axis=-1))
         elif isinstance(value, Stream):
-            setattr(wide, name, streams.ties if value.key.stream == streams.ties.key.stream else streams.agent)
+            if value.key.stream == streams.ties.key.stream:
+                setattr(clone, name, streams.ties)
+            else:
+                setattr(clone, name, streams.agent)
         elif isinstance(value, Ridge):
-            setattr(wide, name, SharedModels(value, streams.size))
+            setattr(clone, name, SharedModels(value, streams.size))
         elif isinstance(value, NoiseLevel | FeatureScales):
-            setattr(wide, name, _copy_to_all_lanes(value, streams))
-    return wide
+            setattr(clone, name, _copy_to_all_lanes(value, streams))
+    return clone
 
 
 class SharedModels:
@@ -175,8 +178,8 @@ def _compute_substitution_order(d: int) -> tuple[IntArray, IntArray]:
     """
     rows, columns = np.tril_indices(d)
     panel = rows // 8
-    within = [rows]  # keys of the order within a column, the most significant last
+    sort_keys = [rows]  # keys of the order within a column, the most significant last
     if Ridge.is_wide(d):
-        within = [np.where(panel == columns // 8, -rows, rows), -panel]
-    order = np.lexsort((*within, rows == columns, -columns))
+        sort_keys = [np.where(panel == columns // 8, -rows, rows), -panel]
+    order = np.lexsort((*sort_keys, rows == columns, -columns))
     return order, rows[order]

@@ -64,13 +64,13 @@ class QueryAndCommit:
         self.reward_sum, self.received = np.zeros((2, arms.size, streams.size))
 
         self._ends = np.cumsum(repeats)
-        self._query = np.zeros(problem.n_arms, dtype=np.int64)
+        self._query = np.zeros(problem.n_arms, dtype=np.int64)  # each arm's position in ``arms``
         self._lane = np.arange(streams.size)
         self._query[arms] = np.arange(arms.size)
 
         self._action = np.empty(streams.size, dtype=np.int64)
-        self.committed = np.full(streams.size, -1)
-        self.queries = True
+        self.committed = np.full(streams.size, -1)  # the arm of each replication; -1 until it commits
+        self.queries = True  # whether some replication has not committed yet
 
     @property
     def n_queries(self) -> int:

@@ -36,7 +36,7 @@ class LinUCBAutoV3(LinUCBAuto):
 @former_version(2, last_release="0.4.0")
 @keeps_compiled_loop
 class LinUCBAutoV2(LinUCBAuto):
-    """Exploration ignores what is at stake in a context."""
+    """No extra exploration in contexts with large predicted rewards."""
 
     def _prepare_stakes(self, size: int) -> None:
         self._shares_context = False  # switches the rules off

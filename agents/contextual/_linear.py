@@ -36,7 +36,7 @@ __all__ = [
     "resolve_parameter_norm",
 ]
 
-_FLAT = 1e-6  # share of the usual ridge where means can be of any size
+_FLAT_PRIOR_FACTOR = 1e-6  # share of the usual ridge where means can be of any size
 
 
 @kernel
@@ -63,7 +63,9 @@ def resolve_models(problem: Problem, disjoint: bool | None) -> tuple[Context, in
             "needs features for each arm, got one vector for all arms: use an agent with one model per arm, "
             "such as linucb_disjoint"
         )
-    return context, problem.n_arms if disjoint else 1
+    if disjoint:
+        return context, problem.n_arms
+    return context, 1
 
 
 def as_arm_features(context: FloatArray) -> FloatArray:
@@ -79,16 +81,16 @@ def choose_ridge(context: Context, ridge: float | None, noise: NoiseLevel | None
     """
     if ridge is not None:
         return ridge
-    usual = _get_feature_unit(context) ** 2
+    default = _get_feature_unit(context) ** 2
     if noise is not None and noise.learnt:
-        return usual * _FLAT
-    return usual
+        return default * _FLAT_PRIOR_FACTOR
+    return default
 
 
 def _get_feature_unit(context: Context) -> float:
     """Return the bound L on the feature norm if it is known and below 1, else 1."""
-    length = context.feature_norm
-    return length if length and 1e-100 < length < 1 else 1.0
+    norm = context.feature_norm
+    return norm if norm and 1e-100 < norm < 1 else 1.0
 
 
 def resolve_parameter_norm(problem: Problem, parameter_norm: float | None) -> float:
@@ -117,22 +119,22 @@ def choose_prior(problem: Problem, noise: NoiseLevel, ridge: float | None) -> tu
     if not isinstance(noise.level, float):
         return noise.level, choose_ridge(context, ridge, noise)
 
-    length = resolve_parameter_norm(problem, None)
-    level = max(noise.level, 1e-3 * length * _get_feature_unit(context))
+    norm = resolve_parameter_norm(problem, None)
+    level = max(noise.level, 1e-3 * norm * _get_feature_unit(context))
     if ridge is None:
         ridge = choose_ridge(context, None)
-        if length:
-            ridge = min(ridge, context.n_features * (level / length) ** 2)
+        if norm:
+            ridge = min(ridge, context.n_features * (level / norm) ** 2)
     return level, ridge
 
 
 def resolve_feature_norm(context: Context, feature_norm: float | None) -> float:
     """Return L, the norm of an arm's features: the given value, else the environment's."""
-    length = context.feature_norm if feature_norm is None else feature_norm
-    if length is None:
+    norm = context.feature_norm if feature_norm is None else feature_norm
+    if norm is None:
         raise UnsupportedProblem("needs a bound on the feature norm, got none from the environment: pass feature_norm=")
-    checks.at_least("feature_norm", length, 0, optional=True)
-    return length
+    checks.at_least("feature_norm", norm, 0, optional=True)
+    return norm
 
 
 class LinearPolicy(BulkPolicy):
@@ -230,6 +232,7 @@ class LinearPolicy(BulkPolicy):
         self._see(t, action, feedback.reward, seen.astype(np.float64))
 
     def _see(self, t: int, action: IntArray, reward: FloatArray, weight: FloatArray) -> None:
+        """Update the noise level, select the played arms' features, and call `learn`."""
         if self.noise is not None:
             self.noise.see(reward, weight > 0.0)
         launch(take, self._x, action, self._chosen)

@@ -95,10 +95,13 @@ class DLinUCB(LinearPolicy):
 
     def beta(self, t: int) -> float | FloatArray:
         """Return the radius of the confidence ellipsoid in round t: a scalar or (B,)."""
-        square = self.gamma * self.gamma
-        rounds = (1.0 - power(square, t - 1.0)) / (1.0 - square) if square < 1.0 else t - 1.0
-        spread = self.models.dimension * log(1.0 + self._growth * rounds)
-        return self._offset + self.scale * math.sqrt(2.0 * self._log_failure + spread)
+        gamma_squared = self.gamma * self.gamma
+        if gamma_squared < 1.0:
+            effective_rounds = (1.0 - power(gamma_squared, t - 1.0)) / (1.0 - gamma_squared)
+        else:
+            effective_rounds = t - 1.0
+        log_det_bound = self.models.dimension * log(1.0 + self._growth * effective_rounds)
+        return self._offset + self.scale * math.sqrt(2.0 * self._log_failure + log_det_bound)
 
     def squared_widths(self, x: FloatArray, out: FloatArray) -> None:
         """Write ``x' spread x`` for every arm."""

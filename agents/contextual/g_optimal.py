@@ -39,7 +39,7 @@ from ._commit import QueryAndCommit, get_largest_noise, require_fixed_features
 
 __all__ = ["GOptimal", "g_optimal_design"]
 
-_MOST_STEPS = 100_000
+_MAX_STEPS = 100_000
 
 
 def g_optimal_design(features: FloatArray, slack: float = 0.01) -> FloatArray:
@@ -59,18 +59,21 @@ def g_optimal_design(features: FloatArray, slack: float = 0.01) -> FloatArray:
     w = np.zeros(n_arms)
     w[qr(x.T, mode="r", pivoting=True)[1][:rank]] = 1.0 / rank  # arms that span the space, each far from the previous
 
-    for steps in range(_MOST_STEPS):
+    for steps in range(_MAX_STEPS):
         if steps % 50 == 0:  # afresh, so that rounding errors do not pile up
             inverse = np.linalg.inv(x.T @ (w[:, None] * x))
             norms = np.einsum("ki,ki->k", x @ inverse, x)
 
-        far = int(norms.argmax())
-        near = int(np.where(w > 0.0, norms, np.inf).argmin())
-        if norms[far] <= (1.0 + slack) * rank:
+        longest = int(norms.argmax())
+        shortest = int(np.where(w > 0.0, norms, np.inf).argmin())
+        if norms[longest] <= (1.0 + slack) * rank:
             break
 
-        a = far if norms[far] - rank >= rank - norms[near] else near
-        step = (norms[a] - rank) / (rank * (norms[a] - 1.0)) if norms[a] > 1.0 else -np.inf
+        a = longest if norms[longest] - rank >= rank - norms[shortest] else shortest
+        if norms[a] > 1.0:
+            step = (norms[a] - rank) / (rank * (norms[a] - 1.0))
+        else:
+            step = -np.inf
         step = max(step, -w[a] / (1.0 - w[a]))  # an away step removes at most the arm's whole weight
 
         y = inverse @ x[a]
@@ -117,10 +120,10 @@ class GOptimal(QueryAndCommit):
         factor = 2.0 * sd**2 * d * math.log(2.0 * n_arms / delta) / accuracy**2
         super().__init__(problem, streams, arms, np.clip(np.ceil(factor * w[arms]), 1, 2**62).astype(np.int64))
 
-        chosen = features[arms]
-        inverse = np.linalg.pinv(chosen.T @ (w[arms, None] * chosen))
+        support = features[arms]
+        inverse = np.linalg.pinv(support.T @ (w[arms, None] * support))
         self.design = w.copy()
-        self.prediction = features @ inverse @ (chosen * w[arms, None]).T  # (K, Q): from means of queries to fits
+        self.prediction = features @ inverse @ (support * w[arms, None]).T  # (K, Q): from means of queries to fits
 
     def choose(self, means: FloatArray) -> IntArray:
         """Return the arm with the largest fitted mean, (B,). Ties go to the lowest arm."""

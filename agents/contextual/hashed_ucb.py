@@ -115,13 +115,13 @@ def draw(
 
     n_best = 0
     n_available = 0
-    all_forced = 0.0
+    p_forced = 0.0
     for a in range(scores.size):
         n_best += scores[a] == best
         n_available += scores[a] > -np.inf
-        all_forced += forced[a]
+        p_forced += forced[a]
 
-    greedy = (1.0 - epsilon) * max(1.0 - all_forced, 0.0)
+    greedy = (1.0 - epsilon) * max(1.0 - p_forced, 0.0)
     arm = 0
     for a in range(scores.size):
         p = greedy / n_best if scores[a] == best else 0.0
@@ -213,12 +213,12 @@ def learn_where(
     models = Models(*state[2])
 
     n_lanes, n_rows = table.slots.shape
-    needed = 0
+    rows_needed = 0
     for b in range(n_lanes):
         if seen[b]:
-            needed = max(needed, 2 * (table.n_filled[b] + count_needed_rows(context, b, action[b])))
-    if min(needed, table.mask + 1) > n_rows:
-        return needed
+            rows_needed = max(rows_needed, 2 * (table.n_filled[b] + count_needed_rows(context, b, action[b])))
+    if min(rows_needed, table.mask + 1) > n_rows:
+        return rows_needed
 
     scratch = allocate_scratch(context, 1)
     for b in range(n_lanes):
@@ -315,7 +315,10 @@ class HashedUCB:
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self._context = self._as_sparse(context)
-        absent = self._nobody_absent if self._problem.absent is None else self._problem.absent(t)
+        if self._problem.absent is None:
+            absent = self._nobody_absent
+        else:
+            absent = self._problem.absent(t)
         launch(
             choose, self._state(), self._context, absent, self._stream.uniform(t),
             self._probabilities, self._leader, self._runner_up, self._action,
@@ -352,8 +355,8 @@ class HashedUCB:
         recapture_if(partial(learn_where, self._state(), *outcome), partial(self._grow_and_learn, outcome))
 
     def _grow_and_learn(self, outcome: tuple[Any, ...]) -> None:
-        while needed := learn_where(self._state(), *outcome):
-            self.weights.grow(needed)
+        while rows_needed := learn_where(self._state(), *outcome):
+            self.weights.grow(rows_needed)
 
     def is_capturable(self) -> bool:
         return True

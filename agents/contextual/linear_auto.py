@@ -131,37 +131,37 @@ def write_radius(
     out: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Write sigma beta (B,): ``explained`` is theta' moment of each model, (M, B)."""
-    least = 0.25 if len(centre) > 1 else 3.0
+    base = 0.25 if len(centre) > 1 else 3.0
     for b in range(out.size):
         residual_squares = squares[b]
         for m in range(len(centre)):
             residual_squares += POOLING * centre[m, b] * centre[m, b] - explained[m, b]
         out[b] = np.sqrt(
-            max(residual_squares, 0.0) / max(count[b], 1.0) * (least + log(count[b] + 1.0) / (n_varying[b] + 1.0))
+            max(residual_squares, 0.0) / max(count[b], 1.0) * (base + log(count[b] + 1.0) / (n_varying[b] + 1.0))
         )
 
 
 @inline
 def lacks_rewards(
-    q: float, pulls: FloatArray, arm: int, b: int, count: float, n_varying: float, squares: float, fewest: float,
-    most: float,
+    q: float, pulls: FloatArray, arm: int, b: int, count: float, n_varying: float, squares: float, min_ratio: float,
+    max_ratio: float,
 ) -> bool:  # fmt: skip  # arguments in rows that belong together
     """Return whether an arm of leverage q has too low an effective count in lane b, or all rewards were equal."""
     if len(pulls) > 1:
         effective_count = 1.25 * (n_varying + 1.0) / max(q, FLAT)
-        effective_count = min(max(effective_count, fewest * pulls[arm, b]), most * pulls[arm, b])
+        effective_count = min(max(effective_count, min_ratio * pulls[arm, b]), max_ratio * pulls[arm, b])
     else:
         effective_count = 2.0 * (n_varying + 1.0) / max(q, FLAT)
     return squares == 0.0 or effective_count * effective_count * len(pulls) < count + 1.0
 
 
 @kernel
-def may_lack_rewards(pulls: FloatArray, count: FloatArray, fewest: float) -> bool:
+def may_lack_rewards(pulls: FloatArray, count: FloatArray, min_ratio: float) -> bool:
     """Return whether, in any lane, some context could give an arm's disjoint model too low an effective count."""
     may_lack = False
     for arm in range(len(pulls)):
         for b in range(count.size):
-            effective_count = fewest * pulls[arm, b]
+            effective_count = min_ratio * pulls[arm, b]
             may_lack |= effective_count * effective_count * len(pulls) < count[b] + 1.0
     return may_lack
 
@@ -176,13 +176,13 @@ def halve(values: FloatArray, out: FloatArray) -> None:
 @kernel
 def force(
     drawn: IntArray, q: FloatArray, pulls: FloatArray, count: FloatArray, n_varying: FloatArray, squares: FloatArray,
-    fewest: float, most: float, scores: FloatArray,
+    min_ratio: float, max_ratio: float, scores: FloatArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Let the drawn arm (B,) win if it `lacks_rewards`; q (M, B) is its model's leverage."""
     for b in range(drawn.size):
         arm = drawn[b]
         leverage = q[arm if len(pulls) > 1 else 0, b]
-        lacks = lacks_rewards(leverage, pulls, arm, b, count[b], n_varying[b], squares[b], fewest, most)
+        lacks = lacks_rewards(leverage, pulls, arm, b, count[b], n_varying[b], squares[b], min_ratio, max_ratio)
         if lacks and np.isfinite(scores[arm, b]):
             scores[arm, b] = HUGE
 
@@ -322,10 +322,13 @@ class SelfTuning(BulkPolicy):
 
         while done < len(x):
             due = (is_power_of_two | (high - low > 2.0 * self.span[0]) | ~self.prior.is_set[-1, 0])[done:]
-            end = done + due.argmax() + 1 if due.any() else len(x)
-            n, grown = self.scales.observe_rows(u[done:end])
+            if due.any():
+                end = done + due.argmax() + 1
+            else:
+                end = len(x)
+            n, scale_has_grown = self.scales.observe_rows(u[done:end])
             rows = slice(done, done + n)
-            done = done + n
+            done += n
 
             self.low[0] = low[done - 1]
             self.high[0] = high[done - 1]
@@ -339,7 +342,7 @@ class SelfTuning(BulkPolicy):
                 self.models.recompute(m, FIRST_LANE)
                 if isinstance(self.models, Posterior):
                     self.models.factorise(m, FIRST_LANE)
-            if grown or due[n - 1]:
+            if scale_has_grown or due[n - 1]:
                 self.renew(FIRST_LANE)
         self._set_radius()
 
@@ -381,9 +384,9 @@ class LinUCBAuto(SelfTuningUCB):
     Start with this agent. Its rule is this project's own, and has no regret bound.
 
     Attributes:
-        stakes: The statistics of `_regression/stakes.py`, (rows, B).
-        payouts: The statistics of `_regression/payouts.py`, (rows, K, B).
-        rich_pulls: Number of rewards of each arm in rich contexts, (K, B).
+        stakes: Statistics of the rewards and of the best predicted means, from `_regression/stakes.py`, (rows, B).
+        payouts: Moments and extremes of each arm's rewards, from `_regression/payouts.py`, (rows, K, B).
+        rich_pulls: Number of rewards of each arm in rich contexts, where the best predicted mean is high, (K, B).
         has_amounts: Whether the rewards are either nothing or an amount, (B,).
     """
 
@@ -435,7 +438,7 @@ class LinUCBAuto(SelfTuningUCB):
         launch(stakes.count_stakes, self._means, action, weight, self.stakes, self.rich_pulls)
 
     def learn_all(self, x: FloatArray, action: IntArray, reward: FloatArray) -> None:
-        """Learn from n rounds. The stakes of their contexts are estimated after the models have learnt all n."""
+        """Learn from n rounds. Their best predicted means are estimated after the models have learnt all n."""
         super().learn_all(x, action, reward)
         if not self._shares_context:
             return

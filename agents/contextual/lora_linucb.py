@@ -48,8 +48,8 @@ if TYPE_CHECKING:
 __all__ = ["LoraLinUCB"]
 
 _BATCH_SIZE = 16
-_MOST_REPLAYED = 10**6  # rounds; each takes 1 to 2 kB for a text
-_JITTER = 4  # tokens: texts of about the same length share a minibatch, which saves padding
+_MAX_REPLAYED = 10**6  # rounds; each takes 1 to 2 kB for a text
+_LENGTH_JITTER = 4  # tokens: texts of about the same length share a minibatch, which saves padding
 
 
 @register_agent("lora_linucb", source="this project; after Riquelme, Tucker and Snoek (2018)")
@@ -94,9 +94,9 @@ class LoraLinUCB(TorchAgent):
         checks.count("epochs", epochs, 1)
         checks.count("first", first, 1)
         checks.count("trainings", trainings, 1)
-        if math.log2(first) + trainings - 1 > math.log2(_MOST_REPLAYED):
+        if math.log2(first) + trainings - 1 > math.log2(_MAX_REPLAYED):
             raise BadParameter(
-                f"first={first} and trainings={trainings} would replay more than {_MOST_REPLAYED:,} rounds: lower one"
+                f"first={first} and trainings={trainings} would replay more than {_MAX_REPLAYED:,} rounds: lower one"
             )
 
         table = problem.preparation and problem.preparation()
@@ -113,7 +113,7 @@ class LoraLinUCB(TorchAgent):
         self.loss = loss
         self.lr = lr
         self.epochs = epochs
-        self._due = [first * 2**k for k in range(trainings)]
+        self._due = [first * 2**k for k in range(trainings)]  # the numbers of rewards at which to train
         self._reward_range = problem.reward_range
 
         name = str(table.encoder)
@@ -192,7 +192,7 @@ class LoraLinUCB(TorchAgent):
         offsets = torch.arange(_BATCH_SIZE, device=self.device)
 
         for _ in range(self.epochs):
-            by_length = (lengths + _JITTER * noise.uniform(n)).argsort(dim=1, stable=True)
+            by_length = (lengths + _LENGTH_JITTER * noise.uniform(n)).argsort(dim=1, stable=True)
             shuffled = noise.uniform(math.ceil(n / _BATCH_SIZE)).argsort(dim=1, stable=True)
             for batch in shuffled.T:
                 yield by_length.gather(1, (_BATCH_SIZE * batch[:, None] + offsets) % n)

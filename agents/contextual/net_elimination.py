@@ -50,8 +50,8 @@ def ball_net(dimension: int, epsilon: float) -> FloatArray:
     from the ball.
     """
     spacing = 2.0 * epsilon / math.sqrt(dimension)
-    reach = math.ceil((1.0 + epsilon) / spacing)
-    axis = spacing * np.arange(-reach, reach + 1)
+    n_steps = math.ceil((1.0 + epsilon) / spacing)
+    axis = spacing * np.arange(-n_steps, n_steps + 1)
     points = np.stack(np.meshgrid(*[axis] * dimension, indexing="ij"), axis=-1).reshape(-1, dimension)
     return np.ascontiguousarray(points[(points * points).sum(axis=1) <= (1.0 + epsilon) ** 2])
 
@@ -80,10 +80,10 @@ class NetElimination(QueryAndCommit):
         if sparsity > d:
             raise UnsupportedProblem(f"sparsity must be at most the number of features, {d}, got {sparsity}")
 
-        upper = math.comb(d, sparsity) * (1.0 + 2.0 / epsilon) ** sparsity
-        if upper > MOST_POINTS:
+        size_bound = math.comb(d, sparsity) * (1.0 + 2.0 / epsilon) ** sparsity
+        if size_bound > MOST_POINTS:
             raise UnsupportedProblem(
-                f"the net would have up to {upper:.3g} points, more than {MOST_POINTS:,}: increase epsilon"
+                f"the net would have up to {size_bound:.3g} points, more than {MOST_POINTS:,}: increase epsilon"
             )
 
         net = ball_net(sparsity, epsilon)
@@ -100,9 +100,9 @@ class NetElimination(QueryAndCommit):
 
 def list_queried_arms(features: FloatArray, net: FloatArray) -> IntArray:
     """Return the arms that are best for some net point on some support, sorted: features (K, d), net (M, s)."""
-    wanted = np.zeros(features.shape[0], dtype=np.bool_)
+    is_queried = np.zeros(features.shape[0], dtype=np.bool_)
     for support in itertools.combinations(range(features.shape[1]), net.shape[1]):
         for start in range(0, net.shape[0], _BLOCK):
             values = np.einsum("ks,ms->mk", features[:, support], net[start : start + _BLOCK])
-            wanted[values.argmax(axis=1)] = True
-    return np.flatnonzero(wanted)
+            is_queried[values.argmax(axis=1)] = True
+    return np.flatnonzero(is_queried)

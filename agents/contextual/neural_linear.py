@@ -51,9 +51,8 @@ class NeuralLinear(NeuralPolicy):
             require_context(problem), n_features=units, features=None, feature_norm=None, feature_range=None
         )
         options = {name: shared[name] for name in ("disjoint", "tie") if name in shared}
-        self.linear = LinTS(
-            replace(problem, context=hidden_context), streams, scale=scale, ridge=self._ridge, **options
-        )
+        hidden_problem = replace(problem, context=hidden_context)
+        self.linear = LinTS(hidden_problem, streams, scale=scale, ridge=self._ridge, **options)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self._x = self.trained.with_constant(as_arm_features(context))
@@ -66,15 +65,16 @@ class NeuralLinear(NeuralPolicy):
         self.linear.update_some(t, action, replace(feedback, reward=reward), seen)
 
         models = self.linear.models
-        for lesson in self.trained.see(*self._observation(action), reward, seen):
-            refitted = lesson.regression(self._n_models, self._ridge)
-            models.gram[..., lesson.lanes] = refitted.gram
-            models.moment[..., lesson.lanes] = refitted.moment
+        for batch in self.trained.see(*self._observation(action), reward, seen):
+            refitted = batch.regression(self._n_models, self._ridge)
+            models.gram[..., batch.lanes] = refitted.gram
+            models.moment[..., batch.lanes] = refitted.moment
             for m in range(self._n_models):
-                models.factorise(m, lesson.lanes)
+                models.factorise(m, batch.lanes)
 
     def estimate_rewards(self, context: Any) -> FloatArray:
         """Return the last layer's mean reward of every arm, (K, B)."""
         units = self.trained.network.units(self.trained.with_constant(as_arm_features(context)))
         noise = self.linear.noise
-        return self.linear.estimate_rewards(units) + (0.0 if noise is None else noise.first)
+        offset = 0.0 if noise is None else noise.first
+        return self.linear.estimate_rewards(units) + offset

@@ -51,19 +51,19 @@ def predict(network: Network, variance: Network, x: FloatArray, n_arms: int) -> 
     """
     size = x.shape[2]
     mean = np.zeros((n_arms, size))
-    square = np.zeros((n_arms, size))
-    unit, spread = np.empty(size), np.empty(size)
+    squared_width = np.zeros((n_arms, size))
+    unit, input_variance = np.empty(size), np.empty(size)
 
     for c in range(x.shape[1]):
         first, end = (c, c + 1) if x.shape[1] > 1 else (0, n_arms)
         for j in range(network.inner.shape[0]):
             for b in range(unit.size):
                 unit[b] = 0.0
-                spread[b] = 0.0
+                input_variance[b] = 0.0
             for i in range(x.shape[0]):
                 for b in range(unit.size):
                     unit[b] += network.inner[j, i, b] * x[i, c, b]
-                    spread[b] += variance.inner[j, i, b] * x[i, c, b] * x[i, c, b]
+                    input_variance[b] += variance.inner[j, i, b] * x[i, c, b] * x[i, c, b]
 
             for a in range(first, end):
                 m = a if network.outer.shape[1] > 1 else 0
@@ -71,9 +71,9 @@ def predict(network: Network, variance: Network, x: FloatArray, n_arms: int) -> 
                     positive = unit[b] > 0.0
                     weight = network.outer[j, m, b]
                     mean[a, b] += unit[b] * weight if positive else 0.0
-                    unit_variance = unit[b] * unit[b] * variance.outer[j, m, b] + weight * weight * spread[b]
-                    square[a, b] += unit_variance if positive else 0.0
-    return mean, square
+                    unit_variance = unit[b] * unit[b] * variance.outer[j, m, b] + weight * weight * input_variance[b]
+                    squared_width[a, b] += unit_variance if positive else 0.0
+    return mean, squared_width
 
 
 @kernel
@@ -127,8 +127,8 @@ class NeuralUCB(NeuralPolicy):
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self._x = self.trained.with_constant(as_arm_features(context))
-        mean, square = predict(self.trained.network, self.variance, self._x, self._problem.n_arms)
-        return self.largest_number(t, self.score(t, mean * self.trained.unit, self.scale * np.sqrt(square)))
+        mean, squared_width = predict(self.trained.network, self.variance, self._x, self._problem.n_arms)
+        return self.largest_number(t, self.score(t, mean * self.trained.unit, self.scale * np.sqrt(squared_width)))
 
     def score(self, t: int, mean: FloatArray, width: FloatArray) -> FloatArray:
         """Return the score of every arm, (K, B), from its prediction and its confidence width."""
@@ -143,17 +143,18 @@ class NeuralUCB(NeuralPolicy):
         x, model = self._observation(action)
         narrow(self.trained.network, self.variance, x, model, np.where(seen, 1.0 / self._ridge, 0.0))
 
-        for lesson in self.trained.see(x, model, reward, seen):
-            models = lesson.regression(self._n_models, self._ridge)
+        for batch in self.trained.see(x, model, reward, seen):
+            models = batch.regression(self._n_models, self._ridge)
             for m in range(self._n_models):
-                models.recompute(m, np.arange(lesson.lanes.size))
-            self.trained.network.outer[..., lesson.lanes] = models.theta / self.trained.unit[lesson.lanes]
+                models.recompute(m, np.arange(batch.lanes.size))
+            self.trained.network.outer[..., batch.lanes] = models.theta / self.trained.unit[batch.lanes]
 
     def estimate_rewards(self, context: Any) -> FloatArray:
         """Return the network's mean reward of every arm, (K, B)."""
         x = self.trained.with_constant(as_arm_features(context))
         mean, _ = predict(self.trained.network, self.variance, x, self._problem.n_arms)
-        return mean * self.trained.unit + (0.0 if self.noise is None else self.noise.first)
+        offset = 0.0 if self.noise is None else self.noise.first
+        return mean * self.trained.unit + offset
 
 
 @register_agent("neural_thompson", source="Zhang, Zhou, Li and Gu (2021), Alg. 1, with the diagonal of Z")

@@ -121,7 +121,8 @@ class SquareCB(OraclePolicy):
         if uses_default_gamma and oracle is not None:
             gamma = 10.0 * math.sqrt(self.n_arms)
         elif gamma is None:  # where the noise level is learnt, this is for level 1
-            gamma = self._compute_theoretical_gamma(problem, regression_regret, delta, 1.0 if self.noise else scale)
+            level = 1.0 if self.noise else scale
+            gamma = self._compute_theoretical_gamma(problem, regression_regret, delta, level)
         self.gamma = gamma
         self._gamma = np.full(streams.size, float(self.gamma))
 
@@ -129,17 +130,17 @@ class SquareCB(OraclePolicy):
         self, problem: Problem, regret: float | None, delta: float, scale: float | None
     ) -> float:
         """Return the theorem's gamma, for a regression regret that is given or else bounded for ridge regression."""
-        square = float(noise_scale(problem, scale).max()) ** 2
+        variance = float(noise_scale(problem, scale).max()) ** 2
         horizon = require_horizon(problem, "to choose gamma", "pass gamma=")
         ridge = self.models.ridge
         n_models = len(self.models.gram)
         d = self.context.n_features
 
         if regret is None:
-            length = self.context.feature_norm or math.sqrt(d)
-            regret = square * d * n_models * log(1.0 + horizon * length**2 / (ridge * d * n_models))
+            feature_norm = self.context.feature_norm or math.sqrt(d)
+            regret = variance * d * n_models * log(1.0 + horizon * feature_norm**2 / (ridge * d * n_models))
             regret += ridge * n_models * resolve_parameter_norm(problem, None) ** 2
-        return math.sqrt(self.n_arms * horizon / max(regret + square * log(2.0 / delta), 1e-200))
+        return math.sqrt(self.n_arms * horizon / max(regret + variance * log(2.0 / delta), 1e-200))
 
     def act(self, t: int, context: Any = None) -> IntArray:
         best = super().act(t, context)

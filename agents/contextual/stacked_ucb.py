@@ -2,10 +2,10 @@
 
 Four experts predict the mean reward of every arm, and learn from each reward at once (see `_stacked/`):
 
-    linear     the ridge regressions of `linucb_auto`
-    process    a sparse Gaussian process on the ranks of the features, weighted by the forests (`sparse_process.py`)
-    forest     extremely randomised trees, whose splits the arms share (`forest.py`)
-    rivals     deeper trees, for which a reward above the mean also counts as a low reward of all other arms
+    linear      the ridge regressions of `linucb_auto`
+    process     a sparse Gaussian process on the ranks of the features, weighted by the forests (`sparse_process.py`)
+    forest      extremely randomised trees, whose splits the arms share (`forest.py`)
+    classifier  deeper trees, for which a reward above the mean also counts as a low reward of all other arms
 
 Each expert predicts a reward before learning from it. The stack s is the experts' convex mixture with the least recent
 squared error [1]. The stack is trusted as far as a running likelihood ratio prefers it to the linear expert alone. With
@@ -98,45 +98,47 @@ def predict_in_lane(fields: tuple[Any, ...], b: int, x: FloatArray, means: Float
 
 
 @kernel
-def widen_in_lane(fields: tuple[Any, ...], b: int, rest: FloatArray, scores: FloatArray) -> None:
-    """Add ``rest`` (B,) standard deviations of lane b's Gaussian process, once fitted, to the scores (K, B)."""
+def widen_in_lane(fields: tuple[Any, ...], b: int, w_nonlinear: FloatArray, scores: FloatArray) -> None:
+    """Add ``w_nonlinear`` (B,) standard deviations of lane b's Gaussian process, once fitted, to the scores (K, B)."""
     lane = Lane(*fields)
     if lane.span > 0.0:
-        add_deviations(lane.process, rest[b], scores[:, b])
+        add_deviations(lane.process, w_nonlinear[b], scores[:, b])
 
 
 @kernel
-def mix(stack: FloatArray, log_odds: FloatArray, means: FloatArray, scores: FloatArray, rest: FloatArray) -> None:
+def mix(
+    stack: FloatArray, log_odds: FloatArray, means: FloatArray, scores: FloatArray, w_nonlinear: FloatArray
+) -> None:
     """Mix the other experts' means (B, 3, K) into the linear scores (K, B), and write ``1 - w_linear``, (B,)."""
-    for b in range(rest.size):
+    for b in range(w_nonlinear.size):
         trust = 1.0 / (1.0 + exp(-log_odds[b]))
-        rest[b] = trust * (1.0 - stack[0, b])
+        w_nonlinear[b] = trust * (1.0 - stack[0, b])
         for a in range(len(scores)):
-            scores[a, b] *= 1.0 - rest[b]
+            scores[a, b] *= 1.0 - w_nonlinear[b]
             for i in range(1, len(stack)):
                 scores[a, b] += trust * stack[i, b] * means[b, i - 1, a]
 
 
 @kernel
 def weigh(
-    predicted: FloatArray, reward: float, scored: FloatArray, products: FloatArray, stack: FloatArray,
+    predicted: FloatArray, reward: float, n_scored: FloatArray, products: FloatArray, stack: FloatArray,
     log_odds: FloatArray, b: int,
 ) -> float:  # fmt: skip  # arguments in rows that belong together
     """Update s and L of lane b from the experts' predictions (4,), which are overwritten; return the stack's error."""
     errors = predicted
-    stacked = 0.0
+    stack_error = 0.0
     for i in range(errors.size):
         errors[i] -= reward
-        stacked += stack[i, b] * errors[i]
+        stack_error += stack[i, b] * errors[i]
 
-    scored[b] += 1.0
-    restack(errors, scored[b], products, stack, b)
+    n_scored[b] += 1.0
+    restack(errors, n_scored[b], products, stack, b)
 
     variances = products[0, 0, b] + mean_squared_error(products, stack, b)
     if variances > 0.0:
-        log_odds[b] += (errors[0] * errors[0] - stacked * stacked) / variances
+        log_odds[b] += (errors[0] * errors[0] - stack_error * stack_error) / variances
         log_odds[b] = min(max(log_odds[b], LEAST_LOG_ODDS), MOST_LOG_ODDS)
-    return stacked
+    return stack_error
 
 
 @kernel
@@ -162,8 +164,8 @@ def learn_in_lane(
         predicted = np.empty(N_EXPERTS)
         predicted[0] = played.linear[model, b]
         learn(lane, x, model, reward, predicted[1:])
-        scored, products, stack, log_odds = stacking
-        error = weigh(predicted, reward, scored, products, stack, log_odds, b)
+        n_scored, products, stack, log_odds = stacking
+        error = weigh(predicted, reward, n_scored, products, stack, log_odds, b)
 
     count = int(played.n_rewards[b])
     remember(lane, count, x[0], model, reward, abs(error))
@@ -204,14 +206,14 @@ def mix_in_uniform(
             n_available += scores[a, b] > -HUGE
         floor = epsilon / n_available
 
-        rest = uniform[b]
+        remainder = uniform[b]
         for a in range(len(scores)):
             probabilities[a, b] *= 1.0 - epsilon
             if scores[a, b] > -HUGE:
                 probabilities[a, b] += floor
-                if 0.0 <= rest < floor:
+                if 0.0 <= remainder < floor:
                     action[b] = a
-                rest -= floor
+                remainder -= floor
 
 
 @register_agent("stacked_ucb", source="this project; after Breiman (1996) and Li et al. (2010)")
@@ -228,7 +230,7 @@ class StackedUCB(SelfTuningUCB):
 
     Attributes:
         experts: The non-linear experts of each replication whose results are kept.
-        stack: s, the weights of the linear expert, the process, the forest and the rivals, (4, B).
+        stack: s, the weights of the linear expert, the process, the forest and the classifier, (4, B).
         log_odds: L, the evidence that the stack predicts better than the linear expert, (B,).
         products, scored: The mean products of the experts' errors, (4, 4, B), and the number of these errors, (B,).
     """
@@ -253,7 +255,7 @@ class StackedUCB(SelfTuningUCB):
         self.scored = zeros(size)
 
         self._means = zeros((size, N_EXPERTS - 1, self.n_arms))
-        self._rest = empty(size)
+        self._rest = empty(size)  # 1 - w_linear
         self._probabilities = zeros((self.n_arms, size))
         self._played = empty((d, 1, size))
         self._encoded = np.ones((d + 1, 1, size))

@@ -35,13 +35,13 @@ __all__ = [
 ]
 
 # Prior variances, as multiples of the variance of a crossed weight.
-NOISE_VARIANCES = (0.3, 0.1, 3.0, 30.0)  # of each model; the first model also updates the rival arm
+NOISE_VARIANCES = (0.3, 0.1, 3.0, 30.0)  # of each model; the first model also updates the best other arm
 SHARED_VARIANCES = (0.0, 0.0, 0.5, 0.5)
 LEVEL_VARIANCE = 10.0
 CONSTANT_SQUARE = 0.05  # square of the constant feature, which carries the weights of the arms' features alone
 WIDTH = 2.0  # standard deviations in the upper bound
 FEW = 4  # non-zeros; normalising so few numbers would lose much of their information, and all for a single number
-LONGEST = 3.0  # such a vector may get this length at most, so that an outlier cannot drown the others
+LONGEST = 3.0  # such a vector may get this length at most, so that an outlier cannot dominate
 
 # The rows of a tally. The first reward is subtracted from all rewards.
 COUNT, FIRST, MEAN, N_LOW, LOW = range(5)  # LOW is the mean of the rewards that did not exceed the MEAN at the time
@@ -118,17 +118,17 @@ def count_entries(context: Entries, b: int) -> int:
 def count_needed_rows(context: Entries, b: int, arm: int) -> int:
     """Return an upper bound on the weights that a reward of this arm changes."""
     n_shared = 0
-    n_own = 0
+    n_arm_features = 0
     for i in range(count_entries(context, b)):
         n_shared += context[i, b]["arm"] == SHARED
-        n_own += context[i, b]["arm"] == arm
-    return (n_shared + 1) * (max(n_own, 2) + 1)  # without features: the weights of the arm and of the rival
+        n_arm_features += context[i, b]["arm"] == arm
+    return (n_shared + 1) * (max(n_arm_features, 2) + 1)  # without features: the weights of the arm and of the rival
 
 
 @inline
-def compute_divisor(square: float, n: int, few: int, sizes: FloatArray, kind: int, b: int) -> float:
+def compute_divisor(squared_norm: float, n: int, few: int, sizes: FloatArray, kind: int, b: int) -> float:
     """Return the divisor of a vector with n non-zeros: its norm, or the root mean square norm if n <= ``few``."""
-    norm = math.sqrt(square)
+    norm = math.sqrt(squared_norm)
     if n == 0 or n > few or sizes[kind, 0, b] == 0.0:
         return norm
     return max(math.sqrt(sizes[kind, 1, b]), norm / LONGEST)
@@ -138,14 +138,14 @@ def compute_divisor(square: float, n: int, few: int, sizes: FloatArray, kind: in
 def gather(context: Entries, b: int, arm: int, indices: IntArray, values: FloatArray) -> tuple[int, float]:
     """Write the features of an arm, or the `SHARED` features; return their number and their squared length."""
     n = 0
-    square = 0.0
+    squared_norm = 0.0
     for i in range(count_entries(context, b)):
         if context[i, b]["arm"] == arm:
             indices[n] = context[i, b]["index"]
             values[n] = context[i, b]["value"]
-            square += values[n] * values[n]
+            squared_norm += values[n] * values[n]
             n += 1
-    return (n if square > 0.0 else 0), square
+    return (n if squared_norm > 0.0 else 0), squared_norm
 
 
 @inline
@@ -153,8 +153,8 @@ def gather_scaled(
     context: Entries, b: int, arm: int, few: int, sizes: FloatArray, indices: IntArray, values: FloatArray
 ) -> int:
     """Write the features as `gather` does, divided by the result of `compute_divisor`; return their number."""
-    n, square = gather(context, b, arm, indices, values)
-    scale = 1.0 / compute_divisor(square, n, few, sizes, OF_CONTEXT if arm == SHARED else OF_ARM, b)
+    n, squared_norm = gather(context, b, arm, indices, values)
+    scale = 1.0 / compute_divisor(squared_norm, n, few, sizes, OF_CONTEXT if arm == SHARED else OF_ARM, b)
     for j in range(n):
         values[j] *= scale
     return n
@@ -163,11 +163,11 @@ def gather_scaled(
 @inline
 def count_size(context: Entries, b: int, arm: int, few: int, sizes: FloatArray, scratch: Scratch) -> None:
     """Add an arm's features, or the `SHARED` features, to the mean squared length of vectors with few non-zeros."""
-    n, square = gather(context, b, arm, scratch.indices, scratch.z)
+    n, squared_norm = gather(context, b, arm, scratch.indices, scratch.z)
     if 0 < n <= few:
         kind = OF_CONTEXT if arm == SHARED else OF_ARM
         sizes[kind, 0, b] += 1.0
-        sizes[kind, 1, b] += (square - sizes[kind, 1, b]) / sizes[kind, 0, b]
+        sizes[kind, 1, b] += (squared_norm - sizes[kind, 1, b]) / sizes[kind, 0, b]
 
 
 @inline
@@ -187,8 +187,8 @@ def gather_shared_features(context: Entries, b: int, few: int, sizes: FloatArray
 
 
 @lean_kernel
-def add_moments(table: Table, b: int, x: Features, offset: int, z: float, moments: FloatArray, at: int) -> None:
-    """Add each model's mean and variance of x crossed with one feature of value z to row ``at`` of (.., 2 models)."""
+def add_moments(table: Table, b: int, x: Features, offset: int, z: float, moments: FloatArray, out_row: int) -> None:
+    """Add each model's mean and variance of x crossed with one feature of value z to ``moments[out_row]``."""
     m0 = m1 = m2 = m3 = v0 = v1 = v2 = v3 = 0.0  # in registers: this loop is most of the agent's time
     for j in range(x.values.size):
         row = find_row(table.slots, b, (x.hashes[j] + offset) & table.mask)
@@ -207,8 +207,8 @@ def add_moments(table: Table, b: int, x: Features, offset: int, z: float, moment
         v3 += u * u * (1.0 - weight[7])
 
     for e, (mean, variance) in enumerate(((m0, v0), (m1, v1), (m2, v2), (m3, v3))):
-        moments[at, e] += z * mean
-        moments[at, N_MODELS + e] += z * z * max(variance, 0.0)
+        moments[out_row, e] += z * mean
+        moments[out_row, N_MODELS + e] += z * z * max(variance, 0.0)
 
 
 @lean_kernel
@@ -334,7 +334,10 @@ def learn(
     context: Entries, b: int, setting: Setting, arm: int, rival: int, reward: float,
     table: Table, models: Models, scratch: Scratch,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
-    """Update all models and the stack with a reward. ``rival`` is -1 if there is none. The table must have room."""
+    """Update all models and the stack with a reward. The table must have room.
+
+    ``rival`` is the other arm with the largest upper bound, or -1 if there is none.
+    """
     tally, level, unit, products, stack, pulls, sizes, stakes, payouts = models
     pulls[arm, b] += 1.0
     count_size(context, b, SHARED, setting.few, sizes, scratch)
@@ -350,15 +353,15 @@ def learn(
     _, _, indices, z, moments, errors, precisions = scratch
     x = gather_shared_features(context, b, setting.few, models.sizes, scratch)
     if setting.per_arm:
-        n_own = gather_scaled(context, b, arm, setting.few, sizes, indices, z)
+        n_arm_features = gather_scaled(context, b, arm, setting.few, sizes, indices, z)
     else:  # the arm's only feature is its indicator
-        n_own = 1
+        n_arm_features = 1
         indices[0] = arm
         z[0] = 1.0
 
     moments[:3] = 0.0  # rows: the shared weights, the arm's weights, and the rival's weights
     add_moments(table, b, x, 0, 1.0, moments, 0)
-    for k in range(n_own):
+    for k in range(n_arm_features):
         add_moments(table, b, x, 1 + indices[k], z[k], moments, 1)
     former_level = level[0, 0, b]
 
@@ -375,7 +378,7 @@ def learn(
     restack(errors, tally[COUNT, b], products, stack, b)
 
     update_weights(table, b, x, 0, shared, errors, precisions)
-    for k in range(n_own):
+    for k in range(n_arm_features):
         in_all_models = (z[k], z[k], z[k], z[k])
         update_weights(table, b, x, 1 + indices[k], in_all_models, errors, precisions)
 

@@ -39,8 +39,8 @@ class AdaptedEncoder(nn.Module):
         for layer in _find_layers(self.encoder)[-layers:]:
             with_lora(layer, rank)  # in place
 
-        self.texts: dict[str, list[int]] = {}
-        self.others: list[int] = []
+        self.texts: dict[str, list[int]] = {}  # the positions of each text column's tokens in a context
+        self.others: list[int] = []  # the positions of all other features
         for i, source in enumerate(table.sources):
             if source.kind == "token":
                 self.texts.setdefault(source.column, []).append(i)
@@ -67,8 +67,8 @@ def embed(encoder: Any, tokens: Tensor) -> Tensor:
     embeddings = []
     for rows in order.split(_BATCH_SIZE):  # texts of similar lengths, padded only to the longest of them
         ids = tokens[rows, : max(1, int(lengths[rows].max()))].long()
-        real = ids != PADDING
-        inputs = {"input_ids": ids.where(real, encoder.tokenizer.pad_token_id), "attention_mask": real.long()}
+        is_token = ids != PADDING
+        inputs = {"input_ids": ids.where(is_token, encoder.tokenizer.pad_token_id), "attention_mask": is_token.long()}
         embeddings.append(encoder(inputs)["sentence_embedding"])
     return nn.functional.normalize(torch.cat(embeddings)[order.argsort()], dim=1)
 

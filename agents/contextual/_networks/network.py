@@ -46,12 +46,12 @@ def copy_weights(inner: FloatArray, b: int, weights: FloatArray, width: int) -> 
 
 
 @lean_kernel
-def write_inputs(weights: FloatArray, x: FloatArray, at: int, b: int, units: FloatArray) -> None:
+def write_inputs(weights: FloatArray, x: FloatArray, row: int, b: int, units: FloatArray) -> None:
     """Write ``W x`` for one observation of one lane, with the weights from `copy_weights`."""
     for j in range(units.size):
         units[j] = 0.0
     for i in range(x.shape[0]):
-        feature = x[i, at, b]
+        feature = x[i, row, b]
         for j in range(0, units.size, 8):
             store(units, j, load(units, j) + feature * load(weights, i * units.size + j))
 
@@ -83,27 +83,27 @@ def descend(
 
     for b in range(size):
         copy_weights(inner, b, weights, width)
-        for at in range(x.shape[1]):
-            write_inputs(weights, x, at, b, units)
-            m = unsigned(model[at, b])
-            square = 0.0
+        for row in range(x.shape[1]):
+            write_inputs(weights, x, row, b, units)
+            m = unsigned(model[row, b])
+            squared_norm = 0.0
             for i in range(d):
-                square += x[i, at, b] * x[i, at, b]
+                squared_norm += x[i, row, b] * x[i, row, b]
 
             prediction, slope = 0.0, 1e-12  # the slope is the squared length of the gradient
             for j in range(h):
                 unit = units[j] if units[j] > 0.0 else 0.0
                 weight = outer[j, m, b]
                 prediction += unit * weight
-                slope += unit * unit + (weight * weight * square if unit > 0.0 else 0.0)
+                slope += unit * unit + (weight * weight * squared_norm if unit > 0.0 else 0.0)
 
-            step = rate * (reward[at, b] - prediction) / slope
+            step = rate * (reward[row, b] - prediction) / slope
             for j in range(h):
                 unit = units[j] if units[j] > 0.0 else 0.0
                 change[j] = step * outer[j, m, b] if unit > 0.0 else 0.0
                 outer[j, m, b] += step * unit
             for i in range(d):
-                feature = x[i, at, b]
+                feature = x[i, row, b]
                 for j in range(0, width, 8):
                     store(weights, i * width + j, load(weights, i * width + j) + feature * load(change, j))
 

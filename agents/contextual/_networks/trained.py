@@ -29,7 +29,7 @@ _MIN_INTERVAL = 20  # fewest observations between two trainings
 _LANES_PER_TRAINING = 32  # replications that are trained at once: the units of all their observations take memory
 
 
-class Lesson(NamedTuple):
+class TrainingBatch(NamedTuple):
     """Training data of the lanes that were just trained: n observations each.
 
     Attributes:
@@ -82,13 +82,13 @@ class TrainedNetwork:
             np.zeros((d, memory, size)), np.zeros((memory, size), np.int64), np.zeros((memory, size))
         )  # fmt: skip  # not filled, so that memory is taken as it is needed
         self.count = zeros(size, np.int64)
-        self.next = full(size, _MIN_INTERVAL, np.int64)
+        self.next = full(size, _MIN_INTERVAL, np.int64)  # the count at which each lane is trained next
 
     def with_constant(self, x: FloatArray) -> FloatArray:
         """Return the features (d, n, B) with a constant as the last one."""
         return np.concatenate([x, np.full((1, *x.shape[1:]), self._one)])
 
-    def see(self, x: FloatArray, model: IntArray, reward: FloatArray, seen: BoolArray) -> Iterator[Lesson]:
+    def see(self, x: FloatArray, model: IntArray, reward: FloatArray, seen: BoolArray) -> Iterator[TrainingBatch]:
         """Remember an observation where ``seen`` is true, and train the networks that are due.
 
         x (d, B) has the features with the constant, and ``model`` (B,) says which prediction the reward belongs to.
@@ -96,10 +96,10 @@ class TrainedNetwork:
         """
         lanes = np.flatnonzero(seen)
         features, models, rewards = self.seen
-        at = self.count[lanes] % len(rewards)
-        features[:, at, lanes] = x[:, lanes]
-        models[at, lanes] = model[lanes]
-        rewards[at, lanes] = reward[lanes]
+        row = self.count[lanes] % len(rewards)
+        features[:, row, lanes] = x[:, lanes]
+        models[row, lanes] = model[lanes]
+        rewards[row, lanes] = reward[lanes]
         self.count[lanes] += 1
 
         due = lanes[self.count[lanes] == self.next[lanes]]
@@ -108,7 +108,7 @@ class TrainedNetwork:
             for start in range(0, same_count.size, _LANES_PER_TRAINING):
                 yield self._train(same_count[start : start + _LANES_PER_TRAINING], int(n))
 
-    def _train(self, lanes: IntArray, n: int) -> Lesson:
+    def _train(self, lanes: IntArray, n: int) -> TrainingBatch:
         """Train the networks of replications that have n observations each."""
         self.next[lanes] += max(_MIN_INTERVAL, n // 10)
         network = Network(*(np.take(table, lanes, axis=-1) for table in self.network))
@@ -122,7 +122,7 @@ class TrainedNetwork:
             network.learn(x, model, reward / unit, self._rate)
         for table, values in zip(self.network, network, strict=True):
             table[..., lanes] = values
-        return Lesson(lanes, network, x, model, reward)
+        return TrainingBatch(lanes, network, x, model, reward)
 
 
 class NeuralPolicy(ScorePolicy):

@@ -108,18 +108,21 @@ def resolve_name(name: str) -> Any:
         ValueError: A text may not use this name.
     """
     known = list_known_names()
-    module, _, last = name.rpartition(".")
+    module, _, short_name = name.rpartition(".")
     if name in known:
         return known[name]
-    if module.startswith("sklearn.") and last in known:
-        return known[last]
+    if module.startswith("sklearn.") and short_name in known:
+        return known[short_name]
 
     base = import_module("sklearn.base").BaseEstimator
-    candidate = _import_attribute(module, last) if module else _find_subclass(base, name)
+    if module:
+        candidate = _import_attribute(module, short_name)
+    else:
+        candidate = _find_subclass(base, name)
     if isinstance(candidate, type) and issubclass(candidate, base):
         return candidate
     raise ValueError(
-        f"oracle names '{name:.80}', which is no known estimator.{did_you_mean(last, known)} Give one of another "
+        f"oracle names '{name:.80}', which is no known estimator.{did_you_mean(short_name, known)} Give one of another "
         "installed package by its path, and load a file with your own as a plug-in"
     )
 
@@ -218,16 +221,16 @@ def check_call(name: str, target: Any, arguments: list[Any], keywords: Mapping[s
         raise ValueError(f"oracle may not call {name}: pass it on without brackets, as in SelectKBest(f_regression)")
 
     signature = inspect.signature(target)
-    given = dict(signature.bind_partial(*arguments).arguments) | dict(keywords)
-    free = _list_free_names(target, list(_walk_estimators(given)))
-    for parameter, value in given.items():
-        _check_value(parameter, value, free)
+    parameters = dict(signature.bind_partial(*arguments).arguments) | dict(keywords)
+    free_names = _list_free_names(target, list(_walk_estimators(parameters)))
+    for parameter, value in parameters.items():
+        _check_value(parameter, value, free_names)
 
 
-def _check_value(parameter: str, value: Any, free: Collection[str]) -> None:
+def _check_value(parameter: str, value: Any, free_names: Collection[str]) -> None:
     """Refuse a value that a parameter may not take, also inside lists and dicts."""
-    is_refused = "=" in parameter or (isinstance(value, str) and not _accepts_string(parameter, value, free))
-    if is_refused or (value is not None and _is_location(parameter, free)):
+    is_refused = "=" in parameter or (isinstance(value, str) and not _accepts_string(parameter, value, free_names))
+    if is_refused or (value is not None and _is_location(parameter, free_names)):
         raise ValueError(
             f"oracle may not set {parameter:.40}={value!r:.60}: a stored text sets only numbers and known options, "
             "never a path. Leave it out, or set it inside an estimator class of your own"
@@ -236,29 +239,29 @@ def _check_value(parameter: str, value: Any, free: Collection[str]) -> None:
     if isinstance(value, dict):
         for key, item in value.items():
             is_label = not isinstance(key, str) or parameter.rpartition("__")[2] in _BY_LABEL
-            _check_value(parameter if is_label else key, item, free)
+            _check_value(parameter if is_label else key, item, free_names)
     elif isinstance(value, list | tuple):
         for item in value:
-            _check_value(parameter, item, free)
+            _check_value(parameter, item, free_names)
 
 
-def _is_location(parameter: str, free: Collection[str]) -> bool:
+def _is_location(parameter: str, free_names: Collection[str]) -> bool:
     """Return whether a parameter, or a key such as ``step__parameter``, names a file, a folder or a host.
 
     Every word of the name counts, because LightGBM splits keys at spaces and strips their quotes.
     """
     name = parameter.rpartition("__")[2]
-    return name not in free and any(map(LOCATIONS.fullmatch, re.findall(r"\w+", name.lower())))
+    return name not in free_names and any(map(LOCATIONS.fullmatch, re.findall(r"\w+", name.lower())))
 
 
-def _accepts_string(parameter: str, string: str, free: Collection[str]) -> bool:
+def _accepts_string(parameter: str, string: str, free_names: Collection[str]) -> bool:
     """Return whether a parameter, or a key such as ``step__parameter``, may take a string.
 
     No ``=`` reaches a library in a name or a value: some libraries join their parameters into a line, and parse that
     again.
     """
     name = parameter.rpartition("__")[2]
-    if name in free:
+    if name in free_names:
         return True
     if name in _STEP_LISTS:
         return "=" not in string
@@ -271,11 +274,11 @@ def _list_free_names(target: Any, parts: list[Any]) -> set[str]:
     A search sets parameters of parts that other entries of its grid may have replaced by then. So a name is free only
     if no part, at any depth, can have a library's parameter of that name.
     """
-    kinds = [target, *map(type, parts)]
+    classes = [target, *map(type, parts)]
     library_parameters = [
         parameter
-        for kind in kinds
-        for origin in getattr(kind, "__mro__", [kind])
+        for cls in classes
+        for origin in getattr(cls, "__mro__", [cls])
         if _is_from_library(origin)
         for parameter in _list_declared_parameters(origin)
     ]

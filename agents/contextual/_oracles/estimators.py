@@ -115,9 +115,9 @@ def _format_value(value: Any, depth: int = 0) -> str:
 
     _check_nesting(depth + 1)
     name, arguments, keywords = _as_call(value)
-    inside = [_format_value(argument, depth + 1) for argument in arguments]
-    inside += [f"{key}={_format_value(keywords[key], depth + 1)}" for key in sorted(keywords)]
-    return f"{name}({', '.join(inside)})"
+    argument_texts = [_format_value(argument, depth + 1) for argument in arguments]
+    argument_texts += [f"{key}={_format_value(keywords[key], depth + 1)}" for key in sorted(keywords)]
+    return f"{name}({', '.join(argument_texts)})"
 
 
 def _name_number_type(dtype: Any) -> str | None:
@@ -138,24 +138,24 @@ def _as_call(value: Any) -> tuple[str, list[Any], dict[str, Any]]:
         return f"scipy.stats.{distribution}", list(value.args), value.kwds
 
     name = _find_allowed_name(type(value), called=True)
-    given = _find_changed_parameters(value)
-    if name == "Pipeline" and given.keys() == {"steps"}:
+    parameters = _find_changed_parameters(value)
+    if name == "Pipeline" and parameters.keys() == {"steps"}:
         steps = [step for _, step in value.steps]
-        automatic = _allowed.resolve_name("make_pipeline")(*steps)
-        if [label for label, _ in automatic.steps] == [label for label, _ in value.steps]:
+        auto_named = _allowed.resolve_name("make_pipeline")(*steps)
+        if [label for label, _ in auto_named.steps] == [label for label, _ in value.steps]:
             return "make_pipeline", steps, {}
-    return name, [], given
+    return name, [], parameters
 
 
 def _find_changed_parameters(value: Any) -> dict[str, Any]:
     """Return the parameters of an estimator, kernel or splitter that are not its defaults."""
     defaults = {name: parameter.default for name, parameter in inspect.signature(type(value)).parameters.items()}
     if hasattr(value, "get_params"):
-        given = value.get_params(deep=False)
+        parameters = value.get_params(deep=False)
     else:
-        kept = vars(value) | getattr(value, "cvargs", {})  # repeated splitters keep n_splits there
-        given = {name: kept[name] for name in defaults}
-    return {name: item for name, item in given.items() if not _is_default(item, defaults.get(name))}
+        attributes = vars(value) | getattr(value, "cvargs", {})  # repeated splitters keep n_splits there
+        parameters = {name: attributes[name] for name in defaults}
+    return {name: item for name, item in parameters.items() if not _is_default(item, defaults.get(name))}
 
 
 def _is_default(value: Any, default: Any) -> bool:
@@ -168,7 +168,10 @@ def _find_allowed_name(target: Any, *, called: bool) -> str:
     name: str = target.__name__
     module = getattr(target, "__module__", None) or ""
     package = module.partition(".")[0]
-    candidates = [f"np.{name}" if isinstance(target, np.ufunc) else name]
+    if isinstance(target, np.ufunc):
+        candidates = [f"np.{name}"]
+    else:
+        candidates = [name]
     if _allowed.builds_on_scikit_learn(package):
         candidates = [f"{package}.{name}", f"{module}.{name}", *candidates]
 
@@ -203,9 +206,8 @@ def _read_value(node: ast.expr) -> Any:
             return target
         case ast.Call(ast.Name() | ast.Attribute() as callee, arguments, keywords) if all(k.arg for k in keywords):
             positional = [_read_value(argument) for argument in arguments]
-            return _call_if_allowed(
-                ast.unparse(callee), positional, {str(key.arg): _read_value(key.value) for key in keywords}
-            )
+            keyword_values = {str(key.arg): _read_value(key.value) for key in keywords}
+            return _call_if_allowed(ast.unparse(callee), positional, keyword_values)
         case ast.Constant(None | int() | float() | str() as literal):
             return literal
         case ast.UnaryOp(ast.USub() | ast.UAdd(), ast.Constant(int() | float())):

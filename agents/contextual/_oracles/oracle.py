@@ -37,7 +37,7 @@ __all__ = ["REFIT", "Oracle", "OraclePolicy", "refuse_with_oracle"]
 
 REFIT = 0.1
 _ENOUGH_ROWS = 1000  # rows: an estimator that fails on this many does not fail for lack of data
-_MOST_CLASSES = 20
+_MAX_CLASSES = 20
 
 
 class Model:
@@ -66,8 +66,8 @@ class Model:
             return
 
         # A fit on many copies of the rows tells an estimator that wants more data from one that can never be fitted.
-        times = max(20, _ENOUGH_ROWS // len(x))
-        if self._fit(np.tile(x, (times, 1)), np.tile(reward, times)) is not None:
+        n_copies = max(20, _ENOUGH_ROWS // len(x))
+        if self._fit(np.tile(x, (n_copies, 1)), np.tile(reward, n_copies)) is not None:
             raise BadParameter(f"oracle {text:.100} cannot be fitted: {in_one_line(error)}") from error
 
     def _fit(self, x: FloatArray, reward: FloatArray) -> Exception | None:
@@ -82,9 +82,9 @@ class Model:
         seed_estimator(estimator, self._seed)
         self._estimator = estimator
         self._classifies = is_classifier(estimator)
-        if self._classifies and len(self._values) > _MOST_CLASSES:
+        if self._classifies and len(self._values) > _MAX_CLASSES:
             raise BadParameter(
-                f"oracle {self._text:.100} is a classifier, but rewards have more than {_MOST_CLASSES} values: use a "
+                f"oracle {self._text:.100} is a classifier, but rewards have more than {_MAX_CLASSES} values: use a "
                 "regressor"
             )
 
@@ -204,9 +204,9 @@ class Oracle:
         return average(np.nansum(means, axis=0), np.isfinite(means).sum(axis=0))
 
     def _predict(
-        self, x: FloatArray, out: FloatArray, replicate: IntArray | None, unusable: Callable[[Model, int], float]
+        self, x: FloatArray, out: FloatArray, replicate: IntArray | None, fallback: Callable[[Model, int], float]
     ) -> None:
-        """Write predictions as `predict` does, with ``unusable(model, lane)`` for the arms of an unusable model."""
+        """Write predictions as `predict` does, with ``fallback(model, lane)`` for the arms of an unusable model."""
         if not np.isfinite(x).all():
             raise FloatingPointError("a feature is NaN or infinite: remove or impute it")
 
@@ -218,9 +218,12 @@ class Oracle:
                     model = self._models(self, j, m, b)
                     arms = slice(m, m + 1) if len(self.pulls) > 1 else slice(None)
                     if model.usable:
-                        out[arms, b] = model(rows[arms] if len(rows) > 1 else rows)
+                        if len(rows) > 1:
+                            out[arms, b] = model(rows[arms])
+                        else:
+                            out[arms, b] = model(rows)
                     else:
-                        out[arms, b] = unusable(model, b)
+                        out[arms, b] = fallback(model, b)
 
 
 def _double_rows(table: NDArray[Any]) -> NDArray[Any]:
@@ -278,7 +281,9 @@ class OraclePolicy(LinearPolicy):
     @staticmethod
     def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
         """Replace an estimator by its text."""
-        return {**given} if given.get("oracle") is None else {**given, "oracle": format_estimator(given["oracle"])}
+        if given.get("oracle") is None:
+            return {**given}
+        return {**given, "oracle": format_estimator(given["oracle"])}
 
     def score(self, t: int, x: FloatArray, out: FloatArray) -> None:
         if self.oracle is None:

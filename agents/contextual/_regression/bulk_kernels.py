@@ -37,11 +37,11 @@ def write_squares(inverse: FloatArray, x: FloatArray, out: FloatArray) -> None:
                 r0 = r1 = r2 = r3 = zero
                 for j in range(i):
                     entry = matrix[unsigned(p + j)]
-                    at = j * TILE
-                    r0 = r0 + entry * load(tile, at)
-                    r1 = r1 + entry * load(tile, at + 8)
-                    r2 = r2 + entry * load(tile, at + 16)
-                    r3 = r3 + entry * load(tile, at + 24)
+                    offset = j * TILE
+                    r0 = r0 + entry * load(tile, offset)
+                    r1 = r1 + entry * load(tile, offset + 8)
+                    r2 = r2 + entry * load(tile, offset + 16)
+                    r3 = r3 + entry * load(tile, offset + 24)
                 for k, row in enumerate((r0, r1, r2, r3)):
                     feature = load(tile, i * TILE + 8 * k)
                     store(
@@ -80,24 +80,24 @@ def write_draws(
             factor = entries[m]
             p = 0
             for i in range(d - 1, -1, -1):
-                at = (m * d + i) * size + first
+                offset = (m * d + i) * size + first
                 mean = whitened[m, i]
-                r0 = mean + load(v, first) * load(source, at)
-                r1 = mean + load(v, first + 8) * load(source, at + 8)
-                r2 = mean + load(v, first + 16) * load(source, at + 16)
-                r3 = mean + load(v, first + 24) * load(source, at + 24)
+                r0 = mean + load(v, first) * load(source, offset)
+                r1 = mean + load(v, first + 8) * load(source, offset + 8)
+                r2 = mean + load(v, first + 16) * load(source, offset + 16)
+                r3 = mean + load(v, first + 24) * load(source, offset + 24)
 
                 for q in range(p, p + d - 1 - i):
                     entry = factor[unsigned(q)]
-                    at = rows[unsigned(q)] * TILE
-                    r0 = r0 - entry * load(tile, at)
-                    r1 = r1 - entry * load(tile, at + 8)
-                    r2 = r2 - entry * load(tile, at + 16)
-                    r3 = r3 - entry * load(tile, at + 24)
+                    offset = rows[unsigned(q)] * TILE
+                    r0 = r0 - entry * load(tile, offset)
+                    r1 = r1 - entry * load(tile, offset + 8)
+                    r2 = r2 - entry * load(tile, offset + 16)
+                    r3 = r3 - entry * load(tile, offset + 24)
 
                 p += d - i
-                for k, rest in enumerate((r0, r1, r2, r3)):
-                    solved = rest / factor[p - 1] if divide else rest * (1.0 / factor[p - 1])
+                for k, residual in enumerate((r0, r1, r2, r3)):
+                    solved = residual / factor[p - 1] if divide else residual * (1.0 / factor[p - 1])
                     store(tile, i * TILE + 8 * k, solved)
                     store(target, (i * n_models + m) * size + first + 8 * k, solved)
 
@@ -133,11 +133,11 @@ def add_rows(gram: FloatArray, moment: FloatArray, x: FloatArray, reward: FloatA
                 s1 = load(square, p + 8)
                 s2 = load(square, q)
                 s3 = load(square, q + 8)
-                for at in range(0, n * width, width):
-                    left = load(tile, at + j)
-                    right = load(tile, at + j + 8)
-                    upper = tile[unsigned(at + i)]
-                    lower = tile[unsigned(at + i + 1)]
+                for offset in range(0, n * width, width):
+                    left = load(tile, offset + j)
+                    right = load(tile, offset + j + 8)
+                    upper = tile[unsigned(offset + i)]
+                    lower = tile[unsigned(offset + i + 1)]
                     s0 = s0 + upper * left
                     s1 = s1 + upper * right
                     s2 = s2 + lower * left

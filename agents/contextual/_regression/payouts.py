@@ -1,4 +1,4 @@
-"""Detection of rewards that are either nothing or an amount, such as sales at a price, for the rules of `stakes.py`.
+"""Detection of all-or-nothing rewards (*amounts*), such as sales at a price, for the rules of `stakes.py`.
 
 Rewards count as amounts if all three hold:
 
@@ -61,7 +61,7 @@ def are_amounts(payouts: FloatArray, lowest: float, span: float, b: int) -> bool
     has_smaller = False
     has_far_smaller = False
     variation = 0.0
-    most_variation = 0.0
+    max_variation = 0.0
     for arm in range(payouts.shape[1]):
         count = payouts[COUNT, arm, b]
         if count == 0.0:
@@ -73,11 +73,11 @@ def are_amounts(payouts: FloatArray, lowest: float, span: float, b: int) -> bool
         has_smaller |= _NEGLIGIBLE * span < largest - lowest < _SMALLER * span
         has_far_smaller |= largest - lowest < _FAR_SMALLER * span
         variation += payouts[SQUARES, arm, b] - count * mean * mean
-        most_variation += count * (largest - mean) * (mean - least)
+        max_variation += count * (largest - mean) * (mean - least)
 
     share = _SEVERAL_UNITS if has_far_smaller else _TWO_POINTS
     has_varied = variation > (_NEGLIGIBLE * span) ** 2
-    return n_low >= 2 and has_smaller and has_varied and variation > share * most_variation
+    return n_low >= 2 and has_smaller and has_varied and variation > share * max_variation
 
 
 @kernel
@@ -87,12 +87,12 @@ def set_ceilings(payouts: FloatArray, span: float, b: int) -> None:
     "Nothing" means the least reward of the arm that has paid most. With a fee, the lowest of all rewards is lower.
     """
     highest = -np.inf
-    nothing = 0.0
+    no_sale_reward = 0.0
     for arm in range(payouts.shape[1]):
         if payouts[COUNT, arm, b] > 0.0 and payouts[LARGEST, arm, b] > highest:
             highest = payouts[LARGEST, arm, b]
-            nothing = payouts[LEAST, arm, b]
+            no_sale_reward = payouts[LEAST, arm, b]
 
     for arm in range(payouts.shape[1]):
-        has_paid = payouts[COUNT, arm, b] > 0.0 and payouts[LARGEST, arm, b] > nothing + _NEGLIGIBLE * span
+        has_paid = payouts[COUNT, arm, b] > 0.0 and payouts[LARGEST, arm, b] > no_sale_reward + _NEGLIGIBLE * span
         payouts[CEILING, arm, b] = payouts[LARGEST, arm, b] if has_paid else HUGE

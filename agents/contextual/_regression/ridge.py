@@ -73,7 +73,7 @@ class Ridge:
         self.inverse = self._identities(1.0 / ridge)
 
         copied = self._tables if n_models > 1 and not self._wide else []
-        self._taken = [empty((table.shape[0], size)) for table in copied]
+        self._taken = [empty((table.shape[0], size)) for table in copied]  # buffers for the played model of each lane
 
     @staticmethod
     def is_wide(n_features: int) -> bool:
@@ -89,7 +89,10 @@ class Ridge:
         """Return a multiple of the identity for each model and lane, (M, n, B)."""
         n_models, size = self.log_det.shape
         n = self.d * (self.d + 1) // 2
-        matrices = zeros((size, n_models, n)).transpose(1, 2, 0) if self._wide else zeros((n_models, n, size))
+        if self._wide:
+            matrices = zeros((size, n_models, n)).transpose(1, 2, 0)
+        else:
+            matrices = zeros((n_models, n, size))
         matrices[:, [i * (i + 1) // 2 + i for i in range(self.d)]] = factor
         return matrices
 
@@ -121,8 +124,8 @@ class Ridge:
     def accumulate(self, model: IntArray, x: FloatArray, reward: FloatArray) -> None:
         """Add N observations to gram and moment alone: x is (d, N, B), model and reward are (N, B)."""
         ones = np.ones(x.shape[2])
-        for at, features in enumerate(np.ascontiguousarray(x.swapaxes(0, 1))):
-            self._add(model[at], features, reward[at], ones)
+        for row, features in enumerate(np.ascontiguousarray(x.swapaxes(0, 1))):
+            self._add(model[row], features, reward[row], ones)
 
     def _add(self, model: IntArray, x: FloatArray, reward: FloatArray, weight: FloatArray) -> None:
         """Add one observation to gram and moment alone."""
@@ -143,13 +146,14 @@ class Ridge:
         """Return the first ``n_tables`` arrays of each lane's model: views if there is one model, else copies."""
         if self.log_det.shape[0] == 1:
             return [table[:, 0] for table in self._tables[:n_tables]]
-        for table, taken in zip(self._tables[:n_tables], self._taken, strict=False):
-            launch(_packed.take, table, model, taken)
+        for table, buffer in zip(self._tables[:n_tables], self._taken, strict=False):
+            launch(_packed.take, table, model, buffer)
         return self._taken[:n_tables]
 
     def _put(self, n_tables: int, model: IntArray) -> None:
-        for table, taken in zip(self._tables[:n_tables], self._taken, strict=False):
-            launch(_packed.put, taken, model, table)
+        """Write the copies that `_take` made back to each lane's model."""
+        for table, buffer in zip(self._tables[:n_tables], self._taken, strict=False):
+            launch(_packed.put, buffer, model, table)
 
     def refresh(self, t: int, weight: FloatArray | None = None) -> None:
         """Every 1000 rounds, `recompute` all models; not where weight (B,) is 0."""
@@ -246,7 +250,10 @@ class Posterior(Ridge):
         request = [t, int(stream.key.first)]
         if self._drawn != request:
             noise = stream.normals(t, self.dimension)
-            launch(_scale_lanes, v if isinstance(v, np.ndarray) else np.full(stream.size, v), noise)
+            if isinstance(v, np.ndarray):
+                launch(_scale_lanes, v, noise)
+            else:
+                launch(_scale_lanes, np.full(stream.size, v), noise)
             self.draw(noise, self._sample)
             self._drawn = request
         return self._sample

@@ -1,4 +1,4 @@
-"""Exploration where much is at stake, for rewards that are either nothing or an amount, such as sales at a price.
+"""Extra exploration in high-value contexts, for all-or-nothing rewards (*amounts*), such as sales at a price.
 
 In such problems a high price fails in most contexts, and is best in the few where much can be earned. Optimism tries
 the high price where all arms earn little, since that price is then close to the best, and these plays meet the price's
@@ -36,14 +36,14 @@ __all__ = [
     "pays_amounts",
 ]
 
-# The rows of the statistics of each lane. Rewards and predictions are relative to the first reward.
+# The rows of ``stakes``, the statistics of each lane. Rewards and predictions are relative to the first reward.
 # Only `count_exact_value` uses LOWEST_ARM, the first arm with the lowest reward, N_LOWEST, which counts such arms up
 # to 2, and IS_GRADED. The agents' versions of release 0.5.0 have no rows beyond FORMER_ROWS, and keep no payouts.
 LOWEST, HIGHEST, LOWEST_ARM, N_LOWEST, IS_GRADED, N_CONTEXTS, MEAN, VARIANCE, N_REWARDS, HAS_AMOUNTS = range(10)
 FORMER_ROWS = 8
 ROWS = 10
-_FEWEST_REWARDS = 16  # for each arm, on average: a few rewards of any law lie near their own extremes
-_MOST_WIDENING = 5.0  # the mean of v can be close to the lowest reward
+_MIN_REWARDS = 16  # for each arm, on average: a few rewards of any law lie near their own extremes
+_MAX_WIDENING = 5.0  # the mean of v can be close to the lowest reward
 
 
 @inline
@@ -106,7 +106,7 @@ def count_value(arm: int, reward: float, stakes: FloatArray, payouts: FloatArray
 
     count = int(stakes[N_REWARDS, b])
     n_arms = payouts.shape[1]
-    if count % n_arms == 0 and count >= _FEWEST_REWARDS * n_arms:
+    if count % n_arms == 0 and count >= _MIN_REWARDS * n_arms:
         span = stakes[HIGHEST, b] - stakes[LOWEST, b]
         stakes[HAS_AMOUNTS, b] = are_amounts(payouts, stakes[LOWEST, b], span, b)
         set_ceilings(payouts, span, b)
@@ -172,9 +172,9 @@ def add_widths(
             continue
         best[b] = find_largest_mean(scores, b)
         rich[b] = is_rich(best[b], stakes, b)
-        usual = stakes[MEAN, b] - stakes[LOWEST, b]
-        if usual > 0.0:
-            widened[b] *= min(max((best[b] - stakes[LOWEST, b]) / usual, 1.0), _MOST_WIDENING)
+        mean_excess = stakes[MEAN, b] - stakes[LOWEST, b]
+        if mean_excess > 0.0:
+            widened[b] *= min(max((best[b] - stakes[LOWEST, b]) / mean_excess, 1.0), _MAX_WIDENING)
 
     for a in range(len(scores)):
         for b in range(radius.size):

@@ -41,8 +41,8 @@ RIDGE = 0.5
 POOLING = 20.0  # rewards
 FADING = 50.0  # after this many rewards, a model's pooling has a quarter of its initial weight
 FLAT = 1e-9  # the ridge of a model that has no prior yet
-_NO_STEP = 1e-100  # a smaller step, as of a probability that underflows, would make later squares overflow
-_INDICATOR = 0.5  # the scale of a 0/1 column, and so of a feature that has not varied yet
+_MIN_STEP = 1e-100  # a smaller step, as of a probability that underflows, would make later squares overflow
+_INDICATOR_SCALE = 0.5  # the scale of a 0/1 column, and so of a feature that has not varied yet
 
 
 class Moments(NamedTuple):
@@ -65,15 +65,15 @@ def encode(x: FloatArray, origin: FloatArray, unit: FloatArray, out: FloatArray)
         for k in range(x.shape[1]):
             for b in range(x.shape[2]):
                 step = x[i, k, b] - origin[i, b]
-                out[i, k, b] = 0.0 if abs(step) < _NO_STEP else step / (step if unit[i, b] == 0.0 else unit[i, b])
+                out[i, k, b] = 0.0 if abs(step) < _MIN_STEP else step / (step if unit[i, b] == 0.0 else unit[i, b])
 
 
 @kernel
-def observe(x: FloatArray, weight: FloatArray, moments: Moments, grown: BoolArray) -> None:
+def observe(x: FloatArray, weight: FloatArray, moments: Moments, has_grown: BoolArray) -> None:
     """Update `FeatureScales` where the weight is not 0, and replace the first d rows of x by u."""
     for b in range(weight.size):
         moments.n_contexts[b] += weight[b]
-        grown[b] = False
+        has_grown[b] = False
 
     for i in range(moments.origin.shape[0]):
         for b in range(weight.size):
@@ -84,25 +84,25 @@ def observe(x: FloatArray, weight: FloatArray, moments: Moments, grown: BoolArra
             if moments.n_contexts[b] == 1.0:
                 moments.origin[i, b] = x[i, b]
             step = x[i, b] - moments.origin[i, b]
-            if moments.unit[i, b] == 0.0 and abs(step) >= _NO_STEP:
+            if moments.unit[i, b] == 0.0 and abs(step) >= _MIN_STEP:
                 moments.unit[i, b] = step
                 moments.n_varying[b] += 1.0
-            x[i, b] = 0.0 if abs(step) < _NO_STEP else step / moments.unit[i, b]
+            x[i, b] = 0.0 if abs(step) < _MIN_STEP else step / moments.unit[i, b]
 
             deviation = x[i, b] - moments.mean[i, b]
             moments.mean[i, b] += deviation / moments.n_contexts[b]
             moments.squares[i, b] += deviation * deviation
             moments.deviations[i, b] += abs(deviation)
-            grown[b] |= moments.squares[i, b] > 8.0 * moments.scale[i, b] * moments.deviations[i, b]
+            has_grown[b] |= moments.squares[i, b] > 8.0 * moments.scale[i, b] * moments.deviations[i, b]
 
 
 @kernel
-def observe_rows(x: FloatArray, moments: Moments, grown: BoolArray) -> int:
+def observe_rows(x: FloatArray, moments: Moments, has_grown: BoolArray) -> int:
     """Observe rows of x (n, d + 1, 1) in the first lane until a scale has grown; return the number observed."""
     one = np.ones(1)
     for row in range(len(x)):
-        observe(x[row], one, moments, grown)
-        if grown[0]:
+        observe(x[row], one, moments, has_grown)
+        if has_grown[0]:
             return row + 1
     return len(x)
 
@@ -114,7 +114,7 @@ class FeatureScales:
         count, n_varying: Numbers of contexts, and of features that have varied, (B,).
         origin, unit: First value of each feature and first step from that value (0 until the feature varies), (d, B).
         mean, squares, deviations: Mean of u, and the sums of e^2 and of |e|, (d, B).
-        scale: s, as `settle` last computed it, (d, B).
+        scale: s, as `renew_penalties` last computed it, (d, B).
     """
 
     def __init__(self, n_features: int, size: int) -> None:
@@ -125,7 +125,7 @@ class FeatureScales:
         self.mean = zeros((n_features, size))
         self.squares = zeros((n_features, size))
         self.deviations = zeros((n_features, size))
-        self.scale = np.full((n_features, size), _INDICATOR)
+        self.scale = np.full((n_features, size), _INDICATOR_SCALE)
         self._grown = np.zeros(size, np.bool_)
 
     def arrays(self) -> tuple[FloatArray, ...]:
@@ -141,11 +141,11 @@ class FeatureScales:
         n = observe_rows(x[..., None], Moments(*self.arrays()), self._grown)
         return n, bool(self._grown[0])
 
-    def settle(self, lanes: IntArray) -> FloatArray:
+    def renew_penalties(self, lanes: IntArray) -> FloatArray:
         """Renew the scales of L lanes, and return their penalties ``lambda s^2``, (d, L)."""
         squares = self.squares[:, lanes]
         deviations = self.deviations[:, lanes]
-        scale = np.divide(squares, deviations, out=np.full_like(squares, _INDICATOR), where=squares > 0.0)
+        scale = np.divide(squares, deviations, out=np.full_like(squares, _INDICATOR_SCALE), where=squares > 0.0)
         self.scale[:, lanes] = scale
 
         length = _sum_in_order(squares / (scale * scale)) / self.count[lanes]
@@ -174,17 +174,17 @@ class Prior:
         """Replace the prior in L lanes, and solve their regressions again; ``fade`` is f, (M, L)."""
         centre = fade * self._estimate_centre(models)[lanes]
         ones = np.ones(lanes.size)
-        penalty = np.vstack([scales.settle(lanes), 0.0 * ones])
+        penalty = np.vstack([scales.renew_penalties(lanes), 0.0 * ones])
         mean = np.vstack([scales.mean[:, lanes], ones])
 
         rows, columns = np.tril_indices(models.d)
         for m in range(len(models.gram)):
             anchor = fade[m] * mean
-            old = self.anchor[:, m, lanes]
-            change = POOLING * (anchor[rows] * anchor[columns] - old[rows] * old[columns])
+            old_anchor = self.anchor[:, m, lanes]
+            change = POOLING * (anchor[rows] * anchor[columns] - old_anchor[rows] * old_anchor[columns])
             change[rows == columns] += penalty - self.penalty[:, m, lanes]
             models.gram[m][:, lanes] += change
-            models.moment[:, m, lanes] += POOLING * (centre[m] * anchor - self.centre[m, lanes] * old)
+            models.moment[:, m, lanes] += POOLING * (centre[m] * anchor - self.centre[m, lanes] * old_anchor)
             self.penalty[:, m, lanes] = penalty
             self.anchor[:, m, lanes] = anchor
             models.recompute(m, lanes)

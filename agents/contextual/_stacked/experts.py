@@ -37,7 +37,7 @@ class Lane(NamedTuple):
     levels: FloatArray
     process: tuple[Any, ...]
     forest: tuple[Any, ...]
-    rivals: tuple[Any, ...]
+    rivals: tuple[Any, ...]  # the classification forest
     x: FloatArray
     model: IntArray
     reward: FloatArray
@@ -50,15 +50,15 @@ def write_ranks(x: FloatArray, knots: FloatArray, levels: FloatArray, out: Float
     last = knots.shape[1] - 1
     for i in range(len(x)):
         for f in range(len(knots)):
-            below = 0
+            n_below = 0
             for j in range(last + 1):
-                below += knots[f, j] < x[i, f]
-            if below == 0 or below > last:
-                out[i, f] = levels[f, min(below, last)]
+                n_below += knots[f, j] < x[i, f]
+            if n_below == 0 or n_below > last:
+                out[i, f] = levels[f, min(n_below, last)]
                 continue
 
-            left = unsigned(below - 1)
-            right = unsigned(below)
+            left = unsigned(n_below - 1)
+            right = unsigned(n_below)
             share = (x[i, f] - knots[f, left]) / (knots[f, right] - knots[f, left])
             out[i, f] = levels[f, left] + share * (levels[f, right] - levels[f, left])
 
@@ -86,11 +86,11 @@ def learn(lane: Lane, x: FloatArray, model: int, reward: float, predicted: Float
 @inline
 def remember(lane: Lane, count: int, x: FloatArray, model: int, reward: float, error: float) -> None:
     """Store the row of reward number ``count`` for later fits. A full ring buffer overwrites its oldest row."""
-    at = (count - 1) % lane.reward.size
-    copy_vector(x, lane.x[at])
-    lane.model[at] = model
-    lane.reward[at] = reward
-    lane.error[at] = error
+    row = (count - 1) % lane.reward.size
+    copy_vector(x, lane.x[row])
+    lane.model[row] = model
+    lane.reward[row] = reward
+    lane.error[row] = error
 
 
 @inline
@@ -108,7 +108,7 @@ def write_waiting_times(rates: FloatArray, draws: Draws, out: FloatArray) -> Non
 
 
 class Experts:
-    """A sparse Gaussian process, a forest and a forest of rivals, in this order, for M models.
+    """A sparse Gaussian process, a regression forest and a classification forest, in this order, for M models.
 
     Attributes:
         x, model, reward, error: The latest rows, as a ring buffer, with the stack's absolute error on each. The arrays
@@ -121,7 +121,7 @@ class Experts:
     def __init__(self, n_arms: int, n_models: int, n_features: int) -> None:
         self.process = SparseProcess(n_arms, n_models, n_features)
         self.forest = Forest(n_models, shrinkage=3.0, fewest=4, rivals=False)
-        self.rivals = Forest(n_models, shrinkage=1.0, fewest=2, rivals=True)
+        self.rivals = Forest(n_models, shrinkage=1.0, fewest=2, rivals=True)  # the classification forest
 
         self.x = np.zeros((0, n_features))
         self.model = np.zeros(0, np.int64)
@@ -151,18 +151,20 @@ class Experts:
 
     def _grows_at(self) -> int:
         """Return the number of rewards after which `make_room` enlarges the ring; -1 if it has its full size."""
-        return len(self.reward) if len(self.reward) < MEMORY else -1
+        if len(self.reward) < MEMORY:
+            return len(self.reward)
+        return -1
 
     def make_room(self, count: int) -> None:
         """Enlarge the ring buffer if it has no room for another reward after ``count`` rewards."""
         if not 0 <= self._grows_at() <= count:
             return
 
-        more = min(max(count, 32), MEMORY - len(self.reward))
-        self.x = np.concatenate([self.x, np.zeros((more, self.x.shape[1]))])
-        self.model = np.concatenate([self.model, np.zeros(more, np.int64)])
-        self.reward = np.concatenate([self.reward, np.zeros(more)])
-        self.error = np.concatenate([self.error, np.zeros(more)])
+        n_new = min(max(count, 32), MEMORY - len(self.reward))
+        self.x = np.concatenate([self.x, np.zeros((n_new, self.x.shape[1]))])
+        self.model = np.concatenate([self.model, np.zeros(n_new, np.int64)])
+        self.reward = np.concatenate([self.reward, np.zeros(n_new)])
+        self.error = np.concatenate([self.error, np.zeros(n_new)])
 
     def fit(self, count: int, span: float, prior: float, shares: FloatArray, key: Key, lane: int) -> None:
         """Fit the ranks and the experts to the rows that are kept.
@@ -202,7 +204,7 @@ class Experts:
 
 
 def _draw_landmark_order(error: FloatArray, draws: Draws) -> IntArray:
-    """Return the rows in a random order that favours rows where the stack was wrong: near the arms' borders."""
+    """Return the rows in a random order that favours rows where the stack was wrong: near decision boundaries."""
     rates = np.full(len(error), 0.3)
     if error.any():
         rates += error / error.mean()
@@ -217,12 +219,12 @@ def _compute_metric(z: FloatArray, importance: FloatArray) -> FloatArray:
     Two rows are at a mean squared distance of 4.
     """
     variance = z.var(axis=0)
-    usual = variance.mean()
-    if usual < 1e-12:  # no feature varies
+    mean_variance = variance.mean()
+    if mean_variance < 1e-12:  # no feature varies
         return np.ones(len(variance))
 
     squares = np.ones(len(variance))
     if importance.any():
-        squares += importance / importance.mean() * usual / (variance + 0.1 * usual)
+        squares += importance / importance.mean() * mean_variance / (variance + 0.1 * mean_variance)
     metric: FloatArray = np.sqrt(2.0 * squares / (variance * squares).sum())
     return metric

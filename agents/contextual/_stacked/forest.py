@@ -8,7 +8,7 @@ by the squared error summed over the models. Values shrink along the path from t
 so a model without rows in a leaf takes the value of the nearest node that has such rows. Between two fits, rewards move
 the values of the leaves, and the splits stay.
 
-A forest of *rivals* assumes that one arm is right in each context, as in classification: a reward above the mean also
+A classification forest (``rivals=True``) assumes that one arm is right in each context: a reward above the mean also
 counts as ``low``, the mean of the other rewards, for all other models.
 
 References:
@@ -31,7 +31,7 @@ __all__ = ["MOST_NODES", "TREES", "Draws", "Forest", "add_to_leaves", "predict_b
 
 TREES = 12
 MOST_NODES = 4096  # per tree; trees grow level by level, so this limit prunes evenly
-_MOST_CUTS = 16
+_MAX_CUTS = 16
 _STEPS = 2**24  # quantisation steps of a feature between 0 and 1
 _LEAF = -1  # in place of a feature
 _ROUNDING = 1e-9  # share of a node's sum of squares below which a gain counts as zero
@@ -49,7 +49,7 @@ class Draws(NamedTuple):
 
 
 class Sample(NamedTuple):
-    """The n rows of a fit. Rewards are relative to ``low``, so a rival's imputed reward adds nothing to a sum."""
+    """The n rows of a fit. Rewards are relative to ``low``, so an imputed low reward adds nothing to a sum."""
 
     z: Grid
     model: IntArray
@@ -62,7 +62,7 @@ class Growth(NamedTuple):
 
     prior: float  # the value of the root's parent
     shrinkage: float
-    fewest: int
+    fewest: int  # minimum number of rows of a node that is split
     n_cuts: int  # each split is the best of this many random cuts
 
 
@@ -77,7 +77,7 @@ class Nodes(NamedTuple):
 
 
 class Trees(NamedTuple):
-    """A `Forest` for kernels; a reward above ``bar`` counts as a ``low`` one for all other models."""
+    """A `Forest` for kernels; a reward above ``threshold`` counts as a ``low`` one for all other models."""
 
     roots: IntArray
     feature: IntArray
@@ -85,7 +85,7 @@ class Trees(NamedTuple):
     link: IntArray
     value: FloatArray
     weight: FloatArray
-    bar: float
+    threshold: float
     low: float
 
 
@@ -167,13 +167,13 @@ def grow(sample: Sample, growth: Growth, draws: Draws, tree: Nodes, importance: 
     Each split adds its gain to the ``importance`` (d,) of its feature, less what noise alone would gain.
     """
     z, model, group, reward = sample
-    prior, shrinkage, fewest, n_cuts = growth
+    prior, shrinkage, min_rows, n_cuts = growth
     feature, cut, link, value, weight = tree
     n, d = z.shape
-    most_nodes, n_models = value.shape
+    max_nodes, n_models = value.shape
 
     order = np.arange(n)
-    nodes = np.empty((most_nodes, 3), np.int64)  # a node's rows are order[start:stop]; and its parent
+    nodes = np.empty((max_nodes, 3), np.int64)  # a node's rows are order[start:stop]; and its parent
     count = np.empty(n_models + 1)
     total = np.empty(n_models)
     low = np.empty(d, np.int32)
@@ -187,7 +187,7 @@ def grow(sample: Sample, growth: Growth, draws: Draws, tree: Nodes, importance: 
     nodes[0, 0] = 0
     nodes[0, 1] = n
     n_nodes = 1
-    for node in range(most_nodes):
+    for node in range(max_nodes):
         if node == n_nodes:
             break
         start = nodes[node, 0]
@@ -204,15 +204,15 @@ def grow(sample: Sample, growth: Growth, draws: Draws, tree: Nodes, importance: 
             count[group[row]] += 1.0
             total[model[row]] += reward[row]
             squares += reward[row] * reward[row]
-        unsplit = 0.0
+        node_gain = 0.0
         for m in range(n_models):
             parent_value = value[nodes[node, 2], m] if node else prior
             weight[node, m] = count[m] + count[n_models] + shrinkage
             value[node, m] = (total[m] + shrinkage * parent_value) / weight[node, m]
-            unsplit += compute_gain(total[m], count[m] + count[n_models])
+            node_gain += compute_gain(total[m], count[m] + count[n_models])
         feature[node] = _LEAF
         cut[node] = 0.0
-        if rows.size < fewest or squares - unsplit <= _ROUNDING * squares or n_nodes + 2 > most_nodes:
+        if rows.size < min_rows or squares - node_gain <= _ROUNDING * squares or n_nodes + 2 > max_nodes:
             continue
 
         # The best of some random cuts.
@@ -220,20 +220,20 @@ def grow(sample: Sample, growth: Growth, draws: Draws, tree: Nodes, importance: 
         if n_varying == 0:
             continue
         for c in range(n_cuts):
-            which, where = uniform_pair(draws.key, draws.lane, draws.t, draws.first + node * n_cuts + c)
-            f = varying[int(which * n_varying)]
+            u_feature, u_cut = uniform_pair(draws.key, draws.lane, draws.t, draws.first + node * n_cuts + c)
+            f = varying[int(u_feature * n_varying)]
             features[c] = f
-            cuts[c] = low[f] + where * (high[f] - low[f])
+            cuts[c] = low[f] + u_cut * (high[f] - low[f])
         write_gains(sample, rows, count, total, features, cuts, left, gains)
         best = 0
         for c in range(n_cuts):
             if gains[c] > gains[best] + _ROUNDING * squares:
                 best = c
-        gain = gains[best] - unsplit
+        gain = gains[best] - node_gain
         if gain <= _ROUNDING * squares:
             continue
 
-        importance[features[best]] += max(gain - 2.0 * (squares - unsplit) / rows.size, 0.0)
+        importance[features[best]] += max(gain - 2.0 * (squares - node_gain) / rows.size, 0.0)
         feature[node] = features[best]
         cut[node] = cuts[best]
         link[node] = n_nodes - node
@@ -250,8 +250,8 @@ def grow(sample: Sample, growth: Growth, draws: Draws, tree: Nodes, importance: 
 def find_leaf(feature: IntArray, cut: FloatArray, link: IntArray, node: int, z: FloatArray) -> int:
     """Return the number of the leaf below a node that z falls into."""
     while feature[unsigned(node)] != _LEAF:
-        at = unsigned(node)
-        node += link[at] + (z[unsigned(feature[at])] > cut[at])
+        index = unsigned(node)
+        node += link[index] + (z[unsigned(feature[index])] > cut[index])
     return unsigned(link[unsigned(node)])
 
 
@@ -274,13 +274,13 @@ def predict_by_forest(fields: tuple[Any, ...], z: FloatArray, out: FloatArray) -
 @lean_kernel
 def add_to_leaves(fields: tuple[Any, ...], z: FloatArray, model: int, reward: float) -> float:
     """Add one reward to the leaves of z (d,) in the `Trees`; return the leaves' mean value before the update."""
-    roots, feature, cut, link, value, weight, bar, low = Trees(*fields)
+    roots, feature, cut, link, value, weight, threshold, low = Trees(*fields)
     predicted = 0.0
     for root in roots:
         leaf = find_leaf(feature, cut, link, root, z)
         predicted += value[leaf, model]
         for m in range(value.shape[1]):
-            if m == model or reward > bar:
+            if m == model or reward > threshold:
                 target = reward if m == model else low
                 weight[leaf, m] += 1.0
                 value[leaf, m] += (target - value[leaf, m]) / weight[leaf, m]
@@ -335,19 +335,19 @@ class Forest:
 
         group = np.where(self._rivals & (reward > self.mean), n_models, model)
         sample = Sample(z=_quantise_features(z), model=model, group=group, reward=reward - self.low)
-        n_cuts = min(max(d // 2, 4), _MOST_CUTS)
+        n_cuts = min(max(d // 2, 4), _MAX_CUTS)
         growth = Growth(prior=float(prior - self.low), shrinkage=self._shrinkage, fewest=self._fewest, n_cuts=n_cuts)
 
-        room = min(2 * n, MOST_NODES)
-        feature, link = np.empty((2, room), np.int64)
-        cut = np.empty(room)
-        value, weight = np.empty((2, room, n_models))
+        capacity = min(2 * n, MOST_NODES)
+        feature, link = np.empty((2, capacity), np.int64)
+        cut = np.empty(capacity)
+        value, weight = np.empty((2, capacity, n_models))
         nodes = Nodes(feature=feature, cut=cut, link=link, value=value, weight=weight)
 
         importance = np.zeros(d)
         trees = []
         for tree in range(TREES):
-            tree_draws = draws._replace(first=draws.first + tree * MOST_NODES * _MOST_CUTS)
+            tree_draws = draws._replace(first=draws.first + tree * MOST_NODES * _MAX_CUTS)
             size = grow(sample, growth, tree_draws, nodes, importance)
             leaves = np.flatnonzero(feature[:size] == _LEAF)
             trees.append((feature[:size].copy(), cut[:size].copy(), link[:size].copy(), value[leaves], weight[leaves]))
@@ -361,5 +361,5 @@ class Forest:
 
     def fields(self) -> tuple[Any, ...]:
         """Return the fields of `Trees`, which are valid until the next fit."""
-        bar = self.mean if self._rivals else math.inf
-        return self.roots, self.feature, self.cut, self.link, self.value, self.weight, bar, self.low
+        threshold = self.mean if self._rivals else math.inf
+        return self.roots, self.feature, self.cut, self.link, self.value, self.weight, threshold, self.low

@@ -31,9 +31,9 @@ from .._regression.panels import add_outer, cholesky, invert_factor, product, so
 __all__ = ["LANDMARKS", "Process", "SparseProcess", "add_deviations", "condition", "predict_by_process"]
 
 LANDMARKS = 128  # of each model; a multiple of 8
-_NOVEL = 1e-4  # least variance outside the span for a new landmark: closer points would make L singular
+_MIN_NOVELTY = 1e-4  # least variance outside the span for a new landmark: closer points would make L singular
 _NOISES = (0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0, 10.0, 30.0, 100.0)  # variances, as multiples of the signal's
-_USUAL_NOISE = 0.3  # the initial noise, and the median of a log-normal prior
+_PRIOR_NOISE = 0.3  # the initial noise, and the median of a log-normal prior
 
 
 class Process(NamedTuple):
@@ -82,13 +82,13 @@ def write_similarities(landmarks: FloatArray, size: int, metric: FloatArray, z: 
 def whiten(lower: FloatArray, size: int, k: FloatArray, block: FloatArray) -> float:
     """Replace k by phi; return the share of the variance that lies outside the span of the landmarks."""
     solve_lower(lower, size, k, block)
-    outside = 1.0
+    residual_variance = 1.0
     for j in range(size):
         k[j] = -k[j]
-        outside -= k[j] * k[j]
+        residual_variance -= k[j] * k[j]
     for j in range(size, k.size):
         k[j] = 0.0
-    return max(outside, 0.0)
+    return max(residual_variance, 0.0)
 
 
 @lean_kernel
@@ -98,11 +98,11 @@ def embed(
 ) -> int:  # fmt: skip  # arguments in rows that belong together
     """Write phi of z, which becomes a landmark if it is novel and there is room; return the number of landmarks."""
     write_similarities(landmarks, size, metric, z, phi)
-    outside = whiten(lower, size, phi, block)
-    if size == phi.size or outside <= _NOVEL:
+    residual_variance = whiten(lower, size, phi, block)
+    if size == phi.size or residual_variance <= _MIN_NOVELTY:
         return size
 
-    phi[size] = np.sqrt(outside)
+    phi[size] = np.sqrt(residual_variance)
     for j in range(size + 1):
         lower[start(size) + j] = phi[j]
     for f in range(z.size):
@@ -168,39 +168,39 @@ def predict_by_process(fields: tuple[Any, ...], z: FloatArray, out: FloatArray) 
 
 
 @kernel
-def add_deviations(fields: tuple[Any, ...], times: float, scores: FloatArray) -> None:
-    """Add ``times`` standard deviations of a `Process`'s latest prediction to the scores (K,) that could win.
+def add_deviations(fields: tuple[Any, ...], n_sd: float, scores: FloatArray) -> None:
+    """Add ``n_sd`` standard deviations of a `Process`'s latest prediction to the scores (K,) that could win.
 
     A deviation is at most the signal. So arms are visited from the largest score down, until the rest cannot catch up.
     The similarities k of the visited arms are overwritten.
     """
     _, lower, sizes, covariance, _, _, _, k, _, signal, _ = Process(*fields)
-    factor = times * signal
+    factor = n_sd * signal
     block = np.empty(64)
     sums = np.empty(k.shape[1])
 
-    waiting = scores.copy()
+    unvisited = scores.copy()
     best = -HUGE
     for visited in range(scores.size):
         a = 0
         for other in range(scores.size):
-            if waiting[other] > waiting[a]:
+            if unvisited[other] > unvisited[a]:
                 a = other
-        if waiting[a] + factor <= best:
+        if unvisited[a] + factor <= best:
             return
-        waiting[a] = -HUGE
+        unvisited[a] = -HUGE
 
         if visited == 0:
-            rivals = 0
+            n_contenders = 0
             for other in range(scores.size):
-                rivals += waiting[other] + factor >= scores[a]
-            if rivals == 0:  # the leader wins whatever the deviations are
+                n_contenders += unvisited[other] + factor >= scores[a]
+            if n_contenders == 0:  # the leader wins whatever the deviations are
                 return
 
         m = a % len(sizes)
-        outside = whiten(lower[m], sizes[m], k[a], block)
-        inside = square(covariance[m], sizes[m], k[a], sums, block)
-        scores[a] += factor * np.sqrt(outside + max(inside, 0.0))
+        residual_variance = whiten(lower[m], sizes[m], k[a], block)
+        projected_variance = square(covariance[m], sizes[m], k[a], sums, block)
+        scores[a] += factor * np.sqrt(residual_variance + max(projected_variance, 0.0))
         best = max(best, scores[a])
 
 
@@ -248,11 +248,11 @@ class SparseProcess:
         self.metric = np.ones(n_features)
         self.level = 0.0
         self.signal = 0.0
-        self.noise = _USUAL_NOISE
+        self.noise = _PRIOR_NOISE
         self._k = np.zeros((n_arms, LANDMARKS))
-        self._forget(n_models, 0)
+        self._reset(n_models, 0)
 
-    def _forget(self, n_models: int, capacity: int) -> None:
+    def _reset(self, n_models: int, capacity: int) -> None:
         """Return to the prior, with room for ``capacity`` landmarks."""
         diagonal = np.cumsum(np.arange(1, capacity + 1)) - 1
         self.landmarks = np.zeros((n_models, len(self.metric), capacity))
@@ -270,20 +270,21 @@ class SparseProcess:
         rows an arm earns less than the rows suggest.
         """
         self.metric = metric
-        self._forget(len(self.sizes), LANDMARKS)
+        self._reset(len(self.sizes), LANDMARKS)
 
         grams = np.zeros(self.lower.shape)
         moments = np.zeros((len(self.sizes), 2, LANDMARKS))  # phi' reward and phi' 1
-        seen = np.unique(model)
-        for m in seen:
+        played_models = np.unique(model)
+        for m in played_models:
             rows = np.flatnonzero(model == m)
             phi = np.empty((len(rows), LANDMARKS))
             size = self.sizes[m] = embed_all(self.landmarks[m], self.lower[m], metric, z[rows], phi)
             add_rows(grams[m], moments[m, 0, :size], phi, reward[rows], np.arange(len(rows)))
             moments[m, 1] = phi.sum(axis=0)
 
-        at = _NOISES.index(self.noise)  # a fit moves the noise by one step at most
-        fits = [self._fit_hyperparameters(grams, moments, reward, noise) for noise in _NOISES[max(at - 1, 0) : at + 2]]
+        index = _NOISES.index(self.noise)  # a fit moves the noise by one step at most
+        candidates = _NOISES[max(index - 1, 0) : index + 2]
+        fits = [self._fit_hyperparameters(grams, moments, reward, noise) for noise in candidates]
         _, self.noise, signal, level, factors = min(fits, key=lambda fit: fit.loss)
         # No variable deviates by more than half its range. The likelihood explains a jump in the mean by a far larger
         # signal, and the share of that signal that lies outside the span would be explored for ever.
@@ -291,7 +292,7 @@ class SparseProcess:
         self.level = 0.5 * (level + low)
 
         block = np.empty(64)
-        for m in seen:
+        for m in played_models:
             size = self.sizes[m]
             inverse = self.covariance[m, : size * (size + 1) // 2]
             invert_factor(factors[m], size, inverse)
@@ -313,7 +314,7 @@ class SparseProcess:
         level = cross / ones
         variance = max(squares - level * cross, 0.0) / n
 
-        log_ratio = log(noise / _USUAL_NOISE)
+        log_ratio = log(noise / _PRIOR_NOISE)
         loss = n * log(max(variance * noise, 1e-300)) + terms[3] + 0.5 * log_ratio * log_ratio
         return _Fit(loss, noise, float(np.sqrt(variance)), float(level), factors)
 
