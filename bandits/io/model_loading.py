@@ -13,8 +13,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 # Every `torch.load` reads these variables. The first overrules the call's arguments, and setting both is an error.
-_FORCE = "TORCH_FORCE_WEIGHTS_ONLY_LOAD"
-_RELAX = "TORCH_FORCE_NO_WEIGHTS_ONLY_LOAD"
+_FORCE_WEIGHTS_ONLY = "TORCH_FORCE_WEIGHTS_ONLY_LOAD"
+_FORCE_NO_WEIGHTS_ONLY = "TORCH_FORCE_NO_WEIGHTS_ONLY_LOAD"
 _lock = threading.RLock()  # so that one thread does not restore the variables while another one loads
 
 
@@ -22,10 +22,10 @@ _lock = threading.RLock()  # so that one thread does not restore the variables w
 def weights_only() -> Iterator[None]:
     """Let ``torch.load`` read only tensors and plain data, whatever the caller and the arguments."""
     with _lock:
-        before = {name: os.environ.pop(name, None) for name in (_FORCE, _RELAX)}
-        os.environ[_FORCE] = "1"
+        saved_variables = {name: os.environ.pop(name, None) for name in (_FORCE_WEIGHTS_ONLY, _FORCE_NO_WEIGHTS_ONLY)}
+        os.environ[_FORCE_WEIGHTS_ONLY] = "1"
         try:
             yield
         finally:
-            del os.environ[_FORCE]
-            os.environ.update({name: value for name, value in before.items() if value is not None})
+            del os.environ[_FORCE_WEIGHTS_ONLY]
+            os.environ.update({name: value for name, value in saved_variables.items() if value is not None})

@@ -93,7 +93,8 @@ def test_every_source_of_the_package_counts_in_a_checkout_and_in_a_wheel(tmp_pat
 
 
 def test_an_edit_of_a_source_that_was_read_before_is_noticed(tmp_path, monkeypatch):
-    monkeypatch.setattr("bandits.io.plugins.sources._SETTLED_NS", -(10**12))  # so that a new file counts as known, too
+    # so that a new file counts as known, too
+    monkeypatch.setattr("bandits.io.plugins.sources._TIMESTAMP_RESOLUTION_NS", -(10**12))
     source = tmp_path / "runs.py"
     source.write_text("1")
     before = engine_digest([str(tmp_path)])

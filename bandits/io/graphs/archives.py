@@ -17,7 +17,7 @@ from .graph import MAX_EDGES
 ENDINGS = (".gml", ".graphml", ".gexf", ".net", ".paj", ".mtx", ".edges", ".edgelist")
 MAX_BYTES = 1 << 28
 
-_MAX_LINES = 6 * MAX_EDGES  # GML takes up to six for an edge
+_MAX_LINES = 6 * MAX_EDGES  # GML takes up to six lines for an edge
 _CHUNK_BYTES = 1 << 22  # bytes that are read at once
 
 
@@ -31,10 +31,11 @@ def read_graph_bytes(path: str) -> bytes:
             if not SPREADSHEET & set(archive.namelist()):
                 return _read_with_limit(archive.open(_choose_graph_file(archive.namelist())))
             file.seek(0)
-        unpack = next((opener for mark, opener in PACKED.items() if re.match(mark, start)), None)
-        content = _read_with_limit(file if unpack is None else unpack(file))
+        unpack = next((opener for signature, opener in PACKED.items() if re.match(signature, start)), None)
+        stream = file if unpack is None else unpack(file)
+        content = _read_with_limit(stream)
 
-    if content[257:262] != b"ustar":
+    if content[257:262] != b"ustar":  # the signature of a tar archive
         return content
     with tarfile.open(fileobj=io.BytesIO(content)) as tar:
         name = _choose_graph_file([member.name for member in tar if member.isfile()])
@@ -50,11 +51,11 @@ def check_edges(n_edges: int) -> None:
 def _read_with_limit(file: IO[bytes]) -> bytes:
     """Read a file in parts, and stop as soon as it is too large for any format."""
     content = bytearray()
-    lines = 0
-    while part := file.read(_CHUNK_BYTES):
-        content += part
-        lines += part.count(b"\n")
-        if len(content) > MAX_BYTES or lines > _MAX_LINES:
+    n_lines = 0
+    while chunk := file.read(_CHUNK_BYTES):
+        content += chunk
+        n_lines += chunk.count(b"\n")
+        if len(content) > MAX_BYTES or n_lines > _MAX_LINES:
             raise ValueError(f"the limit is {MAX_EDGES:,} edges and {MAX_BYTES >> 20} MB, unpacked: use a subgraph")
     return bytes(content)
 

@@ -14,7 +14,7 @@ from .graph import Graph, Nodes, are_whole, from_labelled_edges, make_number_lab
 
 Edge = tuple[str, str, float]
 
-_ENDS = (
+_ENDPOINT_HEADERS = (
     ("source", "target"),
     ("from", "to"),
     ("src", "dst"),
@@ -22,7 +22,7 @@ _ENDS = (
     ("node1", "node2"),
     ("id1", "id2"),
 )
-_NO_WEIGHTS = ("", "id", "label", "key")  # columns of numbers that pandas, Gephi and networkx add
+_NON_WEIGHT_HEADERS = ("", "id", "label", "key")  # columns of numbers that pandas, Gephi and networkx add
 _KONECT = re.compile(r"%\s*(sym|asym|bip)\b")
 _DIRECTION = re.compile(r"(?<!not )\b(un)?directed\b", re.IGNORECASE)
 
@@ -30,7 +30,7 @@ _DIRECTION = re.compile(r"(?<!not )\b(un)?directed\b", re.IGNORECASE)
 def find_end_columns(header: Sequence[Any]) -> tuple[int, int] | None:
     """Return the columns of source and target, if the header has one of the usual pairs of names."""
     keys = [_normalise_header(name) for name in header]
-    for source, target in _ENDS:
+    for source, target in _ENDPOINT_HEADERS:
         if source in keys and target in keys:
             return keys.index(source), keys.index(target)
     return None
@@ -45,7 +45,7 @@ def read_edge_table(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
         weighted: Whether to read weights. If not, further columns are not checked.
     """
     source, target = find_end_columns(table.header or ()) or (0, 1)
-    lines, listed = _split_off_size_row(table, nodes)
+    lines, node_labels = _split_off_size_row(table, nodes)
     sources = _read_labels(table.name, lines, source)
     targets = _read_labels(table.name, lines, target)
     nodes.check_size(len({*sources, *targets}))  # before the slower work on a huge list
@@ -53,7 +53,7 @@ def read_edge_table(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
     column = _find_weight_column(table, (source, target), nodes) if weighted else None
     weights = _read_weights(lines, column, in_file=table.in_file)
     edges, directed = _resolve_directions(table, list(zip(sources, targets, weights, strict=True)))
-    return from_labelled_edges(edges, nodes, directed=directed, form="edges", listed=listed)
+    return from_labelled_edges(edges, nodes, directed=directed, form="edges", node_labels=node_labels)
 
 
 def parse_networkx_lines(lines: Sequence[str], comments: Sequence[str], name: str) -> Cells:
@@ -82,14 +82,14 @@ def read_konect(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
     graph = replace(graph, directed=kind == "asym")
     if kind == "bip":
         by_side = sorted(graph.labels, key=lambda label: (label[0], len(label), label))
-        return replace(graph.on_nodes(by_side), lists_nodes=True)
+        return replace(graph.reindex(by_side), lists_nodes=True)
 
     counts = table.comments[1].lstrip("%").split() if len(table.comments) > 1 else []
     if len(counts) == 3 and are_whole(counts):
         nodes.check_size(int(counts[1]))
         labels = make_number_labels(int(counts[1]), first=1)
         if set(graph.labels) <= set(labels):
-            return replace(graph.on_nodes(labels), lists_nodes=True)
+            return replace(graph.reindex(labels), lists_nodes=True)
     return graph
 
 
@@ -97,15 +97,19 @@ def _normalise_header(name: Any) -> str:
     return re.sub(r"[\s_]", "", to_label(name)).lower()
 
 
+def _get_cell(row: Sequence[object], column: int, default: object = None) -> object:
+    """Return a cell, or the default if the row is too short."""
+    return row[column] if column < len(row) else default
+
+
 def _read_labels(name: str, lines: Sequence[Line], column: int) -> list[str]:
     """Read the nodes in a column. Whole numbers lose the decimals that ``numpy.savetxt`` and spreadsheets add."""
-    cells = [to_label(row[column]) if column < len(row) else "" for _, row in lines]
+    cells = [to_label(_get_cell(row, column)) for _, row in lines]
     normalised = {}
     for cell in dict.fromkeys(cells):
         if not cell:
-            raise ValueError(
-                f"{name}: row {lines[cells.index(cell)][0]}, column {column + 1} is empty, expected a node"
-            )
+            row_number = lines[cells.index(cell)][0]
+            raise ValueError(f"{name}: row {row_number}, column {column + 1} is empty, expected a node")
         if cell.isdecimal():
             normalised[cell] = cell.lstrip("0") or "0"
         elif "." in cell and to_weight(cell).is_integer():
@@ -127,7 +131,7 @@ def _find_weight_column(table: Cells, ends: tuple[int, int], nodes: Nodes) -> in
 
     for c, key in enumerate(keys):
         cells = (to_label(row[c]) for _, row in table.lines if c < len(row))
-        if c not in ends and key not in _NO_WEIGHTS and any(cell and not is_word(cell) for cell in cells):
+        if c not in ends and key not in _NON_WEIGHT_HEADERS and any(cell and not is_word(cell) for cell in cells):
             raise ValueError(
                 f"the edge list of the {nodes.graph} has the columns {', '.join(table.header)}. Name the weights "
                 "'weight', or keep only the two columns of nodes."
@@ -139,8 +143,8 @@ def _read_weights(lines: Sequence[Line], column: int | None, *, in_file: bool) -
     """Read the weight of each edge: NaN for an empty cell, unless all are empty. In lists, a pair has the weight 1."""
     if column is None:
         return [1.0] * len(lines)
-    absent = None if in_file else 1.0
-    cells = [row[column] if column < len(row) else absent for _, row in lines]
+    default_weight = None if in_file else 1.0
+    cells = [_get_cell(row, column, default_weight) for _, row in lines]
     if all(cell is None or cell == "" for cell in cells):
         return [1.0] * len(lines)
     return [_parse_weight_cell(cell) for cell in cells]
@@ -163,7 +167,7 @@ def _resolve_directions(table: Cells, edges: list[Edge]) -> tuple[list[Edge], bo
     keys = [_normalise_header(name) for name in table.header or ()]
     if "type" in keys:
         column = keys.index("type")
-        kinds = [_normalise_header(row[column]) if column < len(row) else "" for _, row in table.lines]
+        kinds = [_normalise_header(_get_cell(row, column)) for _, row in table.lines]
         if "directed" in kinds:
             mutual = [edge for edge, kind in zip(edges, kinds, strict=True) if kind in ("undirected", "mutual")]
             return edges + [(j, i, weight) for i, j, weight in mutual if i != j], True
@@ -173,7 +177,7 @@ def _resolve_directions(table: Cells, edges: list[Edge]) -> tuple[list[Edge], bo
     declaration = _DIRECTION.search("\n".join(table.comments))
     if declaration is None:
         return edges, None
-    if declaration[1]:
+    if declaration[1]:  # "undirected"
         return edges, False
     if set(edges) == {(j, i, weight) for i, j, weight in edges}:  # SNAP calls such lists directed, too
         return edges, None
@@ -193,15 +197,15 @@ def parse_size_row(table: Cells, nodes: Nodes) -> tuple[str, ...] | None:
     if counts[1:] not in ([], [str(n_edges)], [str(n), str(n_edges)]) or nodes.n not in (None, n):
         return None
 
-    ends = {to_label(cell) for _, row in table.lines[1:] for cell in row[:2]}
-    if not _are_counts(ends) or any(len(row) not in (2, 3) for _, row in table.lines[1:]):
+    endpoints = {to_label(cell) for _, row in table.lines[1:] for cell in row[:2]}
+    if not _are_counts(endpoints) or any(len(row) not in (2, 3) for _, row in table.lines[1:]):
         return None
-    last = max(map(int, ends))
-    first = int(last == n)
-    if last > n or (first and "0" in ends):
+    last_node = max(map(int, endpoints))
+    first_node = int(last_node == n)
+    if last_node > n or (first_node and "0" in endpoints):
         return None
     nodes.check_size(n)
-    return make_number_labels(n, first)
+    return make_number_labels(n, first_node)
 
 
 def _are_counts(labels: Collection[str]) -> bool:
@@ -210,14 +214,14 @@ def _are_counts(labels: Collection[str]) -> bool:
 
 def _split_off_size_row(table: Cells, nodes: Nodes) -> tuple[list[Line], tuple[str, ...] | None]:
     """Return the rows of edges, and all node labels if the first row gives the graph's size."""
-    listed = parse_size_row(table, nodes)
-    if listed is None:
+    node_labels = parse_size_row(table, nodes)
+    if node_labels is None:
         return table.lines, None
     (_, counts), *edges = table.lines
-    if len(counts) == len(edges[0][1]) == 2 and len(edges) <= len(listed):  # both numbers could be nodes
+    if len(counts) == len(edges[0][1]) == 2 and len(edges) <= len(node_labels):  # both numbers could be nodes
         warnings.warn(
-            f"{table.name}: took the first row for the numbers of nodes ({len(listed)}) and edges ({len(edges)}). If "
-            "it is an edge, add the header source, target; if not, begin it with #.",
+            f"{table.name}: took the first row for the numbers of nodes ({len(node_labels)}) and edges ({len(edges)}). "
+            "If it is an edge, add the header source, target; if not, begin it with #.",
             stacklevel=2,
         )
-    return edges, listed
+    return edges, node_labels

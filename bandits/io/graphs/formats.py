@@ -53,8 +53,8 @@ def parse_graph(content: bytes, nodes: Nodes) -> Graph | None:
         return _parse_gml(recode_to_utf8(content)[0].decode(), nodes)
     if _PAJEK.search(start):
         return _parse_pajek(recode_to_utf8(content)[0].decode(), nodes)
-    for mark, advice in _UNSUPPORTED_FORMATS.items():
-        if re.match(mark, start):
+    for pattern, advice in _UNSUPPORTED_FORMATS.items():
+        if re.match(pattern, start):
             raise ValueError(f"it is {advice}")
     return None
 
@@ -84,7 +84,7 @@ def _parse_gml(text: str, nodes: Nodes) -> Graph:
 def _convert_parsed_graph(graph: Any, nodes: Nodes, default_weight: float) -> Graph:
     """Read a parsed file. Nodes are named by label if all labels are distinct, and else by identifier."""
     labels = {node: to_label(node) for node in graph.nodes}
-    for attribute in ("name", "Label", "label"):  # the last that fits
+    for attribute in ("name", "Label", "label"):  # the last attribute with distinct values wins
         candidates = {node: to_label(data.get(attribute)) for node, data in graph.nodes(data=True)}
         if len(set(candidates.values()) - {""}) == len(labels):
             labels = candidates
@@ -98,7 +98,9 @@ def _convert_parsed_graph(graph: Any, nodes: Nodes, default_weight: float) -> Gr
 
 def _convert_with_labels(graph: Any, labels: Mapping[Any, str], nodes: Nodes, weight: str, default: float) -> Graph:
     edges = [(labels[i], labels[j], to_weight(data.get(weight, default))) for i, j, data in graph.edges(data=True)]
-    return from_labelled_edges(edges, nodes, directed=bool(graph.is_directed()), form="graph", listed=labels.values())
+    return from_labelled_edges(
+        edges, nodes, directed=bool(graph.is_directed()), form="graph", node_labels=labels.values()
+    )
 
 
 def _parse_pajek(text: str, nodes: Nodes) -> Graph:
@@ -125,8 +127,8 @@ def _parse_pajek(text: str, nodes: Nodes) -> Graph:
     links = arcs + edges
     if unknown := {end for link in links for end in link[:2]} - labels.keys():
         raise ValueError(f"an edge has the vertex {min(unknown)}, expected 1..{len(labels)}")
-    named = [(labels[i], labels[j], weight) for i, j, weight in links]
-    return from_labelled_edges(named, nodes, directed=bool(arcs), form="graph", listed=labels.values())
+    labelled_edges = [(labels[i], labels[j], weight) for i, j, weight in links]
+    return from_labelled_edges(labelled_edges, nodes, directed=bool(arcs), form="graph", node_labels=labels.values())
 
 
 def _parse_pajek_labels(lines: Sequence[str], n: int) -> dict[str, str]:
@@ -150,7 +152,8 @@ def _parse_pajek_links(kind: str, lines: Sequence[str]) -> list[tuple[str, str, 
         matrix = np.loadtxt(lines, ndmin=2)
         return [(str(i + 1), str(j + 1), float(matrix[i, j])) for i, j in np.argwhere(matrix)]
     if kind.endswith("list"):
-        graph = nx.parse_adjlist(lines, create_using=nx.DiGraph if kind == "arcslist" else nx.Graph)
+        graph_type = nx.DiGraph if kind == "arcslist" else nx.Graph
+        graph = nx.parse_adjlist(lines, create_using=graph_type)
     else:
         graph = nx.parse_pajek(["*vertices 0", "*arcs", *lines])
     return list(graph.edges(data="weight", default=1.0))

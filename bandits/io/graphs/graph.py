@@ -14,9 +14,9 @@ import numpy as np
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...text.wording import count
 
-MAX_EDGES = 1_000_000  # of a file
+MAX_EDGES = 1_000_000  # the most edges that a file may have
 
-_WHOLE = re.compile(r"-?\d{1,18}")
+_WHOLE_NUMBER = re.compile(r"-?\d{1,18}")
 
 
 class TooManyNodes(ValueError):
@@ -85,7 +85,7 @@ class Graph:
         """Return an edge as text for messages, with the user's names."""
         return f"({self.labels[i]}, {self.labels[j]})"
 
-    def on_nodes(self, labels: Sequence[str]) -> Graph:
+    def reindex(self, labels: Sequence[str]) -> Graph:
         """Return the graph renumbered in the order of ``labels``, which must include all of the graph's labels."""
         position = {label: k for k, label in enumerate(labels)}
         new_index = np.array([position[label] for label in self.labels], dtype=np.int64)
@@ -98,7 +98,7 @@ def from_labelled_edges(
     *,
     directed: bool | None,
     form: Literal["edges", "matrix", "graph"],
-    listed: Iterable[str] | None = None,
+    node_labels: Iterable[str] | None = None,
 ) -> Graph:
     """Number the nodes of a graph: whole numbers in increasing order, names in order of appearance.
 
@@ -107,16 +107,16 @@ def from_labelled_edges(
         nodes: The expected nodes, for the size limit.
         directed: See `Graph`.
         form: See `Graph`.
-        listed: Labels of all nodes, if the source has a node list.
+        node_labels: Labels of all nodes, if the source has a node list.
     """
     ends = [label for edge in edges for label in edge[:2]]
-    distinct = dict.fromkeys(chain(listed or (), ends))
+    distinct = dict.fromkeys(chain(node_labels or (), ends))
     nodes.check_size(len(distinct))
     labels = sort_labels(distinct)
     position = {label: k for k, label in enumerate(labels)}
     numbers = np.array([position[label] for label in ends], dtype=np.int64).reshape(-1, 2)
     weights = np.array([edge[2] for edge in edges], dtype=np.float64)
-    return Graph(len(labels), numbers, weights, directed, form, to_names(labels), lists_nodes=listed is not None)
+    return Graph(len(labels), numbers, weights, directed, form, to_names(labels), lists_nodes=node_labels is not None)
 
 
 def from_matrix(matrix: Any, nodes: Nodes, labels: Sequence[str] | None = None) -> Graph:
@@ -155,13 +155,15 @@ def to_weight(value: Any) -> float:
 
 def are_whole(labels: Iterable[str]) -> bool:
     """Return whether all labels are whole numbers."""
-    return all(map(_WHOLE.fullmatch, labels))
+    return all(map(_WHOLE_NUMBER.fullmatch, labels))
 
 
 def sort_labels(labels: Iterable[str]) -> tuple[str, ...]:
     """Sort labels that are whole numbers; leave names in their order."""
-    given = tuple(labels)
-    return tuple(sorted(given, key=int)) if are_whole(given) else given
+    unsorted = tuple(labels)
+    if are_whole(unsorted):
+        return tuple(sorted(unsorted, key=int))
+    return unsorted
 
 
 def make_number_labels(n: int, first: int = 0) -> tuple[str, ...]:
@@ -171,7 +173,9 @@ def make_number_labels(n: int, first: int = 0) -> tuple[str, ...]:
 
 def to_names(labels: Sequence[str]) -> tuple[str, ...] | None:
     """Return the labels as names, or None for the plain numbering 0..n-1."""
-    return None if tuple(labels) == make_number_labels(len(labels)) else tuple(labels)
+    if tuple(labels) == make_number_labels(len(labels)):
+        return None
+    return tuple(labels)
 
 
 def describe(links: BoolArray) -> str:
@@ -180,7 +184,7 @@ def describe(links: BoolArray) -> str:
 
 
 def describe_edges(n_nodes: int, source: IntArray, target: IntArray) -> str:
-    """Like `describe`, for the different directed edges of a graph, sorted by source and then by target."""
+    """Summarise a graph like `describe`, given its distinct directed edges, sorted by source and then by target."""
     arcs = int(np.count_nonzero(source != target))
     if np.array_equal(source * n_nodes + target, np.sort(target * n_nodes + source)):
         return f"{count(n_nodes, 'node')}, {count(arcs // 2, 'edge')}, undirected"

@@ -16,6 +16,7 @@ from .graph import Graph, Nodes, are_whole, from_matrix, make_number_labels
 BANNER = re.compile(rb"\s*%+ ?MatrixMarket", re.IGNORECASE)  # some collections write a single %
 
 _FIELDS = ("real", "double", "integer", "unsigned-integer", "pattern")
+# A symmetric file stores one triangle. The other triangle is the transpose times this sign.
 _SIGN_OF_MIRROR = {"general": 0, "symmetric": 1, "hermitian": 1, "skew-symmetric": -1}
 
 NumberedLine = tuple[int, list[str]]  # the number of a line in the file, and its words
@@ -67,13 +68,13 @@ def _parse_sizes(lines: list[NumberedLine], layout: str, symmetry: str, nodes: N
     names = ("rows", "columns", "entries") if layout == "coordinate" else ("rows", "columns")
     if len(sizes) != len(names) or not are_whole(sizes):
         raise ValueError(f"its line of sizes is {' '.join(sizes)!r:.60}, expected the numbers of {', '.join(names)}")
-    n_rows, n_columns, *counted = map(int, sizes)
+    n_rows, n_columns, *other_sizes = map(int, sizes)
     nodes.check_size(n_rows)
     if n_rows != n_columns or n_rows < 1:
         raise ValueError(f"{nodes.graph} has the shape {(n_rows, n_columns)}, expected a square adjacency matrix")
 
     if layout == "coordinate":
-        n_entries = counted[0]
+        n_entries = other_sizes[0]
     elif symmetry == "general":
         n_entries = n_rows**2
     else:  # a triangle, which lacks the diagonal if the matrix is skew-symmetric
@@ -87,7 +88,8 @@ def _array_positions(n_nodes: int, symmetry: str) -> tuple[IntArray, IntArray]:
     if symmetry == "general":
         columns, rows = np.divmod(np.arange(n_nodes**2), n_nodes)
     else:
-        columns, rows = np.triu_indices(n_nodes, 1 if symmetry == "skew-symmetric" else 0)
+        diagonal_offset = 1 if symmetry == "skew-symmetric" else 0
+        columns, rows = np.triu_indices(n_nodes, diagonal_offset)
     return rows, columns
 
 

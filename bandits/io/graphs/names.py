@@ -24,13 +24,15 @@ def check_node_names(names: Any, nodes: Nodes) -> tuple[str, ...] | None:
 
 
 def index_by_label(values: Any, parameter: str) -> dict[str, Any] | None:
-    """Return a dict or a pandas Series by the labels of nodes; None for values that go by position."""
+    """Convert a dict or pandas Series to a dict keyed by node label; None for values that are given by position."""
     if isinstance(values, Mapping):
         return dict(zip(_to_distinct_labels(values, parameter), values.values(), strict=True))
     if not hasattr(values, "iloc") or values.ndim != 1 or not values.index.is_unique:
         return None
     labels = _to_distinct_labels(values.index, parameter)
-    return dict(zip(labels, values.tolist(), strict=True)) if to_names(labels) else None
+    if not to_names(labels):  # the default index
+        return None
+    return dict(zip(labels, values.tolist(), strict=True))
 
 
 def keys_as_names(values: Mapping[str, Any]) -> tuple[str, ...] | None:
@@ -40,7 +42,7 @@ def keys_as_names(values: Mapping[str, Any]) -> tuple[str, ...] | None:
 
 def values_in_order(values: Mapping[str, Any], labels: Sequence[str], parameter: str) -> list[Any]:
     """Return the value of each node, in the order of the labels."""
-    _check_names(labels, values, parameter, further=False)
+    _check_names(labels, values, parameter, allow_extra=False)
     return [values[label] for label in labels]
 
 
@@ -60,12 +62,12 @@ def match_nodes(graph: Graph, nodes: Nodes, names: Sequence[str] | None, paramet
     if names is not None:
         return _apply_names(graph, names, f"{nodes.word}_names")
 
-    keyed = index_by_label(values, parameter)
-    if keyed is not None:
-        keys = tuple(keyed)
+    values_by_label = index_by_label(values, parameter)
+    if values_by_label is not None:
+        keys = tuple(values_by_label)
         if set(graph.labels) <= set(keys) or (isinstance(values, Mapping) and are_whole(keys)):
-            _check_names(graph.labels, keys, parameter, further=not graph.lists_nodes)
-            return graph.on_nodes(sort_labels(keys))
+            _check_names(graph.labels, keys, parameter, allow_extra=not graph.lists_nodes)
+            return graph.reindex(sort_labels(keys))
         return _apply_names(graph, keys, parameter)
 
     if not graph.lists_nodes and are_whole(graph.labels):
@@ -86,9 +88,9 @@ def _apply_names(graph: Graph, names: Sequence[str], parameter: str) -> Graph:
     if not set(graph.labels) <= set(names) and set(graph.labels) <= set(positions):
         if graph.lists_nodes and graph.n != len(names):
             raise ValueError(f"{parameter} has {len(names)} entries, expected {graph.n}: one for each node")
-        return replace(graph.on_nodes(positions), names=tuple(names))
-    _check_names(graph.labels, names, parameter, further=not graph.lists_nodes)
-    return graph.on_nodes(names)
+        return replace(graph.reindex(positions), names=tuple(names))
+    _check_names(graph.labels, names, parameter, allow_extra=not graph.lists_nodes)
+    return graph.reindex(names)
 
 
 def _add_isolated_nodes(graph: Graph, nodes: Nodes) -> Graph:
@@ -100,10 +102,10 @@ def _add_isolated_nodes(graph: Graph, nodes: Nodes) -> Graph:
     labels = set(graph.labels)
     for first in (0, 1):
         if labels <= set(make_number_labels(nodes.n, first)):
-            return graph.on_nodes(make_number_labels(nodes.n, first))
+            return graph.reindex(make_number_labels(nodes.n, first))
 
-    one_too_far = graph.labels[0] == "0" and graph.labels[-1] == str(nodes.n)
-    if graph.n == nodes.n and not one_too_far:  # identifiers, in increasing order
+    is_off_by_one = graph.labels[0] == "0" and graph.labels[-1] == str(nodes.n)
+    if graph.n == nodes.n and not is_off_by_one:  # identifiers, in increasing order
         return graph
     outside = next(label for label in graph.labels if not 0 <= int(label) < nodes.n)
     raise ValueError(
@@ -112,16 +114,16 @@ def _add_isolated_nodes(graph: Graph, nodes: Nodes) -> Graph:
     )
 
 
-def _check_names(labels: Sequence[str], given: Iterable[str], parameter: str, *, further: bool) -> None:
-    """Check that the given names cover all nodes. Extra names are allowed only with ``further``."""
-    given_labels = dict.fromkeys(given)
+def _check_names(labels: Sequence[str], names: Iterable[str], parameter: str, *, allow_extra: bool) -> None:
+    """Check that the given names cover all nodes. Extra names are allowed only with ``allow_extra``."""
+    given_labels = dict.fromkeys(names)
     node_labels = set(labels)
     missing = [label for label in labels if label not in given_labels]
     unknown = [name for name in given_labels if name not in node_labels]
     if missing:
         instead = f", and has {_format_labels(unknown)} instead" if unknown else ""
         raise ValueError(f"{parameter} lacks {_format_labels(missing)}{instead}: it needs an entry for each node")
-    if unknown and not further:
+    if unknown and not allow_extra:
         raise ValueError(
             f"{parameter} has {_format_labels(unknown)}, but the nodes are {_format_labels(labels)}: remove what is no "
             "node"
@@ -137,5 +139,7 @@ def _to_distinct_labels(names: Iterable[Any], parameter: str) -> tuple[str, ...]
 
 
 def _format_labels(labels: Sequence[str]) -> str:
-    shown = ", ".join(f"'{label}'" for label in labels[:3])
-    return shown if len(labels) <= 3 else f"{shown} and {len(labels) - 3:,} more"
+    first_labels = ", ".join(f"'{label}'" for label in labels[:3])
+    if len(labels) <= 3:
+        return first_labels
+    return f"{first_labels} and {len(labels) - 3:,} more"

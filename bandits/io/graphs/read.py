@@ -1,6 +1,6 @@
 """Read a graph in any form: a file, a networkx graph, an adjacency matrix or an edge list.
 
-Small tables can be both a matrix and an edge list. Where these two readings differ, neither is taken.
+Small tables can be both a matrix and an edge list. If the two graphs differ, the table is refused as ambiguous.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from .table_files import has_named_ends, parse_table, split_off_header
 
 Rows = Sequence[Sequence[float | None]]
 
-_SAMPLE_LINES = 20_000  # lines, spread over a file
+_SAMPLE_LINES = 20_000  # size of the evenly spaced sample of a long file
 _HEAD_LINES = 100  # lines that may be comments or a header
 
 
@@ -36,7 +36,7 @@ def is_given_graph(value: Any, built_in: Collection[str]) -> bool:
 
 
 def read_graph(source: Any, nodes: Nodes, *, weighted: bool = True) -> Graph:
-    """Read a graph with the source's own nodes, which the module `names` then matches with an environment's.
+    """Read a graph with the source's node labels. `names.match_nodes` then maps the nodes to arms or learners.
 
     Args:
         source: A path, a networkx graph, a dense or sparse array, a data frame, lists, or the result of `load`.
@@ -52,12 +52,12 @@ def read_graph(source: Any, nodes: Nodes, *, weighted: bool = True) -> Graph:
 
     if not weighted and (graph.form != "matrix" or np.isfinite(graph.weights).all()):
         return replace(graph, weights=np.ones(len(graph.ends)))
-    for e in np.flatnonzero(~np.isfinite(graph.weights) | (graph.weights < 0)):
-        weight = graph.weights[e]
+    for edge in np.flatnonzero(~np.isfinite(graph.weights) | (graph.weights < 0)):
+        weight = graph.weights[edge]
         fault = "a weight that is empty or no number" if math.isnan(weight) else f"the weight {weight:g}"
         raise ValueError(
-            f"the edge {graph.edge_name(*graph.ends[e])} of the {nodes.graph} has {fault}, expected a finite number of "
-            "at least 0"
+            f"the edge {graph.edge_name(*graph.ends[edge])} of the {nodes.graph} has {fault}, expected a finite number "
+            "of at least 0"
         )
     return graph
 
@@ -165,14 +165,14 @@ def _is_matrix(rows: Rows, nodes: Nodes) -> bool:
     """Whether a table of 2 x 2 or 3 x 3 is an adjacency matrix, although each row may be an edge."""
     if nodes.n not in (None, len(rows)):
         return len(rows) == 3 and not _is_simple(rows)  # such a matrix is then refused for its size
-    binary = all(entry in (None, 0, 1) for row in rows for entry in row)
-    loops = {bool(row[i]) for i, row in enumerate(rows)}
-    if len(rows) == 2 and binary:
+    is_binary = all(entry in (None, 0, 1) for row in rows for entry in row)
+    self_loop_flags = {bool(row[i]) for i, row in enumerate(rows)}
+    if len(rows) == 2 and is_binary:
         if [list(row) for row in rows] == [[0, 1], [1, 0]]:  # the same graph in both readings
             return False
     elif not _is_simple(rows) or any((end or 0) >= (nodes.n or math.inf) for row in rows for end in row[:2]):
         return True
-    elif len(loops) == 2:
+    elif len(self_loop_flags) == 2:  # as a matrix, only some nodes would have a self-loop
         return False
 
     raise ValueError(

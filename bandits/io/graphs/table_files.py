@@ -17,7 +17,7 @@ _COMMENT_AMONG_HASHTAGS = re.compile(rb"^[ \t]*(?:%|#(?!\w))[^\r\n]*", re.MULTIL
 _HASHTAG = re.compile(rb"[,;\t]#\w")  # as the target of an edge
 _NETWORKX_EDGE = re.compile(rb"\s*\S+ \S+ \{")  # 0 1 {'weight': 2}
 _NUMBERS_AND_BLANKS = re.compile(rb"[-+.\deE\s]*")
-_TITLE_ROWS = 10  # that may stand above a header
+_TITLE_ROWS = 10  # the header is searched for in this many rows
 
 
 def parse_table(content: bytes, path: str) -> Cells:
@@ -50,20 +50,20 @@ def split_off_header(table: Cells, nodes: Nodes) -> Cells:
     if not table.in_file or is_konect(table.comments):
         return table
 
-    filled = [(r, row) for r, row in table.lines if any(map(to_label, row))]
-    for k, (_, row) in enumerate(filled[:_TITLE_ROWS]):
+    nonempty_lines = [(r, row) for r, row in table.lines if any(map(to_label, row))]
+    for k, (_, row) in enumerate(nonempty_lines[:_TITLE_ROWS]):
         if find_end_columns(row) is not None:
-            return table._replace(lines=filled[k + 1 :], header=[to_label(cell) for cell in row])
-    if not has_named_ends(filled[1:] or filled):
+            return table._replace(lines=nonempty_lines[k + 1 :], header=[to_label(cell) for cell in row])
+    if not has_named_ends(nonempty_lines[1:] or nonempty_lines):
         return split_labels_off(table, nodes.n)
 
-    (_, top), *below = filled
-    header = [to_label(cell) for cell in top]
-    ends = {to_label(cell) for _, row in below for cell in row[:2]}
-    if not below or ends & set(header[:2]) or any(map(_is_number, header)):
-        return table._replace(lines=filled)
-    if any(_is_number(cell) for _, row in below for cell in row[2:3]):  # weights below a word
-        return table._replace(lines=below, header=header)
+    (_, first_row), *later_lines = nonempty_lines
+    header = [to_label(cell) for cell in first_row]
+    endpoints = {to_label(cell) for _, row in later_lines for cell in row[:2]}
+    if not later_lines or endpoints & set(header[:2]) or any(map(_is_number, header)):
+        return table._replace(lines=nonempty_lines)
+    if any(_is_number(cell) for _, row in later_lines for cell in row[2:3]):  # weights below a word
+        return table._replace(lines=later_lines, header=header)
     raise ValueError(
         f"{table.name}: the first row ({', '.join(header)}) may be a header or an edge. Name the columns source and "
         "target."

@@ -26,14 +26,18 @@ def read_values(file: str | os.PathLike[str], parameter: str) -> list[float] | d
         return [value for value in values if value is not None]
 
     by_node: dict[str, float] = {}
-    for (r, _), row in zip(table.lines, rows, strict=True):
-        if r == 1 and not to_label(row[0]):  # the header of a Series without names
+    for (row_number, _), row in zip(table.lines, rows, strict=True):
+        if row_number == 1 and not to_label(row[0]):  # the header of a Series without names
             continue
         if len(row) != 2:
-            raise ValueError(f"{file}: row {r} has {len(row)} cells, expected a node and its entry of {parameter}")
+            raise ValueError(
+                f"{file}: row {row_number} has {len(row)} cells, expected a node and its entry of {parameter}"
+            )
         node = to_label(row[0])
-        value = parse_cell(row[1], f"{file}: row {r}", "a row has a node and its number")
+        value = parse_cell(row[1], f"{file}: row {row_number}", "a row has a node and its number")
         if value is None or node in by_node:
-            raise ValueError(f"{file}: row {r} is empty or repeats '{node}', expected one number for each node")
+            raise ValueError(
+                f"{file}: row {row_number} is empty or repeats '{node}', expected one number for each node"
+            )
         by_node[node] = value
     return by_node

@@ -58,7 +58,8 @@ class Reference(NamedTuple):
         """Name in tables. Many lambdas and closures share a name, so their labels include the digest."""
         if "<" not in self.name:
             return self.name
-        return f"{self.name.rpartition('.')[2].strip('<>')}_{self.digest[:6]}".rstrip("_")
+        short_name = self.name.rpartition(".")[2].strip("<>")
+        return f"{short_name}_{self.digest[:6]}".rstrip("_")
 
 
 _declared: dict[Reference, Code] = {}  # the user's code that parameters of this process refer to
@@ -140,7 +141,9 @@ def _find_in_library(module: str, name: str) -> Code | None:
         return None
     candidate = vars(importlib.import_module(module)).get(name)
     is_allowed = isinstance(candidate, np.ufunc) or re.fullmatch(_LIBRARY_NAMES[module], name)
-    return candidate if is_allowed and is_code(candidate) else None
+    if is_allowed and is_code(candidate):
+        return candidate
+    return None
 
 
 def _name_module(module: str) -> str:
@@ -153,8 +156,8 @@ def _name_module(module: str) -> str:
 
 def _list_modules(name: str) -> list[ModuleType]:
     """Return the user's loaded modules that have this name in references."""
-    unnamed = [*(plugin.module for plugin in reversed(plugins())), "__main__"]
-    candidates = [*(module for module in unnamed if _name_module(module) == name), name]
+    script_modules = [*(plugin.module for plugin in reversed(plugins())), "__main__"]
+    candidates = [*(module for module in script_modules if _name_module(module) == name), name]
     return [sys.modules[module] for module in candidates if module in sys.modules and not is_installed(module)]
 
 
@@ -162,8 +165,8 @@ def _find_in_module(module: ModuleType, reference: Reference) -> Code | None:
     """Find a function or class by name. Lambdas and closures are found by digest, among the module's variables."""
     if "<" in reference.name:
         user_callables = [value for value in vars(module).values() if is_code(value) and _is_user_code(value)]
-        namesakes = [code for code in user_callables if code.__qualname__ == reference.name]
-        return next((code for code in namesakes if declare_code(code) == reference), None)
+        candidates = [code for code in user_callables if code.__qualname__ == reference.name]
+        return next((code for code in candidates if declare_code(code) == reference), None)
 
     target: Any = module
     for name in reference.name.split("."):

@@ -29,8 +29,8 @@ from .sources import Source, read_local_sources
 
 _log = logging.getLogger(__name__)
 
-# Machines may share a temporary folder, and none knows the processes of another.
-_COPIES = f"bandits-plugin-{hashlib.sha256(os.fsencode(platform.node())).hexdigest()[:8]}-"
+# Prefix of the temporary copies of sources. It includes the host, because machines may share a temporary folder.
+_COPY_PREFIX = f"bandits-plugin-{hashlib.sha256(os.fsencode(platform.node())).hexdigest()[:8]}-"
 
 
 @dataclass(frozen=True)
@@ -51,13 +51,13 @@ class Plugin:
     @property
     def module(self) -> str:
         """Name of the plug-in's module, which changes with every edit."""
-        location = hashlib.sha256(self.path.encode()).hexdigest()[:8]
-        state = hashlib.sha256("".join(source.sha256 for source in self.sources).encode()).hexdigest()[:12]
-        return re.sub(r"\W", "_", f"{PLUGIN_MODULE}{Path(self.path).stem}_{location}_{state}")
+        path_hash = hashlib.sha256(self.path.encode()).hexdigest()[:8]
+        content_hash = hashlib.sha256("".join(source.sha256 for source in self.sources).encode()).hexdigest()[:12]
+        return re.sub(r"\W", "_", f"{PLUGIN_MODULE}{Path(self.path).stem}_{path_hash}_{content_hash}")
 
 
 _plugins: dict[str, Plugin] = {}  # by path: an edited file replaces its former text
-_texts: dict[str, bytes] = {}  # local modules by path, as they were last imported
+_imported_texts: dict[str, bytes] = {}  # local modules by path, as they were last imported
 
 
 def load_plugin(plugin: Plugin | str | Path) -> ModuleType:
@@ -94,7 +94,7 @@ def load_plugin(plugin: Plugin | str | Path) -> ModuleType:
     if spec is None or spec.loader is None:
         raise PluginError(f"{plugin.path} is not a Python file: a plug-in ends in .py")
 
-    _forget_edited(plugin)
+    _unload_edited_modules(plugin)
     module = importlib.util.module_from_spec(spec)
     sys.modules[name] = module
     try:
@@ -104,9 +104,8 @@ def load_plugin(plugin: Plugin | str | Path) -> ModuleType:
         del sys.modules[name]
         if not isinstance(error, Exception | SystemExit):  # Ctrl-C, or a request for a file of the driver
             raise
-        raise PluginError(
-            f"the plug-in {plugin.path} failed to load: {_describe_load_error(error, plugin.path)}"
-        ) from error
+        cause = _describe_load_error(error, plugin.path)
+        raise PluginError(f"the plug-in {plugin.path} failed to load: {cause}") from error
 
     _plugins[plugin.path] = plugin
     _log.info("loaded the plug-in %s, with %d local modules", plugin.path, len(plugin.sources) - 1)
@@ -145,7 +144,7 @@ def make_importable(sources: Sequence[Source]) -> Path | None:
         return None
 
     remove_copies()
-    folder = Path(tempfile.mkdtemp(prefix=f"{_COPIES}{os.getpid()}-"))
+    folder = Path(tempfile.mkdtemp(prefix=f"{_COPY_PREFIX}{os.getpid()}-"))
     atexit.register(shutil.rmtree, folder, ignore_errors=True)
     for source in sources:
         copy = folder / source.name
@@ -157,17 +156,17 @@ def make_importable(sources: Sequence[Source]) -> Path | None:
 
 def remove_copies(ended: int | None = None) -> None:
     """Remove the source copies that dead processes have left. ``ended`` is a process ID that is known to be dead."""
-    for folder in Path(tempfile.gettempdir()).glob(f"{_COPIES}*"):
+    for folder in Path(tempfile.gettempdir()).glob(f"{_COPY_PREFIX}*"):
         with suppress(OSError, ValueError, OverflowError):  # another user's folder, or not a copy
-            owner = int(folder.name.removeprefix(_COPIES).partition("-")[0])
-            if owner == ended or _has_ended(owner):
+            owner_pid = int(folder.name.removeprefix(_COPY_PREFIX).partition("-")[0])
+            if owner_pid == ended or _has_ended(owner_pid):
                 shutil.rmtree(folder)
 
 
-def _has_ended(process: int) -> bool:
+def _has_ended(pid: int) -> bool:
     try:
         if sys.platform != "win32":  # on Windows, os.kill would end the process
-            os.kill(process, 0)
+            os.kill(pid, 0)
     except ProcessLookupError:
         return True
     return False
@@ -180,16 +179,16 @@ def _matches_disk(source: Source) -> bool:
         return False
 
 
-def _forget_edited(plugin: Plugin) -> None:
+def _unload_edited_modules(plugin: Plugin) -> None:
     """Unload a plug-in's modules if any has been edited, to force a fresh import."""
-    if any(_texts.get(source.path, source.text) != source.text for source in plugin.sources):
+    if any(_imported_texts.get(source.path, source.text) != source.text for source in plugin.sources):
         packages = {source.module.partition(".")[0] for source in plugin.sources}
         for name in [name for name in sys.modules if name.partition(".")[0] in packages]:
             del sys.modules[name]
         for source in plugin.sources:
             with suppress(OSError, NotImplementedError):  # Python overlooks a second edit within a second
                 Path(importlib.util.cache_from_source(source.path)).unlink()
-    _texts.update({source.path: source.text for source in plugin.sources})
+    _imported_texts.update({source.path: source.text for source in plugin.sources})
 
 
 def _describe_load_error(error: BaseException, path: str) -> str:

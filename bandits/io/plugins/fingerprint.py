@@ -30,11 +30,11 @@ _log = logging.getLogger(__name__)
 
 _SCALARS = (type(None), bool, int, float, complex, str, bytes)
 _IMMUTABLE_TYPE = 1 << 8  # the flag of types that are written in C
-_HIDDEN_LOOKUPS = frozenset({"globals", "eval", "exec"})  # these let a function read any global
+_DYNAMIC_LOOKUPS = frozenset({"globals", "eval", "exec"})  # these let a function read any global
 _IMPORTS_BY_NAME = frozenset({"import_module", "__import__", "resolve_name"})
 _FILE_NAME = re.compile(r"[^\n]{1,250}\.[A-Za-z]\w{0,11}")
 # Attributes that say where a class or module is written, or that Python adds at run time.
-_INCIDENTAL = frozenset(
+_IGNORED_ATTRIBUTES = frozenset(
     {"__module__", "__doc__", "__firstlineno__", "__annotations__", "__slotnames__", "_abc_impl"}
     | {"__name__", "__file__", "__path__", "__package__", "__spec__", "__loader__", "__cached__", "__builtins__"}
     | {"__warningregistry__", "__dict__", "__weakref__"}
@@ -52,7 +52,7 @@ class Fingerprint(NamedTuple):
             imported there.
         installed: Names of the installed modules that the object refers to.
         texts: The object's strings and paths that look like file names.
-        imports_by_name: Whether the object may use modules that the code does not show.
+        imports_by_name: Whether the object may import modules dynamically, as with ``import_module``.
     """
 
     digest: str | None
@@ -172,7 +172,7 @@ class _Hasher:
             elif instruction.opname in ("LOAD_GLOBAL", "LOAD_NAME"):
                 if argument in namespace:
                     yield namespace[argument]
-                elif argument in _HIDDEN_LOOKUPS:
+                elif argument in _DYNAMIC_LOOKUPS:
                     raise TypeError(f"{code.co_qualname} calls {argument}")
 
     def _expand_import(self, name: str, package: str | None) -> Iterator[Any]:
@@ -200,7 +200,7 @@ class _Hasher:
     def _name_installed(self, module: str, name: str) -> tuple[str, str, str]:
         """Return the module, name and version that identify installed code.
 
-        A run checks the code of this package by replaying.
+        The version of bandits itself is left out: a run detects changes of the engine by replaying logged results.
         """
         self.installed.add(module)
         package = module.partition(".")[0]
@@ -231,7 +231,7 @@ def _expand_data(value: Any) -> Iterable[Any]:
 
 
 def _list_attributes(namespace: Mapping[str, Any]) -> list[tuple[str, Any]]:
-    return [(name, namespace[name]) for name in sorted(namespace) if name not in _INCIDENTAL]
+    return [(name, namespace[name]) for name in sorted(namespace) if name not in _IGNORED_ATTRIBUTES]
 
 
 def _is_importable(cls: type) -> bool:

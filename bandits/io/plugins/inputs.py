@@ -15,17 +15,17 @@ from typing import NamedTuple
 
 from .sources import hash_file
 
-_LARGE_FILE = 2**28  # bytes from which size and time replace the hash, to spare every worker a second read
-_LARGE_PACKAGE = 200  # files from which sizes replace hashes; sizes are enough to tell releases apart
-_DIGITS = 16
+_LARGE_FILE_BYTES = 2**28  # larger files are identified by size and time, which spares workers a second read
+_LARGE_PACKAGE_FILES = 200  # larger packages are identified by file sizes, which tell releases apart
+_HASH_DIGITS = 16
 
 
 class Input(NamedTuple):
     """One thing that user code has read.
 
     Attributes:
-        kind: "file"; "twin", a file's relative path, which leads elsewhere in a copy of the project; "listing", the
-            names in a folder; "folder", the files in a folder; "variable"; or "package".
+        kind: "file", "variable" or "package"; "listing" for the names in a folder; "folder" for the files in a folder;
+            or "twin" for a file recorded again by its relative path, so that a copied project checks its own copy.
         name: The path as given by the code, or the name of the variable or package.
         state: Hash of the content; None if the input did not exist.
     """
@@ -64,7 +64,7 @@ def read_state(kind: str, name: str) -> str | None:
 
 
 def find_change(inputs: Iterable[Sequence[str]], read: Callable[[str, str], str | None] = read_state) -> Change | None:
-    """Compare recorded inputs with their present state, and return the gravest change; None if there is none."""
+    """Compare recorded inputs with their present state, and return the most serious change, or None."""
     changes = []
     for kind, name, recorded in inputs:
         current = read(kind, name)
@@ -80,7 +80,9 @@ def find_change(inputs: Iterable[Sequence[str]], read: Callable[[str, str], str 
 
 def hash_value(value: object) -> str | None:
     """Hash plain data; None stays None."""
-    return None if value is None else hashlib.sha256(ascii(value).encode()).hexdigest()[:_DIGITS]
+    if value is None:
+        return None
+    return hashlib.sha256(ascii(value).encode()).hexdigest()[:_HASH_DIGITS]
 
 
 def read_stamp(path: Path) -> tuple[int, int] | None:
@@ -92,7 +94,7 @@ def read_stamp(path: Path) -> tuple[int, int] | None:
 
 
 def _describe_file(path: Path) -> object:
-    if path.stat().st_size >= _LARGE_FILE:
+    if path.stat().st_size >= _LARGE_FILE_BYTES:
         return read_stamp(path)
     return hash_file(path) if path.is_file() else "no regular file"
 
@@ -103,12 +105,14 @@ def _describe_package(name: str) -> list[object] | None:
     if (spec := importlib.util.find_spec(top)) is None:
         return None
 
-    files = [Path(spec.origin)] if spec.origin and not spec.submodule_search_locations else []
+    files = []
+    if spec.origin and not spec.submodule_search_locations:  # a single module
+        files.append(Path(spec.origin))
     for root in spec.submodule_search_locations or ():
         for folder, subfolders, names in os.walk(Path(root, *subpackages)):
             subfolders[:] = sorted(set(subfolders) - {"__pycache__", "include"})  # bytecode, and headers of C
             files += [Path(folder, file) for file in sorted(names)]
 
-    if len(files) >= _LARGE_PACKAGE:
+    if len(files) >= _LARGE_PACKAGE_FILES:
         return [file.stat().st_size for file in files]
     return [_describe_file(file) for file in files]

@@ -33,12 +33,12 @@ from .inputs import Input, hash_value, read_stamp, read_state
 from .sources import is_installed, read_loaded_modules
 
 _EVENTS = frozenset({"open", "exec", "os.listdir", "os.scandir", "os.mkdir", "os.rename", "sqlite3.connect"})
-_WRITING = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
-_EVERYONE = "*"  # the owner of a read whose data may reach any cell
-_WEIGHTS = (".pt", ".pth", ".bin", ".ckpt", ".safetensors")  # compiled code writes such files without an event
+_WRITE_FLAGS = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
+_ANY_OWNER = "*"  # the owner of a read whose data may reach any cell
+_WEIGHT_SUFFIXES = (".pt", ".pth", ".bin", ".ckpt", ".safetensors")  # written without an audit event
 _MANY_FILES = 100  # beyond this many files of one folder, the folder is recorded instead
-# Modules that read for their own ends, such as the source for a traceback
-_BOOKKEEPERS = ("linecache", "inspect", "tempfile", "numba", "importlib.metadata", "bandits.numerics", __package__)
+# Modules whose reads are not inputs, such as reading the source for a traceback
+_IGNORED_READERS = ("linecache", "inspect", "tempfile", "numba", "importlib.metadata", "bandits.numerics", __package__)
 _THREAD_POOLS = ("concurrent.futures.thread", "multiprocessing.pool")
 _IN_RUN_JSON = frozenset({"bandits", "numpy", "scipy", "numba", "pyarrow", "pandas"})  # run.json has their versions
 _NEURAL_LIBRARY = "bandits.neural.methods"
@@ -55,14 +55,14 @@ class Recorder:
         self._reads: dict[tuple[str, str, frozenset[str]], str | None] = {}  # first state, by kind, name and owners
         self._mentioned: dict[Path, tuple[int, int] | None] = {}  # size and time at the first mention
         self._opened: set[Path] = set()  # read for sure: a later change is an edit, and not the code's own output
-        self._begun = time.time_ns()
-        self._files_in = Counter[Path]()
+        self._cell_start_ns = time.time_ns()
+        self._files_per_folder = Counter[Path]()
         self._outputs: set[Path] = set()
         self._fingerprints: dict[tuple[int, ...], Fingerprint] = {}
-        self._code: Fingerprint | None = None  # of the cell that plays
+        self._code: Fingerprint | None = None  # the fingerprint of the current cell's code
         self._user_packages: set[str] = set()  # of the cell's classes; user code even if installed
         self._cell_inputs: set[Input] = set()  # inputs that no other cell inherits
-        self._busy = threading.local()
+        self._paused = threading.local()
         self._read_package = cache(read_state)  # a process imports a package once
 
         self._system_folders = {*map(Path, ("/proc", "/sys", "/dev")), PACKAGE}
@@ -78,11 +78,10 @@ class Recorder:
                 self._fingerprints[key] = fingerprint(tuple(definitions))
             self._code = code = self._fingerprints[key]
             self._folder = Path.cwd()
-            self._begun = time.time_ns()
+            self._cell_start_ns = time.time_ns()
             self._mentioned.clear()
-            self._user_packages = {
-                str(getattr(definition, "__module__", "")).partition(".")[0] for definition in definitions
-            } - {"bandits"}
+            modules = (str(getattr(definition, "__module__", "")) for definition in definitions)
+            self._user_packages = {module.partition(".")[0] for module in modules} - {"bandits"}
 
             packages = {package for module in code.installed if (package := _name_package(module))}
             self._cell_inputs = {Input("package", name, self._read_package("package", name)) for name in packages}
@@ -101,12 +100,12 @@ class Recorder:
         if (code := self._code) is None:
             return []
         with self._pause():
-            is_opaque = code.digest is None or code.imports_by_name
+            has_unknown_dependencies = code.digest is None or code.imports_by_name
             inputs = set(self._cell_inputs)
             for (kind, name, owners), state in list(self._reads.items()):
-                if of_all_code or is_opaque or _EVERYONE in owners or owners & code.names:
+                if of_all_code or has_unknown_dependencies or _ANY_OWNER in owners or owners & code.names:
                     inputs.add(Input(kind, name, state))
-            if is_opaque:
+            if has_unknown_dependencies:
                 inputs |= {Input("file", module.path, hash_value(module.sha256)) for module in read_loaded_modules()}
 
             changed = {path for path, stamp in list(self._mentioned.items()) if read_stamp(path) != stamp}
@@ -122,7 +121,7 @@ class Recorder:
 
     def observe(self, event: str, arguments: Sequence[Any], frame: FrameType) -> None:
         """Note an audit event, or the call of a watched function, that comes from a frame."""
-        if getattr(self._busy, "is_set", False):
+        if getattr(self._paused, "is_set", False):
             return
         with self._pause(), suppress(TypeError, ValueError, OSError, RuntimeError):  # such as a descriptor for a path
             if event == "variable":
@@ -134,7 +133,7 @@ class Recorder:
             elif event == "os.mkdir":
                 if not _as_path(arguments[0]).exists():
                     self._outputs.add(_as_path(arguments[0]).absolute())
-            elif event == "open" and arguments[2] & _WRITING:
+            elif event == "open" and arguments[2] & _WRITE_FLAGS:
                 if not _as_path(arguments[0]).is_dir():  # as for a temporary file without a name
                     self._outputs.add(_as_path(arguments[0]).absolute())
             elif not _get_module(frame).startswith(("importlib._bootstrap", "zipimport")):
@@ -164,13 +163,17 @@ class Recorder:
         if self._is_user_frame(frame) and (package := _name_package(module)):
             self._reads.setdefault(("package", package, owners), self._read_package("package", package))
 
-    def _note_path(self, event: str, given: str | None, frame: FrameType) -> None:
+    def _note_path(self, event: str, raw_path: str | None, frame: FrameType) -> None:
         if not (owners := self._find_owners(frame)):
             return
 
-        path = _as_path(given or ".")
+        path = _as_path(raw_path or ".")
         absolute = path.absolute()
-        if path.suffix in _WEIGHTS and (stamp := read_stamp(path)) and self._begun < stamp[1] <= time.time_ns():
+        if (
+            path.suffix in _WEIGHT_SUFFIXES
+            and (stamp := read_stamp(path))
+            and self._cell_start_ns < stamp[1] <= time.time_ns()
+        ):
             self._outputs.add(absolute)
         if self._is_system_file(absolute) or self._is_output(absolute):
             return
@@ -187,13 +190,17 @@ class Recorder:
         if (kind, str(path), owners) in self._reads:
             return
 
-        if kind == "file" and absolute.parent != self._folder and self._files_in[absolute.parent] >= _MANY_FILES:
+        if (
+            kind == "file"
+            and absolute.parent != self._folder
+            and self._files_per_folder[absolute.parent] >= _MANY_FILES
+        ):
             kind, path = "folder", path.parent
         elif kind != "listing":
             self._mentioned.setdefault(absolute, read_stamp(absolute))
         if (key := (kind, str(path), owners)) not in self._reads:
             self._reads[key] = read_state(kind, str(path))
-            self._files_in[absolute.parent] += self._reads[key] is not None
+            self._files_per_folder[absolute.parent] += self._reads[key] is not None
 
     def _find_owners(self, frame: FrameType | None) -> frozenset[str]:
         """Return the owners of a read; none if the engine or a library reads for itself."""
@@ -204,11 +211,11 @@ class Recorder:
                 names = {frame.f_code.co_qualname, f"import {module}"}
                 owners |= names | _list_globals(frame)
                 if self._code is not None and (may_be_cached or not names & self._code.names):
-                    owners.add(_EVERYONE)
-            elif frame.f_code.co_name == "<module>" or (not owners and module.startswith(_BOOKKEEPERS)):
+                    owners.add(_ANY_OWNER)
+            elif frame.f_code.co_name == "<module>" or (not owners and module.startswith(_IGNORED_READERS)):
                 return frozenset()
             elif module in _THREAD_POOLS:
-                owners.add(_EVERYONE)
+                owners.add(_ANY_OWNER)
             elif module.startswith("bandits."):  # as by batch.model
                 may_be_cached = True
             frame = frame.f_back
@@ -232,11 +239,11 @@ class Recorder:
     @contextmanager
     def _pause(self) -> Iterator[None]:
         """Ignore the recorder's own reads in this thread."""
-        self._busy.is_set = True
+        self._paused.is_set = True
         try:
             yield
         finally:
-            self._busy.is_set = False
+            self._paused.is_set = False
 
 
 _is_installed = cache(is_installed)
@@ -306,12 +313,14 @@ def _name_package(module: str) -> str | None:
     if module.startswith(_NEURAL_LIBRARY):
         return _NEURAL_LIBRARY
     package = module.partition(".")[0]
-    return None if package in _IN_RUN_JSON or package in sys.stdlib_module_names else package
+    if package in _IN_RUN_JSON or package in sys.stdlib_module_names:
+        return None
+    return package
 
 
 def _get_module(frame: FrameType) -> str:
     return str(frame.f_globals.get("__name__"))
 
 
-def _as_path(given: str | bytes) -> Path:
-    return Path(os.fsdecode(given)).expanduser()
+def _as_path(raw_path: str | bytes) -> Path:
+    return Path(os.fsdecode(raw_path)).expanduser()

@@ -24,9 +24,9 @@ from pathlib import Path
 from ...checkout import CHECKOUT, FOLDERS, PACKAGE
 from ...errors import PluginError
 
-_HOMES = tuple(str(home) for home in (PACKAGE, CHECKOUT) if home is not None)
-_CODE = (".py", *EXTENSION_SUFFIXES)
-_SETTLED_NS = 2 * 10**9  # file systems give different times to edits that are this far apart
+_SOURCE_ROOTS = tuple(str(home) for home in (PACKAGE, CHECKOUT) if home is not None)
+_CODE_SUFFIXES = (".py", *EXTENSION_SUFFIXES)
+_TIMESTAMP_RESOLUTION_NS = 2 * 10**9  # file systems give different times to edits that are this far apart
 _hashes: dict[str, tuple[tuple[int, ...], str]] = {}  # stat and hash of files, by path
 
 
@@ -60,15 +60,15 @@ class Source:
         return hashlib.sha256(self.text).hexdigest()
 
 
-def engine_digest(homes: Sequence[str] = _HOMES) -> str:
+def engine_digest(homes: Sequence[str] = _SOURCE_ROOTS) -> str:
     """Return the hash of every source of the package, the same in a checkout and in an installed wheel.
 
     Args:
         homes: The folder of the package, followed by the folder of the checkout, if any, which holds agents,
             environments and experiments.
     """
-    home, *checkout = homes
-    folders = [(home, home)]
+    package_root, *checkout = homes
+    folders = [(package_root, package_root)]
     folders += [(root, f"{root}/{folder}") for root in checkout for folder in FOLDERS]
     files = {
         file.path[len(root) :].replace(os.sep, "/"): file
@@ -93,7 +93,7 @@ def hash_file(file: os.DirEntry[str] | Path) -> str:
     if known_stamp != stamp:
         now = time.time_ns()
         sha256 = hashlib.sha256(Path(file).read_bytes()).hexdigest()
-        if now - max(stat.st_mtime_ns, stat.st_ctime_ns) > _SETTLED_NS:
+        if now - max(stat.st_mtime_ns, stat.st_ctime_ns) > _TIMESTAMP_RESOLUTION_NS:
             _hashes[os.fspath(file)] = stamp, sha256
     return sha256
 
@@ -118,15 +118,15 @@ def read_module_sources(module: str) -> tuple[Source, ...]:
     return _read_with_imports([*_find_module_files(package, None, Path(module))][::-1])
 
 
-def _read_with_imports(waiting: list[tuple[Path, Path]]) -> tuple[Source, ...]:
-    """Read the files in ``waiting``, given as (import folder, path), and all their local imports."""
+def _read_with_imports(pending: list[tuple[Path, Path]]) -> tuple[Source, ...]:
+    """Read the files in ``pending``, given as (import folder, path), and all their local imports."""
     sources: dict[Path, Source] = {}
-    while waiting:
-        folder, path = waiting.pop()
+    while pending:
+        folder, path = pending.pop()
         if path not in sources:
             sources[path] = Source(str(folder), path.relative_to(folder).as_posix(), path.read_bytes())
             for name in _parse_imports(sources[path].text):
-                waiting += _find_module_files(name, folder, path)
+                pending += _find_module_files(name, folder, path)
     return tuple(sources.values())
 
 
@@ -159,11 +159,12 @@ def is_installed(module: str) -> bool:
     top = module.partition(".")[0]
     if top in sys.stdlib_module_names or top == "bandits":
         return True
-    path = next(iter(getattr(sys.modules.get(top), "__path__", ())), getattr(sys.modules.get(top), "__file__", None))
+    package = sys.modules.get(top)
+    path = next(iter(getattr(package, "__path__", ())), getattr(package, "__file__", None))
     return path is not None and _holds_installed(Path(path).parent)
 
 
-def _find_module_files(name: str, beside: Path | None, importer: Path) -> Iterator[tuple[Path, Path]]:
+def _find_module_files(name: str, importer_folder: Path | None, importer: Path) -> Iterator[tuple[Path, Path]]:
     """Yield (import folder, path) for each file of a module or package.
 
     An installed module yields nothing.
@@ -180,9 +181,13 @@ def _find_module_files(name: str, beside: Path | None, importer: Path) -> Iterat
     if spec.has_location and spec.origin and not packages:
         files.append(Path(spec.origin))
     folder = next((path.parent for path in [*packages, *files]), None)
-    if folder is None or (folder != beside and _holds_installed(folder)):
+    if folder is None or (folder != importer_folder and _holds_installed(folder)):
         return
-    if beside and folder != beside and ((beside / f"{name}.py").exists() or (beside / name / "__init__.py").exists()):
+    if (
+        importer_folder
+        and folder != importer_folder
+        and ((importer_folder / f"{name}.py").exists() or (importer_folder / name / "__init__.py").exists())
+    ):
         raise PluginError(
             f"{importer} imports '{name}', which lies beside it, but Python has found another in {folder}: rename one"
         )
@@ -201,7 +206,7 @@ def _iter_code_files(folder: str) -> Iterator[os.DirEntry[str]]:
             if entry.is_dir(follow_symlinks=False):
                 if entry.name != "sources" or not Path(folder, "run.json").exists():
                     yield from _iter_code_files(entry.path)
-            elif entry.name.endswith(_CODE) and entry.name[0] != "." and entry.is_file():
+            elif entry.name.endswith(_CODE_SUFFIXES) and entry.name[0] != "." and entry.is_file():
                 yield entry
 
 

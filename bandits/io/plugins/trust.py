@@ -24,12 +24,17 @@ _KEY_BYTES = 32
 
 
 def load_recorded_plugins(facts: Mapping[str, Any], run_path: str) -> list[str]:
-    """Load the plug-ins that a run was last played with, if this user has run each before or names it now.
+    """Load the plug-ins that a run was last played with, provided that this user has run each before.
 
-    A plug-in that was named now stands in for a recorded plug-in with the same file name or content.
+    A plug-in that is loaded already, as by ``--plugin``, is trusted, and replaces a recorded plug-in with the same file
+    name or content.
+
+    Args:
+        facts: The entries of run.json.
+        run_path: Path of the run, for messages.
 
     Returns:
-        A line for each file that has changed since.
+        A line for each file that has changed since the run.
 
     Raises:
         PluginError: A plug-in is gone, or not this user's.
@@ -44,11 +49,11 @@ def load_recorded_plugins(facts: Mapping[str, Any], run_path: str) -> list[str]:
             f"{run_path}/run.json was not written by bandits, or was edited: its plug-ins are malformed"
         ) from error
 
-    named = {plugin.path: plugin.sources[0].sha256 for plugin in plugins()}
-    substitutes = {Path(path).name: sha256 for path, sha256 in named.items() if path not in hashes}
-    for path, signed in {str(plugin["path"]): plugin.get("seal") for plugin in recorded}.items():
+    loaded_hashes = {plugin.path: plugin.sources[0].sha256 for plugin in plugins()}
+    substitutes = {Path(path).name: sha256 for path, sha256 in loaded_hashes.items() if path not in hashes}
+    for path, signature in {str(plugin["path"]): plugin.get("seal") for plugin in recorded}.items():
         if Path(path).name not in substitutes and hashes[path] not in substitutes.values():
-            _check_trusted(path, path in named or _is_signed(path, signed), run_path)
+            _check_trusted(path, path in loaded_hashes or _is_signed(path, signature), run_path)
             load_plugin(path)
 
     remark = "has changed since the run was last played; the run keeps its settings and its finished parts"
@@ -67,9 +72,9 @@ def _check_trusted(path: str, trusted: bool, run_path: str) -> None:
 
 def _iter_changed_files(hashes: Mapping[str, str]) -> Iterator[str]:
     """Yield the names of the recorded files whose content has changed, even if they have moved."""
-    now = {source.path: source.sha256 for plugin in plugins() for source in plugin.sources}
+    current_hashes = {source.path: source.sha256 for plugin in plugins() for source in plugin.sources}
     for path, sha256 in hashes.items():
-        if now.get(path, sha256) != sha256 or sha256 not in now.values():
+        if current_hashes.get(path, sha256) != sha256 or sha256 not in current_hashes.values():
             yield Path(path).name
 
 

@@ -30,24 +30,24 @@ class Definition:
     Attributes:
         kind, name: The entry's kind and registered name.
         data: The pickled entry; empty if pickling failed.
-        why_not: The reason why pickling failed; else empty.
+        pickling_error: The reason why pickling failed; else empty.
     """
 
     kind: Kind
     name: str
     data: bytes
-    why_not: str = ""
+    pickling_error: str = ""
 
-    def make(self) -> Entry:
+    def unpickle(self) -> Entry:
         """Unpickle the entry in the receiving process.
 
         Raises:
             UnknownName: The entry could not be pickled.
         """
-        if self.why_not:
+        if self.pickling_error:
             raise UnknownName(
-                f"the {self.kind} '{self.name}' cannot be sent to another process ({self.why_not}): define it in a "
-                "file that you load with --plugin or load_plugin, or use simulate, which needs no other process"
+                f"the {self.kind} '{self.name}' cannot be sent to another process ({self.pickling_error}): define it "
+                "in a file that you load with --plugin or load_plugin, or use simulate, which needs no other process"
             )
         entry: Entry = pickle.loads(self.data)
         return entry
@@ -62,7 +62,7 @@ class UserCode:
         definitions: Entries that were registered without a plug-in file.
         modules: Local modules that definitions may need.
         folder: The current folder, where relative names of files begin.
-        optional: Paths of the plug-ins that register nothing to play, such as the file of a study.
+        optional: Paths of the plug-ins that register only experiments or nothing, such as the file of a study.
         callables: The functions and classes among parameters, pickled.
     """
 
@@ -80,14 +80,16 @@ class UserCode:
     @property
     def travels(self) -> bool:
         """Whether all of the code can be sent to another process."""
-        return not any(definition.why_not for definition in self.definitions)
+        return not any(definition.pickling_error for definition in self.definitions)
 
     @property
     def state(self) -> str:
         """Hash of the code; empty if there is no user code."""
         parts = [plugin.module for plugin in self.plugins] + [repr(definition) for definition in self.definitions]
         parts += map(repr, self.callables)
-        return hashlib.sha256("".join(parts).encode()).hexdigest() if parts else ""
+        if not parts:
+            return ""
+        return hashlib.sha256("".join(parts).encode()).hexdigest()
 
     def load(self) -> None:
         """Load the code in this process, unless already loaded.
@@ -113,10 +115,10 @@ class UserCode:
         make_importable(self.modules)
         receive_code(self.callables)
         # A pool's worker runs the script that defines these entries, too.
-        known = {(entry.kind, entry.name) for entry in list_loaded_entries() if not entry.built_in}
+        registered = {(entry.kind, entry.name) for entry in list_loaded_entries() if not entry.built_in}
         for definition in self.definitions:
-            if definition.data or (definition.kind, definition.name) not in known:
-                register_lazily(definition.kind, definition.name, definition.make)
+            if definition.data or (definition.kind, definition.name) not in registered:
+                register_lazily(definition.kind, definition.name, definition.unpickle)
         _loaded = self
 
 
@@ -126,14 +128,14 @@ _loaded = NOTHING
 
 def user_code() -> UserCode:
     """Collect the plug-ins and definitions of this process, for its workers."""
-    defined = tuple(_pack_entry(entry) for entry in definitions())
+    packed_definitions = tuple(_pack_entry(entry) for entry in definitions())
     callables = pack_declared_code()
-    modules = read_loaded_modules() if defined or callables else ()
-    optional = frozenset(plugin.path for plugin in plugins() if not _registers_players(plugin))
-    return UserCode(plugins(), defined, modules, str(Path.cwd()), optional, callables)
+    modules = read_loaded_modules() if packed_definitions or callables else ()
+    optional = frozenset(plugin.path for plugin in plugins() if not _registers_more_than_experiments(plugin))
+    return UserCode(plugins(), packed_definitions, modules, str(Path.cwd()), optional, callables)
 
 
-def _registers_players(plugin: Plugin) -> bool:
+def _registers_more_than_experiments(plugin: Plugin) -> bool:
     """Return whether a plug-in, or a local module that it imports, has registered anything but experiments."""
     modules = {plugin.module, *(source.module for source in plugin.sources)}
     return any(entry.kind != "experiment" and entry.origin in modules for entry in list_loaded_entries())

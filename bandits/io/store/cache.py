@@ -12,7 +12,7 @@ import uuid
 from contextlib import suppress
 from pathlib import Path
 
-STALE_S = 86_400.0
+STALE_S = 86_400.0  # a temporary file of this age in seconds is removed, even if its writer may be alive
 
 
 def cache_folder() -> Path:
@@ -56,8 +56,8 @@ def remove_leftovers(folder: Path, name: str | None = None) -> None:
         pattern = f".{glob.escape(name)}.{'[0-9a-f]' * 8}*.tmp"
     for path in folder.glob(pattern):
         with suppress(OSError):  # another process may have removed the file, or the folder is read-only
-            old = time.time() - path.stat().st_mtime > STALE_S
-            if old or _writer_is_gone(path.name):
+            is_stale = time.time() - path.stat().st_mtime > STALE_S
+            if is_stale or _writer_is_gone(path.name):
                 path.unlink(missing_ok=True)
 
 

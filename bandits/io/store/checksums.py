@@ -19,8 +19,8 @@ import pyarrow.compute as pc
 
 def with_checksum(facts: Mapping[str, Any]) -> dict[str, Any]:
     """Return the metadata with a checksum over all entries."""
-    bare = {name: value for name, value in facts.items() if name != "crc32"}
-    return bare | {"crc32": crc32(json.dumps(bare).encode())}
+    entries = {name: value for name, value in facts.items() if name != "crc32"}
+    return entries | {"crc32": crc32(json.dumps(entries).encode())}
 
 
 def verify_checksum(facts: Mapping[str, Any]) -> dict[str, Any]:
@@ -51,7 +51,10 @@ def as_numpy(values: pa.Array) -> Any:
 
 
 def column_crc32(values: pa.Array | pa.ChunkedArray, start: int = 0) -> int:
-    """Return the checksum of a column of numbers, texts, bytes or lists. The checksum covers the NumPy dtype."""
+    """Return the checksum of a column of numbers, texts, bytes or lists, continuing the running checksum ``start``.
+
+    The checksum covers the NumPy dtype.
+    """
     values = as_single_array(values)
     if values.null_count:
         start = crc32(as_numpy(values.is_null()), start)
@@ -59,8 +62,8 @@ def column_crc32(values: pa.Array | pa.ChunkedArray, start: int = 0) -> int:
     if pa.types.is_nested(values.type):
         return column_crc32(values.flatten(), column_crc32(pc.list_value_length(values), start))
     if pa.types.is_string(values.type) or pa.types.is_large_string(values.type):
-        coded = values.dictionary_encode()
-        return crc32(json.dumps(coded.dictionary.to_pylist()).encode(), column_crc32(coded.indices, start))
+        encoded = values.dictionary_encode()
+        return crc32(json.dumps(encoded.dictionary.to_pylist()).encode(), column_crc32(encoded.indices, start))
     if pa.types.is_large_binary(values.type):
         for item in values:
             start = crc32(item.as_buffer(), start)

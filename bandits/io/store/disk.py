@@ -15,14 +15,14 @@ from pathlib import Path
 
 from .cache import temporary_path
 
-_PAUSES_S = (0.01, 0.05, 0.25, 1.0)
+_RETRY_DELAYS_S = (0.01, 0.05, 0.25, 1.0)
 
 
 class Disk:
     """Writes files and folders, and tracks the directory entries that are not flushed yet."""
 
     def __init__(self) -> None:
-        self._unsettled: set[Path] = set()
+        self._unflushed_folders: set[Path] = set()
 
     def write(self, path: Path, data: bytes) -> None:
         """Write or replace a file atomically. The file's folder must exist."""
@@ -37,12 +37,12 @@ class Disk:
             with suppress(OSError):
                 temporary.unlink()
             raise
-        self._unsettled.add(path.parent)
+        self._unflushed_folders.add(path.parent)
 
     def move(self, path: Path, new_path: Path) -> None:
         """Rename a file. The target folder must exist."""
         _replace(path, new_path)
-        self._unsettled |= {path.parent, new_path.parent}
+        self._unflushed_folders |= {path.parent, new_path.parent}
 
     def make_folder(self, path: Path) -> None:
         """Make a folder.
@@ -51,14 +51,14 @@ class Disk:
             FileExistsError: The folder exists. Of several concurrent callers, exactly one succeeds.
         """
         path.mkdir()
-        self._unsettled.add(path.parent)
+        self._unflushed_folders.add(path.parent)
 
     def settle(self) -> None:
         """Flush the folders that have new names."""
-        for folder in list(self._unsettled):
+        for folder in list(self._unflushed_folders):
             with suppress(FileNotFoundError):  # the folder was removed
                 _flush_folder(folder)
-            self._unsettled.discard(folder)
+            self._unflushed_folders.discard(folder)
 
 
 def _replace(source: Path, path: Path) -> None:
@@ -66,7 +66,7 @@ def _replace(source: Path, path: Path) -> None:
 
     Windows refuses while a reader, such as ``bandits watch``, has the target open.
     """
-    pauses = _PAUSES_S if sys.platform == "win32" else ()
+    pauses = _RETRY_DELAYS_S if sys.platform == "win32" else ()
     for pause in pauses:
         with suppress(PermissionError):
             source.replace(path)

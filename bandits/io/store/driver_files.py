@@ -72,12 +72,12 @@ _files: DriverFiles | None = None  # of the running task; None outside of a clus
 def reading_from(files: DriverFiles | None) -> Iterator[None]:
     """Let the marked functions read from these files, in all threads; None lets them read the local disk."""
     global _files
-    before = _files
+    previous_files = _files
     _files = files
     try:
         yield
     finally:
-        _files = before
+        _files = previous_files
 
 
 def read_on_driver(reader: Reader) -> Reader:

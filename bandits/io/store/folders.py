@@ -77,23 +77,23 @@ class Folder:
         """
         try:
             if self.is_local:
-                for below in reversed(Path(name).parents[:-1]):
-                    if not (self.path / below).is_dir():
+                for subfolder in reversed(Path(name).parents[:-1]):
+                    if not (self.path / subfolder).is_dir():
                         with suppress(FileExistsError):
-                            self._disk.make_folder(self.path / below)
+                            self._disk.make_folder(self.path / subfolder)
                 self._disk.write(self.path / name, data)
             else:
                 self._upload(name, data)
         except OSError as error:
-            raise self._unwritten(name, error) from error
+            raise self._make_write_error(name, error) from error
 
     def remove(self, name: str) -> None:
         """Remove a file if possible, along with the subfolders that become empty."""
         with suppress(OSError):
             self._fs.delete_file(self._path(name))
             if self.is_local:
-                for below in Path(name).parents[:-1]:
-                    (self.path / below).rmdir()
+                for subfolder in Path(name).parents[:-1]:
+                    (self.path / subfolder).rmdir()
 
     def move(self, name: str, new_name: str) -> None:
         """Rename a file within this folder, and remove the file's old folder if it becomes empty.
@@ -108,7 +108,7 @@ class Folder:
             else:
                 self._fs.move(self._path(name), self._path(new_name))
         except OSError as error:
-            raise self._unwritten(new_name, error) from error
+            raise self._make_write_error(new_name, error) from error
         if self.is_local:
             with suppress(OSError):
                 (self.path / name).parent.rmdir()
@@ -122,7 +122,7 @@ class Folder:
         try:
             self._disk.settle()
         except OSError as error:
-            raise self._unwritten("", error) from error
+            raise self._make_write_error("", error) from error
 
     @contextmanager
     def locked(self) -> Iterator[bool]:
@@ -184,7 +184,7 @@ class Folder:
                 self._fs.delete_file(temporary)
             raise
 
-    def _unwritten(self, name: str, error: OSError) -> StoreError:
+    def _make_write_error(self, name: str, error: OSError) -> StoreError:
         if self.is_local and not self.path.is_dir():
             return StoreError(f"{self.place} was removed during the run: start the run again")
         return StoreError(f"cannot write {self._join_location(name)}: {describe_os_error(error)}")
@@ -200,12 +200,12 @@ class Folder:
         if isinstance(self._fs, fs.PyFileSystem):
             self._fs.handler.fs.invalidate_cache()
 
-    def _names(self, below: str = "") -> list[str]:
-        return sorted(info.base_name for info in self._list_entries(below))
+    def _names(self, subfolder: str = "") -> list[str]:
+        return sorted(info.base_name for info in self._list_entries(subfolder))
 
-    def _list_entries(self, below: str, *, recursive: bool = False) -> list[fs.FileInfo]:
+    def _list_entries(self, subfolder: str, *, recursive: bool = False) -> list[fs.FileInfo]:
         self._forget_listings()
-        selector = fs.FileSelector(self._path(below), allow_not_found=True, recursive=recursive)
+        selector = fs.FileSelector(self._path(subfolder), allow_not_found=True, recursive=recursive)
         try:
             return list(self._fs.get_file_info(selector))
         except FileNotFoundError:  # another process is creating the folder
@@ -218,8 +218,9 @@ class Folder:
 
 def describe_os_error(error: BaseException) -> str:
     """Return the operating system's message for an error, without error numbers and paths."""
-    number = getattr(error, "errno", None)
-    return os.strerror(number) if number else str(error).split("\n")[0]
+    if errno := getattr(error, "errno", None):
+        return os.strerror(errno)
+    return str(error).split("\n")[0]
 
 
 def _resolve_location(location: str) -> tuple[Any, str]:
@@ -237,8 +238,8 @@ def _resolve_location(location: str) -> tuple[Any, str]:
                 f"cannot open {location}: {describe_os_error(error)}. Other kinds of URI need 'pip install fsspec'."
             ) from error
         try:
-            inner, root = fsspec.core.url_to_fs(location)
+            fsspec_filesystem, root = fsspec.core.url_to_fs(location)
         except (ValueError, ImportError, OSError) as cause:
             raise RunFolderError(f"cannot open {location}: {describe_os_error(cause)}") from cause
-        filesystem = fs.PyFileSystem(fs.FSSpecHandler(inner))
+        filesystem = fs.PyFileSystem(fs.FSSpecHandler(fsspec_filesystem))
     return filesystem, str(root).rstrip("/")

@@ -13,8 +13,8 @@ from ...numerics.slopes import log_slopes
 
 def last_decades(t: IntArray, decades: float = 1.0) -> BoolArray:
     """Return a mask (C,) of the recorded rounds that lie in the last decades before the horizon."""
-    late: BoolArray = t >= t[-1] / 10**decades
-    return late
+    mask: BoolArray = t >= t[-1] / 10**decades
+    return mask
 
 
 @dataclass(frozen=True)
@@ -34,9 +34,9 @@ class Outline:
     @classmethod
     def of(cls, t: IntArray, values: FloatArray) -> Outline:
         """Compute the outline of values (R, C) at rounds t, with R >= 1."""
-        late = int(last_decades(t).argmax())
+        decade_start = int(last_decades(t).argmax())
         mean = values.mean(axis=0)
-        slopes = log_slopes(t[late:], values[:, late:])
+        slopes = log_slopes(t[decade_start:], values[:, decade_start:])
         centred = values - mean
         squares = np.append(np.einsum("rc,rc->c", centred, centred), len(slopes) * slopes.var())
         return cls(values[:, -1].copy(), np.append(mean, slopes.mean()), squares)  # a view would keep all values
@@ -55,10 +55,14 @@ class Outline:
             mean += shift * (m / (n + m))
             n += m
             last.append(outline.last)
-        return cls(np.concatenate(last), mean if n else mean + np.nan, squares)
+        if n == 0:
+            mean += np.nan
+        return cls(np.concatenate(last), mean, squares)
 
     @property
     def sd(self) -> FloatArray:
         """Standard deviations around the means, (C + 1,); NaN below two replications."""
         n = len(self.last)
-        return np.sqrt(self.squares / (n - 1)) if n > 1 else np.full_like(self.squares, np.nan)
+        if n < 2:
+            return np.full_like(self.squares, np.nan)
+        return np.sqrt(self.squares / (n - 1))

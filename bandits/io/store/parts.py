@@ -4,8 +4,8 @@ The metadata of a part's schema has the key ``bandits``: JSON that names the cel
 Both are checked whenever a part is read. Files of version 0.1.0 lack this metadata, and are accepted only in runs of
 that version.
 
-Decoding a column takes about as long as playing a cheap agent. So a large part also holds the `Outline` of its regret,
-as a small Parquet file between the rows and the footer, where other readers do not look:
+Decoding a column takes about as long as playing a cheap agent. So a large part also holds summary statistics of its
+regret (an `Outline`), as a small Parquet file between the rows and the footer, where other readers do not look:
 
     rows | outline | length of the outline, 4 bytes | b"OUTL" | footer
 
@@ -37,12 +37,12 @@ LATER_COLUMNS = frozenset(
     | {"messages", "messages_sd", "messages_quantile", "bits", "bits_sd", "bits_quantile"}  # of users' environments
 )
 
-_FEW_VALUES = {"replication", "t", "step", "metric", "name", "optimal"}
-_FACTS_KEY = b"bandits"
-_FINITE = frozenset({"regret", "reward"})  # columns that the loop checks before logging
+_DICTIONARY_COLUMNS = {"replication", "t", "step", "metric", "name", "optimal"}
+_METADATA_KEY = b"bandits"
+_FINITE_COLUMNS = frozenset({"regret", "reward"})  # columns that the loop checks before logging
 _OUTLINE_MARK = b"OUTL"
-_OUTLINED_FROM = 2**16  # rows: fewer are decoded in a millisecond
-_NAME = re.compile(r"replications-(\d+)-(\d+)\.parquet")
+_MIN_ROWS_FOR_OUTLINE = 2**16  # fewer rows are decoded in a millisecond
+_PART_NAME = re.compile(r"replications-(\d+)-(\d+)\.parquet")
 
 
 @dataclass(frozen=True, order=True)
@@ -59,8 +59,10 @@ class Part:
     @classmethod
     def named(cls, folder: str, name: str) -> Part | None:
         """Parse a file name in the folder of a cell's log; None if the file is not a part."""
-        match = _NAME.fullmatch(name)
-        return cls(int(match[1]), int(match[2]), f"{folder}/{name}") if match else None
+        match = _PART_NAME.fullmatch(name)
+        if match is None:
+            return None
+        return cls(int(match[1]), int(match[2]), f"{folder}/{name}")
 
     @property
     def count(self) -> int:
@@ -137,9 +139,8 @@ def encode(table: pa.Table, facts: Mapping[str, Any] | None = None) -> bytes:
             `identify_part`.
     """
     checksums = {name: column_crc32(table[name]) for name in table.column_names}
-    table = table.replace_schema_metadata(
-        {_FACTS_KEY: json.dumps(with_checksum({**(facts or {}), "columns": checksums}))}
-    )
+    entries = with_checksum({**(facts or {}), "columns": checksums})
+    table = table.replace_schema_metadata({_METADATA_KEY: json.dumps(entries)})
 
     floats = [f.name for f in table.schema if pa.types.is_floating(f.type)]
     sink = io.BytesIO()
@@ -147,35 +148,38 @@ def encode(table: pa.Table, facts: Mapping[str, Any] | None = None) -> bytes:
         table,
         sink,
         compression="zstd",
-        use_dictionary=[name for name in table.column_names if name in _FEW_VALUES and name not in floats],
+        use_dictionary=[name for name in table.column_names if name in _DICTIONARY_COLUMNS and name not in floats],
         column_encoding=dict.fromkeys(floats, "BYTE_STREAM_SPLIT"),
         write_page_checksum=True,
     )
     return _embed_outline(sink.getvalue(), table, facts or {})
 
 
-def _embed_outline(data: bytes, table: pa.Table, facts: Mapping[str, Any]) -> bytes:
+def _embed_outline(data: bytes, table: pa.Table, metadata: Mapping[str, Any]) -> bytes:
     """Insert the outline of the regret, or else of the reward, into a part's file, if that speeds up reading."""
     names = table.column_names
     name = "regret" if "regret" in names else "reward"
-    if table.num_rows < _OUTLINED_FROM or "cell" not in facts or "learner" in names or not {name, "t"} <= set(names):
+    if (
+        table.num_rows < _MIN_ROWS_FOR_OUTLINE
+        or "cell" not in metadata
+        or "learner" in names
+        or not {name, "t"} <= set(names)
+    ):
         return data
 
     t = flatten_column(table["t"])
     t = t[: t.argmax() + 1]  # the checkpoints of the first replication
     replications, rest = divmod(table.num_rows, t.size)
-    first, last = facts["replications"]
+    first, last = metadata["replications"]
     if rest or replications != last - first + 1 or 8 * (replications + 2 * t.size) > table.num_rows:
         return data  # rows are blocks of replications, or the outline would hardly be smaller than the column
 
     outline = Outline.of(t, flatten_column(table[name]).reshape(-1, t.size))
-    encoded_outline = encode(
-        pa.table({name: column(np.concatenate([outline.mean, outline.squares, outline.last]))}), facts
-    )
+    statistics = np.concatenate([outline.mean, outline.squares, outline.last])
+    encoded_outline = encode(pa.table({name: column(statistics)}), metadata)
+    length = len(encoded_outline).to_bytes(4, "little")
     footer = _find_footer(pa.BufferReader(data))
-    return b"".join(
-        [data[:footer], encoded_outline, len(encoded_outline).to_bytes(4, "little"), _OUTLINE_MARK, data[footer:]]
-    )
+    return b"".join([data[:footer], encoded_outline, length, _OUTLINE_MARK, data[footer:]])
 
 
 def read_outline(source: pa.NativeFile, part: Part, name: str) -> Outline | None:
@@ -226,7 +230,7 @@ class Rows:
     Attributes:
         names: Names of the columns.
         schema: Types and metadata of the columns.
-        facts: The metadata that `encode` kept.
+        metadata: The metadata that `encode` kept.
         checksummed: Whether the file has checksums.
 
     Raises:
@@ -237,8 +241,8 @@ class Rows:
         self._file = pq.ParquetFile(source, page_checksum_verification=True)
         self.schema: pa.Schema = self._file.schema_arrow
         self.names: list[str] = self.schema.names
-        self.facts = facts = _decode_metadata(self._file.metadata.metadata)
-        self._checksums: dict[str, int] | None = facts.get("columns")
+        self.metadata = metadata = _decode_metadata(self._file.metadata.metadata)
+        self._checksums: dict[str, int] | None = metadata.get("columns")
         self.checksummed = self._checksums is not None
 
         if self._checksums is None:
@@ -248,9 +252,9 @@ class Rows:
         else:
             if set(self._checksums) != set(self.names):
                 raise ValueError("its columns are not those that were written")
-            if part is not None and facts.get("cell") != part.cell:
+            if part is not None and metadata.get("cell") != part.cell:
                 raise ValueError("it belongs to another cell")
-            matches_name = part is None or facts.get("replications") == [part.file_first, part.last]
+            matches_name = part is None or metadata.get("replications") == [part.file_first, part.last]
         if not matches_name:
             raise ValueError("its replications do not match its file name")
 
@@ -263,10 +267,11 @@ class Rows:
             ValueError: A column is not what was written; or, where no checksum can tell, has a regret or reward that
                 is not finite, which the engine never logs.
         """
-        table = self._file.read(columns=None if columns is None else list(columns), use_threads=False)
+        names = None if columns is None else list(columns)
+        table = self._file.read(columns=names, use_threads=False)
         for name in table.column_names:
             if self._checksums is None:
-                if name in _FINITE and not np.isfinite(table[name].to_numpy()).all():
+                if name in _FINITE_COLUMNS and not np.isfinite(table[name].to_numpy()).all():
                     raise ValueError(f"its {name} has values that are not finite")
             elif column_crc32(table[name]) != self._checksums[name]:
                 raise ValueError(f"its {name} is not what was written")
@@ -279,11 +284,15 @@ class Rows:
 
 
 def _decode_metadata(metadata: Mapping[bytes, bytes] | None) -> dict[str, Any]:
-    text = (metadata or {}).get(_FACTS_KEY)
-    return {} if text is None else verify_checksum(dict(json.loads(text)))
+    text = (metadata or {}).get(_METADATA_KEY)
+    if text is None:
+        return {}
+    return verify_checksum(dict(json.loads(text)))
 
 
 def flatten_column(column: pa.ChunkedArray) -> Any:
     """Return a column as a flat NumPy array. Lists are flattened, including the fixed-size lists of version 0.1.0."""
     values = as_single_array(column)
-    return as_numpy(values.flatten() if pa.types.is_nested(values.type) else values)
+    if pa.types.is_nested(values.type):
+        values = values.flatten()
+    return as_numpy(values)

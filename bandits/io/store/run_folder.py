@@ -70,7 +70,7 @@ class RunFolder(Folder):
 
     @classmethod
     def create(cls, place: str | Path | None, name: str, facts: Mapping[str, Any], cells: pa.Table) -> RunFolder:
-        """Make a new run folder; without a place, ``results/<name>-<UTC time>``.
+        """Make a new run folder; by default, ``results/<name>-<UTC time>``.
 
         Args:
             place: Path or URI of the folder.
@@ -79,7 +79,7 @@ class RunFolder(Folder):
             cells: The content of cells.parquet.
 
         Raises:
-            RunFolderError: The place holds something already, or cannot be written.
+            RunFolderError: The folder holds something already, or cannot be written.
         """
         if place is not None and not str(place):
             raise RunFolderError("the name of the run folder is empty: name one, or leave out --out")
@@ -132,18 +132,18 @@ class RunFolder(Folder):
         """Return the numbers of the folders in ``replaced``, in increasing order."""
         return sorted(int(name) for name in self._names("replaced") if name.isdecimal())
 
-    def move_log(self, cell: str, below: str) -> None:
+    def move_log(self, cell: str, subfolder: str) -> None:
         """Move the files of a cell, including damaged files, into a nested run folder."""
         tensors = [f"tensors/cell={cell}/{name}" for name in self._names(f"tensors/cell={cell}")]
         for path in tensors:  # copied, so that a part has its weights beside it at any moment
-            self.write(f"{below}/{path}", self.read(path))
+            self.write(f"{subfolder}/{path}", self.read(path))
             self.settle()
         for name in self._names(f"log/cell={cell}"):
-            self.move(f"log/cell={cell}/{name}", f"{below}/log/cell={cell}/{name}")
+            self.move(f"log/cell={cell}/{name}", f"{subfolder}/log/cell={cell}/{name}")
         for path in tensors:
             self.remove(path)
 
-    def _begin(self, facts: Mapping[str, Any], cells: pa.Table) -> bool:
+    def _begin(self, metadata: Mapping[str, Any], cells: pa.Table) -> bool:
         """Claim the folder, and write cells.parquet and run.json; return False if another run has the folder."""
         try:
             if not self._holds_no_run():
@@ -156,7 +156,7 @@ class RunFolder(Folder):
 
                 self.write_cells(cells)
                 try:
-                    self.write_facts(facts)  # last: a folder with a run.json is a run
+                    self.write_facts(metadata)  # last: a folder with a run.json is a run
                 except StoreError:
                     if self.is_local:  # run.json may have been written, but not flushed
                         with suppress(OSError):
@@ -199,10 +199,10 @@ class RunFolder(Folder):
         Raises:
             RunFolderError: The file is missing, of another version, or damaged.
         """
-        data, facts = read_run_json(self)
+        data, metadata = read_run_json(self)
         self._run_json = {data}
-        self._checksummed = facts.get("sealed") is True
-        return facts
+        self._checksummed = metadata.get("sealed") is True
+        return metadata
 
     def write_facts(self, facts: Mapping[str, Any]) -> None:
         """Flush all earlier writes to the disk, and then replace run.json.
@@ -215,7 +215,7 @@ class RunFolder(Folder):
         except (FileNotFoundError, NotADirectoryError):
             on_disk = None
         except OSError as error:
-            raise self._unwritten("run.json", error) from error
+            raise self._make_write_error("run.json", error) from error
 
         if on_disk not in self._run_json:
             if on_disk is None:
@@ -294,8 +294,8 @@ class RunFolder(Folder):
     def listed(self, cell: str) -> list[Part]:
         """List a cell's parts by file name, in order of replications, including damaged and overlapping parts."""
         folder = f"log/cell={cell}"
-        named = [Part.named(folder, name) for name in self._names(folder)]
-        return sorted(part for part in named if part)
+        parts = [Part.named(folder, name) for name in self._names(folder)]
+        return sorted(part for part in parts if part)
 
     def unfit(self, cell: str) -> list[tuple[Part, str]]:
         """Return a cell's damaged or overlapping parts, each with the reason.
@@ -318,9 +318,9 @@ class RunFolder(Folder):
     def set_aside(self, part: Part) -> str:
         """Rename a part so that all readers ignore the file, including pandas. Return the new name."""
         folder, _, name = part.path.rpartition("/")
-        aside = f"{folder}/_{name}.damaged"
-        self._fs.move(self._path(part.path), self._path(aside))
-        return aside
+        new_name = f"{folder}/_{name}.damaged"
+        self._fs.move(self._path(part.path), self._path(new_name))
+        return new_name
 
     def remove_unfinished(self) -> None:
         """Remove the temporary files of killed writers. The caller must hold the lock."""
@@ -377,10 +377,9 @@ class RunFolder(Folder):
                     )
 
                 table = rows.read(columns)
-                per_replication = None if rows.checksummed else self._rows_per_replication.get(part.cell)
-                if per_replication is not None and table.num_rows != per_replication * (
-                    part.last - part.file_first + 1
-                ):
+                rows_per_replication = None if rows.checksummed else self._rows_per_replication.get(part.cell)
+                n_replications = part.last - part.file_first + 1
+                if rows_per_replication is not None and table.num_rows != rows_per_replication * n_replications:
                     raise ValueError("it does not have one row for each replication and checkpoint")
                 if part.first == part.file_first:
                     return table
@@ -397,7 +396,7 @@ class RunFolder(Folder):
     def part_facts(self, part: Part) -> dict[str, Any]:
         """Return the metadata of a part, from the footer alone; empty for a damaged part."""
         with suppress(*UNREADABLE), self._fs.open_input_file(self._path(part.path)) as source:
-            return Rows(source, part, self._checksummed).facts
+            return Rows(source, part, self._checksummed).metadata
         return {}
 
     def outline(self, part: Part, column: str) -> Outline | None:

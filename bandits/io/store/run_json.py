@@ -18,7 +18,8 @@ _REQUIRED_ENTRIES = {
     "timing": dict, "plugins": list, "versions": dict,
 }  # fmt: skip  # a table of columns
 
-_REQUIRED_FIELDS = {"left_out": {"environment", "agent", "reason"}, "failures": {"cell", "label", "cause"}}  # all texts
+# The string fields that each item of these lists must have
+_REQUIRED_FIELDS = {"left_out": {"environment", "agent", "reason"}, "failures": {"cell", "label", "cause"}}
 
 
 def as_run_json(facts: Mapping[str, Any]) -> bytes:
@@ -34,22 +35,22 @@ def read_run_json(folder: Folder) -> tuple[bytes, dict[str, Any]]:
     """
     try:
         data = folder.read("run.json")
-        facts = json.loads(data)
+        metadata = json.loads(data)
     except (FileNotFoundError, NotADirectoryError) as error:
         raise RunFolderError(f"{folder.place} is not a run folder: {_explain_missing_run(folder.place)}") from error
     except (OSError, ValueError, RecursionError) as error:
         raise RunFolderError(f"cannot read {folder.place}/run.json: {describe_os_error(error)}") from error
 
-    if not _is_complete(facts):
+    if not _is_complete(metadata):
         raise RunFolderError(f"{folder.place}/run.json was not written by bandits, or was edited: entries are missing")
-    if facts["schema"] != SCHEMA_VERSION:
+    if metadata["schema"] != SCHEMA_VERSION:
         raise RunFolderError(
-            f"{folder.place} has log schema {facts['schema']}, and this version reads {SCHEMA_VERSION}: "
-            f"use bandits {facts['versions'].get('bandits', 'of the time')}"
+            f"{folder.place} has log schema {metadata['schema']}, and this version reads {SCHEMA_VERSION}: "
+            f"use bandits {metadata['versions'].get('bandits', 'of the time')}"
         )
 
     try:
-        return data, verify_checksum(facts)
+        return data, verify_checksum(metadata)
     except ValueError as error:
         raise RunFolderError(
             f"{folder.place}/run.json is damaged, or was edited: restore it, or remove its entry crc32 to have it "
@@ -72,14 +73,14 @@ def _explain_missing_run(location: str) -> str:
     return "it is a file" if path.exists() else "there is no such folder"
 
 
-def _is_complete(facts: Any) -> bool:
+def _is_complete(metadata: Any) -> bool:
     """Return whether run.json has all required entries, with the right types."""
-    if not isinstance(facts, dict) or not all(
-        isinstance(facts.get(name), kind) for name, kind in _REQUIRED_ENTRIES.items()
-    ):
+    if not isinstance(metadata, dict):
+        return False
+    if not all(isinstance(metadata.get(name), kind) for name, kind in _REQUIRED_ENTRIES.items()):
         return False
     return all(
         isinstance(entry, dict) and all(isinstance(entry.get(name), str) for name in names)
         for key, names in _REQUIRED_FIELDS.items()
-        for entry in facts[key]
+        for entry in metadata[key]
     )

@@ -20,25 +20,25 @@ from .run_folder import TUNING, RunFolder
 
 
 def list_run_notes(folder: RunFolder) -> list[str]:
-    """Return the lines that a reader of the run's numbers must see; as a rule none."""
-    facts = folder.facts()
-    if facts.get("role") == "replaced":
+    """Return the caveats to print with a run's results, one per line. Most runs have none."""
+    metadata = folder.facts()
+    if metadata.get("role") == "replaced":
         return [f"An update of the run has replaced these results: {folder.place}."]
     try:
-        return [*_describe_tuning(folder, facts), *_describe_changed_files(folder, facts)]
+        return [*_describe_tuning(folder, metadata), *_describe_changed_files(folder, metadata)]
     except (KeyError, TypeError, ValueError, AttributeError):
         return [f"{folder.place}/run.json has a malformed record of its sources or its tuning: they are not checked."]
 
 
-def _describe_tuning(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
+def _describe_tuning(folder: RunFolder, metadata: Mapping[str, Any]) -> list[str]:
     """Name the data on which settings were chosen, and each agent's choice."""
-    if "tuning" not in facts:
+    if "tuning" not in metadata:
         return []
 
-    tuning = facts["tuning"]
+    tuning = metadata["tuning"]
     if tuning["other_instances"]:
-        where = count(tuning["environments"], "tuning instance")
-        data = f"{where}, {count(tuning['replications'], 'replication')} each"
+        instances = count(tuning["environments"], "tuning instance")
+        data = f"{instances}, {count(tuning['replications'], 'replication')} each"
     else:
         data = f"{count(tuning['replications'], 'other replication')} of {count(tuning['environments'], 'environment')}"
 
@@ -52,36 +52,37 @@ def _describe_tuning(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
             line += f"; {join_names(choice['at_edge'], 'and')} at the edge of the sweep"
         lines.append(line)
 
-    reused = _list_tables(facts["experiment"]["environments"])
-    if reused and tuning["other_instances"]:
+    shared_tables = _list_tables(metadata["experiment"]["environments"])
+    if shared_tables and tuning["other_instances"]:
         with suppress(RunFolderError):  # the run was copied without its tuning
-            reused &= _list_tables(RunFolder.open(folder.below(TUNING).place).facts()["experiment"]["environments"])
-    if reused:
+            tuning_run = RunFolder.open(folder.below(TUNING).place)
+            shared_tables &= _list_tables(tuning_run.facts()["experiment"]["environments"])
+    if shared_tables:
         lines.append(
             "Not held out: the tuning used the same rows of the table as these results, so tuned agents can look too "
             "good. Split the table, and tune on the other part: --tune 'NAME.data=[\"other.csv\"]'."
         )
 
-    short = round_labels(lines)
-    return [short[line] for line in lines]
+    rounded_lines = round_labels(lines)
+    return [rounded_lines[line] for line in lines]
 
 
 def _list_tables(declarations: Iterable[Any]) -> set[str]:
     """Return the digests or names of the tables that declared environments read, including nested environments."""
     tables = set()
-    for declared in (value for value in declarations if isinstance(value, dict) and "parameters" in value):
-        parameters = declared.get("defaults", {}) | declared["parameters"]
+    for declaration in (value for value in declarations if isinstance(value, dict) and "parameters" in value):
+        parameters = declaration.get("defaults", {}) | declaration["parameters"]
         if parameters.get("data"):
             tables.add(str(parameters.get("digest") or parameters["data"]))
         tables |= _list_tables(parameters.values())
     return tables
 
 
-def _describe_changed_files(folder: RunFolder, facts: Mapping[str, Any]) -> list[str]:
+def _describe_changed_files(folder: RunFolder, metadata: Mapping[str, Any]) -> list[str]:
     """Name the files that have changed since the run, and the affected agents and environments."""
-    sources = facts.get("sources")
+    sources = metadata.get("sources")
     if sources is None:  # earlier releases recorded plug-ins only
-        plugins = [plugin for call in (facts, *facts.get("resumed", ())) for plugin in call["plugins"]]
+        plugins = [plugin for call in (metadata, *metadata.get("resumed", ())) for plugin in call["plugins"]]
         sources = [file for plugin in plugins for file in (plugin, *plugin.get("imports", ()))]
     changed = [source for source in sources if _has_changed(source, folder)]
     if not changed:
@@ -89,26 +90,28 @@ def _describe_changed_files(folder: RunFolder, facts: Mapping[str, Any]) -> list
 
     hashes = {source["sha256"] for source in changed}
     files = list(dict.fromkeys(Path(source["path"]).name for source in changed))
-    names = list(dict.fromkeys(code["name"] for code in facts.get("user_code", ()) if hashes & set(code["sources"])))
-    since = f"the numbers of {join_first_names(names, 'and')} were made" if names else "the run began"
+    names = list(dict.fromkeys(code["name"] for code in metadata.get("user_code", ()) if hashes & set(code["sources"])))
+    since = "the run began"
+    if names:
+        since = f"the numbers of {join_first_names(names, 'and')} were made"
 
     remedy = "to see the effect, start a new run"
-    if facts.get("role") == "tuning":
+    if metadata.get("role") == "tuning":
         remedy = "to update them, tune the study again"
-    elif can_be_updated(facts):
+    elif can_be_updated(metadata):
         remedy = f"to update them, run the study again with --out {shlex.quote(folder.place)}"
     verb = "has" if len(files) == 1 else "have"
     return [f"{join_first_names(files, 'and')} {verb} changed since {since}. These are the earlier results: {remedy}."]
 
 
-def can_be_updated(facts: Mapping[str, Any]) -> bool:
+def can_be_updated(metadata: Mapping[str, Any]) -> bool:
     """Return whether a run is a whole study of fixed size with one seed.
 
     Searches and archives of replaced results do not qualify.
     """
-    if "part" in facts or "sequential" in facts or "tuned" in facts or facts.get("role") == "replaced":
+    if "part" in metadata or "sequential" in metadata or "tuned" in metadata or metadata.get("role") == "replaced":
         return False
-    return isinstance(facts["experiment"].get("seed"), int)
+    return isinstance(metadata["experiment"].get("seed"), int)
 
 
 def _has_changed(source: Mapping[str, Any], folder: RunFolder) -> bool:

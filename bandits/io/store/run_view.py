@@ -27,25 +27,28 @@ class RunView(RunFolder):
 
     def __init__(self, place: str | Path, *, beside_others: bool = False) -> None:
         super().__init__(place)
-        self._facts = super().facts()
+        self._metadata = super().facts()
         self._archives = self.replaced()
-        self._known = self._list_files("log")
+        self._snapshot = self._list_files("log")
 
-        self._tag = ""
-        is_neural = self._facts["experiment"].get("kind") == "neural"  # trials of two runs are never joined
-        if beside_others and self._facts.get("role") == "replaced" and not is_neural:
-            self._tag = f" (replaced/{self.path.name})"
+        self._key_suffix = ""
+        is_neural = self._metadata["experiment"].get("kind") == "neural"  # trials of two runs are never joined
+        if beside_others and self._metadata.get("role") == "replaced" and not is_neural:
+            self._key_suffix = f" (replaced/{self.path.name})"
 
     def facts(self) -> dict[str, Any]:
         """Return the entries of run.json, as of before any update."""
-        self._is_updated()
-        return self._facts | {"timing": {key + self._tag: spent for key, spent in self._facts["timing"].items()}}
+        self._is_updated()  # refreshes the metadata, unless the run was updated
+        timing = {key + self._key_suffix: cell_timing for key, cell_timing in self._metadata["timing"].items()}
+        return self._metadata | {"timing": timing}
 
     def cells(self) -> pa.Table:
         """Read cells.parquet."""
         cells = super().cells()
-        for name in ("cell", "agent") if self._tag else ():
-            tagged = pa.array([text + self._tag for text in cells[name].to_pylist()], pa.string())
+        if not self._key_suffix:
+            return cells
+        for name in ("cell", "agent"):
+            tagged = pa.array([text + self._key_suffix for text in cells[name].to_pylist()], pa.string())
             cells = cells.set_column(cells.column_names.index(name), name, tagged)
         return cells
 
@@ -55,35 +58,35 @@ class RunView(RunFolder):
         Raises:
             RunFolderError: An update has replaced the parts, which are in no archive either.
         """
-        if not cell.endswith(self._tag):
+        if not cell.endswith(self._key_suffix):
             return []
 
-        name = f"cell={cell.removesuffix(self._tag)}"
+        name = f"cell={cell.removesuffix(self._key_suffix)}"
         folder = f"log/{name}"
-        present = self._list_files(folder)[name]
-        if present != self._known[name] and not self._is_updated():
-            self._known[name] = present
+        current_files = self._list_files(folder)[name]
+        if current_files != self._snapshot[name] and not self._is_updated():
+            self._snapshot[name] = current_files
 
-        known = self._known[name]
-        if not known <= present:
+        snapshot_files = self._snapshot[name]
+        if not snapshot_files <= current_files:
             archived = (f"replaced/{number}/log/{name}" for number in self.replaced())
-            folder = next((candidate for candidate in archived if known <= self._list_files(candidate)[name]), "")
+            folder = next((path for path in archived if snapshot_files <= self._list_files(path)[name]), "")
         if not folder:
             raise RunFolderError(f"an update of {self.place} has replaced the results of this log: load the run again")
-        return sorted(part for file, _, _ in known if (part := Part.named(folder, file)))
+        return sorted(part for file, _, _ in snapshot_files if (part := Part.named(folder, file)))
 
     def _is_updated(self) -> bool:
         """Return whether the study has been run into the folder again. If not, take note of the latest run.json."""
-        facts = super().facts()
-        if facts.get("id") != self._facts.get("id") or set(self.replaced()).difference(self._archives):
+        metadata = super().facts()
+        if metadata.get("id") != self._metadata.get("id") or set(self.replaced()).difference(self._archives):
             return True
-        self._facts = facts
+        self._metadata = metadata
         return False
 
-    def _list_files(self, below: str) -> defaultdict[str, _Files]:
+    def _list_files(self, subfolder: str) -> defaultdict[str, _Files]:
         """Return the Parquet files below a folder, by the name of each file's parent folder."""
         files: defaultdict[str, _Files] = defaultdict(set)
-        for entry in self._list_entries(below, recursive=True):
+        for entry in self._list_entries(subfolder, recursive=True):
             if entry.type == fs.FileType.File and entry.extension == "parquet":
                 files[entry.path.split("/")[-2]].add((entry.base_name, entry.size, entry.mtime_ns))
         return files

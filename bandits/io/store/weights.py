@@ -26,9 +26,9 @@ if TYPE_CHECKING:
     from .run_folder import RunFolder
 
 _SUFFIX = ".safetensors"
-_DIGITS = 12
-_PINNED = re.compile(rf"(?P<place>.+)@(?P<digest>[0-9a-f]{{{_DIGITS}}})")
-_EXAMPLES = 3  # of the files that a message offers
+_DIGEST_LENGTH = 12
+_PINNED = re.compile(rf"(?P<location>.+)@(?P<digest>[0-9a-f]{{{_DIGEST_LENGTH}}})")
+_MAX_EXAMPLES = 3  # files that an error message lists
 
 
 class _SavedFile(NamedTuple):
@@ -60,61 +60,61 @@ def read_weights(reference: str) -> bytes:
     pinned = _PINNED.fullmatch(reference)
     if pinned is None:
         return _read_file(reference)
-    return _read_unchanged(pinned["place"], pinned["digest"])
+    return _read_unchanged(pinned["location"], pinned["digest"])
 
 
 @lru_cache(maxsize=2)  # every batch builds its agent anew
-def _read_unchanged(place: str, digest: str) -> bytes:
-    content = _read_file(place)
+def _read_unchanged(location: str, digest: str) -> bytes:
+    content = _read_file(location)
     if _hash_content(content) != digest:
         raise BadParameter(
-            f"the weights at {place} have changed: their digest is {_hash_content(content)}, expected {digest}. "
+            f"the weights at {location} have changed: their digest is {_hash_content(content)}, expected {digest}. "
             "Restore them, or declare the agent anew"
         )
     return content
 
 
 def _hash_content(content: bytes) -> str:
-    return hashlib.sha256(content).hexdigest()[:_DIGITS]
+    return hashlib.sha256(content).hexdigest()[:_DIGEST_LENGTH]
 
 
 @read_on_driver
-def _read_file(place: str) -> bytes:
+def _read_file(location: str) -> bytes:
     from .run_folder import RunFolder  # here, so that agents can be listed without pyarrow
 
-    path = Path(place).expanduser()
+    path = Path(location).expanduser()
     try:
         if path.is_file() and path.suffix != _SUFFIX:
-            raise BadParameter(f"{place} is no {_SUFFIX} file: write the weights with safetensors.torch.save_model")
+            raise BadParameter(f"{location} is no {_SUFFIX} file: write the weights with safetensors.torch.save_model")
         if path.is_file():
             return path.read_bytes()
         for folder in (path, *path.parents):
             if (run := RunFolder(folder)).is_run():
                 return _read_from_run(run, path.relative_to(folder).parts)
     except OSError as error:
-        raise BadParameter(f"cannot read {place}: {error.strerror or error}") from error
-    raise BadParameter(f"there are no weights at {place}: give the run folder of a trial, or a {_SUFFIX} file")
+        raise BadParameter(f"cannot read {location}: {error.strerror or error}") from error
+    raise BadParameter(f"there are no weights at {location}: give the run folder of a trial, or a {_SUFFIX} file")
 
 
 def _read_from_run(run: RunFolder, parts: Sequence[str]) -> bytes:
     """Return the one file of a run that the parts of a path select."""
-    wanted = _resolve_winner(run, parts)
-    saved = []
+    selectors = _resolve_winner(run, parts)
+    all_files = []
     selected = []
     selected_content = b""
     for file, content in _iter_saved_files(run):
-        saved.append(file)
-        if file.matches(wanted):
+        all_files.append(file)
+        if file.matches(selectors):
             selected.append(file)
             selected_content = content
 
     if len(selected) == 1:
         return selected_content
-    if not saved:
+    if not all_files:
         raise BadParameter(f"{run.place} holds no weights: let a trial write a {_SUFFIX} file into batch.folder()")
     if not selected:
         raise BadParameter(
-            f"{run.place} holds no weights of '{'/'.join(parts)}'. It has {_format_examples(run, saved)}"
+            f"{run.place} holds no weights of '{'/'.join(parts)}'. It has {_format_examples(run, all_files)}"
         )
     raise BadParameter(
         f"{run.place} holds {len(selected)} files of weights. Which one? {_format_examples(run, selected)}"
@@ -129,7 +129,9 @@ def _resolve_winner(run: RunFolder, parts: Sequence[str]) -> Sequence[str]:
     for name, key in winners.items():
         if key is not None and tuple(parts[: len(name)]) == name:
             rest = parts[len(name) :]
-            return [key, *rest] if any(map(str.isdecimal, rest)) else [key, "0", *rest]
+            if any(map(str.isdecimal, rest)):
+                return [key, *rest]
+            return [key, "0", *rest]
     return parts
 
 
@@ -148,9 +150,11 @@ def _format_examples(run: RunFolder, files: Sequence[_SavedFile]) -> str:
     """Return references to some of the files, of different trials first."""
     several_names = len({file.name for file in files}) > 1
     references = []
-    for file in sorted(files, key=lambda file: int(file.replication))[:_EXAMPLES]:
+    for file in sorted(files, key=lambda file: int(file.replication))[:_MAX_EXAMPLES]:
         reference = f"{run.place}/{file.label}/{file.replication}"
-        references.append(f"{reference}/{file.name}" if several_names else reference)
-    if len(files) > _EXAMPLES:
+        if several_names:
+            reference += f"/{file.name}"
+        references.append(reference)
+    if len(files) > _MAX_EXAMPLES:
         references.append("...")
     return ", ".join(references)

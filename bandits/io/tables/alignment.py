@@ -58,9 +58,8 @@ def align_rows(values: Any, index: pd.Index, name: str, table: str) -> Any:
 
     remedy = f"give it the index of {table}, or match rows by position with .to_numpy()"
     if not labels.is_unique:
-        raise BadParameter(
-            f"the index of {name} has {labels[labels.duplicated()].tolist()[0]!r} several times: {remedy}"
-        )
+        duplicate = labels[labels.duplicated()].tolist()[0]
+        raise BadParameter(f"the index of {name} has {duplicate!r} several times: {remedy}")
     rows = labels.get_indexer(index)
     if (rows < 0).any():
         raise BadParameter(f"the index of {name} lacks the row {index[rows < 0].tolist()[0]!r} of {table}: {remedy}")

@@ -36,7 +36,7 @@ SPARSE_ROW = re.compile(rf"(?:{SPARSE_CELL.pattern})*+[\s,]*+")
 QUOTED_CELL = re.compile(rf"(?:^|(?<=,))\s*+({QUOTED})")
 ESCAPES = {"n": "\n", "r": "\r", "t": "\t"}
 MISSING = "?"
-TRUTH = YES | {"0": 0.0, "1": 1.0}
+INDICATOR_VALUES = YES | {"0": 0.0, "1": 1.0}
 
 Cells = dict[int, str]  # maps row numbers to the raw cells of one column
 
@@ -56,7 +56,7 @@ class Attribute(NamedTuple):
     @property
     def is_indicator(self) -> bool:
         """Whether the categories are 0 and 1, or no and yes, as for the indicator of a word or a label."""
-        return [TRUTH.get(category.lower()) for category in self.categories] == [0, 1]
+        return [INDICATOR_VALUES.get(category.lower()) for category in self.categories] == [0, 1]
 
     @property
     def default(self) -> str:
@@ -74,7 +74,7 @@ def is_arff(content: bytes) -> bool:
 def read_arff(content: bytes, *, former: bool = False) -> tuple[pd.DataFrame, dict[str, SparseColumn], Schema]:
     """Read an ARFF file in UTF-8. Return a frame of the dense columns, the sparse columns, and the schema.
 
-    ``former`` is explained in `revisions`.
+    With ``former``, read as release 0.4.0 did: see `revisions`.
 
     Raises:
         ValueError: The header is incomplete, or a row does not match the header.
@@ -85,7 +85,8 @@ def read_arff(content: bytes, *, former: bool = False) -> tuple[pd.DataFrame, di
         raise ValueError("it begins as an ARFF file, but lacks the lines @attribute or @data: check that it is whole")
 
     lines = [line for line in map(str.strip, body[0].split("\n")) if line and not line.startswith("%")]
-    lines = [*map(_clean_former_row if former else _strip_comment, lines)]
+    clean_row = _clean_former_row if former else _strip_comment
+    lines = [clean_row(line) for line in lines]
 
     dense = attributes
     sparse: dict[str, SparseColumn] = {}
@@ -97,16 +98,17 @@ def read_arff(content: bytes, *, former: bool = False) -> tuple[pd.DataFrame, di
                 sparse[attribute.name] = column
         dense = [attribute for attribute in attributes if attribute.name not in sparse]
         check_size(len(content), len(lines) * len(dense))
-        kept = [
-            (column_cells, a.default) for column_cells, a in zip(cells, attributes, strict=True) if a.name not in sparse
+        dense_cells = [
+            (column_cells, attribute.default)
+            for column_cells, attribute in zip(cells, attributes, strict=True)
+            if attribute.name not in sparse
         ]
-        lines = [
-            ",".join(column_cells.get(row, default) for column_cells, default in kept) for row in range(len(lines))
-        ]
+        rows = range(len(lines))
+        lines = [",".join(by_row.get(row, default) for by_row, default in dense_cells) for row in rows]
     else:
         check_size(len(content), len(lines) * len(dense))
-        for number, line in enumerate(lines, start=1):
-            _check_width(QUOTED_CELL.sub("", line).count(",") + 1, len(dense), number)
+        for row_number, line in enumerate(lines, start=1):
+            _check_width(QUOTED_CELL.sub("", line).count(",") + 1, len(dense), row_number)
         lines = [QUOTED_CELL.sub(lambda cell: _quote(_unquote(cell[1])), line) for line in lines]
 
     schema = Schema(
@@ -158,30 +160,32 @@ def _group_cells_by_attribute(lines: Sequence[str], n_attributes: int) -> list[C
                     f"ARFF row {row + 1} has the index {index}, expected 0 to {n_attributes - 1}, each at most once"
                 )
             cell = cell.strip()
-            columns[index][row] = _quote(_unquote(cell)) if cell.startswith(("'", '"')) else cell
+            if cell.startswith(("'", '"')):
+                cell = _quote(_unquote(cell))
+            columns[index][row] = cell
     return [columns[index] for index in range(n_attributes)]
 
 
-def _split_row(line: str, n_attributes: int, number: int) -> list[tuple[int, str]]:
+def _split_row(line: str, n_attributes: int, row_number: int) -> list[tuple[int, str]]:
     """Split a dense or sparse row into the indices of attributes and their cells."""
     if not line.startswith("{"):
         cells = CELL.findall(f"{line},")
-        _check_width(len(cells), n_attributes, number)
+        _check_width(len(cells), n_attributes, row_number)
         return list(enumerate(cells))
 
     inside = f"{line[1:-1]},"
     if not line.endswith("}") or not SPARSE_ROW.fullmatch(inside):
         raise ValueError(
-            f"ARFF row {number} is {quote_cell(line)}, expected {{index value, index value}} and no weight: "
+            f"ARFF row {row_number} is {quote_cell(line)}, expected {{index value, index value}} and no weight: "
             "correct it, or remove it"
         )
     return [(int(index), cell) for index, cell in SPARSE_CELL.findall(inside.rstrip(", \t") + ",")]
 
 
-def _check_width(n_cells: int, n_attributes: int, number: int) -> None:
+def _check_width(n_cells: int, n_attributes: int, row_number: int) -> None:
     if n_cells != n_attributes:
         raise ValueError(
-            f"ARFF row {number} has {n_cells} cells, expected one for each of the {n_attributes} attributes, with "
+            f"ARFF row {row_number} has {n_cells} cells, expected one for each of the {n_attributes} attributes, with "
             "commas between them and no weight"
         )
 
@@ -190,7 +194,7 @@ def _as_sparse(attribute: Attribute, cells: Cells, n_rows: int) -> SparseColumn 
     """Return an indicator or a mostly zero column in sparse form; None for other columns, or if cells are missing."""
     words = [cell.strip('"') for cell in cells.values()]
     if attribute.is_indicator and set(words) <= set(attribute.categories):
-        values = np.array([TRUTH[word.lower()] for word in words])
+        values = np.array([INDICATOR_VALUES[word.lower()] for word in words])
     elif attribute.is_numeric and all(re.fullmatch(DECIMAL, word) and math.isfinite(float(word)) for word in words):
         values = np.array([*map(float, words)])
         if 2 * np.count_nonzero(values) > n_rows:

@@ -18,19 +18,19 @@ MISSING = {
     "", "-", "--", "–", "—", "?", "na", "n/a", "n.a.", "nan", "null", "none", "nil", "(null)", r"\n", "#n/a", "#na",
     "#value!", "#ref!", "#div/0!", "#num!", "#name?", "#null!",
 }  # fmt: skip  # a list of words
-MONEY = r"(?:US\$|R\$|A\$|C\$|[$€£¥₹₽₩₺₴฿₫₪₱]|CHF|EUR|USD|GBP|JPY|CNY|INR|SEK|NOK|DKK|PLN|kr\.?|Rs\.?|zł|Kč|Ft)"
-SIGNS = {"USD": "$", "US$": "$", "EUR": "€", "GBP": "£", "JPY": "¥", "CNY": "¥", "INR": "₹", "PLN": "zł"}
+CURRENCY = r"(?:US\$|R\$|A\$|C\$|[$€£¥₹₽₩₺₴฿₫₪₱]|CHF|EUR|USD|GBP|JPY|CNY|INR|SEK|NOK|DKK|PLN|kr\.?|Rs\.?|zł|Kč|Ft)"
+CURRENCY_SYMBOLS = {"USD": "$", "US$": "$", "EUR": "€", "GBP": "£", "JPY": "¥", "CNY": "¥", "INR": "₹", "PLN": "zł"}
 FACTORS = {"k", "m", "b", "mn", "bn", "tsd", "mio", "mrd", "thousand", "million", "billion"}
 NUMBER = re.compile(
-    rf"""(?P<first>[-+(]?) \s* (?:{MONEY}\s*)? (?P<sign>[+-]?)
+    rf"""(?P<first>[-+(]?) \s* (?:{CURRENCY}\s*)? (?P<sign>[+-]?)
     (?P<digits>[.,]?\d (?:[\d., ']*\d)? [.,]?) (?P<exponent>[eE][+-]?\d+)?
-    (?:\s*(?P<percent>%) | \s*{MONEY} | \s+(?P<unit>[^\W\d_]{{1,12}}))? \s* (?P<last>[-)]?)""",
+    (?:\s*(?P<percent>%) | \s*{CURRENCY} | \s+(?P<unit>[^\W\d_]{{1,12}}))? \s* (?P<last>[-)]?)""",
     re.VERBOSE,
 )
 DECIMAL = r"[-+]?(?:\d++(?:\.\d*+)?|\.\d++)(?:[eE][-+]?\d++)?"  # a number as programs write it
-LONGEST_NUMBER = 400  # characters; written out, the largest float has 309 digits
-LONGEST_SHOWN = 60  # characters of a cell in a message
-UNCLEAR = re.compile(r"[1-9]\d{0,2}[.,]\d{3}")
+MAX_NUMBER_LENGTH = 400  # characters; written out, the largest float has 309 digits
+MAX_QUOTED_LENGTH = 60  # characters of a cell in a message
+AMBIGUOUS = re.compile(r"[1-9]\d{0,2}[.,]\d{3}")
 GROUPED = re.compile(r"\d{1,3}(?P<mark>[., '])(?:\d{2,3}(?P=mark))*\d{3}")  # Indian thousands are groups of two
 TO_ASCII = str.maketrans({"\N{MINUS SIGN}": "-", "\N{RIGHT SINGLE QUOTATION MARK}": "'", "\N{FIGURE DASH}": "-"})
 
@@ -62,8 +62,10 @@ def is_missing(cell: object) -> bool:
 
 def quote_cell(cell: object) -> str:
     """Quote a cell or a line of a file for a message, and truncate long text."""
-    text = escape_controls(str(cell)[: LONGEST_SHOWN + 1])
-    return f"'{text}'" if len(text) <= LONGEST_SHOWN else f"'{text[:LONGEST_SHOWN]}...'"
+    text = escape_controls(str(cell)[: MAX_QUOTED_LENGTH + 1])
+    if len(text) > MAX_QUOTED_LENGTH:
+        return f"'{text[:MAX_QUOTED_LENGTH]}...'"
+    return f"'{text}'"
 
 
 def parse_numbers(cells: Iterable[str]) -> dict[str, Number] | None:
@@ -81,10 +83,12 @@ def parse_numbers(cells: Iterable[str]) -> dict[str, Number] | None:
 
     units = {number.unit for number in numbers.values()}
     marks = {number.decimal for number in numbers.values()}
-    money = {SIGNS.get(sign, sign).rstrip(".") for cell in numbers for sign in re.findall(MONEY, cell)}
+    currencies = {
+        CURRENCY_SYMBOLS.get(sign, sign).rstrip(".") for cell in numbers for sign in re.findall(CURRENCY, cell)
+    }
     if "" in units and any(unit.lower() in FACTORS for unit in units):  # 980 beside 1.2 k
         return None
-    if len(units - {"", "%"}) > 1 or len(marks - {None}) > 1 or len(money) > 1:
+    if len(units - {"", "%"}) > 1 or len(marks - {None}) > 1 or len(currencies) > 1:
         return None
     return numbers
 
@@ -100,7 +104,9 @@ def convert_to_float(number: Number, decimal: str) -> float:
 def _parse_number(cell: str) -> Number | None:
     """Parse one cell; None if it is no number."""
     text = unicodedata.normalize("NFKC", cell).translate(TO_ASCII).strip()
-    match = NUMBER.fullmatch(text) if len(text) <= LONGEST_NUMBER else None
+    if len(text) > MAX_NUMBER_LENGTH:
+        return None
+    match = NUMBER.fullmatch(text)
     if match is None or (match["first"] == "(") != (match["last"] == ")"):
         return None
     if match["digits"].isdecimal() and len(match["digits"]) > 15:  # an id, whose last digits a float would lose
@@ -111,9 +117,10 @@ def _parse_number(cell: str) -> Number | None:
     if len(signs) > 1:
         return None
     sign = 1 if signs in ([], ["+"]) else -1
-    exponent_and_unit = match["exponent"] or "", match["percent"] or match["unit"] or ""
-    if UNCLEAR.fullmatch(digits) and not match["exponent"]:
-        return Number(sign, digits, *exponent_and_unit, unclear=True)
+    exponent = match["exponent"] or ""
+    unit = match["percent"] or match["unit"] or ""
+    if AMBIGUOUS.fullmatch(digits) and not match["exponent"]:
+        return Number(sign, digits, exponent, unit, unclear=True)
 
     marks = [letter for letter in digits if letter in ".,"]
     decimal = marks[-1] if marks and marks.count(marks[-1]) == 1 else None
@@ -125,4 +132,4 @@ def _parse_number(cell: str) -> Number | None:
         return None
     if grouped and not decimal and grouped["mark"] in ".,":
         decimal = "." if grouped["mark"] == "," else ","
-    return Number(sign, digits, *exponent_and_unit, decimal)
+    return Number(sign, digits, exponent, unit, decimal)

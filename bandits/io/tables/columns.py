@@ -16,9 +16,10 @@ if TYPE_CHECKING:
 
 MOST_CHOICES = 1000  # distinct values of a categorical column
 PLAIN = r"[+-]?(?:[0-9]{1,15}|[0-9]{0,15}[.,][0-9]+)"  # digits with at most one mark, as most cells are
-UNCLEAR = r"[+-]?[1-9][0-9]{0,2}%s[0-9]{3}"
+AMBIGUOUS = r"[+-]?[1-9][0-9]{0,2}%s[0-9]{3}"
 SPACES = "[\u00a0\u2000-\u200a\u202f]"  # Unicode spaces that look like an ASCII space
-KINDS = (r"[^.,]*", UNCLEAR % ",", UNCLEAR % r"\.", ".*,.*", ".*")
+# Plain cells have no mark, an ambiguous comma, an ambiguous point, a decimal comma or a decimal point.
+NOTATIONS = (r"[^.,]*", AMBIGUOUS % ",", AMBIGUOUS % r"\.", ".*,.*", ".*")
 
 
 @dataclass(frozen=True)
@@ -31,23 +32,23 @@ class _NumericTexts:
         codes: For each row, the index into ``cells``; -1 for a missing value.
         cells: The distinct cells.
         plain: Whether each distinct cell consists of digits with at most one mark.
-        read: The parsed numbers of all text cells that are not plain, and of one plain cell of each of the `KINDS`.
+        parsed: The numbers of all text cells that are not plain, and of one plain cell of each of the `NOTATIONS`.
     """
 
     codes: Any
     cells: Any
     plain: Any
-    read: Mapping[str, Number]
+    parsed: Mapping[str, Number]
 
     @property
     def mark(self) -> str | None:
         """The decimal mark that the cells determine; None if no cell shows the mark."""
-        return next((number.decimal for number in self.read.values() if number.decimal), None)
+        return next((number.decimal for number in self.parsed.values() if number.decimal), None)
 
     @property
-    def unclear(self) -> str | None:
+    def ambiguous_cell(self) -> str | None:
         """An ambiguous cell such as 1,250; None if there is none."""
-        return next((cell for cell, number in self.read.items() if number.unclear), None)
+        return next((cell for cell, number in self.parsed.items() if number.unclear), None)
 
     def values(self, decimal: str) -> Any:
         """Return the column as numbers, with this decimal mark."""
@@ -62,11 +63,13 @@ class _NumericTexts:
         for k in np.flatnonzero(~self.plain):
             cell = self.cells.iloc[k]
             if not is_missing(cell):
-                values[k] = convert_to_float(self.read[cell], decimal) if isinstance(cell, str) else cell
+                values[k] = convert_to_float(self.parsed[cell], decimal) if isinstance(cell, str) else cell
 
         column = values[self.codes]
-        whole = not any(number.decimal or number.exponent or number.unit == "%" for number in self.read.values())
-        if whole and (column % 1 == 0).all():
+        has_integer_notation = not any(
+            number.decimal or number.exponent or number.unit == "%" for number in self.parsed.values()
+        )
+        if has_integer_notation and (column % 1 == 0).all():
             return column.astype(np.int64)
         return column
 
@@ -91,35 +94,35 @@ def clean_columns(
     remarks: list[str] = []
     numeric: dict[str, _NumericTexts] = {}
     for name in [name for name in frame.columns if is_words(frame[name])]:
-        frame[name], numbers, similar = _parse_column(frame[name])
-        if numbers is not None and not (typed and numbers.plain.all() and all(map(str.isdecimal, numbers.read))):
+        frame[name], numbers, near_duplicates = _parse_column(frame[name])
+        if numbers is not None and not (typed and numbers.plain.all() and all(map(str.isdecimal, numbers.parsed))):
             numeric[name] = numbers
-        elif similar is not None:
+        elif near_duplicates is not None:
             remarks.append(
-                f"column {quote_cell(name)} has {quote_cell(similar[0])} and {quote_cell(similar[1])}, "
+                f"column {quote_cell(name)} has {quote_cell(near_duplicates[0])} and {quote_cell(near_duplicates[1])}, "
                 "which count as two"
             )
 
     marks = {numbers.mark for numbers in numeric.values()} - {None}
     table_mark = marks.pop() if len(marks) == 1 else None
 
-    written = {}
+    original_texts = {}
     for name, numbers in numeric.items():
-        unclear = numbers.unclear
+        ambiguous = numbers.ambiguous_cell
         mark = numbers.mark or decimal or table_mark or _guess_decimal_mark(separator, numbers)
         if mark is None:
             continue
 
-        if unclear and decimal is None and (numbers.mark is None or separator == numbers.mark):
-            remarks.append(f"read {unclear} as {convert_to_float(numbers.read[unclear], mark):g}")
-        scaled = next((cell for cell, number in numbers.read.items() if number.unit.lower() in {"%", *FACTORS}), None)
+        if ambiguous and decimal is None and (numbers.mark is None or separator == numbers.mark):
+            remarks.append(f"read {ambiguous} as {convert_to_float(numbers.parsed[ambiguous], mark):g}")
+        scaled = next((cell for cell, number in numbers.parsed.items() if number.unit.lower() in {"%", *FACTORS}), None)
         if scaled is not None:
-            remarks.append(f"read {scaled} as {convert_to_float(numbers.read[scaled], mark):g}")
+            remarks.append(f"read {scaled} as {convert_to_float(numbers.parsed[scaled], mark):g}")
 
-        if any(not cell[-1:].isdecimal() for cell in numbers.read):
-            written[name] = frame[name]
+        if any(not cell[-1:].isdecimal() for cell in numbers.parsed):
+            original_texts[name] = frame[name]
         frame[name] = numbers.values(mark)
-    return frame, written, remarks
+    return frame, original_texts, remarks
 
 
 def is_number(column: pd.Series) -> bool:
@@ -161,11 +164,11 @@ def _parse_column(column: pd.Series) -> tuple[pd.Series, _NumericTexts | None, t
     plain = is_text.copy()
     plain[is_text] = words[is_text].astype(str).str.fullmatch(PLAIN)
 
-    others = words[is_text & ~plain]
-    if len(others):
-        tidy = others.astype(str).str.normalize("NFC").str.replace(SPACES, " ", regex=True).str.strip()
-        if (tidy != others).any():
-            words[others.index] = tidy.where(tidy != "", None)
+    formatted = words[is_text & ~plain]
+    if len(formatted):
+        stripped = formatted.astype(str).str.normalize("NFC").str.replace(SPACES, " ", regex=True).str.strip()
+        if (stripped != formatted).any():
+            words[formatted.index] = stripped.where(stripped != "", None)
             column = pd.Series(words.reindex([*range(len(words)), -1]).to_numpy()[codes], column.index, column.dtype)
 
     non_texts = [word for word in words[~is_text] if not is_missing(word)]
@@ -178,13 +181,13 @@ def _parse_column(column: pd.Series) -> tuple[pd.Series, _NumericTexts | None, t
 
 
 def _pick_examples(plain: pd.Series) -> Iterator[str]:
-    """Yield the first plain cell of each of the `KINDS`."""
-    for kind in KINDS:
+    """Yield the first plain cell of each of the `NOTATIONS`."""
+    for notation in NOTATIONS:
         if plain.empty:
             return
-        of_kind = plain.str.fullmatch(kind)
-        yield from plain[of_kind].iloc[:1]
-        plain = plain[~of_kind]
+        matches = plain.str.fullmatch(notation)
+        yield from plain[matches].iloc[:1]
+        plain = plain[~matches]
 
 
 def _find_near_duplicates(words: Iterable[str]) -> tuple[str, str] | None:
@@ -199,13 +202,13 @@ def _find_near_duplicates(words: Iterable[str]) -> tuple[str, str] | None:
 
 def _guess_decimal_mark(separator: str, numbers: _NumericTexts) -> str | None:
     """Guess the decimal mark of a number such as 1,250 from the column separator; None if the user must say."""
-    unclear = numbers.unclear
-    if unclear is None or separator == ",":
+    ambiguous = numbers.ambiguous_cell
+    if ambiguous is None or separator == ",":
         return "."
-    if "," in unclear or not separator:
+    if "," in ambiguous or not separator:
         return None
     if separator == ";":  # where decimals have commas, points stand between thousands of whole numbers
-        has_whole_numbers = any(number.digits.isdecimal() for number in numbers.read.values())
+        has_whole_numbers = any(number.digits.isdecimal() for number in numbers.parsed.values())
         return "," if has_whole_numbers else None
     return "."
 

@@ -14,7 +14,7 @@ from typing import Any
 import numpy as np
 
 ORDERS = ("dmy", "mdy", "ymd")
-LONGEST = 200  # characters of a date, or of a time zone; patterns take long to fail on longer texts
+MAX_LENGTH = 200  # characters of a date, or of a time zone; patterns take long to fail on longer texts
 # English, German, French, Spanish, Italian, Portuguese and Dutch, without accents. Three letters may stand for a name.
 MONTH_NAMES = (
     "january januar janvier enero gennaio janeiro januari",
@@ -31,7 +31,7 @@ MONTH_NAMES = (
     "december dezember decembre diciembre dicembre dezembro",
 )
 COMPACT = r"^(\d{8})[T _]?(\d\d)(\d\d)(\d\d)?(Z|[+-]\d{2,4})?$"  # 20260501T1430
-CLOCK = (
+TIME_OF_DAY = (
     r"(?is)^(?P<before>.*?)(?:(?:^|(?-i:T)|[\s,_:]+)(?P<hour>\d{1,2}):(?P<minute>\d\d)(?::(?P<second>\d\d(?:[.,]\d+)?))?"
     r"(?:\s*(?P<half>[ap])\.?m\b\.?)?(?P<after>.*))?$"
 )
@@ -58,20 +58,23 @@ def parse_readings(cells: Any) -> list[Any]:
     import pyarrow.compute as pc
 
     texts = pc.replace_substring_regex(pa.array(cells, pa.large_string()), COMPACT, r"\1 \2:\3:\4")
-    parts = pc.extract_regex(pc.utf8_rtrim(texts, ":"), CLOCK)
-    (before, starts), (after, ends) = (pd.factorize(parts.field(name).to_pandas()) for name in ("before", "after"))
-    codes, pairs = pd.factorize(before * len(ends) + after)
+    parts = pc.extract_regex(pc.utf8_rtrim(texts, ":"), TIME_OF_DAY)
+    # Find the distinct pairs of the texts before and after the time of day.
+    prefix_codes, prefixes = pd.factorize(parts.field("before").to_pandas())
+    suffix_codes, suffixes = pd.factorize(parts.field("after").to_pandas())
+    codes, pairs = pd.factorize(prefix_codes * len(suffixes) + suffix_codes)
 
-    starts = list(starts)
-    ends = [ZONE.sub("", end[:LONGEST]) for end in ends]
-    dates = [_parse_in_all_orders(f"{starts[pair // len(ends)]} {ends[pair % len(ends)]}") for pair in pairs]
+    prefixes = list(prefixes)
+    suffixes = [ZONE.sub("", suffix[:MAX_LENGTH]) for suffix in suffixes]
+    date_texts = [f"{prefixes[pair // len(suffixes)]} {suffixes[pair % len(suffixes)]}" for pair in pairs]
+    dates = [_parse_in_all_orders(text) for text in date_texts]
     days = {order: np.array([by_order.get(order) for by_order in dates], "datetime64[D]") for order in ORDERS}
 
-    unread = {order: int(np.isnat(days[order]).sum()) for order in ORDERS}
-    orders = [order for order in ORDERS if unread[order] == min(unread.values())]
-    if "dmy" in orders and all("." in start for start in starts if re.search(r"\d", start)):
+    n_unparsed = {order: int(np.isnat(days[order]).sum()) for order in ORDERS}
+    orders = [order for order in ORDERS if n_unparsed[order] == min(n_unparsed.values())]
+    if "dmy" in orders and all("." in prefix for prefix in prefixes if re.search(r"\d", prefix)):
         orders = [order for order in orders if order != "mdy"]  # dates with points have the day first
-    if "ymd" in orders and len(orders) > 1:  # 26/05/01: the year is first only if that end changes less
+    if "ymd" in orders and len(orders) > 1:  # 26/05/01: the year is first only if that gives fewer distinct years
         years = {order: len(np.unique(days[order].astype("datetime64[Y]"))) for order in orders}
         years_if_first = years.pop("ymd")
         orders = ["ymd"] if years_if_first < min(years.values()) else list(years)
@@ -97,7 +100,7 @@ def _parse_time_of_day(parts: Any) -> Any:
 
 def _parse_in_all_orders(text: str) -> dict[str, date]:
     """Parse a text in each of the `ORDERS`, and return the valid dates by order."""
-    if len(text) > LONGEST:
+    if len(text) > MAX_LENGTH:
         return {}
     plain = "".join(c for c in unicodedata.normalize("NFKD", text) if not unicodedata.combining(c))
     plain = WEEKDAY.sub("", " ".join(unicodedata.normalize("NFC", plain).lower().split()))
@@ -122,27 +125,28 @@ def _parse_date(text: str, order: str) -> date:
         words = [numeric[1], numeric[3], numeric[4]]
     else:
         words = re.findall(r"\d+|[^\W\d]+", FILLER.sub(" ", text))
-        named = [k for k, word in enumerate(words) if not word.isdecimal()]
-        if named == [0]:
+        name_positions = [k for k, word in enumerate(words) if not word.isdecimal()]
+        if name_positions == [0]:
             order = "mdy"
-        elif named == [1]:
+        elif name_positions == [1]:
             order = "ymd" if len(words[0]) == 4 else "dmy"
-        elif named or not re.search("[年년]", text):
+        elif name_positions or not re.search("[年년]", text):
             raise ValueError(text)
         if len(words) == 2 and 4 in map(len, words):  # May 2026
-            words.insert(order.index("d") if named else 2, "1")
+            day_position = order.index("d") if name_positions else 2
+            words.insert(day_position, "1")
     if len(words) != 3:
         raise ValueError(text)
 
     if len(words[0]) == 4 and words[0].isdecimal():
         order = "ymd"
-    part = dict(zip(order, words, strict=True))
-    year = int(part["y"])
-    if len(part["y"]) == 2:
+    fields = dict(zip(order, words, strict=True))
+    year = int(fields["y"])
+    if len(fields["y"]) == 2:
         year += 2000 if year < 69 else 1900  # as POSIX has it
-    if not 1678 <= year <= 2261 or len(part["d"]) > 2:
+    if not 1678 <= year <= 2261 or len(fields["d"]) > 2:
         raise ValueError(text)
-    return date(year, _parse_month(part["m"]), int(part["d"]))
+    return date(year, _parse_month(fields["m"]), int(fields["d"]))
 
 
 def _parse_month(word: str) -> int:

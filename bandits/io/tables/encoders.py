@@ -36,9 +36,9 @@ PROBES = (
     "What is the best way to get from the old town to the station, and how much does it cost?",
     "I can't log in to my account: error 404 since 3 May 2021. Please help! Grüße, 你好",
 )
-_GRID = 2.0**16
+_ROUNDING_SCALE = 2.0**16
 _NO_LIMIT = 10**9  # tokens; a model that reads any text gives infinity or a huge number as its limit
-_FUNCTION = "function "
+_FUNCTION_PREFIX = "function "
 _MODULE_CONFIGS = {"Transformer": "sentence_bert_config.json", "Pooling": "config.json", "Dense": "config.json"}
 # These overrule the folder's settings, which could name kernels on the hub: code that transformers would fetch and run.
 _NO_HUB_KERNELS = {"attn_implementation": None, "use_kernels": False, "kernel_config": None}
@@ -52,7 +52,9 @@ def name_encoder(encoder: Any, mark: str | None = None) -> str:
     """
     if isinstance(encoder, str | Path):
         return str(encoder)
-    name = f"{_FUNCTION}{getattr(encoder, '__name__', type(encoder).__name__)} {mark or f'{id(encoder):x}'}"
+    function_name = getattr(encoder, "__name__", type(encoder).__name__)
+    suffix = mark or f"{id(encoder):x}"
+    name = f"{_FUNCTION_PREFIX}{function_name} {suffix}"
     _functions[name] = load(encoder)
     return name
 
@@ -68,7 +70,7 @@ def load(encoder: Any) -> Encode:
     name = str(encoder)
     if name == HASHING:
         return hash_texts
-    if name.startswith(_FUNCTION) and name not in _functions:
+    if name.startswith(_FUNCTION_PREFIX) and name not in _functions:
         raise BadParameter(
             f"the encoder is the {name}, which files do not keep: pass it again, as in Policy.load(path, encoder=...)"
         )
@@ -89,13 +91,14 @@ def is_same_encoder(probe: ArrayLike, other: ArrayLike) -> bool:
 
 def fingerprint_files(name: str) -> str | None:
     """Return a fingerprint of a model's local files, without torch or the network; None if a file is missing."""
-    if name.startswith(_FUNCTION):
+    if name.startswith(_FUNCTION_PREFIX):
         return None
     if (folder := Path(name).expanduser()).is_dir():
         files = sorted(path for path in folder.resolve().rglob("*") if path.is_file())
         return str([(str(path), path.stat().st_size, path.stat().st_mtime_ns) for path in files])
     with suppress(ImportError, ValueError):
-        return _list_cached_files(name if "/" in name else f"sentence-transformers/{name}")
+        repository = name if "/" in name else f"sentence-transformers/{name}"
+        return _list_cached_files(repository)
     return None
 
 
@@ -121,15 +124,17 @@ def _list_cached_files(repository: str) -> str | None:
                 needed.append(Path(module["path"], file).as_posix())
 
     paths = [modules, *(try_to_load_from_cache(repository, file) for file in needed)]
-    return None if None in paths else str([path for path in paths if isinstance(path, str)])
+    if None in paths:
+        return None
+    return str([path for path in paths if isinstance(path, str)])
 
 
 @lru_cache(maxsize=2)
 @weights_only()
-def _load_model(name: str, files: str | None) -> Encode:
+def _load_model(name: str, fingerprint: str | None) -> Encode:
     """Load a model. A downloaded model is never fetched again, so an update on the hub changes nothing."""
     folder = Path(name).expanduser()
-    if files is None and (folder.is_absolute() or name.startswith(".")):
+    if fingerprint is None and (folder.is_absolute() or name.startswith(".")):
         raise BadParameter(f"encoder '{name}' is no folder: give that of a sentence-transformers model, or its name")
 
     library = import_optional("sentence_transformers", "text")
@@ -139,13 +144,13 @@ def _load_model(name: str, files: str | None) -> Encode:
         library.SentenceTransformer, source, device="cpu", trust_remote_code=False, model_kwargs=dict(_NO_HUB_KERNELS)
     )
 
-    had_bars = logging.is_progress_bar_enabled()
+    had_progress_bars = logging.is_progress_bar_enabled()
     logging.disable_progress_bar()
     try:
         try:
-            model = build(local_files_only=files is not None)
+            model = build(local_files_only=fingerprint is not None)
         except OSError:
-            if files is None or folder.is_dir():
+            if fingerprint is None or folder.is_dir():
                 raise
             model = build()  # the download was interrupted
     except pickle.UnpicklingError as error:
@@ -159,10 +164,10 @@ def _load_model(name: str, files: str | None) -> Encode:
             "sentence-transformers model, such as sentence-transformers/all-MiniLM-L6-v2"
         ) from error
     finally:
-        if had_bars:
+        if had_progress_bars:
             logging.enable_progress_bar()
 
-    if files is None and _is_half_cached(name):  # the hub was asked, and did not answer
+    if fingerprint is None and _is_partly_cached(name):  # the hub was asked, and did not answer
         raise BadParameter(
             f"encoder '{name}' is only partly downloaded, and the rest cannot be fetched: connect to the Hugging Face "
             "hub once, or give the folder of the whole model"
@@ -170,7 +175,7 @@ def _load_model(name: str, files: str | None) -> Encode:
     return _Model(name, model.double())
 
 
-def _is_half_cached(name: str) -> bool:
+def _is_partly_cached(name: str) -> bool:
     """Return whether the cache has the transformer of a model, but not the files that configure the pooling."""
     with suppress(ImportError, ValueError):
         from huggingface_hub import try_to_load_from_cache
@@ -197,7 +202,8 @@ class _Model:
         vectors = self.model.encode(
             list(texts), normalize_embeddings=True, convert_to_tensor=True, show_progress_bar=show_progress
         )
-        return np.asarray(np.round(vectors.numpy() * _GRID) / _GRID + 0.0, dtype=np.float32)  # + 0.0: no negative zeros
+        rounded = np.round(vectors.numpy() * _ROUNDING_SCALE) / _ROUNDING_SCALE
+        return np.asarray(rounded + 0.0, dtype=np.float32)  # + 0.0: no negative zeros
 
     def truncation_warning(self, texts: Sequence[str]) -> str | None:
         """Return a warning that counts the texts with more tokens than the model reads; None if all texts fit."""
@@ -217,12 +223,14 @@ class _Model:
 def _call_user_encoder(function: Callable[[list[str]], Any], texts: Sequence[str]) -> NDArray[np.float64]:
     """Call a user's encoder, and check that it returns finite numbers (n, m)."""
     result = function(list(texts))
-    got = f"{result!r:.60}"
+    description = f"{result!r:.60}"
     with suppress(TypeError, ValueError):
         if hasattr(result, "toarray"):  # a sparse matrix
             result = result.toarray()
         vectors = np.asarray(result, dtype=np.float64)
         if vectors.ndim == 2 and len(vectors) == len(texts) and np.isfinite(vectors).all():
             return vectors
-        got = f"the shape {vectors.shape}" if np.isfinite(vectors).all() else "NaN or infinity"
-    raise BadParameter(f"encoder must turn a list of {len(texts)} texts into as many rows of finite numbers, got {got}")
+        description = f"the shape {vectors.shape}" if np.isfinite(vectors).all() else "NaN or infinity"
+    raise BadParameter(
+        f"encoder must turn a list of {len(texts)} texts into as many rows of finite numbers, got {description}"
+    )

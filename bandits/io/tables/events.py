@@ -1,4 +1,4 @@
-"""Events of a bandit log as a table: names for arms and features, one set of arms, and one sampling rate."""
+"""Convert the events of a bandit log to a table, with a fixed set of named arms and a uniform sampling rate."""
 
 from __future__ import annotations
 
@@ -82,32 +82,32 @@ def tabulate_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> E
     import pandas as pd
 
     # First pass: count the sets of arms under each of the `NAMINGS`.
+    n_events = 0
     skipped = Counter[str]()
-    offers = [Counter[tuple[str, ...]]() for _ in NAMINGS]
+    arm_set_counts = [Counter[tuple[str, ...]]() for _ in NAMINGS]
     name_arms = lru_cache(maxsize=1024)(_apply_namings)
     for event in read():
         if isinstance(event, str):
             skipped[event] += 1
             continue
-        for offer, names in zip(offers, name_arms(event.arms), strict=True):
+        for counts, names in zip(arm_set_counts, name_arms(event.arms), strict=True):
             if names is not None:
-                offer[tuple(sorted(names))] += 1
-        skipped[""] += 1
-    n_events = skipped.pop("", 0)
+                counts[tuple(sorted(names))] += 1
+        n_events += 1
     if not n_events:
         raise ValueError("the log has no event with both an action and an outcome")
 
-    naming = max(range(len(offers)), key=lambda naming: max(offers[naming].values(), default=0))
-    if not offers[naming]:
+    naming = max(range(len(arm_set_counts)), key=lambda naming: max(arm_set_counts[naming].values(), default=0))
+    if not arm_set_counts[naming]:
         raise ValueError("the arms of an event cannot be told apart: give each a tag, or a feature 'id'")
-    usual_arms, n = offers[naming].most_common(1)[0]
+    usual_arms, n_rows = arm_set_counts[naming].most_common(1)[0]
 
-    remarks = [f"left out {count(times, 'event')} {why}" for why, times in skipped.items()]
+    remarks = [f"left out {count(times, 'event')} {reason}" for reason, times in skipped.items()]
     if naming:
         remarks.append(f"told arms apart by {list(NAMINGS)[naming]}, and left out their other features")
-    if n < n_events:
+    if n_rows < n_events:
         arms = f"the same {len(usual_arms)} arms" if usual_arms else "all arms"
-        remarks.append(f"took the {n:,} of {n_events:,} visitors who could see {arms}: others had another choice")
+        remarks.append(f"took the {n_rows:,} of {n_events:,} visitors who could see {arms}: others had another choice")
 
     # Second pass: collect the events with the most common set.
     rows: list[tuple[str, float, float, float]] = []
@@ -119,29 +119,33 @@ def tabulate_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> E
         if names is None or tuple(sorted(names)) != usual_arms:
             continue
         features.add(len(rows), event.context)
-        shown = event.shown if isinstance(event.shown, str) else names[event.shown]
-        rows.append((shown, event.outcome, event.propensity, event.pdrop))
+        action = event.shown if isinstance(event.shown, str) else names[event.shown]
+        rows.append((action, event.outcome, event.propensity, event.pdrop))
     frame = pd.DataFrame(rows, columns=["action", "reward", "propensity", "pdrop"])
     pdrop = frame.pop("pdrop").to_numpy()
     frame["reward"] = convert_to_rewards(frame["reward"], costs, remarks)
 
-    columns = {  # a feature may be called "reward"
-        f"{name}_of_visitor" if name in frame else name: column for name, column in features.build_columns().items()
-    }
+    columns = {}
+    for name, column in features.build_columns().items():
+        if name in frame:  # a feature may be called "reward"
+            name = f"{name}_of_visitor"
+        columns[name] = column
     order = (*frame.columns, *columns)
     rare = [
-        name for name, column in columns.items() if len(column.rows) < RARE * n and np.isfinite(column.values).all()
+        name
+        for name, column in columns.items()
+        if len(column.rows) < RARE * n_rows and np.isfinite(column.values).all()
     ]
     sparse = {name: columns.pop(name) for name in rare[DENSE_RARE:]}
-    frame = pd.DataFrame({**frame, **{name: column.dense(n) for name, column in columns.items()}})
+    frame = pd.DataFrame({**frame, **{name: column.dense(n_rows) for name, column in columns.items()}})
     if sparse:
         remarks.append(f"left out {count(len(sparse), 'rare feature')}, unless named")
 
-    kept = thin_events(pdrop, frame["action"], remarks)
-    if not kept.all():
-        frame = frame[kept].reset_index(drop=True)
-        renumbered = kept.cumsum() - 1
-        sparse = {name: column.of_rows(kept, renumbered) for name, column in sparse.items()}
+    in_sample = thin_events(pdrop, frame["action"], remarks)
+    if not in_sample.all():
+        frame = frame[in_sample].reset_index(drop=True)
+        renumbered = in_sample.cumsum() - 1
+        sparse = {name: column.select_rows(in_sample, renumbered) for name, column in sparse.items()}
     return EventTable(frame, sparse, order, remarks)
 
 
@@ -166,13 +170,14 @@ def thin_events(pdrop: Any, action: pd.Series, remarks: list[str]) -> Any:
     keep_probability = (1 - pdrop.max()) / (1 - pdrop)
     shuffle_key, start = Streams(seed=0xD809, size=len(pdrop)).instance.uniforms(0, 2)
     order = np.lexsort((shuffle_key, arm, -pdrop))
-    kept = np.empty(len(pdrop), bool)
-    kept[order] = np.diff(np.floor(start[0] + np.cumsum(keep_probability[order])), prepend=0) > 0
+    in_sample = np.empty(len(pdrop), bool)
+    in_sample[order] = np.diff(np.floor(start[0] + np.cumsum(keep_probability[order])), prepend=0) > 0
 
     remarks.append(
-        f"kept a sample of {kept.sum():,} of {len(kept):,} events, as if all had the largest pdrop, {pdrop.max():g}"
+        f"kept a sample of {in_sample.sum():,} of {len(in_sample):,} events, as if all had the largest pdrop, "
+        f"{pdrop.max():g}"
     )
-    return kept
+    return in_sample
 
 
 class _Columns:
@@ -180,13 +185,13 @@ class _Columns:
 
     def __init__(self) -> None:
         self.entries: dict[tuple[str, str], tuple[list[int], list[Any]]] = defaultdict(lambda: ([], []))
-        self.words: set[tuple[str, str]] = set()
+        self.multi_valued: set[tuple[str, str]] = set()  # features with several categories in one event
 
     def add(self, row: int, features: Iterable[Feature]) -> None:
         for namespace, name, value, is_word in features:
             rows, values = self.entries[namespace, name]
             if is_word and value is not True and rows and rows[-1] == row:
-                self.words.add((namespace, name))
+                self.multi_valued.add((namespace, name))
             rows.append(row)
             values.append(value)
 
@@ -196,13 +201,12 @@ class _Columns:
         uses = Counter(name for _, name in self.entries)
         for (namespace, name), (rows, values) in self.entries.items():
             full_name = f"{namespace}.{name}" if namespace and uses[name] > 1 else name
-            if (namespace, name) in self.words:  # several categories in one event: a column for each
+            if (namespace, name) in self.multi_valued:  # several categories in one event: a column for each
                 rows_by_word = defaultdict(list)
                 for row, value in zip(rows, values, strict=True):
                     rows_by_word[f"{full_name}={value}"].append(row)
-                columns |= {
-                    word: _sum_by_row(word_rows, [1.0] * len(word_rows)) for word, word_rows in rows_by_word.items()
-                }
+                for word, word_rows in rows_by_word.items():
+                    columns[word] = _sum_by_row(word_rows, [1.0] * len(word_rows))
             elif any(isinstance(value, str) for value in values):
                 columns[full_name] = _encode_words(rows, values)
             else:
@@ -232,10 +236,15 @@ def _name_arm(features: Sequence[Feature]) -> str:
             return " ".join(dict.fromkeys(map(str, values)))
 
     informative = [feature for feature in features if feature.name != "constant"]
-    bare = [f.value is True or (f.value == 1 and not f.is_word) for f in informative]
-    if bare == [False]:
+    is_indicator = [f.value is True or (f.value == 1 and not f.is_word) for f in informative]
+    if is_indicator == [False]:
         return str(informative[0].value)
-    return " ".join(f.name if alone else f"{f.name}={f.value}" for f, alone in zip(informative, bare, strict=True))
+
+    words = []
+    for feature, omit_value in zip(informative, is_indicator, strict=True):
+        word = feature.name if omit_value else f"{feature.name}={feature.value}"
+        words.append(word)
+    return " ".join(words)
 
 
 # Ways to name an arm, given the arm and the features that are not common to all arms. The naming that finds the
@@ -252,5 +261,5 @@ def _apply_namings(arms: tuple[Arm, ...]) -> list[list[str] | None]:
     """Name an event's arms by each of the `NAMINGS`; None for a naming that does not give distinct names."""
     common = set(arms[0].features).intersection(*(arm.features for arm in arms)) if arms else set()
     unshared = [[f for f in arm.features if f not in common] for arm in arms]
-    named = [list(map(naming, arms, unshared)) for naming in NAMINGS.values()]
-    return [names if len(set(names) - {""}) == len(arms) else None for names in named]
+    candidates = [list(map(naming, arms, unshared)) for naming in NAMINGS.values()]
+    return [names if len(set(names) - {""}) == len(arms) else None for names in candidates]

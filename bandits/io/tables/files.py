@@ -63,12 +63,17 @@ def add_digest(parameters: Mapping[str, Any]) -> dict[str, Any]:
     return {**parameters, "data": data, "digest": choose_digest(data, parameters.values())}
 
 
-def choose_digest(data: object, given: Iterable[object]) -> str | None:
-    """Return the file's digest for the reading that has the columns named in ``given``; None for a data frame."""
+def choose_digest(data: object, parameter_values: Iterable[object]) -> str | None:
+    """Return the digest that identifies a file and how to read it; None for a data frame.
+
+    The first line is the header if one of the ``parameter_values`` names a column by that line: see `first_line`.
+    """
     if is_frame(data):
         return None
     content = content_of(str(data))
-    return compute_digest(content) if names_first_line(content, given) else compute_revised_digest(content)
+    if names_first_line(content, parameter_values):
+        return compute_digest(content)
+    return compute_revised_digest(content)
 
 
 @read_on_driver
@@ -119,11 +124,12 @@ def read_table(data: Any, digest: str | None = None, decimal: str | None = None)
     return table.with_columns(table.sparse)
 
 
-def read_log_table(data: Any, digest: str | None, decimal: str | None, named: Iterable[str] | None) -> Table:
-    """Read like `read_table`, but keep rare features of events, such as words, sparse unless they are ``named``."""
+def read_log_table(data: Any, digest: str | None, decimal: str | None, features: Iterable[str] | None) -> Table:
+    """Read like `read_table`, but keep rare features of events, such as words, sparse unless listed in ``features``."""
     table = read_sparse_table(data, digest, decimal)
-    dense_columns = (named or ()) if table.schema.omits_zeros else table.sparse
-    return table.with_columns(dense_columns)
+    if table.schema.omits_zeros:
+        return table.with_columns(features or ())
+    return table.with_columns(table.sparse)
 
 
 def read_sparse_table(data: Any, digest: str | None = None, decimal: str | None = None) -> Table:
@@ -160,40 +166,48 @@ def _read_file(path: str, digest: str | None, decimal: str | None) -> Table:
 
 def clean_table(name: str, raw: RawTable, decimal: str | None) -> Table:
     """Clean a raw table: name the columns, drop the footer and empty columns, and parse numbers."""
-    frame, head = raw.frame, raw.head
-    names = [str(column).strip() for column in frame.columns] if head is None else head.names
+    frame = raw.frame
+    head = raw.head
+    if head is None:
+        names = [str(column).strip() for column in frame.columns]
+    else:
+        names = head.names
     columns = make_names_unique([*names, *[""] * (frame.shape[1] - len(names))])
     rows, footer_remarks = find_data_rows(frame)
     if raw.sparse:  # a row that looks empty may have values in the sparse columns
-        rows, footer_remarks = np.ones(len(frame), dtype=np.bool_), []
+        rows = np.ones(len(frame), dtype=np.bool_)
+        footer_remarks = []
     frame = select_rows(frame.set_axis(columns, axis=1), rows)
 
-    empty = frame.columns[frame.isna().all() & (len(frame) > 0)].tolist()
+    empty_columns = frame.columns[frame.isna().all() & (len(frame) > 0)].tolist()
     if names[:1] == [""] and is_row_counter(frame.iloc[:, 0]):
-        empty.append(frame.columns[0])
-    unparsed = convert_to_plain_types(frame.drop(columns=empty))
-    frame, written, assumptions = clean_columns(unparsed.copy(deep=False), decimal, raw.separator, typed=head is None)
+        empty_columns.append(frame.columns[0])
+    unparsed = convert_to_plain_types(frame.drop(columns=empty_columns))
+    frame, original_texts, assumptions = clean_columns(
+        unparsed.copy(deep=False), decimal, raw.separator, typed=head is None
+    )
 
     labels: dict[str, Callable[[], Any]] = {}
     for c, column in enumerate(columns):
-        if column not in frame.columns or column in written or not is_number(frame[column]):
+        if column not in frame.columns or column in original_texts or not is_number(frame[column]):
             continue
         percent = None if raw.percent is None else raw.percent[rows, c] & frame[column].notna()
         if percent is not None and percent.any():
-            written[column] = _as_percentages(frame[column], percent)
-            labels[column] = written[column].copy
+            original_texts[column] = _as_percentages(frame[column], percent)
+            labels[column] = original_texts[column].copy
         elif is_words(unparsed[column]):
             labels[column] = cache(partial(recover_labels, frame[column], unparsed[column]))
         elif raw.texts is not None and frame[column].dtype != bool:
             labels[column] = cache(partial(_read_labels, name, frame[column], partial(raw.texts, c), rows))
 
     headings = set(names)
+    header_remarks = head.remarks if head else ()
     return Table(
         name,
         frame,
-        remarks=(*raw.remarks, *(head.remarks if head else ()), *footer_remarks, *assumptions),
-        written=written,
-        empty=tuple(column for column in empty if column in headings),
+        remarks=(*raw.remarks, *header_remarks, *footer_remarks, *assumptions),
+        written=original_texts,
+        empty=tuple(column for column in empty_columns if column in headings),
         named=head is None or head.named,
         labels=labels,
         schema=raw.schema,

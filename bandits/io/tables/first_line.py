@@ -1,6 +1,6 @@
-"""Ambiguous first lines: whole numbers like the rows below may be data, as in MovieLens, or names, such as prices.
+"""Header detection for a first line of whole numbers, which may be data, as in MovieLens, or names, such as prices.
 
-The readers take such a line as data. The columns that a user names can show that the line is the header.
+The readers take such a line as data if it resembles the rows below, unless the user calls columns by these numbers.
 """
 
 from __future__ import annotations
@@ -25,19 +25,25 @@ def find_doubtful_names(content: bytes) -> list[str]:
     return []
 
 
-def names_first_line(content: bytes, given: Iterable[object]) -> bool:
+def names_first_line(content: bytes, parameter_values: Iterable[object]) -> bool:
     """Return whether the user names columns by the cells of an ambiguous first line, and not by position.
 
     Args:
         content: The file.
-        given: Values of parameters, among which are the names of columns, alone or in lists.
+        parameter_values: Values of parameters, among which are the names of columns, alone or in lists.
     """
-    values = [entry for value in given for entry in (value if isinstance(value, list | tuple) else [value])]
-    named = {value for value in values if isinstance(value, str) and value.isdecimal()}
-    if not named:
+    values: list[object] = []
+    for value in parameter_values:
+        if isinstance(value, list | tuple):
+            values.extend(value)
+        else:
+            values.append(value)
+
+    requested_names = {value for value in values if isinstance(value, str) and value.isdecimal()}
+    if not requested_names:
         return False
     names = find_doubtful_names(content)
-    return named <= set(names) and not named <= set(list_positions(names))
+    return requested_names <= set(names) and not requested_names <= set(list_positions(names))
 
 
 def looks_like_prices(names: list[str]) -> bool:

@@ -83,7 +83,7 @@ def decompress(content: bytes) -> bytes:
 
 
 def read_raw_table(content: bytes, decimal: str | None, *, former: bool = False) -> RawTable:
-    """Parse a decompressed file; ``former`` is explained in `revisions`."""
+    """Parse a decompressed file. With ``former``, read as release 0.4.0 did: see `revisions`."""
     if is_npz(content):
         archive = zipfile.ZipFile(io.BytesIO(content))
         if len(archive.namelist()) != 1:
@@ -123,9 +123,8 @@ def read_raw_table(content: bytes, decimal: str | None, *, former: bool = False)
 def read_headers(content: bytes, *, former: bool) -> list[list[str]]:
     """Return the names of the columns of each table in a workbook or in delimited text, which is in UTF-8."""
     if is_workbook(content):
-        return [
-            raw.head.names for raw in find_sheet_tables(read_workbook(content)[0], former=former).values() if raw.head
-        ]
+        tables = find_sheet_tables(read_workbook(content)[0], former=former)
+        return [raw.head.names for raw in tables.values() if raw.head]
     if is_libsvm(content) or is_log(content) or JSON.match(content):
         return []
     return [detect_layout(content, former=former).head.names]
@@ -176,15 +175,15 @@ def _read_columnar(content: bytes) -> pd.DataFrame | None:
         return pd.read_feather(pa.BufferReader(content))
     metadata = parquet.read_metadata(pa.BufferReader(content))
     check_size(metadata.num_rows * metadata.num_columns * BYTES_PER_CELL)
-    return pd.read_parquet(pa.BufferReader(content))  # Arrow's own file, as in `RunFolder.cells`
+    return pd.read_parquet(pa.BufferReader(content))  # a native buffer: see `RunFolder._read_table`
 
 
 def find_sheet_tables(sheets: Mapping[str, Sheet], *, former: bool = False) -> dict[str, RawTable]:
     """Return the table of each sheet that has a table. A single column of text counts as notes."""
     tables = {}
     for name, (cells, percent) in sheets.items():
-        filled = [not all(map(is_empty, cells[c])) for c in cells.columns]
-        cells = cells.loc[:, filled].dropna(how="all")
+        has_values = [not all(map(is_empty, cells[c])) for c in cells.columns]
+        cells = cells.loc[:, has_values].dropna(how="all")
         head = find_header(cells.iloc[:100].to_numpy(dtype=object).tolist(), former=former)
         if head is None:
             continue
@@ -193,10 +192,10 @@ def find_sheet_tables(sheets: Mapping[str, Sheet], *, former: bool = False) -> d
         if len(head.names) == 1 and all(isinstance(cell, str) for cell in frame[0].dropna()):
             continue
         if percent is not None:
-            tables[name] = RawTable(frame, head, percent=percent[frame.index][:, filled])
+            tables[name] = RawTable(frame, head, percent=percent[frame.index][:, has_values])
         else:
-            doubt = "is read as stored: if its cells are formatted as percentages, save the workbook as xlsx"
-            tables[name] = RawTable(frame, head, remarks=[f"column '{c}' {doubt}" for c in head.names if "%" in c])
+            caveat = "is read as stored: if its cells are formatted as percentages, save the workbook as xlsx"
+            tables[name] = RawTable(frame, head, remarks=[f"column '{c}' {caveat}" for c in head.names if "%" in c])
     return tables
 
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
 FEW_ROWS = 20  # in so few rows, real measurements may all be distinct
-LEAST_SORTED = 8  # this many rows are in ascending order by chance once in 40,320
+MIN_SORTED_ROWS = 8  # this many rows are in ascending order by chance once in 40,320
 
 # These match the `normalise_heading` of a name.
 ID_NAME = re.compile(
@@ -33,7 +33,7 @@ ID_NAME = re.compile(
 KEY_NAME = re.compile(r"(?:user|customer|client|visitor|subject|participant|patient|person|item|movie|product)")
 CODE_NAME = re.compile(r"(?:code|zip|key|type|category|\bno|\bnr|\bnumber)\b")
 ROW_NUMBER_NAME = re.compile(r"row ?(?:names?|number|num|no|nr|index)|index|idx|level 0|unnamed 0(?: \d+)?|sl? no")
-NO_NAME = re.compile(r"|1|no|nr")  # such as "#", R's "...1", or the first column of a file without a header
+PLACEHOLDER_NAME = re.compile(r"|1|no|nr")  # such as "#", R's "...1", or the first column of a file without a header
 
 
 def drop_identifiers(
@@ -85,11 +85,14 @@ def find_numeric_ids(table: Table, names: Sequence[str]) -> list[str]:
 
 def find_possible_codes(columns: Mapping[str, FloatArray]) -> list[str]:
     """Return the integer columns whose values repeat like codes. Code-like names, then large values, come first."""
-    codes = [
-        name
-        for name, column in columns.items()
-        if not (column % 1).any() and 2 < len(np.unique(column)) < len(column) < 2 * np.count_nonzero(column)
-    ]
+    codes = []
+    for name, column in columns.items():
+        if (column % 1).any():
+            continue
+        has_repeated_values = 2 < len(np.unique(column)) < len(column)
+        is_mostly_nonzero = len(column) < 2 * np.count_nonzero(column)
+        if has_repeated_values and is_mostly_nonzero:
+            codes.append(name)
     return sorted(codes, key=lambda name: (not CODE_NAME.search(normalise_heading(name)), -columns[name].min()))
 
 
@@ -111,28 +114,29 @@ def is_identifier(table: Table, name: str) -> bool:
     if not _holds_whole_numbers(column):
         return False
 
-    words = normalise_heading(name)
-    if ID_NAME.fullmatch(words):
+    heading = normalise_heading(name)
+    if ID_NAME.fullmatch(heading):
         return bool(column.nunique() > max(len(column) / 2, 2))  # some customers come twice
-    if ROW_NUMBER_NAME.fullmatch(words):
+    if ROW_NUMBER_NAME.fullmatch(heading):
         return bool(column.is_unique)
-    return bool(NO_NAME.fullmatch(words)) and _is_first(table, name) and is_row_counter(column)
+    return bool(PLACEHOLDER_NAME.fullmatch(heading)) and _is_first(table, name) and is_row_counter(column)
 
 
 def is_key(table: Table, name: str) -> bool:
     """Return whether an integer column is a row key, like the index of a pivot table, and holds no samples.
 
-    A key has a name such as "id" or "user", or is the first column, has distinct values, and alone is sorted.
+    A key has a name such as "id" or "user", or is the first column, has distinct values, and is the only sorted column.
     """
     column = table.frame[name]
     if not _holds_whole_numbers(column):
         return False
 
-    words = normalise_heading(name)
-    if KEY_NAME.fullmatch(words) or (ID_NAME.fullmatch(words) and not words[-1].isdecimal()):  # "id 7" names an arm
+    heading = normalise_heading(name)
+    has_id_name = ID_NAME.fullmatch(heading) and not heading[-1].isdecimal()  # "id 7" names an arm
+    if KEY_NAME.fullmatch(heading) or has_id_name:
         return bool(column.nunique() > 2)  # an arm with rewards of 0 and 1 may have any name
 
-    is_sorted = len(column) >= LEAST_SORTED and column.is_unique and column.is_monotonic_increasing
+    is_sorted = len(column) >= MIN_SORTED_ROWS and column.is_unique and column.is_monotonic_increasing
     if not _is_first(table, name) or not is_sorted:
         return False
     return not any(table.frame[other].is_monotonic_increasing for other in table.others(name))
@@ -141,8 +145,8 @@ def is_key(table: Table, name: str) -> bool:
 def _is_text_identifier(table: Table, name: str) -> bool:
     """Return whether a column of words is called an id or a name, and most rows have a distinct word."""
     column = table.frame[name]
-    called = normalise_heading(name)
-    if not (ID_NAME.fullmatch(called) or called.split()[-1:] == ["name"]) or is_lists(column) or not is_words(column):
+    heading = normalise_heading(name)
+    if not (ID_NAME.fullmatch(heading) or heading.split()[-1:] == ["name"]) or is_lists(column) or not is_words(column):
         return False
     return bool(column.nunique() > max(len(column) / 2, FEW_ROWS))
 

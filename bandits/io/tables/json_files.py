@@ -30,17 +30,15 @@ def read_json_table(content: bytes) -> tuple[pd.DataFrame, list[str]]:
         try:
             return _read_json_lines(content), []
         except ArrowInvalid:  # a column mixes words and numbers
-            data = [
-                _parse_json(line, number) for number, line in enumerate(content.splitlines(), start=1) if line.strip()
-            ]
+            lines = enumerate(content.splitlines(), start=1)
+            data = [_parse_json(line, number) for number, line in lines if line.strip()]
 
     remarks = []
     if isinstance(data, dict):  # the table may be one entry beside metadata
         tables = [name for name, part in data.items() if isinstance(part, list) and part and isinstance(part[0], dict)]
         if len(tables) > 1:
-            remarks.append(
-                f"read the list {quote_cell(tables[0])}, and left out {', '.join(map(quote_cell, tables[1:]))}"
-            )
+            other_tables = ", ".join(map(quote_cell, tables[1:]))
+            remarks.append(f"read the list {quote_cell(tables[0])}, and left out {other_tables}")
         if tables:
             data = data[tables[0]]
 
@@ -58,9 +56,9 @@ def _parse_json(text: bytes, first_line: int) -> Any:
     try:
         return json.loads(text)
     except json.JSONDecodeError as error:
-        kind = _SeveralValues if error.msg == "Extra data" else ValueError
-        where = f"line {first_line + error.lineno - 1}, column {error.colno}"
-        raise kind(f"{where} is no JSON ({error.msg}): correct it, or check that the file is whole") from None
+        error_type = _SeveralValues if error.msg == "Extra data" else ValueError
+        position = f"line {first_line + error.lineno - 1}, column {error.colno}"
+        raise error_type(f"{position} is no JSON ({error.msg}): correct it, or check that the file is whole") from None
     except (ValueError, RecursionError):
         raise ValueError(
             "its JSON has thousands of digits in a number, or of lists in each other: remove them"
@@ -72,16 +70,16 @@ def _read_json_lines(content: bytes) -> pd.DataFrame:
     import pyarrow as pa
     from pyarrow.json import ParseOptions, read_json
 
-    def as_texts(fields: Any) -> list[tuple[str, Any]]:
-        return [(field.name, as_text(field.type)) for field in fields]
+    def convert_fields(fields: Any) -> list[tuple[str, Any]]:
+        return [(field.name, replace_timestamp_type(field.type)) for field in fields]
 
-    def as_text(kind: Any) -> Any:
+    def replace_timestamp_type(kind: Any) -> Any:
         if pa.types.is_struct(kind):
-            return pa.struct(as_texts(kind))
+            return pa.struct(convert_fields(kind))
         return pa.string() if pa.types.is_timestamp(kind) else kind
 
     table = read_json(pa.BufferReader(content))
-    schema = pa.schema(as_texts(table.schema))
+    schema = pa.schema(convert_fields(table.schema))
     if schema != table.schema:
         table = read_json(pa.BufferReader(content), parse_options=ParseOptions(explicit_schema=schema))
     return table.flatten().to_pandas()

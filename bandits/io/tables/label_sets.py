@@ -16,8 +16,8 @@ IN_BRACKETS = re.compile(r"[\[({].*[\])}]|set\(\)", re.DOTALL)  # a list as Pyth
 _IN_QUOTES = re.compile(r"""'([^']*+)'|"([^"]*+)\"""")
 _LIST_OF_WORDS = re.compile(rf"[\[({{](?:\s*+(?:{_IN_QUOTES.pattern}),?)*+\s*+[\])}}]|set\(\)")
 _NUMBER = re.compile(DECIMAL)
-_SENTENCE = 5  # parts with this many words on average are free text, not labels
-_RARE = 0.1  # a separator in at most this share of the distinct cells is a stray character
+_SENTENCE_WORDS = 5  # parts with this many words on average are free text, not labels
+_STRAY_SHARE = 0.1  # a separator in at most this share of the distinct cells is a stray character
 
 
 def read_labels(table: Table, name: str) -> list[list[str]]:
@@ -39,7 +39,9 @@ def split_labels(cells: Sequence[str]) -> list[list[str]]:
 
 def split_cell(cell: str, separator: str) -> list[str]:
     """Split one cell of a multi-label feature, whose column has this separator."""
-    return _split_list(cell) if _LIST_OF_WORDS.fullmatch(cell) else _split_at(cell, separator)
+    if _LIST_OF_WORDS.fullmatch(cell):
+        return _split_list(cell)
+    return _split_at(cell, separator)
 
 
 def find_separator(table: Table, name: str) -> str | None:
@@ -61,20 +63,23 @@ def find_separator(table: Table, name: str) -> str | None:
 
 def _are_sets(cells: Collection[str], separator: str) -> bool:
     """Return whether cells combine recurring labels, unlike free text, "Graz, Austria", "(0, 5]" and "1,5"."""
-    if sum(separator in cell for cell in cells) <= _RARE * len(cells):
+    if sum(separator in cell for cell in cells) <= _STRAY_SHARE * len(cells):
         return False
 
     sets = [_split_at(cell, separator) for cell in cells]
-    uses = Counter(label for labels in sets for label in {*labels})
-    if max(uses.values(), default=0) < 2 or sum(len(label.split()) for label in uses) >= _SENTENCE * len(uses):
+    label_counts = Counter(label for labels in sets for label in {*labels})
+    n_words = sum(len(label.split()) for label in label_counts)
+    if max(label_counts.values(), default=0) < 2 or n_words >= _SENTENCE_WORDS * len(label_counts):
         return False
 
     if separator == "|":
         return True
-    if separator == "," and all(map(_NUMBER.fullmatch, uses)):
+    if separator == "," and all(map(_NUMBER.fullmatch, label_counts)):
         return False
-    changes_position = {label for labels in sets for label in labels[:1]} & {x for labels in sets for x in labels[1:]}
-    return len(uses) < len(cells) and bool(changes_position)
+    # In a set, unlike in "city, country", the same label occurs at different positions.
+    first_labels = {label for labels in sets for label in labels[:1]}
+    later_labels = {label for labels in sets for label in labels[1:]}
+    return len(label_counts) < len(cells) and bool(first_labels & later_labels)
 
 
 def _choose_separator(cells: Collection[str]) -> str:
@@ -89,4 +94,5 @@ def _split_list(cell: str) -> list[str]:
     if quoted := _IN_QUOTES.findall(cell):
         return [single or double for single, double in quoted]
     inside = cell.removeprefix("set")[1:-1]
-    return _split_at(inside, "," if "," in inside else None)
+    separator = "," if "," in inside else None
+    return _split_at(inside, separator)

@@ -1,4 +1,4 @@
-"""Columns of numbers as labels: 2.1 and 2.10 are one number, but two versions."""
+"""Recover the original text of numeric labels: the versions 2.1 and 2.10 differ, although the numbers are equal."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
 # Text that can be recovered from its numeric value. pandas writes 7 as 7.0 in a column with an empty cell.
-SPELT_BY_NUMBER = r"-?(?:0|[1-9][0-9]{0,14})(?:\.[0-9]*[1-9]|\.0+)?"
+LOSSLESS_NUMBER = r"-?(?:0|[1-9][0-9]{0,14})(?:\.[0-9]*[1-9]|\.0+)?"
 
 
 def recover_labels(numbers: pd.Series, cells: pd.Series) -> pd.Series:
@@ -19,7 +19,9 @@ def recover_labels(numbers: pd.Series, cells: pd.Series) -> pd.Series:
 
     codes, distinct = pd.factorize(cells.where(numbers.notna().to_numpy()))
     texts = pd.Series(distinct).astype(str).str.strip()
-    exact = SPELT_BY_NUMBER if numbers.dtype.kind == "f" else rf"{SPELT_BY_NUMBER}|-?[1-9][0-9]*"
-    if texts.str.fullmatch(f"(?:{exact})").all():
+    pattern = LOSSLESS_NUMBER
+    if numbers.dtype.kind != "f":  # an integer column keeps all digits
+        pattern += r"|-?[1-9][0-9]*"
+    if texts.str.fullmatch(f"(?:{pattern})").all():
         return numbers
     return pd.Series(np.array([*texts, None], object)[codes], numbers.index, name=numbers.name).infer_objects()

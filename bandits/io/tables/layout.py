@@ -56,58 +56,60 @@ def is_empty(cell: object) -> bool:
 def find_header(rows: Sequence[Row], *, former: bool = False) -> Head | None:
     """Find the names of the columns in the first rows of a file; None if there is no row.
 
-    ``former`` is explained in `revisions`.
+    With ``former``, read as release 0.4.0 did: see `revisions`.
     """
     rows = [_trim_row(row) for row in rows]
-    filled = [r for r, row in enumerate(rows) if row]
-    if not filled:
+    nonempty_rows = [r for r, row in enumerate(rows) if row]
+    if not nonempty_rows:
         return None
 
-    widths = [len(rows[r]) for r in filled]
+    widths = [len(rows[r]) for r in nonempty_rows]
     width = max(widths, key=lambda cells: (widths.count(cells), cells))
-    top = next((r for r in filled if _spans_table(rows[r], width)), filled[0])
-    above = filled.index(top)
-    below = [rows[r] for r in filled[above + 1 :]]
+    top = next((r for r in nonempty_rows if _spans_table(rows[r], width)), nonempty_rows[0])
+    n_above = nonempty_rows.index(top)
+    rows_below = [rows[r] for r in nonempty_rows[n_above + 1 :]]
 
-    if above and len(rows[filled[above - 1]]) == width - 1 and _is_data(rows[top], below):
-        if all(re.fullmatch(r"\d{3}", str(row[-1])) for row in (rows[top], *below)):
+    if n_above and len(rows[nonempty_rows[n_above - 1]]) == width - 1 and _is_data(rows[top], rows_below):
+        if all(re.fullmatch(r"\d{3}", str(row[-1])) for row in (rows[top], *rows_below)):
             raise ValueError(MORE_CELLS)
-        above = above - 1
-        below = [rows[top], *below]
-        top = filled[above]
+        n_above = n_above - 1
+        rows_below = [rows[top], *rows_below]
+        top = nonempty_rows[n_above]
         rows[top] = ["", *rows[top]]  # R writes no heading above row names
 
-    remarks = [f"left out {count(above, 'line')} above the table"] if above else []
-    is_data = _is_data(rows[top], below)
+    remarks = []
+    if n_above:
+        remarks.append(f"left out {count(n_above, 'line')} above the table")
+    is_data = _is_data(rows[top], rows_below)
     numbers = [] if is_data else _parse_non_counting_row(rows[top])
     if numbers:
-        is_data = not former and _are_like_rows(numbers, below)
+        is_data = not former and _are_like_rows(numbers, rows_below)
         role = "data, not as names" if is_data else "the names of the columns"
         remarks.append(f"read the first line, {_format_row(rows[top])}, as {role}")
     if is_data:
         return Head([str(c + 1) for c in range(width)], top, False, tuple(remarks))
 
-    first = top + 1
-    if len(below) > 1 and (_are_units(below[0], below[1:]) or all(map(is_missing, below[0]))):
-        remarks.append(f"left out the line of units, {_format_row(below[0])}")
-        first = filled[above + 1] + 1
+    first_data_row = top + 1
+    if len(rows_below) > 1 and (_are_units(rows_below[0], rows_below[1:]) or all(map(is_missing, rows_below[0]))):
+        remarks.append(f"left out the line of units, {_format_row(rows_below[0])}")
+        first_data_row = nonempty_rows[n_above + 1] + 1
     names = ["" if is_empty(cell) else " ".join(str(cell).split()) for cell in rows[top]]
     names[0] = names[0].removeprefix("# ")  # NumPy writes the header as a comment
-    return Head(names, first, remarks=tuple(remarks))
+    return Head(names, first_data_row, remarks=tuple(remarks))
 
 
 def make_names_unique(names: Sequence[str]) -> list[str]:
     """Return a distinct name for every column, as pandas does: a, a.1, Unnamed: 2."""
-    taken: dict[str, None] = {}
+    unique_names: dict[str, None] = {}
     repeats = Counter[str]()
     for c, name in enumerate(names):
         name = name or f"Unnamed: {c}"
         candidate = name
-        while candidate in taken:
+        while candidate in unique_names:
             repeats[name] += 1
             candidate = f"{name}.{repeats[name]}"
-        taken[candidate] = None
-    return list(taken)
+        unique_names[candidate] = None
+    return list(unique_names)
 
 
 def split_name(name: str) -> list[str]:
@@ -176,7 +178,9 @@ def _spans_table(row: Row, width: int) -> bool:
     The first name is often missing, where rows are numbered.
     """
     empty = [c for c, cell in enumerate(row) if is_empty(cell)]
-    return len(row) >= min(width, 2) and len(row) >= 0.8 * width and (empty in ([], [0]) or len(empty) <= 0.2 * width)
+    is_wide = len(row) >= min(width, 2) and len(row) >= 0.8 * width
+    has_few_gaps = empty in ([], [0]) or len(empty) <= 0.2 * width
+    return is_wide and has_few_gaps
 
 
 def _find_numeric_columns(rows: Sequence[Row]) -> list[int]:
@@ -190,15 +194,15 @@ def _is_number(cell: object) -> bool:
     return not isinstance(cell, str) or parse_numbers([cell]) is not None
 
 
-def _is_data(row: Row, below: Sequence[Row]) -> bool:
+def _is_data(row: Row, rows_below: Sequence[Row]) -> bool:
     """Return whether a row holds data, and not column names. Names may also be distinct numbers, such as years."""
-    numeric = _find_numeric_columns(below)
+    numeric = _find_numeric_columns(rows_below)
     words = [(c, cell) for c, cell in enumerate(row) if c not in numeric and not is_missing(cell)]
     cells = [str(row[c]).strip() for c in numeric if c < len(row) and not is_missing(row[c])]
     if any(not _is_number(cell) for cell in cells):
         return False
 
-    if any(cell == other[c] for c, cell in words for other in below if c < len(other)):
+    if any(cell == other[c] for c, cell in words for other in rows_below if c < len(other)):
         return True
     if not cells:
         return False
@@ -206,8 +210,8 @@ def _is_data(row: Row, below: Sequence[Row]) -> bool:
         return True
 
     first, *rest = map(int, cells)
-    counted = rest == [first + c for c in range(1, len(cells))]
-    return bool(words) and not (counted and (rest or first == 0 or first >= FIRST_YEAR))
+    is_consecutive = rest == [first + c for c in range(1, len(cells))]
+    return bool(words) and not (is_consecutive and (rest or first == 0 or first >= FIRST_YEAR))
 
 
 def _parse_non_counting_row(row: Row) -> list[int]:
@@ -217,19 +221,19 @@ def _parse_non_counting_row(row: Row) -> list[int]:
         return []
     numbers = [*map(int, cells)]
     first = numbers[0]
-    counts = numbers == [*range(first, first + len(numbers))]
-    if counts and (first == 0 or (len(numbers) > 1 and (first == 1 or first >= FIRST_YEAR))):
+    is_consecutive = numbers == [*range(first, first + len(numbers))]
+    if is_consecutive and (first == 0 or (len(numbers) > 1 and (first == 1 or first >= FIRST_YEAR))):
         return []
     return numbers
 
 
-def _are_like_rows(numbers: Sequence[int], below: Sequence[Row]) -> bool:
+def _are_like_rows(numbers: Sequence[int], rows_below: Sequence[Row]) -> bool:
     """Return whether distinct whole numbers resemble the rows below, and are not names such as doses or item ids.
 
     Names are usually sorted, so sorted numbers must all fit their columns, and must not rise in equal steps. Small
     numbers may rise in equal steps: as names, they would be mistaken for the positions of other columns.
     """
-    fits = [_fits_column(number, [row[c] for row in below if c < len(row)]) for c, number in enumerate(numbers)]
+    fits = [_fits_column(number, [row[c] for row in rows_below if c < len(row)]) for c, number in enumerate(numbers)]
     steps = set(np.diff(numbers).tolist())
     if min(steps, default=1) < 0:
         return 2 * sum(fits) >= len(fits)
@@ -239,17 +243,17 @@ def _are_like_rows(numbers: Sequence[int], below: Sequence[Row]) -> bool:
 
 def _fits_column(number: int, cells: Sequence[Any]) -> bool:
     """Return whether a column has whole numbers, and ``number`` is within one range width of the column's range."""
-    read = parse_numbers(map(str, cells)) or {}
-    values = [convert_to_float(parsed, ".") for parsed in read.values()]
+    numbers = parse_numbers(map(str, cells)) or {}
+    values = [convert_to_float(parsed, ".") for parsed in numbers.values()]
     if not any(value.is_integer() for value in values):
         return False
     width = max(max(values) - min(values), 1)
     return min(values) - width <= number <= max(values) + width
 
 
-def _are_units(row: Row, below: Sequence[Row]) -> bool:
+def _are_units(row: Row, rows_below: Sequence[Row]) -> bool:
     """Return whether a row holds only the units of the columns."""
-    numeric = _find_numeric_columns(below)
+    numeric = _find_numeric_columns(rows_below)
     units = [row[c] for c in numeric if c < len(row) and not is_missing(row[c])]
     others = [cell for c, cell in enumerate(row) if c not in numeric and not is_missing(cell)]
     return bool(units) and not any(map(_is_number, units)) and all(map(_is_in_brackets, others))
@@ -261,4 +265,6 @@ def _is_in_brackets(cell: object) -> bool:
 
 def _format_row(row: Row) -> str:
     cells = [quote_cell(cell) for cell in row if not is_empty(cell)]
-    return " ".join(cells) if len(cells) <= 10 else join_first_names(cells, "and")
+    if len(cells) > 10:
+        return join_first_names(cells, "and")
+    return " ".join(cells)

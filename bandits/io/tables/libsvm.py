@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 LABEL = "label"  # name of the column of labels; feature 7 is called x7
 SEVERAL_LABELS = "its rows have several labels: play it with the environment 'scored', and name no columns"
-SAMPLE = 1 << 16  # bytes used to detect the format
+SAMPLE_BYTES = 1 << 16  # bytes used to detect the format
 SAMPLE_LINES = 20  # after this many valid lines, a broken line is reported as an error in a LIBSVM file
 LABELS = rf"{DECIMAL}(?:,{DECIMAL})*+"
 LINE = re.compile(rf"(?:{LABELS}(?!\S))?(?:\s*+qid:\d++)?(?P<features>(?:\s*+(?<!\S)(?:0|[1-9]\d*+):{DECIMAL})*+)")
@@ -46,10 +46,10 @@ class Libsvm(NamedTuple):
 def is_libsvm(content: bytes, *, expected: bool = False) -> bool:
     """Return whether the first lines are LIBSVM. Some line must have several features: ``5 12:30`` may hold a time.
 
-    If the file is ``expected`` to declare its labels, one feature that does not look like a time is enough.
+    If LIBSVM is ``expected``, as when no label column is named, one feature that does not look like a time is enough.
     """
-    sample = content[:SAMPLE].decode(errors="replace")
-    if len(content) > SAMPLE:
+    sample = content[:SAMPLE_BYTES].decode(errors="replace")
+    if len(content) > SAMPLE_BYTES:
         sample = sample.rpartition(" ")[0]  # the last word may be cut
     lines = [line.partition("#")[0].strip() for line in sample.splitlines()]
 
@@ -90,15 +90,17 @@ def read_libsvm(content: bytes) -> Libsvm:
         indices.extend(line_indices)
         values.extend(line_values)
 
-    used = np.unique(indices)
-    shape = (len(labels), int(used.max(initial=0)) + 1)
+    distinct_indices = np.unique(indices)
+    shape = (len(labels), int(distinct_indices.max(initial=0)) + 1)
     rows = SparseRows.of_entries(shape, np.repeat(np.arange(len(labels)), lengths), indices, values)
-    return Libsvm(rows, _convert_labels(labels), used)
+    return Libsvm(rows, _convert_labels(labels), distinct_indices)
 
 
 def _parse_line(words: list[bytes]) -> tuple[list[float], list[int], list[float]]:
     """Return the labels, the indices and the values of a line; a bare ValueError for a broken line."""
-    labels = [] if b":" in words[0] else [*map(float, words.pop(0).split(b","))]
+    labels = []
+    if b":" not in words[0]:
+        labels = [float(label) for label in words.pop(0).split(b",")]
     if words and words[0].startswith(b"qid:"):
         del words[0]
 
@@ -119,7 +121,9 @@ def _convert_labels(labels: list[list[float]]) -> Any:
     are_classes = bool((np.abs(flat) < 2**53).all() and (flat % 1 == 0).all())
     if all(len(row) == 1 for row in labels):
         return flat.astype(np.int64) if are_classes else flat
-    return [[*map(int, row)] for row in labels] if are_classes else labels
+    if are_classes:
+        return [[int(label) for label in row] for row in labels]
+    return labels
 
 
 def read_dense_libsvm(content: bytes) -> pd.DataFrame:

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
 YAHOO = re.compile(r"\d++ \S++ [01] \|user ")
-SAMPLE = 1 << 16
+SAMPLE_BYTES = 1 << 16  # used to detect the format
 
 
 def is_npz(content: bytes) -> bool:
@@ -66,7 +66,7 @@ def is_log(content: bytes) -> bool:
 def open_events(content: bytes, *, former: bool = False) -> tuple[Callable[[], Iterator[Event | str]], bool] | None:
     """Return a function that reads a log's events, and whether the outcomes are costs; None for any other file.
 
-    ``former`` is explained in `revisions`.
+    With ``former``, read as release 0.4.0 did: see `revisions`.
     """
     if (reader := _choose_reader(content, former)) is None:
         return None
@@ -75,12 +75,12 @@ def open_events(content: bytes, *, former: bool = False) -> tuple[Callable[[], I
 
 
 def _choose_reader(content: bytes, former: bool) -> Callable[[Sequence[str]], Iterator[Event | str]] | None:
-    begin = content[:SAMPLE].decode("utf-8-sig", errors="replace").lstrip()
-    if YAHOO.match(begin):
+    sample = content[:SAMPLE_BYTES].decode("utf-8-sig", errors="replace").lstrip()
+    if YAHOO.match(sample):
         return _read_yahoo
-    if begin.startswith("{") and ('"_label_cost"' in begin or '"_multi"' in begin):
+    if sample.startswith("{") and ('"_label_cost"' in sample or '"_multi"' in sample):
         return read_dsjson
-    if is_wabbit(begin.split("\n")):
+    if is_wabbit(sample.split("\n")):
         return partial(read_wabbit, former=former)
     return None
 
@@ -95,7 +95,8 @@ def _read_yahoo(lines: Sequence[str]) -> Iterator[Event | str]:
         if time_arm_click[2:] not in (["0"], ["1"]) or Arm(tag=time_arm_click[1]) not in arms:
             yield "whose line is broken"  # R6A has some broken lines
             continue
-        features = [f._replace(name=f"feature {f.name}") for f in parse_features(user) if f.name != "1"]  # always 1
+        # Feature 1 is a constant.
+        features = [f._replace(name=f"feature {f.name}") for f in parse_features(user) if f.name != "1"]
         yield Event(features, time_arm_click[1], float(time_arm_click[2]), 1 / len(arms), arms)
 
 

@@ -158,34 +158,38 @@ def split_labels_off(table: Cells, size: int | None) -> Cells:
     if not lines:
         raise ValueError(f"{table.name} holds no numbers")
     table = table._replace(lines=lines)
-    top = [_format_label(cell) for cell in lines[0][1]]
-    if len(lines) == 1 or any(len(row) != len(top) for _, row in lines):
+    top_row = [_format_label(cell) for cell in lines[0][1]]
+    if len(lines) == 1 or any(len(row) != len(top_row) for _, row in lines):
         return table
 
-    side = [_format_label(row[0]) for _, row in lines]
-    has_names = all(map(is_word, top[1:] or top))
-    is_side_unique = len(side) > 2 and len(set(side[1:])) == len(side) - 1
-    same_labels = is_side_unique and sorted(top[1:]) == sorted(side[1:])
-    overlap = is_side_unique and bool(set(top[1:]) & set(side[1:]))
+    left_column = [_format_label(row[0]) for _, row in lines]
+    has_names = all(map(is_word, top_row[1:] or top_row))
+    is_left_unique = len(left_column) > 2 and len(set(left_column[1:])) == len(left_column) - 1
+    same_labels = is_left_unique and sorted(top_row[1:]) == sorted(left_column[1:])
+    overlap = is_left_unique and bool(set(top_row[1:]) & set(left_column[1:]))
 
-    if top[0] == "":
-        has_index = has_names or (_is_range(top[1:]) and _is_range(side[1:]) and len(side) > 2)
+    if top_row[0] == "":
+        has_index = has_names or (_is_range(top_row[1:]) and _is_range(left_column[1:]) and len(left_column) > 2)
         if same_labels and not has_index and size is None:
             raise ValueError(
                 f"{table.name}: the first row and column may be labels or entries. Label them from 0, or write inf or "
                 "0 into the first cell."
             )
-        if has_index or (same_labels and size == len(top) - 1):
-            return table._replace(lines=_drop_index(lines[1:]), row_labels=side[1:], header=top[1:])
+        if has_index or (same_labels and size == len(top_row) - 1):
+            return table._replace(lines=_drop_index(lines[1:]), row_labels=left_column[1:], header=top_row[1:])
 
-    if is_word(top[0]) and overlap:  # the index has a name
-        return table._replace(lines=_drop_index(lines[1:]), row_labels=side[1:], header=top[1:], named_axes=True)
-    if has_names and is_word(top[0]):
-        return table._replace(lines=lines[1:], header=top)
-    if len(top) == len(lines) - 1 and (len(top) > 3 or len(top) == size) and _is_range(top) and size != len(lines):
-        return table._replace(lines=lines[1:], header=top)
-    if len(side) == len(top) - 1 and (all(map(is_word, side)) or (len(side) > 2 and _is_range(side))):
-        return table._replace(lines=_drop_index(lines), row_labels=side, header=side)
+    if is_word(top_row[0]) and overlap:  # the index has a name
+        return table._replace(
+            lines=_drop_index(lines[1:]), row_labels=left_column[1:], header=top_row[1:], named_axes=True
+        )
+    if has_names and is_word(top_row[0]):
+        return table._replace(lines=lines[1:], header=top_row)
+    may_be_numbered = len(top_row) == len(lines) - 1 and (len(top_row) > 3 or len(top_row) == size)
+    if may_be_numbered and _is_range(top_row) and size != len(lines):  # the header is 0, 1, 2, ...
+        return table._replace(lines=lines[1:], header=top_row)
+    has_extra_column = len(left_column) == len(top_row) - 1
+    if has_extra_column and (all(map(is_word, left_column)) or (len(left_column) > 2 and _is_range(left_column))):
+        return table._replace(lines=_drop_index(lines), row_labels=left_column, header=left_column)
     return table
 
 
@@ -212,7 +216,9 @@ def is_word(label: str) -> bool:
 
 
 def _list_cells(row: object) -> list[Any]:
-    return list(row) if isinstance(row, Iterable) and not isinstance(row, str) else [row]
+    if isinstance(row, Iterable) and not isinstance(row, str):
+        return list(row)
+    return [row]
 
 
 def _extract_frame_cells(frame: pd.DataFrame, name: str) -> Cells:
@@ -263,14 +269,16 @@ def _align_matrix(table: Cells) -> Matrix:
         return Matrix(rows, header)
 
     order = _sort_labels(index)
-    row_of = dict(zip(index, rows, strict=True))
-    column_of = {label: c for c, label in enumerate(header)}
-    return Matrix([[row_of[i][column_of[j]] for j in order] for i in order], order)
+    rows_by_label = dict(zip(index, rows, strict=True))
+    column_index = {label: c for c, label in enumerate(header)}
+    return Matrix([[rows_by_label[i][column_index[j]] for j in order] for i in order], order)
 
 
 def _sort_labels(labels: list[str]) -> list[str]:
     """Sort labels that are whole numbers; leave names in their order."""
-    return sorted(labels, key=float) if all(map(str.isdecimal, labels)) else labels
+    if all(map(str.isdecimal, labels)):
+        return sorted(labels, key=float)
+    return labels
 
 
 def _format_label(cell: object) -> str:

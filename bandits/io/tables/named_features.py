@@ -1,6 +1,6 @@
 """Named features as sparse rows: from dicts, and from the features of Vowpal Wabbit's formats.
 
-Both spell a feature alike: ``{"user": {"city": "Graz", "age": 0.3}}`` is ``|user city=Graz age:0.3``.
+Both give the same feature names: ``{"user": {"city": "Graz", "age": 0.3}}`` is ``|user city=Graz age:0.3``.
 """
 
 from __future__ import annotations
@@ -39,8 +39,9 @@ def name_dict_features(features: Mapping[Any, Any], namespace: str = "") -> Iter
         elif isinstance(value, Mapping):
             yield from name_dict_features(value, str(key))
         elif isinstance(value, list | tuple | np.ndarray):
-            for i, item in enumerate(value):  # words keep no position
-                yield from name_dict_features({key if isinstance(item, str) else f"{key} {i}": item}, namespace)
+            for i, item in enumerate(value):
+                item_key = key if isinstance(item, str) else f"{key} {i}"  # only numbers are named by position
+                yield from name_dict_features({item_key: item}, namespace)
         elif value is not None:
             raise BadParameter(
                 f"feature {key!r} must be a number, a word, or a list or dict of them, got {value!r:.60}"

@@ -37,9 +37,10 @@ def read_numbers(file: str | os.PathLike[str]) -> list[list[float | None]]:
     ]
 
 
-def parse_cell(cell: Any, where: str, rule: str) -> float | None:
-    """Return the number in a cell, or None if empty. An error begins with ``where``, and ends with the ``rule``."""
-    cell = cell.strip() if isinstance(cell, str) else cell
+def parse_cell(cell: Any, location: str, rule: str) -> float | None:
+    """Return the number in a cell, or None if empty. An error begins with ``location``, and ends with the ``rule``."""
+    if isinstance(cell, str):
+        cell = cell.strip()
     if cell is None or cell == "":
         return None
 
@@ -48,12 +49,12 @@ def parse_cell(cell: Any, where: str, rule: str) -> float | None:
     except (TypeError, ValueError, OverflowError):
         numbers = parse_numbers([cell]) if isinstance(cell, str) else None
     if not numbers:
-        raise ValueError(f"{where}: {quote_cell(cell)} is not a number; {rule}")
+        raise ValueError(f"{location}: {quote_cell(cell)} is not a number; {rule}")
 
     number = numbers[cell]
     if number.unclear:
         raise ValueError(
-            f"{where}: {cell!r} may be {convert_to_float(number, ','):g} or {convert_to_float(number, '.'):g}. Write "
-            "it without a thousands separator, or add a decimal digit"
+            f"{location}: {cell!r} may be {convert_to_float(number, ','):g} or {convert_to_float(number, '.'):g}. "
+            "Write it without a thousands separator, or add a decimal digit"
         )
     return convert_to_float(number, ".")

@@ -48,12 +48,12 @@ class PairPreparation(Preparation):
 
 def add_item_names(items: SparseRows, names: Sequence[str | None]) -> SparseRows:
     """Give each item that has a name one more feature, for that name."""
-    named = [k for k, name in enumerate(names) if name is not None]
+    named_items = [k for k, name in enumerate(names) if name is not None]
     return SparseRows.of_entries(
         (len(items), MOST_FEATURES),
-        np.append(items.row, named),
-        np.append(items.entries["index"], [hash_feature_name(f"id={names[k]}") for k in named]),
-        np.append(items.entries["value"], np.ones(len(named))),
+        np.append(items.row, named_items),
+        np.append(items.entries["index"], [hash_feature_name(f"id={names[k]}") for k in named_items]),
+        np.append(items.entries["value"], np.ones(len(named_items))),
     )
 
 

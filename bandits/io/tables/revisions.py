@@ -1,4 +1,4 @@
-"""Revisions of the readers: a file that is read differently from an earlier release gets another key.
+"""Versioning of table parsing: a file that is parsed differently than in release 0.4.0 gets another cell key.
 
 A cell's key holds the digest of the data file, not of the parsed table. So the digest of a file whose reading may have
 been corrected ends in `REVISED`. An older declaration has the bare digest, and the readers then get ``former=True``:
@@ -31,8 +31,10 @@ REVISED = "-2"
 MULTI_HOT = "-m"
 
 _LONG_NUMBER = r"(?<![\w.])\d\d++(?![\w.])"  # such numbers sort differently as text
-_IN_ARFF = re.compile(rf"^[ \t]*+(?:\{{|[^%\n][^\n]*%|@attribute[^{{\n]*+\{{.*{_LONG_NUMBER})".encode(), re.I | re.M)
-_IN_WABBIT = re.compile(rf"{_LONG_NUMBER}|[ \t]:|[^\S \t\r\n]")
+_AFFECTED_ARFF = re.compile(
+    rf"^[ \t]*+(?:\{{|[^%\n][^\n]*%|@attribute[^{{\n]*+\{{.*{_LONG_NUMBER})".encode(), re.I | re.M
+)
+_AFFECTED_WABBIT = re.compile(rf"{_LONG_NUMBER}|[ \t]:|[^\S \t\r\n]")
 
 
 def compute_revised_digest(content: bytes) -> str:
@@ -55,10 +57,10 @@ def _may_be_revised(content: bytes) -> bool:
             return False  # binary formats name their columns
         content = recode_to_utf8(content)[0]
         if is_arff(content):
-            if _IN_ARFF.search(content):
+            if _AFFECTED_ARFF.search(content):
                 return True
             read_arff(content)  # raises for undeclared values
             return False
-        if (is_log(content) or is_labelled(content)) and _IN_WABBIT.search(content.decode()):
+        if (is_log(content) or is_labelled(content)) and _AFFECTED_WABBIT.search(content.decode()):
             return True
     return read_headers(content, former=True) != read_headers(content, former=False)

@@ -40,7 +40,7 @@ class SparseColumn(NamedTuple):
             return np.array(self.words, dtype=object)[cells.astype(np.int64)]
         return cells
 
-    def of_rows(self, wanted: Any, renumbered: IntArray) -> SparseColumn:
-        """Keep the rows where ``wanted`` (n,) is true; ``renumbered`` (n,) has their new numbers."""
-        kept = wanted[self.rows]
-        return SparseColumn(renumbered[self.rows[kept]], self.values[kept], self.words)
+    def select_rows(self, mask: Any, new_index: IntArray) -> SparseColumn:
+        """Keep the rows where ``mask`` (n,) is true; ``new_index`` (n,) has their new numbers."""
+        is_selected = mask[self.rows]
+        return SparseColumn(new_index[self.rows[is_selected]], self.values[is_selected], self.words)

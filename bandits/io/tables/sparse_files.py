@@ -117,7 +117,7 @@ def read_events(path: str, digest: str | None = None) -> SparseFile | None:
         former = is_former(digest)
         if (log := open_events(decompress(content), former=former)) is None:
             return None
-        read, costs = log
+        read, are_costs = log
 
         skipped = Counter[str]()
         builder = RowBuilder()
@@ -130,11 +130,11 @@ def read_events(path: str, digest: str | None = None) -> SparseFile | None:
             raise ValueError("the log has no event with both an action and an outcome")
 
         frame = pd.DataFrame(outcomes, columns=["action", "reward", "propensity", "pdrop"])
-        remarks = [f"left out {count(times, 'event')} {why}" for why, times in skipped.items()]
-        frame["reward"] = convert_to_rewards(frame["reward"], costs, remarks)
-        kept = thin_events(frame.pop("pdrop").to_numpy(), frame["action"], remarks)
-        frame = frame[kept].reset_index(drop=True)
-        rows = builder.rows()[kept]
+        remarks = [f"left out {count(times, 'event')} {reason}" for reason, times in skipped.items()]
+        frame["reward"] = convert_to_rewards(frame["reward"], are_costs, remarks)
+        in_sample = thin_events(frame.pop("pdrop").to_numpy(), frame["action"], remarks)
+        frame = frame[in_sample].reset_index(drop=True)
+        rows = builder.rows()[in_sample]
 
         is_shuffled = _lists_shown_arm_first(frame, rows)
         if is_shuffled:
@@ -156,9 +156,9 @@ def _rotate_pools(rows: SparseRows) -> tuple[SparseRows, Any]:
     position = (Streams(seed=0xF125, size=len(rows)).instance.uniform(0) * sizes).astype(np.int64)
     row = rows.row
     arm = rows.entries["arm"]
-    moved = np.where(arm == SHARED, SHARED, (arm + position[row]) % sizes[row])
+    rotated_arm = np.where(arm == SHARED, SHARED, (arm + position[row]) % sizes[row])
     shape = (len(rows), rows.n_features)
-    return SparseRows.of_entries(shape, row, rows.entries["index"], rows.entries["value"], moved), position
+    return SparseRows.of_entries(shape, row, rows.entries["index"], rows.entries["value"], rotated_arm), position
 
 
 def _add_pools(read: Callable[[], Iterator[Event | str]], skipped: Counter[str], former: bool) -> Iterator[Event]:

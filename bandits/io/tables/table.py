@@ -76,7 +76,9 @@ class Table:
     @property
     def note(self) -> str | None:
         """The remarks as one sentence; None if there are none."""
-        return f"{self.name}: {'; '.join(self.remarks)}." if self.remarks else None
+        if not self.remarks:
+            return None
+        return f"{self.name}: {'; '.join(self.remarks)}."
 
     @property
     def columns(self) -> list[str]:
@@ -93,23 +95,25 @@ class Table:
 
         if not self.sparse:
             return self
-        moved = dict.fromkeys(name for name in map(self.find, names) if name in self.sparse)
+        dense_names = dict.fromkeys(name for name in map(self.find, names) if name in self.sparse)
         try:
-            check_size(0, len(self) * len(moved))
+            check_size(0, len(self) * len(dense_names))
         except ValueError as error:
             raise BadParameter(f"cannot write out the zeros of {self.name}: {error}") from error
 
-        added = pd.DataFrame({name: self.sparse[name].dense(len(self)) for name in moved}, self.frame.index)
-        sparse = {name: column for name, column in self.sparse.items() if name not in moved}
-        frame = pd.concat([self.frame, added], axis=1)[[name for name in self.columns if name not in sparse]]
+        dense_columns = pd.DataFrame(
+            {name: self.sparse[name].dense(len(self)) for name in dense_names}, self.frame.index
+        )
+        sparse = {name: column for name, column in self.sparse.items() if name not in dense_names}
+        frame = pd.concat([self.frame, dense_columns], axis=1)[[name for name in self.columns if name not in sparse]]
         return replace(self, frame=frame, sparse=sparse)
 
     def others(self, *names: str | None) -> list[str]:
         """Return the names of the frame's columns, except ``names``."""
         columns = self.frame.columns
-        left_out = {name for name in names if name in columns}
-        alike = {match_key(name) for name in names if name is not None and name not in left_out}
-        return [name for name in columns if name not in left_out and match_key(name) not in alike]
+        excluded_names = {name for name in names if name in columns}
+        excluded_keys = {match_key(name) for name in names if name is not None and name not in excluded_names}
+        return [name for name in columns if name not in excluded_names and match_key(name) not in excluded_keys]
 
     def is_empty(self, name: str) -> bool:
         """Return whether the file has this column, but without any value."""
@@ -150,7 +154,9 @@ class Table:
     def column(self, name: str) -> pd.Series:
         """Return a column, dense or sparse, as a pandas Series."""
         name = self.find(name)
-        return self.with_columns([name]).frame[name] if name in self.sparse else self.frame[name]
+        if name in self.sparse:
+            return self.with_columns([name]).frame[name]
+        return self.frame[name]
 
     def as_written(self, name: str) -> pd.Series:
         """Return a column as labels: 10 %, 007 and 2.10 stay text."""
@@ -166,15 +172,15 @@ class Table:
         wanted = np.asarray(wanted, dtype=bool)
         renumbered = wanted.cumsum() - 1
 
-        def select(whole: Any) -> Any:
-            return whole[wanted].reset_index(drop=True)
+        def select(data: Any) -> Any:
+            return data[wanted].reset_index(drop=True)
 
         return replace(
             self,
             frame=select(self.frame),
             written={name: select(column) for name, column in self.written.items()},
             labels={name: partial(lambda read: select(read()), read) for name, read in self.labels.items()},
-            sparse={name: column.of_rows(wanted, renumbered) for name, column in self.sparse.items()},
+            sparse={name: column.select_rows(wanted, renumbered) for name, column in self.sparse.items()},
         )
 
     def numbers(
@@ -192,7 +198,7 @@ class Table:
             return np.full(len(self), empty)
 
         column = self.column(name)
-        where = f"{self.name}: column {quote_cell(name)}"
+        location = f"{self.name}: column {quote_cell(name)}"
         if is_words(column):
             decimal = None
             unclear = _find_ambiguous_cell(column) if whole else None
@@ -202,22 +208,24 @@ class Table:
         if is_words(column):
             words = column.dropna().astype(str).str.lower()
             if not words.isin(YES).all():
-                raise BadParameter(f"{where} {_explain_non_numeric(column, what)}")
+                raise BadParameter(f"{location} {_explain_non_numeric(column, what)}")
             column = column.astype(str).str.lower().map(YES)
 
         try:
             values: FloatArray = column.to_numpy(dtype=np.float64, na_value=np.nan)
         except (TypeError, ValueError, OverflowError) as error:
-            raise BadParameter(f"{where} is not made of numbers; {what} are numbers{REMEDIES.get(what, '')}") from error
+            raise BadParameter(
+                f"{location} is not made of numbers; {what} are numbers{REMEDIES.get(what, '')}"
+            ) from error
 
         if empty is None:
-            bad = np.flatnonzero(~np.isfinite(values))
+            invalid_rows = np.flatnonzero(~np.isfinite(values))
         else:
-            bad = np.flatnonzero(np.isinf(values))
+            invalid_rows = np.flatnonzero(np.isinf(values))
             values = np.where(np.isnan(values), empty, values)
-        if bad.size:
-            value = "empty" if np.isnan(values[bad[0]]) else f"{values[bad[0]]:g}"
-            message = f"{where}, row {bad[0] + 1} is {value}, expected a finite number"
+        if invalid_rows.size:
+            value = "empty" if np.isnan(values[invalid_rows[0]]) else f"{values[invalid_rows[0]]:g}"
+            message = f"{location}, row {invalid_rows[0] + 1} is {value}, expected a finite number"
             if what == "features":
                 message += ": fill in or remove such rows, or leave the column out"
             raise BadParameter(message)
@@ -259,30 +267,36 @@ class Table:
             raise BadParameter(f"{self.name}: {error}") from error
 
     def time_readings(self, name: str, *, dated: bool = False) -> list[pd.Series]:
-        """Return every reading of a column as `times`. 5/1/2026 has two readings, which group the rows alike."""
+        """Parse a column as `times` in every possible date order: 5/1/2026 is in May or in January."""
         try:
             return list_time_readings(self.column(name), dated=dated)
         except ValueError as error:
             raise BadParameter(f"{self.name}: {error}") from error
 
     def choices(self, name: str, what: str, most: float = MOST_CHOICES) -> tuple[list[Any], IntArray]:
-        """Return a column's sorted distinct values, and each row's index into that list. ``what`` is for messages."""
+        """Return a column's sorted distinct values, and each row's index into that list.
+
+        Args:
+            name: Name of the column.
+            what: What a value is, such as "arm", for messages.
+            most: The largest allowed number of distinct values.
+        """
         column = self.as_written(name)
-        where = f"{self.name}: column {quote_cell(name)}"
+        location = f"{self.name}: column {quote_cell(name)}"
         expected = f"an {what}" if what[0] in "aeiou" else f"a {what}"
         missing = np.flatnonzero(column.isna().to_numpy())
         if missing.size:
-            raise BadParameter(f"{where}, row {missing[0] + 1} is empty, expected {expected}")
+            raise BadParameter(f"{location}, row {missing[0] + 1} is empty, expected {expected}")
         if is_lists(column):
             raise BadParameter(
-                f"{where} holds lists, expected {expected} in each row. Rows with several labels play in the "
+                f"{location} holds lists, expected {expected} in each row. Rows with several labels play in the "
                 f"environment 'scored', with labels=[{quote_cell(name)}]"
             )
 
         codes, distinct = column.factorize()
         if len(distinct) > most:
             raise BadParameter(
-                f"{where} holds {len(distinct)} different values, too many for {expected} (at most {most}): "
+                f"{location} holds {len(distinct)} different values, too many for {expected} (at most {most}): "
                 "check that it is the right column"
             )
 
@@ -292,8 +306,8 @@ class Table:
         if self.find(name) in self.labels:  # 9 before 010
             numeric_value = dict(zip(distinct.tolist(), self.column(name).groupby(codes).first(), strict=True))
             values.sort(key=numeric_value.__getitem__)
-        number = {value: k for k, value in enumerate(values)}
-        return values, np.array([number[value] for value in distinct.tolist()], dtype=np.int64)[codes]
+        index_by_value = {value: k for k, value in enumerate(values)}
+        return values, np.array([index_by_value[value] for value in distinct.tolist()], dtype=np.int64)[codes]
 
 
 def standardise_columns(features: FloatArray, name: str) -> FloatArray:

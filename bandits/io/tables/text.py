@@ -16,12 +16,12 @@ from .size import check_size
 if TYPE_CHECKING:
     import pandas as pd
 
-SAMPLE = 1 << 16  # characters used to detect the layout
-MOST_ROWS = 100  # rows of the sample that are used
+SAMPLE_BYTES = 1 << 16  # used to detect the layout
+SAMPLE_ROWS = 100  # rows of the sample that are used
 SEPARATORS = ("\t", ";", "|", ",", "\x01", "^", "~", ":", " ")  # ties go to the first
-IN_WORDS = "^~: "  # these also occur inside texts, so each counts as a separator only if it splits every line
+WEAK_SEPARATORS = "^~: "  # these also occur inside texts, so each counts only if it splits every line
 CHUNK = 1 << 21  # cells that are read at once
-OPEN_QUOTE = "a quotation mark opens a cell, and none closes it: remove it, or write it twice inside quotes"
+OPEN_QUOTE_MESSAGE = "a quotation mark opens a cell, and none closes it: remove it, or write it twice inside quotes"
 NO_DECIMAL = "\x02"  # a dummy decimal mark, so that pandas leaves 1.250 as text
 
 
@@ -51,7 +51,9 @@ class Layout(NamedTuple):
 
 
 def detect_layout(content: bytes, *, former: bool = False) -> Layout:
-    """Detect the separator and the header of a table in UTF-8; ``former`` is explained in `revisions`.
+    """Detect the separator and the header of a table in UTF-8.
+
+    With ``former``, read as release 0.4.0 did: see `revisions`.
 
     Raises:
         ValueError: The file is empty.
@@ -60,16 +62,16 @@ def detect_layout(content: bytes, *, former: bool = False) -> Layout:
     if hint:
         content = content[hint.end() :]
     # Google Analytics writes comments that may outnumber the rows of the table.
-    if notes := re.match(rb"(#.*\r?\n){2,}\s*", content):
-        below = detect_layout(content[notes.end() :], former=former)
-        remark = f"left out {len(re.findall(rb'^#', notes[0], re.M))} lines above the table"
-        return below._replace(head=replace(below.head, remarks=(remark, *below.head.remarks)))
+    if comments := re.match(rb"(#.*\r?\n){2,}\s*", content):
+        layout = detect_layout(content[comments.end() :], former=former)
+        remark = f"left out {len(re.findall(rb'^#', comments[0], re.M))} lines above the table"
+        return layout._replace(head=replace(layout.head, remarks=(remark, *layout.head.remarks)))
 
-    sample = content[:SAMPLE].decode(errors="ignore")
+    sample = content[:SAMPLE_BYTES].decode(errors="ignore")
     lines = list(io.StringIO(sample, newline=""))
-    if len(content) > SAMPLE and len(lines) > 1:
+    if len(content) > SAMPLE_BYTES and len(lines) > 1:
         lines.pop()  # the sample cuts the last line
-    lines = lines[:MOST_ROWS]
+    lines = lines[:SAMPLE_ROWS]
     if not former and _has_double_colons(lines):
         return detect_layout(b"sep=\t\n" + content.replace(b"::", b"\t"))
 
@@ -115,21 +117,22 @@ def parse_text(content: bytes, decimal: str | None, *, former: bool = False) -> 
 
     content, lines, rows, ends, head, separator, quote = detect_layout(content, former=former)
     lines_above = ends[head.first - 1] if head.first else 0
-    begin = len("".join(lines[:lines_above]).encode())
+    data_offset = len("".join(lines[:lines_above]).encode())
     width = max(len(head.names), *(len(row) for row in rows[head.first :]), 0) + 1
-    if not re.compile(rb"\S").search(content, begin):
+    if not re.compile(rb"\S").search(content, data_offset):
         return ParsedText(pd.DataFrame(columns=range(len(head.names))), head, separator, None)
     check_size(len(content), content.count(b"\n") * (width - 1))
 
-    read = partial(_read_csv, content, begin, separator, quote, width)
-    mark = "." if separator == "," and decimal != "," else NO_DECIMAL
+    read = partial(_read_csv, content, data_offset, separator, quote, width)
+    decimal_mark = "." if separator == "," and decimal != "," else NO_DECIMAL
     try:
-        frame = read(decimal=mark, low_memory=False)  # with low_memory, parts of a column may differ: 1 here, "1" there
+        # with low_memory, parts of a column may differ: 1 here, "1" there
+        frame = read(decimal=decimal_mark, low_memory=False)
     except pd.errors.ParserError as error:
         if "out of memory" in str(error):
             raise MemoryError from error
         if "EOF inside string" in str(error):
-            raise ValueError(OPEN_QUOTE) from error
+            raise ValueError(OPEN_QUOTE_MESSAGE) from error
         raise ValueError(MORE_CELLS) from error
     if frame.iloc[:, len(head.names) :].select_dtypes("number").notna().any(axis=None):
         raise ValueError(MORE_CELLS)
@@ -141,11 +144,11 @@ def parse_text(content: bytes, decimal: str | None, *, former: bool = False) -> 
     return ParsedText(frame, head, separator, read_as_text)
 
 
-def _read_csv(content: bytes, begin: int, separator: str, quote: str, width: int, **options: Any) -> Any:
+def _read_csv(content: bytes, data_offset: int, separator: str, quote: str, width: int, **options: Any) -> Any:
     import pandas as pd
 
     file = io.BytesIO(content)
-    file.seek(begin)
+    file.seek(data_offset)
     return pd.read_csv(
         file,
         sep=r"\s+" if separator == " " else separator,
@@ -163,7 +166,7 @@ def _read_csv(content: bytes, begin: int, separator: str, quote: str, width: int
 def read_text_rows(content: bytes) -> list[tuple[int, list[str]]]:
     """Return the line number and the cells of each line that is not blank."""
     lines = list(io.StringIO(content.decode(), newline=""))
-    rows, ends = _split_rows(lines, _detect_separator(lines[:MOST_ROWS], '"'), '"')
+    rows, ends = _split_rows(lines, _detect_separator(lines[:SAMPLE_ROWS], '"'), '"')
     return [(end, row) for end, row in zip(ends, rows, strict=True) if len(row) > 1 or any(map(str.strip, row))]
 
 
@@ -172,7 +175,7 @@ def _detect_separator(lines: Sequence[str], quote: str) -> str:
 
     def measure_agreement(separator: str) -> float:
         widths = [len(row) for row in _split_rows(lines, separator, quote)[0] if any(row)]
-        if separator in IN_WORDS and 1 in widths:
+        if separator in WEAK_SEPARATORS and 1 in widths:
             return 0.0
         return max((widths.count(width) / len(widths) for width in set(widths) - {1}), default=0.0)
 

@@ -9,8 +9,8 @@ BYTE_ORDER_MARKS = {
     "utf-32": (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE),  # first, as UTF-32's mark begins like UTF-16's
     "utf-16": (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE),
 }
-SAMPLE = 200_000  # bytes that chardet looks at
-PART = 1 << 20
+SAMPLE_BYTES = 200_000  # bytes that chardet looks at
+CHUNK_BYTES = 1 << 20
 NON_ASCII_LINE = re.compile(rb"(?<![^\r\n])[^\r\n\x80-\xff]*+[\x80-\xff][^\r\n]*")  # a line that is not ASCII
 WORD = re.compile(r"\w*[^\x00-\x7f]\w*")
 
@@ -45,7 +45,7 @@ def _recode(content: bytes) -> tuple[bytes, str | None]:
     utf8_lines = [line for line in lines if _is_utf8(line)]
     legacy_lines = [line for line in lines if not _is_utf8(line)]
     if len(utf8_lines) < len(legacy_lines):
-        sample = content if len(content) <= SAMPLE and not utf8_lines else _sample_lines(legacy_lines)
+        sample = content if len(content) <= SAMPLE_BYTES and not utf8_lines else _sample_lines(legacy_lines)
         encoding = _guess_encoding(sample)
         words = set(WORD.findall(_sample_lines(legacy_lines).decode(encoding, errors="replace")))
         # A word that occurs in both encodings shows that the file is really mixed.
@@ -69,8 +69,8 @@ def _recode(content: bytes) -> tuple[bytes, str | None]:
 def _is_utf8(content: bytes) -> bool:
     decoder = codecs.getincrementaldecoder("utf-8")()
     try:
-        for begin in range(0, len(content), PART):
-            decoder.decode(content[begin : begin + PART], final=begin + PART >= len(content))
+        for begin in range(0, len(content), CHUNK_BYTES):
+            decoder.decode(content[begin : begin + CHUNK_BYTES], final=begin + CHUNK_BYTES >= len(content))
     except UnicodeDecodeError:
         return False
     return True
@@ -78,14 +78,14 @@ def _is_utf8(content: bytes) -> bool:
 
 def _sample_lines(lines: list[bytes]) -> bytes:
     """Return an evenly spaced sample of the lines."""
-    return b"\n".join(lines[:: sum(map(len, lines)) // SAMPLE + 1]) + b"\n"
+    return b"\n".join(lines[:: sum(map(len, lines)) // SAMPLE_BYTES + 1]) + b"\n"
 
 
 def _guess_encoding(sample: bytes) -> str:
     import chardet
 
-    usual = chardet.EncodingEra.MODERN_WEB | chardet.EncodingEra.LEGACY_ISO | chardet.EncodingEra.LEGACY_MAC
-    guess = chardet.detect(sample, encoding_era=usual)
+    common_encodings = chardet.EncodingEra.MODERN_WEB | chardet.EncodingEra.LEGACY_ISO | chardet.EncodingEra.LEGACY_MAC
+    guess = chardet.detect(sample, encoding_era=common_encodings)
     if (encoding := guess["encoding"]) is None:
         raise ValueError(
             f"its format ({guess['mime_type']}) is not supported: give text, a spreadsheet, JSON, Parquet or Feather"

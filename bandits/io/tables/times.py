@@ -15,14 +15,14 @@ from .dates import looks_like_date, parse_readings
 if TYPE_CHECKING:
     import pandas as pd
 
-SAMPLE = 200  # distinct cells used to detect a column of dates
-FEWEST_DIGITS = 3  # in a date or a time, as in 9:30; counting digits is much faster than parsing
+SAMPLE_CELLS = 200  # distinct cells used to detect a column of dates
+MIN_DIGITS = 3  # in a date or a time, as in 9:30; counting digits is much faster than parsing
 WEEKDAYS = tuple(calendar.day_name)
 MONTHS = tuple(calendar.month_name)[1:]
-SECONDS = 9.5e8, 4.1e9  # the years 2000 to 2100, in Unix time
-SERIAL = 36_526, 54_789  # the years 2000 to 2050, in the serial days of spreadsheets
-NAMED = re.compile(r"time|date|stamp|epoch|_at$|^ts$", re.IGNORECASE)
-DATED = re.compile(
+UNIX_TIME_RANGE = 9.5e8, 4.1e9  # the years 2000 to 2100, in Unix time
+SERIAL_DAY_RANGE = 36_526, 54_789  # the years 2000 to 2050, in the serial days of spreadsheets
+TIMESTAMP_NAME = re.compile(r"time|date|stamp|epoch|_at$|^ts$", re.IGNORECASE)
+DATE_NAME = re.compile(
     r"(^|(?<!per) )(date|datetime|day|week|month|time|timestamp|at|datum|tag|fecha|d[ií]a|data|jour)$|^date "
 )
 
@@ -58,7 +58,7 @@ def parse_times(column: pd.Series) -> Any:
 
 
 def list_time_readings(column: pd.Series, *, dated: bool = False) -> list[pd.Series]:
-    """Return every reading of a column as times, shortest time span first; empty if the column holds no times.
+    """Parse a column in every possible date order, shortest time span first; empty if the column holds no times.
 
     ``dated`` says that the column holds times whatever its name, for example because the user said so.
 
@@ -67,7 +67,7 @@ def list_time_readings(column: pd.Series, *, dated: bool = False) -> list[pd.Ser
     """
     import pandas as pd
 
-    dated = dated or bool(DATED.search(_normalise_name(column.name)))
+    dated = dated or bool(DATE_NAME.search(_normalise_name(column.name)))
     if column.dtype.kind == "M":
         return [column.dt.tz_localize(None)]
     if column.dtype.kind in "iuf":
@@ -79,21 +79,23 @@ def list_time_readings(column: pd.Series, *, dated: bool = False) -> list[pd.Ser
     except TypeError:  # lists
         return []
     texts = pd.Series(cells).astype(str)  # a spreadsheet may have dates among texts
-    sample = [text for text in texts[:SAMPLE] if not is_missing(text)]
-    if not sample or np.mean([len(re.findall(r"\d", text)) < FEWEST_DIGITS for text in sample]) > 0.5:
+    sample = [text for text in texts[:SAMPLE_CELLS] if not is_missing(text)]
+    if not sample or np.mean([len(re.findall(r"\d", text)) < MIN_DIGITS for text in sample]) > 0.5:
         return []
     if np.isnat(parse_readings(sample)[0]).mean() > 0.5:
         return []
 
     readings = parse_readings(texts)
     blank = texts.str.fullmatch(r"\W*").to_numpy(bool)
-    unread = (k for k in np.flatnonzero(np.isnat(readings[0])) if not is_missing(texts[k]))
-    k = next(unread, None)
-    if k is not None:
+    unparsed = (bad_code for bad_code in np.flatnonzero(np.isnat(readings[0])) if not is_missing(texts[bad_code]))
+    bad_code = next(unparsed, None)
+    if bad_code is not None:
         if not all(map(looks_like_date, sample)) and not dated:
             return []
-        row = np.argmax(codes == k) + 1
-        raise UnreadableTimes(column.name, f"{quote_cell(texts[k])} in row {row}, which is no date like the others.")
+        row = np.argmax(codes == bad_code) + 1
+        raise UnreadableTimes(
+            column.name, f"{quote_cell(texts[bad_code])} in row {row}, which is no date like the others."
+        )
 
     not_a_time = np.datetime64("NaT", "us")
     rows = [np.append(np.where(blank, not_a_time, times), not_a_time)[codes] for times in readings]
@@ -105,7 +107,7 @@ def _parse_numeric_times(column: pd.Series, dated: bool) -> pd.Series | None:
     import pandas as pd
 
     low, high = float(column.min()), float(column.max())
-    has_time_name = dated or NAMED.search(str(column.name))
+    has_time_name = dated or TIMESTAMP_NAME.search(str(column.name))
     for form, scale in {"%Y%m%d": 1, "%Y%m%d%H": 1e2, "%Y%m%d%H%M": 1e4, "%Y%m%d%H%M%S": 1e6}.items():
         if 1970e4 * scale < low <= high < 2100e4 * scale and (has_time_name or scale == 1) and not (column % 1).any():
             times = pd.to_datetime(column.dropna().astype(np.int64).astype(str), format=form, errors="coerce")
@@ -113,9 +115,9 @@ def _parse_numeric_times(column: pd.Series, dated: bool) -> pd.Series | None:
                 return times.reindex(column.index)
 
     for unit, factor in {"s": 1, "ms": 1e3, "us": 1e6, "ns": 1e9}.items():
-        if has_time_name and SECONDS[0] * factor <= low <= high <= SECONDS[1] * factor:
+        if has_time_name and UNIX_TIME_RANGE[0] * factor <= low <= high <= UNIX_TIME_RANGE[1] * factor:
             return pd.to_datetime(column, unit=unit)
-    if dated and SERIAL[0] <= low <= high <= SERIAL[1]:
+    if dated and SERIAL_DAY_RANGE[0] <= low <= high <= SERIAL_DAY_RANGE[1]:
         return pd.to_datetime(column, unit="D", origin="1899-12-30").dt.round("s")
     return None
 
@@ -130,15 +132,15 @@ def make_cyclic_features(times: pd.Series) -> dict[str, list[FloatArray]]:
 
     The two features are a position on a circle, so that midnight is near to both 11 pm and 1 am.
     """
-    parts = {
+    phases = {
         "hour": (times.dt.hour + times.dt.minute / 60) / 24,
         "weekday": times.dt.day_of_week / 7,
         "month": (times.dt.month - 1) / 12,
     }
 
     features = {}
-    for name, turn in parts.items():
-        if turn.nunique() > 1:
-            angle = 2 * np.pi * turn.to_numpy(np.float64)
+    for name, phase in phases.items():
+        if phase.nunique() > 1:
+            angle = 2 * np.pi * phase.to_numpy(np.float64)
             features[name] = [np.sin(angle).round(12), np.cos(angle).round(12)]  # the same on every machine
     return features

@@ -47,6 +47,6 @@ def tokenise_texts(name: str, texts: Sequence[str]) -> FloatArray:
         batch = model.preprocess(list(texts[first : first + _BATCH_SIZE]), prompt=prompt)
         masks = batch["attention_mask"].numpy().astype(bool)
         for row, ids, mask in zip(tokens[first:], batch["input_ids"].numpy(), masks, strict=False):
-            kept = ids[mask][:length]  # a tokeniser may pad on either side
-            row[: len(kept)] = kept
+            unpadded = ids[mask][:length]  # a tokeniser may pad on either side
+            row[: len(unpadded)] = unpadded
     return tokens

@@ -10,13 +10,15 @@ from itertools import count, groupby
 from typing import Any
 
 from ...text.wording import shorten_text
-from .cells import DECIMAL, LONGEST_SHOWN, quote_cell
+from .cells import DECIMAL, MAX_QUOTED_LENGTH, quote_cell
 from .events import Arm, Event, Feature
-from .labels import SPELT_BY_NUMBER
+from .labels import LOSSLESS_NUMBER
 
-SHOWN = re.compile(rf"(?<!\S)\d++:{DECIMAL}:\+?(0?\.\d++|1(\.0*+)?|\d(\.\d++)?[eE]-\d++)(?!\S)")  # arm:cost:probability
+# arm:cost:probability
+COST_LABEL = re.compile(rf"(?<!\S)\d++:{DECIMAL}:\+?(0?\.\d++|1(\.0*+)?|\d(\.\d++)?[eE]-\d++)(?!\S)")
 LABEL = re.compile(r"\d++(:[^\s:|]++){0,2}+")
-HEAD = re.compile(rf"\s*+((shared|{LABEL.pattern})\s++)*([^\s|]*+|'\S*+\s++)\|")  # labels, a tag, and the first bar
+# labels, a tag, and the first bar
+LINE_START = re.compile(rf"\s*+((shared|{LABEL.pattern})\s++)*([^\s|]*+|'\S*+\s++)\|")
 WORD = re.compile(r"[^ \t\r]+")  # other spaces of Unicode are letters to Vowpal Wabbit
 UNLABELLED = "without a label"
 
@@ -30,7 +32,9 @@ def decode_lines(content: bytes) -> list[str]:
 
 def is_wabbit(lines: Sequence[str]) -> bool:
     """Return whether a file that begins with these lines is in the text format."""
-    return bool(HEAD.match(lines[0])) and any(SHOWN.search(line.partition("|")[0]) for line in lines if "|" in line)
+    if not LINE_START.match(lines[0]):
+        return False
+    return any(COST_LABEL.search(line.partition("|")[0]) for line in lines if "|" in line)
 
 
 def read_wabbit(lines: Sequence[str], *, former: bool = False) -> Iterator[Event | str]:
@@ -44,8 +48,8 @@ def read_wabbit(lines: Sequence[str], *, former: bool = False) -> Iterator[Event
 
 
 def _split_blocks(lines: Sequence[str]) -> Iterator[list[Line]]:
-    numbered = groupby(enumerate(lines, start=1), key=lambda line: bool(line[1].strip()))
-    return (list(block) for filled, block in numbered if filled)
+    groups = groupby(enumerate(lines, start=1), key=lambda line: bool(line[1].strip()))
+    return (list(block) for has_text, block in groups if has_text)
 
 
 def _has_line_for_each_arm(lines: Sequence[str]) -> bool:
@@ -54,8 +58,8 @@ def _has_line_for_each_arm(lines: Sequence[str]) -> bool:
     for block in _split_blocks(lines):
         if any(_is_shared(text) for _, text in block):
             return True
-        if labels := sum(bool(SHOWN.search(text.partition("|")[0])) for _, text in block):
-            votes += 1 if labels == 1 < len(block) else -1
+        if n_labels := sum(bool(COST_LABEL.search(text.partition("|")[0])) for _, text in block):
+            votes += 1 if n_labels == 1 < len(block) else -1
     return votes > 0
 
 
@@ -67,7 +71,7 @@ def split_labels_and_tag(line: str) -> tuple[list[str], str]:
     """Split the part before the features. The last word is a tag if it begins with ' or touches the bar."""
     head = line.partition("|")[0]
     words = head.split()
-    if words and (words[-1].startswith("'") or not (head[-1].isspace() or SHOWN.fullmatch(words[-1]))):
+    if words and (words[-1].startswith("'") or not (head[-1].isspace() or COST_LABEL.fullmatch(words[-1]))):
         return words[:-1], words[-1].removeprefix("'")
     return words, ""
 
@@ -75,40 +79,42 @@ def split_labels_and_tag(line: str) -> tuple[list[str], str]:
 def _parse_head(line: Line) -> tuple[list[str], list[tuple[str, float, float]], str]:
     """Parse the part before the features: the listed arms, (arm, cost, probability) of the shown arms, and the tag."""
     words, tag = split_labels_and_tag(line[1])
-    listed = []
-    shown = []
+    listed_arms = []
+    cost_labels = []
     for word in words:
         arm, *outcome = word.split(":")
         try:
-            listed.append(str(int(arm)))
+            listed_arms.append(str(int(arm)))
             if not word.isdecimal():
                 cost, probability = map(float, outcome)
-                shown.append((listed[-1], cost, probability))
+                cost_labels.append((listed_arms[-1], cost, probability))
         except ValueError:
             raise ValueError(
                 f"line {line[0]} has the label {quote_cell(word)}, expected action:cost:probability"
             ) from None
-    if "|" not in line[1] and not shown:
+    if "|" not in line[1] and not cost_labels:
         raise ValueError(f"line {line[0]} has no '|' and no label: complete it, or remove it")
-    return listed, shown, tag
+    return listed_arms, cost_labels, tag
 
 
-def _get_single_label(shown: Sequence[Any], line: Line) -> Any:
+def _get_single_label(cost_labels: Sequence[Any], line: Line) -> Any:
     """Return the one label of an event."""
-    if len(shown) > 1:
+    if len(cost_labels) > 1:
         raise ValueError(
-            f"the event in line {line[0]} has {len(shown)} labels, expected one. Put an empty line between events that "
-            "have a line for each arm"
+            f"the event in line {line[0]} has {len(cost_labels)} labels, expected one. Put an empty line between "
+            "events that have a line for each arm"
         )
-    return shown[0]
+    return cost_labels[0]
 
 
 def _parse_line_event(line: Line, former: bool) -> Event | str:
-    listed, shown, _ = _parse_head(line)
-    if not shown:
+    listed_arms, cost_labels, _ = _parse_head(line)
+    if not cost_labels:
         return UNLABELLED
-    arms = tuple(Arm(tag=arm) for arm in listed) if len(listed) > 1 else ()
-    arm, cost, probability = _get_single_label(shown, line)
+    arms: tuple[Arm, ...] = ()
+    if len(listed_arms) > 1:
+        arms = tuple(Arm(tag=arm) for arm in listed_arms)
+    arm, cost, probability = _get_single_label(cost_labels, line)
     return Event(parse_features(line[1].partition("|")[2], former=former), arm, cost, probability, arms)
 
 
@@ -118,30 +124,31 @@ def parse_block(
     """Return the shared features (the context), the arms and the labels of an event with a line for each arm."""
     context: list[Feature] = []
     arms: list[Arm] = []
-    shown: list[tuple[int, float, float]] = []
+    cost_labels: list[tuple[int, float, float]] = []
     for line in block:
         features = parse_features(line[1].partition("|")[2], former=former)
         if _is_shared(line[1]):
             context += features
             continue
         _, labels, tag = _parse_head(line)
-        shown += [(len(arms), cost, probability) for _, cost, probability in labels]
+        cost_labels += [(len(arms), cost, probability) for _, cost, probability in labels]
         arms.append(Arm(tuple(features), tag))
-    return context, arms, shown
+    return context, arms, cost_labels
 
 
 def _parse_block_event(block: Sequence[Line], former: bool) -> Event | str:
-    context, arms, shown = parse_block(block, former=former)
-    if not shown:
+    context, arms, cost_labels = parse_block(block, former=former)
+    if not cost_labels:
         return UNLABELLED
-    index, cost, probability = _get_single_label(shown, block[0])
+    index, cost, probability = _get_single_label(cost_labels, block[0])
     return Event(context, index, cost, probability, tuple(arms))
 
 
 def parse_features(text: str, *, former: bool = False) -> list[Feature]:
     """Parse the features after the first bar: ``age:33``, ``city=paris`` or a bare word. ``|user:2`` doubles values.
 
-    Unnamed features, as in ``|e :0.9 :0.1``, are called 0, 1 and so on. ``former`` is explained in `revisions`.
+    Unnamed features, as in ``|e :0.9 :0.1``, are called 0, 1 and so on. With ``former``, read as release 0.4.0 did: see
+    `revisions`.
 
     Raises:
         ValueError: The factor of a namespace is no number.
@@ -180,7 +187,7 @@ def _parse_word(namespace: str, word: str) -> Feature:
     name, equals, value = word.partition("=")
     if not equals:
         return Feature(namespace, name, True, True)
-    if re.fullmatch(SPELT_BY_NUMBER, value):
+    if re.fullmatch(LOSSLESS_NUMBER, value):
         return Feature(namespace, name, float(value), True)
     return Feature(namespace, name, value, True)
 
@@ -193,12 +200,12 @@ def read_dsjson(lines: Sequence[str]) -> Iterator[Event | str]:
                 yield _parse_json_event(json.loads(line))
         except (ValueError, LookupError, TypeError, AttributeError, OverflowError, RecursionError) as error:
             if isinstance(error, json.JSONDecodeError):
-                why = error.msg
+                reason = error.msg
             elif isinstance(error, KeyError):
-                why = f"{error} is missing"
+                reason = f"{error} is missing"
             else:
-                why = shorten_text(str(error), LONGEST_SHOWN)
-            raise ValueError(f"line {number} is no event in dsjson ({why}): correct it, or remove it") from error
+                reason = shorten_text(str(error), MAX_QUOTED_LENGTH)
+            raise ValueError(f"line {number} is no event in dsjson ({reason}): correct it, or remove it") from error
 
 
 def _parse_json_event(event: dict[str, Any]) -> Event | str:

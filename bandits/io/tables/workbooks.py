@@ -16,11 +16,12 @@ import numpy as np
 
 from .size import check_size
 
-ZIP, XLS = b"PK\x03\x04", b"\xd0\xcf\x11\xe0"
+ZIP = b"PK\x03\x04"  # the first bytes of xlsx, xlsb and ods files
+XLS = b"\xd0\xcf\x11\xe0"
 BUILT_IN_PERCENT = {"9", "10"}  # numbers of the formats 0% and 0.00%
 LITERAL = re.compile(r'"[^"]*"|[\\_*].')  # literal text in a number format, where % does not multiply by 100
 XML_PER_TEXT = 3  # a sheet's XML needs at most as much memory as a third of its size in text
-Cells = Iterator[tuple[str, slice, slice]]  # name of the sheet, rows and columns
+CellRanges = Iterator[tuple[str, slice, slice]]  # name of the sheet, rows and columns
 
 
 class Sheet(NamedTuple):
@@ -45,34 +46,34 @@ def read_workbook(content: bytes) -> tuple[dict[str, Sheet], list[str]]:
     import pandas as pd
     from python_calamine import SheetTypeEnum, SheetVisibleEnum
 
-    percent = None
+    percent_ranges = None
     if content.startswith(ZIP):
         archive = zipfile.ZipFile(io.BytesIO(content))
         check_size(sum(part.file_size for part in archive.infolist()) // XML_PER_TEXT)
         if "xl/workbook.xml" in archive.namelist():
-            percent = _find_xlsx_percentages(archive)
+            percent_ranges = _find_xlsx_percentages(archive)
         elif "content.xml" in archive.namelist():
-            percent = _find_ods_percentages(archive)
+            percent_ranges = _find_ods_percentages(archive)
 
     with pd.ExcelFile(io.BytesIO(content), engine="calamine") as file:
-        listed = [sheet for sheet in file.book.sheets_metadata if sheet.typ == SheetTypeEnum.WorkSheet]
-        visible = [sheet.name for sheet in listed if sheet.visible == SheetVisibleEnum.Visible]
+        worksheets = [sheet for sheet in file.book.sheets_metadata if sheet.typ == SheetTypeEnum.WorkSheet]
+        visible = [sheet.name for sheet in worksheets if sheet.visible == SheetVisibleEnum.Visible]
         frames = {
             name: pd.read_excel(file, name, header=None, dtype=object, keep_default_na=False, na_values=[""])
             for name in visible
         }
-    hidden = [sheet.name for sheet in listed if sheet.name not in visible]
+    hidden = [sheet.name for sheet in worksheets if sheet.name not in visible]
 
-    if percent is None:
+    if percent_ranges is None:
         return {name: Sheet(frame, None) for name, frame in frames.items()}, hidden
     sheets = {name: Sheet(frame, np.zeros(frame.shape, bool)) for name, frame in frames.items()}
-    for name, rows, columns in percent:
+    for name, rows, columns in percent_ranges:
         if name in sheets:
             sheets[name].percent[rows, columns] = True
     return sheets, hidden
 
 
-def _find_xlsx_percentages(archive: zipfile.ZipFile) -> Cells:
+def _find_xlsx_percentages(archive: zipfile.ZipFile) -> CellRanges:
     if "xl/styles.xml" not in archive.namelist():
         return
     styles, book, links = (
@@ -84,8 +85,10 @@ def _find_xlsx_percentages(archive: zipfile.ZipFile) -> Cells:
     formats = BUILT_IN_PERCENT | {
         f.get("numFmtId") for f in custom_formats if "%" in LITERAL.sub("", f.get("formatCode", ""))
     }
-    percent = {str(k) for k, xf in enumerate(styles.iterfind("{*}cellXfs/{*}xf")) if xf.get("numFmtId") in formats}
-    if not percent:
+    percent_styles = {
+        str(k) for k, xf in enumerate(styles.iterfind("{*}cellXfs/{*}xf")) if xf.get("numFmtId") in formats
+    }
+    if not percent_styles:
         return
 
     paths = {link.get("Id"): link.get("Target", "") for link in links}
@@ -99,11 +102,11 @@ def _find_xlsx_percentages(archive: zipfile.ZipFile) -> Cells:
             for cell in row:
                 letters = cell.get("r", "").rstrip("0123456789")
                 c = sum((ord(letter) - 64) * 26**k for k, letter in enumerate(letters[::-1])) or c + 1
-                if cell.get("s", "0") in percent:
+                if cell.get("s", "0") in percent_styles:
                     yield sheet.get("name", ""), slice(r - 1, r), slice(c - 1, c)
 
 
-def _find_ods_percentages(archive: zipfile.ZipFile) -> Cells:
+def _find_ods_percentages(archive: zipfile.ZipFile) -> CellRanges:
     for table in _iterate_elements(archive, "content.xml", "table"):
         rows = slice(0, 0)
         for row in table.iterfind(".//{*}table-row"):
