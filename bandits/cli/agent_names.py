@@ -27,18 +27,18 @@ def choose_agents(experiment: Experiment, lists: Sequence[str]) -> Experiment:
     A list that begins with + adds agents: to the other lists if there are any, otherwise to the experiment's agents.
     """
     additions = _list_additions(experiment.agents, lists)
-    added = read_agents([name.removeprefix("+") for name in split_names(additions)])
+    new_agents = read_agents([name.removeprefix("+") for name in split_names(additions)])
     filters = [text for text in lists if text not in additions]
 
-    chosen = [] if filters else list(experiment.agents)
+    selected_specs = [] if filters else list(experiment.agents)
     for name, parameters in _parse_calls(experiment.agents, filters):
         try:
-            chosen += _find_matching_specs([*experiment.agents, *added], name, parameters)
+            selected_specs += _find_matching_specs([*experiment.agents, *new_agents], name, parameters)
         except BadParameter:
             if find("agent", name) is None:
                 raise
-            added.append(agent(name, **parameters))
-    return experiment.replace(agents=[*(spec for spec in experiment.agents if spec in chosen), *added])
+            new_agents.append(agent(name, **parameters))
+    return experiment.replace(agents=[*(spec for spec in experiment.agents if spec in selected_specs), *new_agents])
 
 
 def choose_trials(experiment: NeuralExperiment, lists: Sequence[str]) -> NeuralExperiment:
@@ -46,27 +46,30 @@ def choose_trials(experiment: NeuralExperiment, lists: Sequence[str]) -> NeuralE
     specs = experiment.trials
     if _list_additions(specs, lists):
         raise BadParameter("adding with --agents +NAME or --agent does not work with neural experiments")
-    chosen = [
+    selected_specs = [
         spec
         for name, parameters in _parse_calls(specs, lists)
         for spec in _find_matching_specs(specs, name, parameters)
     ]
-    return experiment.replace(trials=[spec for spec in specs if spec in chosen or not lists])
+    return experiment.replace(trials=[spec for spec in specs if spec in selected_specs or not lists])
 
 
-def _list_additions(specs: Sequence[Spec], lists: Sequence[str]) -> list[str]:
+def _list_additions(specs: Sequence[Spec], name_lists: Sequence[str]) -> list[str]:
     """Return the lists that begin with +, unless the + is part of a title."""
-    return [text for text in lists if text.startswith("+") and all(text != spec.title for spec in specs)]
+    return [text for text in name_lists if text.startswith("+") and all(text != spec.title for spec in specs)]
 
 
-def _parse_calls(specs: Sequence[Spec], lists: Sequence[str]) -> list[tuple[str, dict[str, Any]]]:
+def _parse_calls(specs: Sequence[Spec], name_lists: Sequence[str]) -> list[tuple[str, dict[str, Any]]]:
     """Parse the lists into (name, parameters) pairs. A title is one name, even if it has commas or brackets."""
     titles = {spec.title for spec in specs}
     calls: list[tuple[str, dict[str, Any]]] = []
-    for text in lists:
+    for text in name_lists:
         names = [text] if text in titles else split_names([text], titles)
         for name in names:
-            calls.append((name, {}) if name in titles else _parse_call(name, "--agents"))
+            if name in titles:
+                calls.append((name, {}))
+            else:
+                calls.append(_parse_call(name, "--agents"))
     return calls
 
 
@@ -74,8 +77,8 @@ def _find_matching_specs(specs: Sequence[Spec], name: str, parameters: dict[str,
     """Return the specifications with this name and these parameters; raise `BadParameter` if there is none."""
     matches = [spec for spec in specs if name in {spec.name, *_list_aliases(spec)}]
     if not matches:
-        shared = set.intersection(*map(_list_aliases, specs))  # such as a model that all trials use
-        names = sorted({word for spec in specs for word in {spec.name, *_list_aliases(spec) - shared}})
+        common_aliases = set.intersection(*map(_list_aliases, specs))  # such as a model that all trials use
+        names = sorted({word for spec in specs for word in {spec.name, *_list_aliases(spec) - common_aliases}})
         registered = {}
         remedy = ""
         if specs[0].kind == "agent":
@@ -84,7 +87,7 @@ def _find_matching_specs(specs: Sequence[Spec], name: str, parameters: dict[str,
         hint = f"{suggest(name, dict.fromkeys(names, '') | registered)} It has: {', '.join(names)}"
         raise BadParameter(f"this experiment has no {specs[0].kind} '{name}'.{hint}{remedy}")
 
-    for parameter, wanted in parameters.items():
+    for parameter, expected in parameters.items():
         accepted = {key for spec in matches for key in _collect_parameters(spec)}
         if parameter not in accepted:
             raise BadParameter(f"--agents: '{name}' has no parameter '{parameter}'.{did_you_mean(parameter, accepted)}")
@@ -93,10 +96,10 @@ def _find_matching_specs(specs: Sequence[Spec], name: str, parameters: dict[str,
             for spec in matches
             if parameter in _collect_parameters(spec)
         ]
-        matches = [spec for spec, value in values if _has_value(value, wanted)]
+        matches = [spec for spec, value in values if _has_value(value, expected)]
         if not matches:
-            known = ", ".join(dict.fromkeys(v.label if isinstance(v, Spec) else str(v) for _, v in values))
-            raise BadParameter(f"--agents: '{name}' has no {parameter} = {wanted} here, but {known}")
+            choices = ", ".join(dict.fromkeys(v.label if isinstance(v, Spec) else str(v) for _, v in values))
+            raise BadParameter(f"--agents: '{name}' has no {parameter} = {expected} here, but {choices}")
     return matches
 
 
@@ -105,14 +108,14 @@ def _collect_parameters(spec: Spec) -> dict[str, Any]:
     return {"version": spec.entries[0].version} | spec.parameters
 
 
-def _has_value(value: Any, wanted: Any) -> bool:
+def _has_value(value: Any, expected: Any) -> bool:
     """Return whether a parameter has the wanted value; for an agent, the wanted name and parameters."""
     if not isinstance(value, Spec):
-        return bool(value == wanted)
-    name, parameters = _parse_call(str(wanted), "--agents")
-    return name == value.name and all(
-        _has_value(to_plain_data(_collect_parameters(value).get(key)), v) for key, v in parameters.items()
-    )
+        return bool(value == expected)
+    name, parameters = _parse_call(str(expected), "--agents")
+    if name != value.name:
+        return False
+    return all(_has_value(to_plain_data(_collect_parameters(value).get(key)), v) for key, v in parameters.items())
 
 
 def _list_aliases(spec: Spec) -> set[str]:

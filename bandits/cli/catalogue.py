@@ -46,8 +46,8 @@ def print_overview(groups: Mapping[str, Sequence[Entry]]) -> None:
         rows.append([setting, str(len(agents)), _abridge(environment_names)])
     print_table("", ["setting", "agents", "environments"], rows, right=(1,))
 
-    for group, listed in groups.items():
-        if names := [entry.name for entry in listed if not entry.built_in]:
+    for group, entries in groups.items():
+        if names := [entry.name for entry in entries if not entry.built_in]:
             say(f"Your {group}: {_abridge(names)}")
 
     say(f"bandits list KIND           list the {', '.join(groups)}, or all")
@@ -57,8 +57,10 @@ def print_overview(groups: Mapping[str, Sequence[Entry]]) -> None:
 
 def _abridge(names: Sequence[str]) -> str:
     """Join as many names as fit a column, followed by the number of omitted names."""
-    shown = list(names[:1])
-    while len(shown) < len(names) and len(", ".join(names[: len(shown) + 1])) <= _COLUMN_WIDTH:
-        shown.append(names[len(shown)])
-    rest = len(names) - len(shown)
-    return ", ".join(shown) + (f" and {rest} more" if rest else "")
+    n_fitting = 1
+    while n_fitting < len(names) and len(", ".join(names[: n_fitting + 1])) <= _COLUMN_WIDTH:
+        n_fitting += 1
+    text = ", ".join(names[:n_fitting])
+    if n_fitting < len(names):
+        text += f" and {len(names) - n_fitting} more"
+    return text

@@ -12,12 +12,12 @@ from ..text.terminal import remark
 
 
 @contextmanager
-def post_mortem(wanted: bool) -> Iterator[None]:
+def post_mortem(enabled: bool) -> Iterator[None]:
     """Open the debugger if the block fails in a user's code. Afterwards the exception propagates."""
     try:
         yield
     except Exception as error:
-        if wanted:
+        if enabled:
             _debug(error)
         raise
 

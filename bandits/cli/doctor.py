@@ -20,20 +20,15 @@ if sys.version_info >= (3, 15):  # cvxpy's solver OSQP has no wheels there
 
 def run_checks() -> list[dict[str, Any]]:
     """Run all checks, and return a record for each: name, found, ok, required, remedy (empty if all is well)."""
-    return [
-        _check_python(),
-        *(
-            check_package(name, _OPTIONAL.get(name, f"pip install {name}"), required=name not in _OPTIONAL)
-            for name in _PACKAGES
-        ),
-        _check_cores(),
-        _check_kernels(),
-        _check_solvers(),
-    ]
+    records = [_check_python()]
+    for name in _PACKAGES:
+        remedy = _OPTIONAL.get(name, f"pip install {name}")
+        records.append(check_package(name, remedy, required=name not in _OPTIONAL))
+    return [*records, _check_cores(), _check_kernels(), _check_solvers()]
 
 
 def make_record(name: str, found: str, ok: bool, remedy: str = "", *, required: bool = True) -> dict[str, Any]:
-    """Return the record of one check; ``found`` is what the machine has."""
+    """Return the record of one check; ``found`` describes what was detected, such as a version."""
     return {"name": name, "found": found, "ok": ok, "required": required, "remedy": "" if ok else remedy}
 
 
@@ -57,28 +52,25 @@ def _check_kernels() -> dict[str, Any]:
     try:
         from ..numerics.streams import Streams
 
-        drawn = float(Streams(0, 2).agent.uniform(1)[0])
+        uniform = float(Streams(0, 2).agent.uniform(1)[0])
     except Exception as error:  # report any failure of compiled code
-        return make_record(
-            "compiled kernels", f"{type(error).__name__}: {error}", False, "reinstall numba and llvmlite"
-        )
+        state = f"{type(error).__name__}: {error}"
+        return make_record("compiled kernels", state, False, "reinstall numba and llvmlite")
 
     from ..numerics.kernel_cache import cache_folder, why_not_kept
     from ..numerics.numba_internals import lost
 
     if lost:
         state = f"work, but more slowly: this numba does not allow {', '.join(sorted(lost))}"
-        return make_record(
-            "compiled kernels", state, False, "upgrade bandits, or install an older numba", required=False
-        )
+        remedy = "upgrade bandits, or install an older numba"
+        return make_record("compiled kernels", state, False, remedy, required=False)
     if reason := why_not_kept():
         state = f"work, but cannot be stored in {cache_folder()} ({reason}), so every start compiles them again"
-        return make_record(
-            "compiled kernels", state, False, "make that folder writable, or set NUMBA_CACHE_DIR to another one"
-        )
+        remedy = "make that folder writable, or set NUMBA_CACHE_DIR to another one"
+        return make_record("compiled kernels", state, False, remedy)
 
     state = f"work, stored in {cache_folder()}"
-    return make_record("compiled kernels", state, 0.0 < drawn < 1.0, "reinstall numba and llvmlite")
+    return make_record("compiled kernels", state, 0.0 < uniform < 1.0, "reinstall numba and llvmlite")
 
 
 def _check_solvers() -> dict[str, Any]:

@@ -33,22 +33,22 @@ def declare_from_options(changes: Changes) -> tuple[Experiment, Changes]:
         )
 
     environments = _choose_environments(changes.environment)
-    declared = Experiment(
+    experiment = Experiment(
         name=environments[0].name,
         environments=environments,
         agents=read_agents([text.removeprefix("+") for text in changes.agents]),
         **{"replications": REPLICATIONS} | changes.typed("horizon", "replications"),
     )
-    return declared, replace(changes, environment=[], agents=[], horizon=None, replications=None)
+    return experiment, replace(changes, environment=[], agents=[], horizon=None, replications=None)
 
 
-def _choose_environments(lists: Sequence[str], declared: Sequence[Spec] = ()) -> list[Spec]:
+def _choose_environments(name_lists: Sequence[str], available: Sequence[Spec] = ()) -> list[Spec]:
     """Select declared environments by title, label or name. Any other name specifies a new environment."""
-    titles = {spec.title for spec in declared}
-    chosen = []
-    for text in split_names(lists, titles):
-        chosen += [spec for spec in declared if text in (spec.label, spec.name)] or [read_spec("environment", text)]
-    return chosen
+    titles = {spec.title for spec in available}
+    specs = []
+    for text in split_names(name_lists, titles):
+        specs += [spec for spec in available if text in (spec.label, spec.name)] or [read_spec("environment", text)]
+    return specs
 
 
 def apply_changes(
@@ -60,51 +60,51 @@ def apply_changes(
     return _change_simulation(declared, changes, settings), []
 
 
-def _change_simulation(declared: Experiment, changes: Changes, settings: Settings) -> Experiment:
+def _change_simulation(experiment: Experiment, changes: Changes, settings: Settings) -> Experiment:
     if changes.full:
         raise BadParameter("--full works only with neural experiments; others always run at full size")
     if neural_options := changes.typed("model", "images", "text", "keep"):
         raise BadParameter(f"--{next(iter(neural_options))} works only with neural experiments")
 
-    declared = declared.replace(**changes.typed("release"))
+    experiment = experiment.replace(**changes.typed("release"))
     if changes.smoke:
-        declared = declared.smoked()
-    declared = adjust_sizes(declared, **changes.typed("horizon", "replications", "seed", "checkpoints", "every"))
+        experiment = experiment.smoked()
+    experiment = adjust_sizes(experiment, **changes.typed("horizon", "replications", "seed", "checkpoints", "every"))
 
     if changes.environment:
-        environments = _choose_environments(changes.environment, declared.environments)
-        agents = [spec for spec in declared.agents if any(map(spec.meets, environments))]
-        declared = declared.replace(environments=environments, agents=agents or declared.agents)
-    declared = _apply_parameters(choose_agents(declared, changes.agents), changes)
+        environments = _choose_environments(changes.environment, experiment.environments)
+        agents = [spec for spec in experiment.agents if any(map(spec.meets, environments))]
+        experiment = experiment.replace(environments=environments, agents=agents or experiment.agents)
+    experiment = _apply_parameters(choose_agents(experiment, changes.agents), changes)
 
     flags = {"pulls": changes.pulls, "learners": changes.per_learner, "trace": changes.trace}
-    extras = tuple(name for name, wanted in flags.items() if wanted)
+    extras = tuple(name for name, is_enabled in flags.items() if is_enabled)
     if extras:
-        declared = declared.replace(extras=extras)
+        experiment = experiment.replace(extras=extras)
     if delay_options := changes.typed("delay", "batch_every", "missing", "window"):
         delay_options = {name: _parse_float_or_keep(value) for name, value in delay_options.items()}
-        declared = declared.replace(environments=[env.late(**delay_options) for env in declared.environments])
+        experiment = experiment.replace(environments=[env.late(**delay_options) for env in experiment.environments])
     if changes.log == "summary":
-        declared = declared.summarised()
+        experiment = experiment.summarised()
     elif changes.log is not None:
-        declared = declared.replace(block=1)
+        experiment = experiment.replace(block=1)
     if changes.shuffle_arms:
-        declared = declared.replace(shuffle_arms=True)
+        experiment = experiment.replace(shuffle_arms=True)
 
-    _check_gpu_options(declared, settings)
-    return declared
+    _check_gpu_options(experiment, settings)
+    return experiment
 
 
-def _check_gpu_options(declared: Experiment, settings: Settings) -> None:
+def _check_gpu_options(experiment: Experiment, settings: Settings) -> None:
     """Reject GPU options if no agent would use a GPU."""
-    given = {
+    gpu_options = {
         "device cuda": settings.device == "cuda",
         "gpus-per-job": settings.gpus_per_job is not None,
         "determinism": settings.kernels.determinism != "auto",
         "tf32": settings.kernels.tf32,
     }
-    option = next((name for name, is_given in given.items() if is_given), None)
-    if option and not any(getattr(entry.target, "gpus", 0) for spec in declared.agents for entry in spec.entries):
+    option = next((name for name, is_given in gpu_options.items() if is_given), None)
+    if option and not any(getattr(entry.target, "gpus", 0) for spec in experiment.agents for entry in spec.entries):
         raise BadParameter(
             f"--{option} works only with neural experiments, and with torch agents that declare gpus; others run on "
             "the CPU"
@@ -112,7 +112,7 @@ def _check_gpu_options(declared: Experiment, settings: Settings) -> None:
 
 
 def _change_neural_experiment(
-    declared: NeuralExperiment, changes: Changes, settings: Settings
+    experiment: NeuralExperiment, changes: Changes, settings: Settings
 ) -> tuple[Any, list[str]]:
     from ..neural.devices import need_torch
     from ..neural.pipelines.pretrained import describe_cpu_slowness
@@ -122,49 +122,49 @@ def _change_neural_experiment(
     for name in (field.name for field in fields(Changes)[len(fields(TrialChanges)) :]):
         if name != "replications" and getattr(changes, name) != getattr(defaults, name):
             refuse_for_neural(name.replace("_", "-"))
-    need_torch(f"experiment '{declared.name}'")
+    need_torch(f"experiment '{experiment.name}'")
 
     if changes.model is not None:
-        declared = declared.with_model(changes.model)
-    if changes.images is not None and changes.model is None and not declared.takes("images"):
+        experiment = experiment.with_model(changes.model)
+    if changes.images is not None and changes.model is None and not experiment.takes("images"):
         raise BadParameter("--images needs a pre-trained model here: add --model FOLDER")
 
-    def apply_options(experiment: NeuralExperiment) -> Any:
+    def apply_options(variant: NeuralExperiment) -> Any:
         for name, path in changes.typed("images", "text").items():
-            experiment = experiment.placed(**{name: path})
-        return _apply_parameters(experiment.replace(**changes.typed("replications", "seed", "keep")), changes)
+            variant = variant.placed(**{name: path})
+        return _apply_parameters(variant.replace(**changes.typed("replications", "seed", "keep")), changes)
 
-    declared, note = choose_size(
-        declared,
+    experiment, note = choose_size(
+        experiment,
         settings,
         smoke=changes.smoke,
         full=changes.full,
-        pick=lambda experiment: choose_trials(experiment, changes.agents),
+        pick=lambda variant: choose_trials(variant, changes.agents),
         change=apply_options,
     )
 
     cpu_note = None
-    if changes.model and declared.takes("weights"):
-        declared.plan()  # reject an unsuitable model before any note is printed
-        cpu_note = describe_cpu_slowness(declared.trials, settings)
-    return declared, [line for line in (note, cpu_note) if line is not None]
+    if changes.model and experiment.takes("weights"):
+        experiment.plan()  # reject an unsuitable model before any note is printed
+        cpu_note = describe_cpu_slowness(experiment.trials, settings)
+    return experiment, [line for line in (note, cpu_note) if line is not None]
 
 
 def _parse_float_or_keep(value: Any) -> Any:
-    """Convert a typed value to a number if possible."""
+    """Convert an option's value to a number if possible."""
     try:
         return float(value)
     except ValueError:
         return value
 
 
-def _apply_parameters(declared: Any, changes: Changes) -> Any:
+def _apply_parameters(experiment: Any, changes: Changes) -> Any:
     """Apply the options --set and --sweep."""
     for item in changes.set_:
-        declared = declared.override(*parse_assignment(item))
+        experiment = experiment.override(*parse_assignment(item))
     for item in changes.sweep:
-        declared = declared.sweep(*parse_sweep(item))
-    return declared
+        experiment = experiment.sweep(*parse_sweep(item))
+    return experiment
 
 
 def refuse_for_neural(option: str) -> NoReturn:
@@ -192,16 +192,15 @@ def find_experiment(name: str) -> Experiment | NeuralExperiment:
     registered_here = [
         entry.target for entry in list_loaded_entries() if entry.origin == module.__name__ and not entry.renamed_to
     ]
-    declared = {
-        id(v): v for v in [*vars(module).values(), *registered_here] if isinstance(v, Experiment | NeuralExperiment)
-    }
-    if len(declared) != 1:
-        names = ", ".join(sorted(e.name for e in declared.values())) or "none"
+    candidates = [*vars(module).values(), *registered_here]
+    experiments = {id(value): value for value in candidates if isinstance(value, Experiment | NeuralExperiment)}
+    if len(experiments) != 1:
+        names = ", ".join(sorted(e.name for e in experiments.values())) or "none"
         raise UsageError(
-            f"{name} declares {len(declared)} experiments ({names}), expected one. To run one of "
+            f"{name} declares {len(experiments)} experiments ({names}), expected one. To run one of "
             "several, register each with register_experiment, load the file with --plugin, and give the name"
         )
-    return next(iter(declared.values()))
+    return next(iter(experiments.values()))
 
 
 def adjust_sizes(experiment: Experiment, **sizes: int) -> Experiment:
@@ -213,11 +212,11 @@ def adjust_sizes(experiment: Experiment, **sizes: int) -> Experiment:
 
 def parse_assignment(text: str) -> tuple[str, Any]:
     """Split ``name.param=value``. The value is parsed as JSON, or else as a string or a list with unquoted strings."""
-    target, equals, typed = text.partition("=")
+    target, equals, value_text = text.partition("=")
     if not equals:
         raise BadParameter(f"expected NAME.PARAM=VALUE, such as ucb1.c=2.0, got '{text}'")
 
-    value = _parse_json_or_keep(typed)
+    value = _parse_json_or_keep(value_text)
     if isinstance(value, str) and value[:1] == "[" and value.count("[") == 1 and value[-1] == "]" and '"' not in value:
         return target, [_parse_json_or_keep(word.strip(" '")) for word in split(value[1:-1])]
     return target, value
@@ -240,7 +239,9 @@ def read_tuning(text: str) -> Tuning:
 
 def list_study_files(name: str | None) -> list[Path]:
     """Return the TOML file that `find_experiment` reads, in a list; empty for a registered name or a plug-in."""
-    return [Path(name)] if name and name.lower().endswith(".toml") else []
+    if name and name.lower().endswith(".toml"):
+        return [Path(name)]
+    return []
 
 
 def _parse_json_or_keep(text: str) -> Any:

@@ -64,18 +64,26 @@ def write_table(
 ) -> str:
     """Write a table of a run and return the path. If ``out`` is None, return the table's text.
 
-    The table is `PAPER` or one of `TABLES`, for neural runs of `NEURAL_TABLES`. The last three arguments are for
-    `PAPER`: see `Log.table` and `ResultsTable.to_latex`.
+    Args:
+        opened: The run's log.
+        name: `PAPER` or a key of `TABLES`; for neural runs, of `NEURAL_TABLES`.
+        format_: One of `FORMATS`; None to follow the extension of ``out``.
+        out: The file to write.
+        at: The round or step to report.
+        column: The log column or metric to report.
+        against: For `PAPER`, the swept parameter whose values become the columns: see `Log.table`.
+        label: For `PAPER`, the heading of that parameter.
+        math: For `PAPER`, whether to typeset text between dollar signs as mathematics.
 
     Raises:
         BadParameter: There is no such table or format, or Parquet has no file to go to.
         RunFolderError: The file cannot be written.
     """
     format_ = choose_format(format_, out)
-    neural = hasattr(opened, "trials")
-    tables: Mapping[str, Callable[..., pd.DataFrame]] = NEURAL_TABLES if neural else TABLES
+    is_neural = hasattr(opened, "trials")
+    tables: Mapping[str, Callable[..., pd.DataFrame]] = NEURAL_TABLES if is_neural else TABLES
     _check_choice("table", name, [PAPER, *tables])
-    if at is not None and (name in ("slope", "bound", "parameters") or (neural and name == "log")):
+    if at is not None and (name in ("slope", "bound", "parameters") or (is_neural and name == "log")):
         raise BadParameter(f"--at does not work with the table '{name}'")
     if column is not None and name not in _SINGLE_COLUMN_TABLES:
         raise BadParameter(f"--column does not work with the table '{name}'")
@@ -98,7 +106,9 @@ def write_table(
         return _write_or_return(_stringify_parameters(table).to_parquet(index=False), out)
     if format_ == "latex":
         return _write_or_return(as_latex(name, table) + _comment_on_releases(opened, format_), out)
-    return _write_or_return(as_csv(table) if format_ == "csv" else as_markdown(table), out)
+    if format_ == "csv":
+        return _write_or_return(as_csv(table), out)
+    return _write_or_return(as_markdown(table), out)
 
 
 def describe_releases(log: Log | NeuralLog) -> list[str]:
@@ -108,7 +118,9 @@ def describe_releases(log: Log | NeuralLog) -> list[str]:
 
 
 def _comment_on_releases(log: Log | NeuralLog, format_: str) -> str:
-    return "".join(f"% {line}\n" for line in describe_releases(log)) if format_ == "latex" else ""
+    if format_ != "latex":
+        return ""
+    return "".join(f"% {line}\n" for line in describe_releases(log))
 
 
 def choose_format(requested: str | None, out: Path | None) -> str:
@@ -123,10 +135,10 @@ def choose_format(requested: str | None, out: Path | None) -> str:
     return format_
 
 
-def _check_choice(kind: str, requested: str, known: Sequence[str]) -> None:
-    if requested not in known:
+def _check_choice(kind: str, requested: str, choices: Sequence[str]) -> None:
+    if requested not in choices:
         raise BadParameter(
-            f"there is no {kind} '{requested}'.{did_you_mean(requested, known)} Choose from: {', '.join(known)}"
+            f"there is no {kind} '{requested}'.{did_you_mean(requested, choices)} Choose from: {', '.join(choices)}"
         )
 
 
@@ -168,9 +180,8 @@ def _encode_arrays(table: pd.DataFrame) -> pd.DataFrame:
 def as_latex(name: str, table: pd.DataFrame) -> str:
     r"""Format a table for ``\usepackage{booktabs}``. The summary gets a paper's layout; others keep their columns."""
     if name == "summary" and "ratio" in table.columns:
-        return NEEDS_BOOKTABS + _format_latex_summary(
-            table, str(table.columns[table.columns.get_loc("replications") + 1])
-        )
+        metric = str(table.columns[table.columns.get_loc("replications") + 1])
+        return NEEDS_BOOKTABS + _format_latex_summary(table, metric)
     head, rows = _format_entries(table, _format_latex_cell)
     return NEEDS_BOOKTABS + tabular([latex_text(text) for text in head], [("", rows)])
 
@@ -180,7 +191,7 @@ def as_markdown(table: pd.DataFrame) -> str:
     return markdown_table(*_format_entries(table, _format_markdown_cell))
 
 
-def _format_entries(table: pd.DataFrame, entry: Callable[[object], str]) -> tuple[list[str], list[list[str]]]:
+def _format_entries(table: pd.DataFrame, format_cell: Callable[[object], str]) -> tuple[list[str], list[list[str]]]:
     """Return the headings and the formatted rows of a table, without the columns ``cell`` and ``line``."""
     table = _encode_arrays(table)
     columns = [c for c in table.columns if c not in ("cell", "line")]
@@ -189,7 +200,7 @@ def _format_entries(table: pd.DataFrame, entry: Callable[[object], str]) -> tupl
         for column in columns:
             if column.startswith("replications") and math.isfinite(row[column]):
                 row[column] = int(row[column])
-        rows.append([entry(row[column]) for column in columns])
+        rows.append([format_cell(row[column]) for column in columns])
     return [column.replace("_", " ") for column in columns], rows
 
 
@@ -244,4 +255,6 @@ def _format_latex_cell(value: object) -> str:
 def _format_markdown_cell(value: object) -> str:
     if value is None:
         return "-"
-    return number(value) if isinstance(value, float) else markdown_text(str(value))
+    if isinstance(value, float):
+        return number(value)
+    return markdown_text(str(value))

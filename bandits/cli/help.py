@@ -49,9 +49,8 @@ class GroupedProgram(TyperGroup):
         width = max(map(len, self.commands))
         for title, names in COMMAND_GROUPS.items():
             available = [name for name in names.split() if name in self.commands]
-            _write_section(
-                formatter, title, [(n.ljust(width), self.commands[n].get_short_help_str(200)) for n in available]
-            )
+            rows = [(name.ljust(width), self.commands[name].get_short_help_str(200)) for name in available]
+            _write_section(formatter, title, rows)
 
 
 class GroupedCommand(Command):

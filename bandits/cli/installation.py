@@ -54,8 +54,8 @@ def list_(
     list_kind = entries if as_json else listed_entries  # programs may look for a former name
     groups = {group: list_kind(kind) for group, kind in kinds.items() if what in (group, "all")}
     if name is not None:
-        nearest = suggest(name, describe(entry for listed in groups.values() for entry in listed))
-        groups = {group: matches for group, listed in groups.items() if (matches := search_entries(listed, name))}
+        nearest = suggest(name, describe(entry for items in groups.values() for entry in items))
+        groups = {group: matches for group, items in groups.items() if (matches := search_entries(items, name))}
         if not groups:
             subject = "nothing" if what == "all" else f"no {kinds[what]}"
             raise UnknownName(
@@ -64,10 +64,10 @@ def list_(
             )
 
     if as_json:
-        print_json({group: [*map(_describe_entry, listed)] for group, listed in groups.items()})
+        print_json({group: [*map(_describe_entry, items)] for group, items in groups.items()})
         return
-    for group, listed in groups.items():
-        for setting, members in group_by_setting(listed).items():
+    for group, items in groups.items():
+        for setting, members in group_by_setting(items).items():
             rows = [[entry.name, entry.summary, entry.source] for entry in members]
             title = f"{group}: {setting}" if setting else group
             print_table(f"{title} ({len(rows)})", ["name", "summary", "source"], rows, right=())
@@ -85,10 +85,8 @@ def _explain_entry(entry: Entry, as_json: bool) -> None:
             if parameter.kind is parameter.KEYWORD_ONLY:
                 defaults[parameter.name] = "needed" if parameter.default is parameter.empty else repr(parameter.default)
 
-    text = (
-        "\n\n".join(inspect.getdoc(source) or "" for source in documented if source is not None).strip()
-        or entry.summary
-    )
+    docstrings = [inspect.getdoc(source) or "" for source in documented if source is not None]
+    text = "\n\n".join(docstrings).strip() or entry.summary
     versions = _describe_versions(entry)
     if as_json:
         print_json(_describe_entry(entry) | {"text": text, "parameters": defaults, "versions": versions})
@@ -217,6 +215,6 @@ def doctor(as_json: AsJson = False) -> None:
 
 def _refuse_options(mode: str, options: dict[str, object]) -> None:
     """Raise `BadParameter` if the user gave any of these options, which this mode of ``bench`` does not support."""
-    for option, given in options.items():
-        if given:
+    for option, value in options.items():
+        if value:
             raise BadParameter(f"{option} does not work with {mode}")

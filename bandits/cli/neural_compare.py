@@ -18,17 +18,17 @@ if TYPE_CHECKING:
     from ..analysis.results.trial_log import NeuralLog
 
 
-def print_search(log: NeuralLog, most: int | None = None) -> None:
-    """Print the winner of a search and a table of the ``most`` best trials, by default of all trials."""
+def print_search(log: NeuralLog, max_rows: int | None = None) -> None:
+    """Print the winner of a search and a table of the ``max_rows`` best trials, by default of all trials."""
     if log.objectives:
-        _print_front(log, most)
+        _print_front(log, max_rows)
         return
 
     trials = rank_trials(log)
     for line in describe_winner(log, trials):
         say(line)
-    if trials[:most]:
-        headings, rows = ranking_table(log, trials[:most])
+    if trials[:max_rows]:
+        headings, rows = ranking_table(log, trials[:max_rows])
         print_table("", headings, rows, right=range(len(headings) - 1))
         if len(rows) < len(trials):
             say(f"'bandits show' lists all {len(trials):,} trials.")
@@ -36,20 +36,20 @@ def print_search(log: NeuralLog, most: int | None = None) -> None:
             say(log.search.get("note") or selection_note(trials[0]))
 
 
-def _print_front(log: NeuralLog, most: int | None) -> None:
-    """Print the Pareto front of a search. ``most=0`` omits the table; ``most=None`` adds the dominated trials."""
+def _print_front(log: NeuralLog, max_rows: int | None) -> None:
+    """Print the Pareto front of a search. A ``max_rows`` of 0 omits the table; None adds the dominated trials."""
     trials = score_trials(log)
     front = [trial for trial in trials if trial.front]
     for line in describe_front(log, trials):
         say(line)
-    if most == 0:
+    if max_rows == 0:
         return
 
-    shown = trials if most is None else front
-    if shown:
-        headings, rows = front_table(log, shown)
+    table_trials = trials if max_rows is None else front
+    if table_trials:
+        headings, rows = front_table(log, table_trials)
         print_table("", headings, rows, right=range(len(headings) - 1))
-    if len(shown) < len(trials):
+    if len(table_trials) < len(trials):
         say(f"'bandits show' lists all {len(trials):,} trials.")
     if front:
         say(log.search.get("note") or front_note(front))
@@ -57,18 +57,18 @@ def _print_front(log: NeuralLog, most: int | None) -> None:
 
 def describe_stopped_trials(log: NeuralLog, at: int | None) -> str:
     """Return a note on the stopped trials that tables leave out, or an empty string if there are none."""
-    left_out = len(log.trials) - sum(len(variant.trials) for variant in log.variants(at))
-    if not left_out:
+    n_omitted = len(log.trials) - sum(len(variant.trials) for variant in log.variants(at))
+    if not n_omitted:
         return ""
 
     remedy = "--at STEP includes those that reached that step"
     if at is not None:
         remedy = f"they ended before step {at:,}"
-    return f"note: the means and tests leave out {count(left_out, 'trial')} that the search has stopped: {remedy}"
+    return f"note: the means and tests leave out {count(n_omitted, 'trial')} that the search has stopped: {remedy}"
 
 
 def print_claim(opened: NeuralLog, comparisons: Sequence[Comparison]) -> None:
-    """Print the claim of the experiment, and one sentence on the outcome of this run."""
+    """Print the experiment's claim, and one sentence on the outcome. ``opened`` is the run's log."""
     if opened.folder is not None and (claim := opened.folder.facts()["experiment"].get("claim")):
         say(f"Claim: {claim}")
     if sentence := summarise_outcomes(evaluate_claim(opened, comparisons)):
@@ -85,7 +85,7 @@ def print_separated(comparisons: Sequence[Comparison]) -> None:
     for pair in comparisons:
         groups.setdefault(pair.task, {}).setdefault(pair.column, []).append(pair)
 
-    others: dict[str, list[Comparison]] = {}
+    secondary_pairs: dict[str, list[Comparison]] = {}
     for task, by_metric in groups.items():
         (metric, pairs), *other_metrics = by_metric.items()
         title = f"{task}, {metric}" if task else metric
@@ -94,11 +94,11 @@ def print_separated(comparisons: Sequence[Comparison]) -> None:
             say(f"  {line}")
         for name, metric_pairs in other_metrics:
             if any(pair.gain for pair in metric_pairs):  # skip a metric that is equal for all variants
-                others.setdefault(name, []).extend(metric_pairs)
+                secondary_pairs.setdefault(name, []).extend(metric_pairs)
 
-    if others:
+    if secondary_pairs:
         say("Other metrics (--column NAME shows their pairs):")
-        for name, metric_pairs in others.items():
+        for name, metric_pairs in secondary_pairs.items():
             say(f"  {name}: {_describe_separated_count(metric_pairs)}")
     say(
         f"t tests at alpha = {comparisons[0].alpha:g}, with Holm's correction for the pairs of each metric and task. "
@@ -113,12 +113,12 @@ def _describe_separated_count(pairs: Sequence[Comparison]) -> str:
 def _describe_winners(pairs: Sequence[Comparison]) -> list[str]:
     """Describe the significant differences: a line for each pair with a reference, else for each winner."""
     relation = "better" if pairs[0].judged else "lower"
-    beaten: dict[str, list[str]] = {}
+    wins_by_agent: dict[str, list[str]] = {}
     for pair in pairs:
         if pair.separated:
             gain, low, high = format_with_interval(pair.gain, pair.low, pair.high)
-            beaten.setdefault(pair.agent, []).append(f"{pair.other} by {gain} [{low}, {high}]")
+            wins_by_agent.setdefault(pair.agent, []).append(f"{pair.other} by {gain} [{low}, {high}]")
 
     if reference_of(pairs) is None:
-        return [f"{agent} is {relation} than {'; '.join(others)}" for agent, others in beaten.items()]
-    return [f"{agent} is {relation} than {other}" for agent, others in beaten.items() for other in others]
+        return [f"{agent} is {relation} than {'; '.join(others)}" for agent, others in wins_by_agent.items()]
+    return [f"{agent} is {relation} than {other}" for agent, others in wins_by_agent.items() for other in others]

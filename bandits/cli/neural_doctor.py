@@ -67,10 +67,10 @@ def _query_nvidia_smi() -> str:
 
     query = [tool, "--query-gpu=name,memory.total", "--format=csv,noheader"]
     try:
-        printed = subprocess.run(query, capture_output=True, text=True, timeout=20, check=False).stdout
+        output = subprocess.run(query, capture_output=True, text=True, timeout=20, check=False).stdout
     except (OSError, subprocess.TimeoutExpired):
         return ""
-    return "; ".join(printed.split("\n")).strip("; ")
+    return "; ".join(output.split("\n")).strip("; ")
 
 
 def _check_memory() -> dict[str, Any]:
@@ -89,5 +89,5 @@ def _check_weights() -> dict[str, Any]:
         for path in (cache_folder() / "weights").glob("*.safetensors")
         if path.with_suffix(".json").is_file()  # files without JSON metadata are checkpoints or tensors
     ]
-    stored = f"{len(sizes)} stored in {cache_folder()}, {sum(sizes) / 2**20:.1f} MiB"
-    return make_record("trained models", stored, True, required=False)
+    summary = f"{len(sizes)} stored in {cache_folder()}, {sum(sizes) / 2**20:.1f} MiB"
+    return make_record("trained models", summary, True, required=False)

@@ -1,4 +1,4 @@
-"""Flags that scripts may use and the help does not show, translated before a command reads its options."""
+"""Aliases for the flags of earlier releases: hidden from the help, and translated before parsing."""
 
 from __future__ import annotations
 
@@ -33,7 +33,9 @@ class Command(TyperCommand):
             if (self.name, flag) not in OLD_FLAGS:
                 translated.append(word)
                 continue
-            new, prefix = OLD_FLAGS[str(self.name), flag]
-            typed = value if equals else next(words, None)
-            translated += [new] if typed is None else [new, prefix + typed]
+            new_flag, prefix = OLD_FLAGS[str(self.name), flag]
+            translated.append(new_flag)
+            argument = value if equals else next(words, None)
+            if argument is not None:
+                translated.append(prefix + argument)
         return super().parse_args(ctx, translated)

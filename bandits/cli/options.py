@@ -128,9 +128,10 @@ class TrialChanges:
         str | None,
         Option(metavar="PATH", parser=path, help="For language trials: a file or folder with text of your own."),
     ] = None
-    keep: Annotated[int | None, Option(min=0, help="For neural trials: save the images of this many replications.")] = (
-        None
-    )
+    keep: Annotated[
+        int | None,
+        Option(min=0, help="For neural trials: save the images of this many replications."),
+    ] = None
 
 
 @dataclass(frozen=True)
@@ -142,9 +143,10 @@ class Changes(TrialChanges):
     checkpoints: Annotated[int | None, Option(help="Number of rounds to record, log-spaced.")] = None
     every: Annotated[int | None, Option(help="Record every N-th round instead.")] = None
     pulls: Annotated[bool, Option("--pulls", help="Record how often each arm was played.")] = False
-    per_learner: Annotated[bool, Option("--per-learner", help="Multi-agent settings: log each learner separately.")] = (
-        False
-    )
+    per_learner: Annotated[
+        bool,
+        Option("--per-learner", help="Multi-agent settings: log each learner separately."),
+    ] = False
     shuffle_arms: Annotated[
         bool, Option("--shuffle-arms", help="Put the arms in a new random order in every replication.")
     ] = False

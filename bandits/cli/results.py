@@ -62,19 +62,26 @@ def show(
 
     full_log = selection.load(runs)
     keeps_instances = as_json or (isinstance(full_log, Log) and is_instance_axis(full_log.cells, against))
-    log = selection.of(full_log, "none" if keeps_instances else "auto", exact=as_json)
+    default_over = "none" if keeps_instances else "auto"
+    log = selection.apply(full_log, default_over, exact=as_json)
+    print_note = remark if as_json else say  # keep notes out of the JSON on stdout
 
     if against is not None:
-        shown = log if isinstance(log, Log) else MetricLog(log, choose_metrics(log, column), at)
-        column = shown.column(column if shown is log else None)
-        pivot = families.pivot(shown, against, at, column=column)
+        metric_log: Log | MetricLog
+        if isinstance(log, Log):
+            metric_log = log
+            column = metric_log.column(column)
+        else:
+            metric_log = MetricLog(log, choose_metrics(log, column), at)
+            column = metric_log.column(None)
+        pivot = families.pivot(metric_log, against, at, column=column)
         _note_stopped_trials(log, at)
         _note_damaged_files(log)
         if as_json:
             print_json(pivot.reset_index().to_dict("records"))
         else:
             print_pivot(pivot, column, at)
-        _print_run_notes(log, remark if as_json else say)
+        _print_run_notes(log, print_note)
         return
 
     if judge is not None:
@@ -120,7 +127,7 @@ def show(
         print_summary(log, summary, column, at, over="none")
         if not any(row["replications"] for row in rows):
             remark(f"note: {log.why_empty()}")
-    _print_run_notes(log, remark if as_json else say)
+    _print_run_notes(log, print_note)
 
 
 def compare(
@@ -153,52 +160,53 @@ def compare(
     from .neural_compare import print_claim, print_search, print_separated
     from .tables import print_comparisons, print_verdicts
 
-    log = selection.load(runs)
-    chosen = selection.of(log, "none" if as_json else "auto", exact=as_json or reference is not None)
+    full_log = selection.load(runs)
+    default_over = "none" if as_json else "auto"
+    log = selection.apply(full_log, default_over, exact=as_json or reference is not None)
 
-    if not isinstance(chosen, Log):
-        if chosen.search and not as_json and at is None:
-            print_search(chosen, most=0)
-        _note_stopped_trials(chosen, at)
-        if "space" in chosen.search and not as_json and all(info.replications == 1 for info in chosen.trials):
+    if not isinstance(log, Log):
+        if log.search and not as_json and at is None:
+            print_search(log, max_rows=0)
+        _note_stopped_trials(log, at)
+        if "space" in log.search and not as_json and all(info.replications == 1 for info in log.trials):
             remedy = "Run the best ones again, or use --by 'asha(replications=4)'."
-            if chosen.objectives:
+            if log.objectives:
                 remedy = "'bandits show' has the options that run the front again."
             say(f"No test: each trial has one replication. {remedy}")
             return
 
-        pairs = chosen.comparisons(column, at, against=reference, alpha=alpha)
-        _note_damaged_files(log)
+        pairs = log.comparisons(column, at, against=reference, alpha=alpha)
+        _note_damaged_files(full_log)
         if as_json:
             print_json({"pairs": [pair.as_row() for pair in pairs]})
         elif all_pairs:
             print_comparisons(pairs)
         else:
             if column is None:
-                print_claim(chosen, pairs)
+                print_claim(log, pairs)
             print_separated(pairs)
         return
 
     if reference is not None:
         raise BadParameter("--reference works only with neural runs; for agents, use --agents")
-    is_pure_exploration = len(select_best_arm_cells(chosen)) == len(chosen.cells)  # then regret says little
+    is_pure_exploration = len(select_best_arm_cells(log)) == len(log.cells)  # then regret says little
     if column is None and is_pure_exploration:
         column = "samples"
-    column = chosen.column(column)
+    column = log.column(column)
 
     max_pairs = None if all_pairs or as_json else MANY_PAIRS
-    pairs = chosen.comparisons(at, column=column, alpha=alpha, most=max_pairs)
-    paired = len({info.noise for info in chosen.cells}) == 1
-    best = chosen.best(at, column) if paired else None
+    pairs = log.comparisons(at, column=column, alpha=alpha, most=max_pairs)
+    is_paired = len({info.noise for info in log.cells}) == 1
+    best = log.best(at, column) if is_paired else None
     try:
-        verdicts = log.verdicts()
+        verdicts = full_log.verdicts()
     except NotLogged as error:  # a damaged part was skipped
         verdicts = None
         remark(f"no sequential test: {error}")
 
-    _note_missing_intervals(chosen)
-    _print_run_notes(log, remark)
-    _note_damaged_files(log)
+    _note_missing_intervals(log)
+    _print_run_notes(full_log, remark)
+    _note_damaged_files(full_log)
     if as_json:
         tables = {"best": best, "sequential": verdicts}
         records = {key: None if table is None else table.to_dict("records") for key, table in tables.items()}
@@ -245,16 +253,17 @@ def export(
     """
     from .export import PAPER, choose_format, describe_releases, write_table
 
-    out = None if str(out) == "-" else out
-    table = table or ("summary" if against is None else PAPER)
+    if str(out) == "-":
+        out = None
+    if not table:
+        table = "summary" if against is None else PAPER
     parameter_labels = [text for text in label if against is not None and text.startswith(f"{against}=")]
     heading = parameter_labels[-1].partition("=")[2] if parameter_labels else None
 
     exact = table != PAPER and choose_format(format_, out) in ("csv", "parquet")
-    log = selection.of(
-        selection.load(runs), labels=[text for text in label if text not in parameter_labels], exact=exact
-    )
-    written = write_table(log, table, format_, out, at, column, against=against, label=heading, math=math)
+    other_labels = [text for text in label if text not in parameter_labels]
+    log = selection.apply(selection.load(runs), labels=other_labels, exact=exact)
+    text_or_path = write_table(log, table, format_, out, at, column, against=against, label=heading, math=math)
 
     if table in (PAPER, "summary", "compare", "best"):
         _note_missing_intervals(log)
@@ -266,9 +275,9 @@ def export(
         for line in describe_releases(log):
             remark(line)
     if out is None:
-        print_raw(written)
+        print_raw(text_or_path)
     else:
-        say(written)
+        say(text_or_path)
 
 
 def plot(
@@ -324,17 +333,17 @@ def plot(
     from ..analysis.plots.files import save_kinds, save_overview
     from ..analysis.results.log import Log, load_quietly
 
-    choices: dict[str, Any] = {"log": log_axes, "band": band, "at": at, "reference": reference, "against": against}
-    choices |= {"environments": selection.environment or None, "column": column}
-    choices |= {"math": math or None, "bound": False if no_bound else None, "over": selection.over}
-    choices |= {"xlabel": xlabel, "ylabel": ylabel, "share": share}
-    choices |= {"xlim": parse_limits("--xlim", xlim), "ylim": parse_limits("--ylim", ylim)}
+    plot_options: dict[str, Any] = {"log": log_axes, "band": band, "at": at, "reference": reference, "against": against}
+    plot_options |= {"environments": selection.environment or None, "column": column}
+    plot_options |= {"math": math or None, "bound": False if no_bound else None, "over": selection.over}
+    plot_options |= {"xlabel": xlabel, "ylabel": ylabel, "share": share}
+    plot_options |= {"xlim": parse_limits("--xlim", xlim), "ylim": parse_limits("--ylim", ylim)}
 
     if kind in (["overview"], ["pictures"], ["answer"]):  # a single figure, whose file is named after the kind
-        options = (*choices.values(), width)
-        if any(value not in (None, "auto") for value in options):
+        option_values = (*plot_options.values(), width)
+        if any(value not in (None, "auto") for value in option_values):
             raise BadParameter(f"--kind {kind[0]} takes no option but --out, --agents, --label and --style")
-        log = selection.of(selection.load([run]), labels=label)
+        log = selection.apply(selection.load([run]), labels=label)
         say(save_overview(log, run, out, name=kind[0], style=style))
         _note_damaged_files(log)
         return
@@ -343,15 +352,15 @@ def plot(
     if selection.over and not isinstance(log, Log):
         raise BadParameter("--over does not work with neural runs")
     _note_stopped_trials(log, at)
-    choices |= {
+    plot_options |= {
         "agents": selection.names(log if isinstance(log, Log) else None),
         "labels": parse_labels(label, log, selection.over or "auto") or None,
     }
 
-    drawn, left_out = save_kinds(log, run, kind, out, style=style, width=width, **choices)
+    figures, left_out = save_kinds(log, run, kind, out, style=style, width=width, **plot_options)
     _note_damaged_files(log)
     _print_run_notes(log, remark)
-    for figure in drawn:
+    for figure in figures:
         say(figure.path)
         if style != "default":
             remark(f"caption: {figure.caption}")
@@ -370,10 +379,10 @@ def report(runs: RunPaths, skip_damaged: SkipDamaged = False, over: Over = None)
     from ..analysis.results.log import load
 
     log = load(runs, skip_damaged=skip_damaged)
-    written = write_log_report(log, " ".join(runs), over=over or "auto")
+    report_path = write_log_report(log, " ".join(runs), over=over or "auto")
     _note_damaged_files(log)
     _print_run_notes(log, remark)
-    say(written)
+    say(report_path)
 
 
 def watch(

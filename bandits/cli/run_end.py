@@ -23,7 +23,8 @@ from .options import Display
 
 def print_left_out(finished: Run) -> None:
     """Explain why requested agents are missing from the table. Call this if no progress display has done so."""
-    for line in format_skipped_pairs([LeftOut(**pair) for pair in RunFolder.open(finished.place).facts()["left_out"]]):
+    skipped_pairs = RunFolder.open(finished.place).facts()["left_out"]
+    for line in format_skipped_pairs([LeftOut(**pair) for pair in skipped_pairs]):
         remark(line)
 
 
@@ -46,7 +47,7 @@ def conclude_run(
     metadata = RunFolder.open(finished.place).facts()
     is_search = "tuned" in metadata
     sequential_flag = " --until-separated" if "sequential" in metadata else ""
-    if finished.tunes is not None:
+    if finished.tunes is not None:  # this run is the tuning stage of another run
         remedy = f"the same command, with --out {shlex.quote(finished.tunes)}"
         remark("no setting is chosen yet: the tuning has not ended well")
         display = replace(display, report=False)
@@ -117,10 +118,10 @@ def _note_outdated_figures(run_path: str) -> None:
         return
 
     log_mtime = max((path.stat().st_mtime for path in (folder / "log", *folder.glob("log/*"))), default=0.0)
-    if old := [str(file) for file in figure_files if file.stat().st_mtime < log_mtime]:
+    if outdated_files := [str(file) for file in figure_files if file.stat().st_mtime < log_mtime]:
         remark(
-            f"older than these results: {join_first_names(old, 'and')}. 'bandits report' and 'bandits plot' draw them "
-            "again"
+            f"older than these results: {join_first_names(outdated_files, 'and')}. 'bandits report' and 'bandits plot' "
+            "draw them again"
         )
 
 
@@ -159,7 +160,7 @@ def _print_search(path: str) -> None:
     from .neural_compare import print_search
 
     log = open_log([RunFolder.open(path)])
-    print_search(log, most=10)
+    print_search(log, max_rows=10)
     if (best := log.search.get("best")) and log.files(best):
         say(f"files   {path}/best/")
     if any(log.files(cell) for cell in log.search.get("front", ())):

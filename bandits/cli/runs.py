@@ -46,11 +46,11 @@ class Stopping:
         Option(help="With --until-separated: treat agents as equal if their regret differs by less than this."),
     ] = None
 
-    def check(self, declared: Declaration) -> None:
+    def check(self, declaration: Declaration) -> None:
         """Refuse --until-separated for a neural experiment, and the other options without --until-separated."""
         from .experiments import refuse_for_neural
 
-        if self.until_separated and declared.horizon is None:
+        if self.until_separated and declaration.horizon is None:
             refuse_for_neural("until-separated")
         for name in ("max_replications", "alpha", "margin"):
             if not self.until_separated and getattr(self, name) is not None:
@@ -67,9 +67,10 @@ class MovedPaths:
     images: Annotated[
         str | None, Option(metavar="PATH", parser=path, help="New path of its images, if they have moved.")
     ] = None
-    text: Annotated[str | None, Option(metavar="PATH", parser=path, help="New path of its text, if it has moved.")] = (
-        None
-    )
+    text: Annotated[
+        str | None,
+        Option(metavar="PATH", parser=path, help="New path of its text, if it has moved."),
+    ] = None
 
     def paths(self) -> dict[str, str]:
         """Return the paths that the user gave, by option name."""
@@ -141,98 +142,102 @@ def run(
     settings = replace(execution.settings(), debug=pdb)
     with post_mortem(pdb):
         if experiment is not None:
-            original, pending_changes = find_experiment(experiment), changes
+            original = find_experiment(experiment)
+            pending_changes = changes
         else:
             original, pending_changes = declare_from_options(changes)
-        declared, remarks = apply_changes(original, pending_changes, settings)
+        declaration, remarks = apply_changes(original, pending_changes, settings)
         for line in remarks:
             remark(line)
 
-        stopping.check(declared)
-        _check_option_conflicts(declared, stopping, part=part, tune=tune, dry_run=dry_run)
+        stopping.check(declaration)
+        _check_option_conflicts(declaration, stopping, part=part, tune=tune, dry_run=dry_run)
         if part is not None:
             settings = replace(settings, part=_parse_part(part))
         request = Request(
             settings,
-            _make_progress_factory(display, declared, settings),
+            _make_progress_factory(display, declaration, settings),
             batch,
             list_study_files(experiment),
             rerun=rerun,
         )
-        request.check(declared)
+        request.check(declaration)
         if dry_run:
-            _print_costs(declared, out, request, display)
+            _print_costs(declaration, out, request, display)
             return
 
         if stopping.until_separated:
             from ..runs.until_separated import StoppingRule, start_until_separated
 
-            rule = StoppingRule.of(declared.replications, stopping.max_replications, stopping.alpha, stopping.margin)
-            finished = start_until_separated(declared, rule, out, settings, request.progress, batch)
+            rule = StoppingRule.of(declaration.replications, stopping.max_replications, stopping.alpha, stopping.margin)
+            result = start_until_separated(declaration, rule, out, settings, request.progress, batch)
         elif tune is not None:
-            finished = tune_and_run(declared, read_tuning(tune), out, request)
+            result = tune_and_run(declaration, read_tuning(tune), out, request)
         else:
-            finished = update(declared, out, request)
+            result = update(declaration, out, request)
 
     if display.quiet and changes.agents:
-        print_left_out(finished)
-    conclude_run(finished, display, figures=getattr(declared, "figures", None))
+        print_left_out(result)
+    conclude_run(result, display, figures=getattr(declaration, "figures", None))
 
 
 def _check_option_conflicts(
-    declared: Declaration, stopping: Stopping, *, part: str | None, tune: str | None, dry_run: bool
+    declaration: Declaration, stopping: Stopping, *, part: str | None, tune: str | None, dry_run: bool
 ) -> None:
     """Refuse options of ``run`` that exclude each other, or that a neural experiment does not support."""
     from .experiments import refuse_for_neural
 
     if part is not None:
-        if declared.horizon is None:
+        if declaration.horizon is None:
             refuse_for_neural("part")
         if stopping.until_separated:
             raise BadParameter("use either --part or --until-separated, not both: a part cannot know when to stop")
     if tune is not None:
-        if declared.horizon is None:
+        if declaration.horizon is None:
             raise BadParameter("--tune works only with agents and environments: for neural trials, use 'bandits tune'")
         others = {"part": part, "until-separated": stopping.until_separated, "dry-run": dry_run}
-        if given := [name for name, value in others.items() if value]:
-            raise BadParameter(f"use either --tune or --{given[0]}, not both: the agents are known after the tuning")
+        if conflicts := [name for name, value in others.items() if value]:
+            raise BadParameter(
+                f"use either --tune or --{conflicts[0]}, not both: the agents are known after the tuning"
+            )
     if dry_run and stopping.until_separated:
         raise BadParameter("use either --dry-run or --until-separated, not both: its length is not known in advance")
 
 
-def _make_progress_factory(display: Display, declared: Declaration, settings: Settings) -> Callable[[], Progress]:
+def _make_progress_factory(display: Display, declaration: Declaration, settings: Settings) -> Callable[[], Progress]:
     """Return a function that makes a progress display. Live bars would draw over the prompt of a debugger."""
     from ..scheduler.progress import PlainProgress
 
     if settings.debug and not display.quiet:
-        return partial(PlainProgress, sys.stderr, declared.horizon)
-    return partial(display.progress, declared)
+        return partial(PlainProgress, sys.stderr, declaration.horizon)
+    return partial(display.progress, declaration)
 
 
-def _print_costs(declared: Declaration, out: str | None, request: Request, display: Display) -> None:
+def _print_costs(declaration: Declaration, out: str | None, request: Request, display: Display) -> None:
     """Print what a run would keep, and the predicted time and size of the rest."""
     from ..io.store.run_folder import RunFolder
     from ..runs.costs import predict
     from ..runs.update import preview_update
 
     missing = None
-    kept = {}
+    kept_entry = {}
     if out is not None and not request.settings.part and RunFolder(out).is_run():
-        missing = preview_update(declared, RunFolder(out), request if display.as_json else replace(request, say=say))
-        kept = {"kept": [key for key, replications in missing.items() if not replications]}
-        if declared.horizon is None or not any(missing.values()):  # timing a neural trial would mean training it
+        preview_request = request if display.as_json else replace(request, say=say)
+        missing = preview_update(declaration, RunFolder(out), preview_request)
+        kept_entry = {"kept": [key for key, replications in missing.items() if not replications]}
+        if declaration.horizon is None or not any(missing.values()):  # timing a neural trial would mean training it
             if display.as_json:
-                print_json(kept | {"replications": sum(missing.values())})
+                print_json(kept_entry | {"replications": sum(missing.values())})
             return
 
-    costs = predict(declared, request.settings, display.progress(declared), request.batch, missing)
+    costs = predict(declaration, request.settings, display.progress(declaration), request.batch, missing)
     if display.as_json:
-        print_json(asdict(costs) | kept)
+        print_json(asdict(costs) | kept_entry)
         return
 
     extent = f"{count(costs.cells, 'cell')}, {count(costs.replications, 'replication')} in all"
-    if declared.horizon is not None:
-        extent += f", {count(declared.horizon, 'round')} each"
+    if declaration.horizon is not None:
+        extent += f", {count(declaration.horizon, 'round')} each"
     say(extent)
     say(f"core time   {duration(costs.core_seconds)}")
     say(f"wall time   {duration(costs.wall_s)} on {count(costs.workers, 'core')}")
@@ -261,10 +266,10 @@ def resume(
     from ..runs import resume as resume_run
     from .run_end import conclude_run
 
-    _, metadata, declared = reopen(folder)
+    _, metadata, declaration = reopen(folder)
     settings = replace(execution.settings(), debug=pdb)
-    progress = _make_progress_factory(display, declared, settings)
-    stopping.check(declared)
+    progress = _make_progress_factory(display, declaration, settings)
+    stopping.check(declaration)
 
     if "space" in metadata.get("tuned", {}):
         from .tune_trials import resume_search
@@ -281,21 +286,21 @@ def resume(
         from ..runs.until_separated import continue_until_separated
 
         if paths := moved.paths():
-            declared.moved(**paths)  # raises: only neural runs have such paths
+            declaration.moved(**paths)  # raises: only neural runs have such paths
         if replications is not None:
             raise BadParameter(
                 "use either --replications or --until-separated, not both; --max-replications sets the limit"
             )
         with post_mortem(pdb):
-            finished = continue_until_separated(
+            result = continue_until_separated(
                 folder, stopping.max_replications, stopping.alpha, stopping.margin, settings, progress, batch
             )
     else:
         with post_mortem(pdb):
-            finished = resume_run(folder, settings, progress(), batch, replications, **moved.paths())
+            result = resume_run(folder, settings, progress(), batch, replications, **moved.paths())
 
-    entry = find("experiment", declared.name)  # a run does not store the code of its figures
-    conclude_run(finished, display, figures=getattr(entry and entry.target, "figures", None))
+    entry = find("experiment", declaration.name)  # a run does not store the code of its figures
+    conclude_run(result, display, figures=getattr(entry and entry.target, "figures", None))
 
 
 def _parse_part(text: str) -> tuple[int, int]:
@@ -319,7 +324,8 @@ def merge(
     from ..runs.merge import merge as merge_runs
 
     skipped: list[str] = []
-    merged = merge_runs(runs, Path(out) if "://" not in out else out, skipped.append)
+    destination = out if "://" in out else Path(out)
+    merged = merge_runs(runs, destination, skipped.append)
     for line in skipped:
         remark(line)
 
@@ -349,9 +355,8 @@ def verify(
     from .tables import print_finding
 
     report = (lambda finding: None) if as_json else print_finding
-    findings = verify_run(
-        folder, sample, report, Execution(backend="serial", device=device).settings(), **moved.paths()
-    )
+    settings = Execution(backend="serial", device=device).settings()
+    findings = verify_run(folder, sample, report, settings, **moved.paths())
     if as_json:
         print_json([asdict(finding) | {"ok": finding.ok} for finding in findings])
     if not all(finding.ok for finding in findings):

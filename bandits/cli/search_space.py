@@ -21,7 +21,7 @@ def parse_search_space(sweeps: Iterable[str]) -> tuple[dict[str, Any], dict[str,
         The search space for `search`, and the original text of each list's values, in which 3.10 is not 3.1.
     """
     space: dict[str, Any] = {}
-    typed: dict[str, list[str]] = {}
+    original_texts: dict[str, list[str]] = {}
     for sweep in sweeps:
         name, values = parse_assignment(sweep)
         if name in space:
@@ -31,9 +31,9 @@ def parse_search_space(sweeps: Iterable[str]) -> tuple[dict[str, Any], dict[str,
             ends = [parse_assignment(f"{name}={end}")[1] for end in interval.split("..", 1)]
             values = (*ends, *scale)
         elif isinstance(values, list):
-            typed[name] = _split_list_verbatim(sweep.partition("=")[2], len(values))
+            original_texts[name] = _split_list_verbatim(sweep.partition("=")[2], len(values))
         space[name] = values
-    return space, typed
+    return space, original_texts
 
 
 def _split_list_verbatim(text: str, n: int) -> list[str]:
@@ -47,5 +47,7 @@ def _split_list_verbatim(text: str, n: int) -> list[str]:
     end = 0
     while len(items) < n and (separator := _SEPARATOR.match(text, end)):
         value, end = json.JSONDecoder().raw_decode(text, separator.end())
-        items.append(value if isinstance(value, str) else text[separator.end() : end])
+        if not isinstance(value, str):
+            value = text[separator.end() : end]
+        items.append(value)
     return items

@@ -69,51 +69,59 @@ class Selection:
         titles = () if log is None else {info.agent for info in log.cells}
         return split_names([text for text in self.agents if text], titles) or None
 
-    def of(
+    def apply(
         self, log: Log | NeuralLog, default_over: str = "none", labels: Sequence[str] = (), *, exact: bool = False
     ) -> Any:
-        """Return the selected part of a log, averaged over instances and relabelled as the options say."""
+        """Return the selected part of a log, averaged over instances and relabelled as the options say.
+
+        Args:
+            log: The full log.
+            default_over: The value of --over if the user gave none.
+            labels: The values of --label, each NAME=LABEL.
+            exact: Whether numbers in labels keep all their digits.
+        """
         from ..analysis.results.log import Log
 
         if isinstance(log, Log):
             over = self.over or default_over
-            shown = log._view(over, self.environment or None, parse_labels(labels, log, over) or None, exact=exact)
-            return shown.select(self.names(log))
+            view = log._view(over, self.environment or None, parse_labels(labels, log, over) or None, exact=exact)
+            return view.select(self.names(log))
 
         for flag, value in (("--environment", self.environment), ("--over", self.over)):
             if value:
                 raise BadParameter(f"{flag} does not work with neural runs")
         log = replace(log, rounded=not exact)
-        named = log.relabel(parse_labels(labels, log, "none")) if labels else log
-        return named.select(self.names())
+        if labels:
+            log = log.relabel(parse_labels(labels, log, "none"))
+        return log.select(self.names())
 
 
-def parse_limits(flag: str, typed: str | None) -> tuple[float | None, float | None] | None:
+def parse_limits(flag: str, text: str | None) -> tuple[float | None, float | None] | None:
     """Parse LOW,HIGH."""
-    if typed is None:
+    if text is None:
         return None
     try:
-        low, high = (float(end) if end.strip() else None for end in typed.split(","))
+        low, high = (float(end) if end.strip() else None for end in text.split(","))
     except ValueError:
-        raise BadParameter(f"{flag} must be LOW,HIGH, such as 0,500 or ',500', got '{typed}'") from None
+        raise BadParameter(f"{flag} must be LOW,HIGH, such as 0,500 or ',500', got '{text}'") from None
     return low, high
 
 
-def parse_labels(typed: Sequence[str], log: Log | NeuralLog, over: str) -> dict[str, str]:
+def parse_labels(assignments: Sequence[str], log: Log | NeuralLog, over: str) -> dict[str, str]:
     """Parse NAME=LABEL options. Both parts may have equals signs: the name is the longest that the log has."""
     from ..analysis.results.log import Log
 
-    if not typed:
+    if not assignments:
         return {}
 
     view = log if isinstance(log, Log) else log._view_all()
     cells = (*view._round_labels().cells, *view._view(over, None).cells)
-    known = {name for info in cells for kind in ("agent", "environment") for name in info.list_names(kind)}
+    log_names = {name for info in cells for kind in ("agent", "environment") for name in info.list_names(kind)}
 
     labels = {}
-    for text in typed:
+    for text in assignments:
         if "=" not in text:
             raise BadParameter(f"--label must be NAME=LABEL, such as ucb1=UCB, got '{text}'")
-        name = max((name for name in known if text.startswith(f"{name}=")), key=len, default=text.partition("=")[0])
+        name = max((name for name in log_names if text.startswith(f"{name}=")), key=len, default=text.partition("=")[0])
         labels[name] = text[len(name) + 1 :]
     return labels

@@ -1,4 +1,4 @@
-"""Command signatures for typer: dataclasses expanded into options, and integers parsed as people type them."""
+"""Command signatures for typer: dataclasses expanded into options, and integers such as 10,000 or 1e4."""
 
 from __future__ import annotations
 
@@ -22,9 +22,8 @@ def adapt_for_typer(command: Callable[..., None]) -> Callable[..., None]:
         if is_dataclass(group):
             groups[name] = group
             types = get_type_hints(group, include_extras=True)
-            options += [
-                _make_parameter(field, types[field], default) for field, default in vars(groups[name]()).items()
-            ]
+            defaults = vars(groups[name]())
+            options += [_make_parameter(field, types[field], default) for field, default in defaults.items()]
         else:
             options.append(_make_parameter(name, parameter.annotation, parameter.default))
 
@@ -44,11 +43,11 @@ def _make_parameter(name: str, annotation: Any, default: Any) -> Parameter:
     kind, option = get_args(annotation)
     if int in (kind, *get_args(kind)) and isinstance(option, OptionInfo):
         flag = "--" + name.strip("_").replace("_", "-")
-        least = option.min
+        minimum = option.min
         option = copy(option)
 
         def integer(text: Any) -> int:  # typer wants a function with a name
-            return parse_integer(text, option=flag, least=least)
+            return parse_integer(text, option=flag, least=minimum)
 
         option.parser = integer
         option.metavar = option.metavar or "N"

@@ -65,9 +65,8 @@ class SimulationOptions:
         from .run_end import conclude_run, print_left_out
 
         display = Display(quiet=self.quiet or self.as_json, as_json=self.as_json)
-        run = start(
-            experiment, self.out, Execution(self.backend, self.workers).settings(), display.progress(experiment)
-        )
+        settings = Execution(self.backend, self.workers).settings()
+        run = start(experiment, self.out, settings, display.progress(experiment))
         if run.interrupted or run.failures:
             conclude_run(run, display)
         if self.agents and display.quiet:
@@ -95,7 +94,9 @@ def _parse_columns(text: str | None) -> list[str] | None:
 
 def _parse_roles(text: str | None) -> dict[str, str]:
     """Parse a text such as ``variant=page,conversions=bought`` into column names by role."""
-    pairs = [pair.partition("=") for pair in text.split(",")] if text else []
+    if not text:
+        return {}
+    pairs = [pair.partition("=") for pair in text.split(",")]
     if not all(name.strip() for _, _, name in pairs):
         raise BadParameter(f"--columns is ROLE=COLUMN, such as variant=page,conversions=bought; got '{text}'")
     return {role.strip(): name.strip() for role, _, name in pairs}
@@ -169,8 +170,9 @@ def abtest(
             raise BadParameter(
                 f"{data} holds results: --rates, --daily-visitors, --delay-days and --weekend plan a test without them"
             )
+        files = [data, *more] if more else data
         verdict = judge(
-            [data, *more] if more else data,
+            files,
             _parse_roles(columns),
             split=split,
             days=days,
@@ -326,17 +328,17 @@ def bound(
     from ..theory.instance_bound import InstanceBound
 
     graph_options = {"directed": directed or None, "weights": weights, "self_loops": self_loops}
-    given = {name: value for name, value in graph_options.items() if value is not None}
+    explicit_options = {name: value for name, value in graph_options.items() if value is not None}
     if graph is not None:
-        environment = _build_graph_environment(graph, means, sigma, given)
+        environment = _build_graph_environment(graph, means, sigma, explicit_options)
         result = InstanceBound(
             environment.means.tolist(), environment.graphs[0], program, horizon, environment.problem.arm_names
         )
-    elif given:
-        raise BadParameter(f"--{next(iter(given)).replace('_', '-')} works only with --graph")
+    elif explicit_options:
+        raise BadParameter(f"--{next(iter(explicit_options)).replace('_', '-')} works only with --graph")
     else:
-        arms = read_means(means)
-        result = InstanceBound(arms, read_sigma(sigma, len(arms)), program, horizon)
+        arm_means = read_means(means)
+        result = InstanceBound(arm_means, read_sigma(sigma, len(arm_means)), program, horizon)
     _print_result(for_json(result.as_json()), result.parts(), as_json)
 
 
@@ -351,9 +353,8 @@ def _build_graph_environment(graph: str, means: str, sigma: str, graph_options: 
     except ValueError:
         raise BadParameter(f"--sigma must be one number beside --graph, got '{sigma:.80}'") from None
     values = means if is_matrix_file(means) else read_means(means)
-    return environment("gaussian_side_observations", graph=graph, means=values, sigma=level, **graph_options).build(
-        Streams()
-    )
+    spec = environment("gaussian_side_observations", graph=graph, means=values, sigma=level, **graph_options)
+    return spec.build(Streams())
 
 
 def failures(

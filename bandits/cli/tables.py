@@ -37,12 +37,12 @@ def print_summary(
 ) -> None:
     """Print a table for each environment, with the best agent first. For a neural run, print the metrics.
 
-    ``column`` defaults to the environment's own metric. Instances are first averaged as `Log.over` does.
+    ``opened`` is the run's log. ``column`` defaults to the environment's metric. For ``over``, see `Log.over`.
     """
     if isinstance(opened, Log):
-        families = opened._view(over, None)
-        if families is not opened:
-            opened = families
+        averaged_log = opened._view(over, None)
+        if averaged_log is not opened:
+            opened = averaged_log
             summary = summary_rows(opened, at, column=column)
         if column is None and any(info.metric for info in opened.cells):
             tables, notes = leading_tables(opened, at)
@@ -76,8 +76,11 @@ def print_metrics(summary: pd.DataFrame, order: Sequence[str] = (), headline: Se
         order: Metrics, the most important first.
         headline: Metrics that are always printed. A run with many metrics prints only these and each task's first.
     """
-    logged = list(summary["metric"].unique())
-    order = [*(name for name in order if name in logged), *(name for name in logged if name not in order)]
+    logged_metrics = list(summary["metric"].unique())
+    order = [
+        *(name for name in order if name in logged_metrics),
+        *(name for name in logged_metrics if name not in order),
+    ]
     summary = summary.assign(rank=summary["metric"].map(order.index)).sort_values("rank", kind="stable")
     if summary.groupby(["task", "metric"]).ngroups > MAX_METRICS:
         is_leading = summary["rank"] == summary.groupby("task")["rank"].transform("min")
@@ -144,12 +147,12 @@ def print_comparisons(
         by_environment.setdefault(pair.environment, []).append(pair)
 
     for environment, pairs in by_environment.items():
-        separated = sum(pair.separated for pair in pairs)
-        hidden = pairs[0].family - len(pairs)
+        n_separated = sum(pair.separated for pair in pairs)
+        n_hidden = pairs[0].family - len(pairs)
         pairs_text = count(len(pairs), "pair")
-        if hidden:
+        if n_hidden:
             pairs_text = f"the {pairs_text} of {pairs[0].agent}"
-        say(f"{environment}   {separated} of {pairs_text} separated at alpha = {pairs[0].alpha:g}")
+        say(f"{environment}   {n_separated} of {pairs_text} separated at alpha = {pairs[0].alpha:g}")
 
         if best is not None:
             rows = best[best["environment"] == environment]
@@ -168,15 +171,15 @@ def print_comparisons(
             ]
             print_table("", columns, body)
 
-        shown = pairs
+        printed_pairs = pairs
         if not every and len(pairs) > MAX_PAIRS:
-            shown = [pair for pair in pairs if pairs[0].agent in (pair.agent, pair.other)][:MAX_ROWS]
-        for pair in shown:
+            printed_pairs = [pair for pair in pairs if pairs[0].agent in (pair.agent, pair.other)][:MAX_ROWS]
+        for pair in printed_pairs:
             say(f"  {pair.line}")
-        hidden += len(pairs) - len(shown)
-        if hidden:
-            which = "" if len(shown) == MAX_ROWS else f" without {pairs[0].agent}"
-            say(f"  {hidden:,} pairs{which} are not shown: --all prints them")
+        n_hidden += len(pairs) - len(printed_pairs)
+        if n_hidden:
+            qualifier = "" if len(printed_pairs) == MAX_ROWS else f" without {pairs[0].agent}"
+            say(f"  {n_hidden:,} pairs{qualifier} are not shown: --all prints them")
 
     if len(by_environment) == 1:
         family = count(comparisons[0].family, "pair")
@@ -194,11 +197,11 @@ def print_comparisons(
     borderline = [pair for pair in comparisons if pair.separated and pair.p_holm > pair.alpha / 100]
     if skewed := [pair for pair in borderline if pair.replications < pair.enough]:
         first = skewed[0]
-        enough = math.ceil(max(pair.enough for pair in skewed))
+        n_needed = math.ceil(max(pair.enough for pair in skewed))
         more = f" and {count(len(skewed) - 1, 'other pair')}" if len(skewed) > 1 else ""
         say(
             f"Careful: a few {first.unit}s make most of the difference between {first.agent} and {first.other}{more}. "
-            f"p-values can be too small with fewer than {enough:,} {first.unit}s."
+            f"p-values can be too small with fewer than {n_needed:,} {first.unit}s."
         )
 
 
@@ -231,12 +234,13 @@ def print_finding(finding: Finding) -> None:
         if finding.why:
             say(f"         {finding.why}")
     else:
-        near = f"within {finding.tolerance:g}, on another device or with other libraries"
-        how = near if finding.tolerance else "every bit"
+        precision = "every bit"
+        if finding.tolerance:
+            precision = f"within {finding.tolerance:g}, on another device or with other libraries"
         sample = f"{len(finding.replications) * finding.block:,} of {count(finding.finished, 'replication')}"
         if unsampled := finding.files - finding.sampled_files:
             gaps_note += f"; none from {unsampled:,} of {finding.files:,} files (raise --sample)"
-        say(f"same     {finding.label}: {sample}, {how}{gaps_note}")
+        say(f"same     {finding.label}: {sample}, {precision}{gaps_note}")
 
 
 def _shorten_labels(labels: Sequence[str]) -> dict[str, str]:

@@ -43,9 +43,9 @@ def plot(
     for name, (t, values) in curves.items():
         x, y = _interpolate_curve(t, values, first, last, columns, log_t)
         level = np.round((1 - y / top) * (4 * height - 1)).astype(np.int64)
-        for i, from_, to in zip(x, level, np.append(level[1:], level[-1:]), strict=True):
-            step = 1 if from_ < to else -1
-            for j in range(from_, to, step) or [from_]:  # down or up to the level of the next dot
+        for i, level_here, next_level in zip(x, level, np.append(level[1:], level[-1:]), strict=True):
+            step = 1 if level_here < next_level else -1
+            for j in range(level_here, next_level, step) or [level_here]:  # down or up to the level of the next dot
                 if 0 <= j < 4 * height:
                     dots[j // 4, i // 2] |= _DOTS[j % 4, i % 2]
                     colour[j // 4, i // 2] = colours[name]
@@ -56,7 +56,8 @@ def plot(
         label = labels.get(row, "")
         text.append(f"{label:>{_LABEL_WIDTH}}│", style="dim")
         for pattern, style in zip(dots[row], colour[row], strict=True):
-            text.append(chr(0x2800 + pattern) if pattern else " ", style=style)
+            character = chr(0x2800 + pattern) if pattern else " "
+            text.append(character, style=style)
         text.append("\n")
 
     text.append(" " * _LABEL_WIDTH + "└" + "─" * columns + "\n", style="dim")
@@ -70,8 +71,12 @@ def _interpolate_curve(
     t: IntArray, values: FloatArray, first: int, last: int, columns: int, log_t: bool
 ) -> tuple[IntArray, FloatArray]:
     """Return the dot columns that a curve crosses, and the linearly interpolated value in each column."""
-    point_times = np.log(t) if log_t else t.astype(np.float64)
-    low, high = (np.log(first), np.log(last)) if log_t else (float(first), float(last))
+    if log_t:
+        point_times = np.log(t)
+        low, high = np.log(first), np.log(last)
+    else:
+        point_times = t.astype(np.float64)
+        low, high = float(first), float(last)
     x = np.arange(2 * columns)
     dot_times = low + (high - low) * x / max(1, x[-1])
     inside = (dot_times >= point_times[0] - 1e-9) & (dot_times <= point_times[-1] + 1e-9)

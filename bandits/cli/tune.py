@@ -99,7 +99,7 @@ def tune(
     """
     metrics = split_names(metric or [])
     goals = _read_goals(goal or [], metrics)
-    player = _parse_agent(by) if by else None
+    optimiser = _parse_agent(by) if by else None
 
     if "{" in target or ".py:" in target:  # a command, or a function in a file
         flags = {
@@ -109,10 +109,10 @@ def tune(
             "batch": batch,
             "keep": changes.keep,
         }
-        for flag, given in flags.items():
-            if given:
+        for flag, is_set in flags.items():
+            if is_set:
                 remark(f"warning: --{flag} is ignored: it works only with experiments")
-        _run_search(target, metrics, goals, _require_budget(budget), player, changes, execution, out, display, items)
+        _run_search(target, metrics, goals, _require_budget(budget), optimiser, changes, execution, out, display, items)
         return
 
     if items is not None:
@@ -134,12 +134,12 @@ def tune(
     if not metrics or len(goals) == 1:
         raise BadParameter("tuning an experiment needs --metric and takes no --goal: its trials declare the direction")
     objectives = dict(zip(metrics, goals, strict=True)) if goals else metrics
-    tune_experiment(experiment, objectives, _require_budget(budget), player, changes, execution, display, out, batch)
+    tune_experiment(experiment, objectives, _require_budget(budget), optimiser, changes, execution, display, out, batch)
 
 
-def _read_goals(typed: list[str], metrics: list[str]) -> list[Goal]:
+def _read_goals(texts: list[str], metrics: list[str]) -> list[Goal]:
     """Return the directions that --goal gives: none, or one for each of the metrics, which must differ."""
-    goals = split_names(typed)
+    goals = split_names(texts)
     if not all(metrics) or len(set(metrics)) < len(metrics):
         raise BadParameter(f"--metric takes different names, such as accuracy,parameters, got '{','.join(metrics)}'")
     if not set(goals) <= {"min", "max"} or len(goals) not in (0, max(1, len(metrics))):
@@ -199,18 +199,18 @@ def _run_search(
                 f"--{name.rstrip('_')} works only with experiments. Put a command's fixed arguments into its text"
             )
 
-    space, typed = parse_search_space(changes.sweep)
+    space, original_texts = parse_search_space(changes.sweep)
     parsed: dict[str, dict[str, Any]] = {}  # the parsed values of the texts that a command receives
     if isinstance(function, Command):
         function.check(space, has_items=items is not None)
         if not is_of_first_format(out):
-            parsed = {name: dict(zip(texts, space[name], strict=True)) for name, texts in typed.items()}
-            space |= typed
+            parsed = {name: dict(zip(texts, space[name], strict=True)) for name, texts in original_texts.items()}
+            space |= original_texts
         else:
             reformatted = [
                 f"{text} as {value}"
-                for name in typed
-                for text, value in zip(typed[name], space[name], strict=True)
+                for name in original_texts
+                for text, value in zip(original_texts[name], space[name], strict=True)
                 if text != str(value)
             ]
             if reformatted:
@@ -225,23 +225,29 @@ def _run_search(
     seed = changes.seed or 0
     lines = None if items is None else read_item_lines(items)
     out = out or time.strftime("results/tune-%Y%m%dT%H%M%SZ", time.gmtime())
-    at_once = settings.workers or _choose_width(settings, by, out)
+    n_parallel = settings.workers or _choose_parallelism(settings, by, out)
 
     needs_scheduler = settings.backend in ("pool", "ray") or settings.ray_address or settings.gpus_per_job
-    if isinstance(function, Command):  # a command has a process and a time limit of its own
-        scheduled = replace(settings, task_timeout=None) if needs_scheduler else None
-    else:
-        scheduled = settings if needs_scheduler or settings.task_timeout or at_once > 1 else None
+    scheduler_settings = None
+    if isinstance(function, Command):
+        if needs_scheduler:
+            scheduler_settings = replace(settings, task_timeout=None)  # a command has its own process and time limit
+    elif needs_scheduler or settings.task_timeout or n_parallel > 1:
+        scheduler_settings = settings
 
-    def tell(number: int, attempt: Try | Evaluation) -> None:
-        outcome = attempt.outcome if isinstance(attempt, Evaluation) else attempt.error or f"{attempt.value:.6g}"
+    def report_evaluation(number: int, attempt: Try | Evaluation) -> None:
+        if isinstance(attempt, Evaluation):
+            outcome = attempt.outcome
+        else:
+            outcome = attempt.error or f"{attempt.value:.6g}"
         if not display.quiet:
             remark(f"{number:>4}  {attempt.label}  {outcome}")
 
     # A function in a thread cannot be stopped, so there a termination signal ends the process at once.
-    in_processes = isinstance(function, Command) or scheduled
+    in_processes = isinstance(function, Command) or scheduler_settings
+    signal_handling = terminate_as_interrupt() if in_processes else nullcontext()
     try:
-        with terminate_as_interrupt() if in_processes else nullcontext():
+        with signal_handling:
             result: SearchResult | ParetoResult = search(
                 function,
                 space,
@@ -249,11 +255,11 @@ def _run_search(
                 goal=goal,
                 by=by,
                 items=lines,
-                at_once=at_once,
+                at_once=n_parallel,
                 seed=seed,
                 out=out,
-                tell=tell,
-                execution=scheduled,
+                tell=report_evaluation,
+                execution=scheduler_settings,
             )
     except (KeyboardInterrupt, BackendLost) as error:
         cause = str(error) or "interrupted"
@@ -271,11 +277,12 @@ def _run_search(
     if display.report:
         from ..analysis.report import write_report
 
-        (remark if display.as_json else say)(f"report  {write_report(out)}")
+        print_note = remark if display.as_json else say
+        print_note(f"report  {write_report(out)}")
 
 
-def _choose_width(settings: Settings, by: Spec | None, out: str) -> int:
-    """Return the default number of parallel tries: the stored number of a resumed search, or one per GPU slot."""
+def _choose_parallelism(settings: Settings, by: Spec | None, out: str) -> int:
+    """Return the default number of parallel evaluations: as before for a resumed search, or one per GPU slot."""
     from ..applications.tuning.folder import read_stored_width
     from ..applications.tuning.trial_search import WIDTH
     from ..registry import lookup
@@ -285,7 +292,9 @@ def _choose_width(settings: Settings, by: Spec | None, out: str) -> int:
         return stored
     if by is not None and by.name != "asha" and lookup("agent", by.name).abilities.needs_each_value:
         return 1
-    return WIDTH if settings.ray_address else max(1, len(list_gpu_slots(settings.gpus_per_job or 0)))
+    if settings.ray_address:
+        return WIDTH
+    return max(1, len(list_gpu_slots(settings.gpus_per_job or 0)))
 
 
 def _infer_goal(metric: str) -> Goal:
@@ -299,8 +308,10 @@ def _infer_goal(metric: str) -> Goal:
     return goal
 
 
-def _describe_try(attempt: Try | Evaluation, function: object, parsed: dict[str, dict[str, Any]]) -> dict[str, Any]:
-    """Return a try as plain data. ``parsed`` has, by hyperparameter, the values of the texts that a command got."""
+def _describe_evaluation(
+    attempt: Try | Evaluation, function: object, parsed: dict[str, dict[str, Any]]
+) -> dict[str, Any]:
+    """Return an evaluation as plain data. ``parsed`` maps each hyperparameter's command-line texts to values."""
     from ..applications.tuning.command import Command
     from ..applications.tuning.process import join_command
 
@@ -312,7 +323,7 @@ def _describe_try(attempt: Try | Evaluation, function: object, parsed: dict[str,
 
 
 def _print_json(result: SearchResult, out: str, function: object, parsed: dict[str, dict[str, Any]]) -> None:
-    best = None if result.best is None else _describe_try(result.best, function, parsed)
+    best = None if result.best is None else _describe_evaluation(result.best, function, parsed)
     runner_up = {}
     if result.runner_up is not None:
         row = asdict(result.runner_up)
@@ -323,9 +334,9 @@ def _print_json(result: SearchResult, out: str, function: object, parsed: dict[s
 
 
 def _print_front_json(result: ParetoResult, out: str, function: object, parsed: dict[str, dict[str, Any]]) -> None:
-    front = [_describe_try(member, function, parsed) | {"again": []} for member in result.front]
-    for row, again in zip(front, result.again, strict=False):
-        row["again"] = [attempt.values for attempt in again]
+    front = [_describe_evaluation(member, function, parsed) | {"again": []} for member in result.front]
+    for row, reevaluations in zip(front, result.again, strict=False):
+        row["again"] = [attempt.values for attempt in reevaluations]
     print_json({"goal": result.goal, "front": front, "tries": len(result.tries), "run": out})
 
 

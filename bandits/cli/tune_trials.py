@@ -31,7 +31,7 @@ def tune_experiment(
     experiment: NeuralExperiment,
     metrics: Sequence[str] | Goals,
     budget: int,
-    player: Spec | None,
+    optimiser: Spec | None,
     changes: TrialChanges,
     execution: Execution,
     display: Display,
@@ -42,38 +42,40 @@ def tune_experiment(
     settings = execution.settings()
     space = parse_search_space(changes.sweep)[0]
     intervals = [name for name, values in space.items() if isinstance(values, tuple)]
-    player = player or agent("tpe" if intervals or len(metrics) > 1 else "sequential_halving")
-    if proposes_trials(player) or len(metrics) > 1:  # `tune` refuses several metrics for any other player
+    default_optimiser = "tpe" if intervals or len(metrics) > 1 else "sequential_halving"
+    optimiser = optimiser or agent(default_optimiser)
+    if proposes_trials(optimiser) or len(metrics) > 1:  # `tune` refuses several metrics for other optimisers
         experiment = experiment.replace(replications=1)
         changes = replace(changes, sweep=[])
     elif intervals:
         raise BadParameter(
-            f"{player.label} chooses among finitely many trials, but {intervals[0]} is an interval: list its values, "
-            "or use --by asha or --by tpe"
+            f"{optimiser.label} chooses among finitely many trials, but {intervals[0]} is an interval: list its "
+            "values, or use --by asha or --by tpe"
         )
     else:
         space = {}
 
-    declared, remarks = apply_changes(experiment, Changes(**vars(changes)), settings)
+    declaration, remarks = apply_changes(experiment, Changes(**vars(changes)), settings)
     for line in remarks:
         remark(line)
-    progress = partial(display.progress, declared)
-    _conclude_search(tune(declared, metrics, budget, player, out, settings, progress, batch, space=space), display)
+    progress = partial(display.progress, declaration)
+    result = tune(declaration, metrics, budget, optimiser, out, settings, progress, batch, space=space)
+    _conclude_search(result, display)
 
 
 def resume_search(out: str, record: Mapping[str, Any], settings: Settings, display: Display, batch: int | None) -> None:
     """Resume a search from ``record``, the entry ``tuned`` of the run's metadata."""
-    declared = NeuralExperiment.from_json(record["declared"])
-    player = Spec.from_json("agent", record["player"])
-    progress = partial(display.progress, declared)
+    declaration = NeuralExperiment.from_json(record["declared"])
+    optimiser = Spec.from_json("agent", record["player"])
+    progress = partial(display.progress, declaration)
     space = decode_space(record["space"])
     metric = dict(record.get("objectives", ())) or record["metric"]
-    tuned = tune(declared, metric, record["budget"], player, out, settings, progress, batch, space=space)
-    _conclude_search(tuned, display)
+    result = tune(declaration, metric, record["budget"], optimiser, out, settings, progress, batch, space=space)
+    _conclude_search(result, display)
 
 
-def _conclude_search(tuned: Tuned, display: Display) -> None:
-    log = open_log([RunFolder.open(tuned.run.place)])
+def _conclude_search(result: Tuned, display: Display) -> None:
+    log = open_log([RunFolder.open(result.run.place)])
     extra_json: dict[str, Any] = {}
     if display.as_json and log.objectives:
         rows = [trial.as_row() for trial in score_trials(log)]
@@ -83,14 +85,14 @@ def _conclude_search(tuned: Tuned, display: Display) -> None:
         extra_json = {
             "best": None,
             "settings": None,
-            "spent": {info.trial: n for info, n in zip(log.trials, tuned.spent, strict=True)},
+            "spent": {info.trial: n for info, n in zip(log.trials, result.spent, strict=True)},
             "steps": log.search.get("steps"),
             "trials": [trial.as_row() for trial in trials],
         }
-        if tuned.best is not None:
-            extra_json.update(best=tuned.best.label, settings=trials[0].settings)
+        if result.best is not None:
+            extra_json.update(best=result.best.label, settings=trials[0].settings)
 
     remedy = None
     if "space" not in log.search:  # `bandits resume` continues only a search over ranges
-        remedy = f"the same command, with {join_command(['--out', tuned.run.place])}"
-    conclude_run(tuned.run, display, remedy, extra_json)
+        remedy = f"the same command, with {join_command(['--out', result.run.place])}"
+    conclude_run(result.run, display, remedy, extra_json)

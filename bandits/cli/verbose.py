@@ -23,12 +23,12 @@ def _enable_logging(context: Context, verbose: bool) -> bool:
     logger = logging.getLogger("bandits")
     if verbose and not any(isinstance(handler, _StderrHandler) for handler in logger.handlers):
         handler = _StderrHandler()
-        level = logger.level
+        previous_level = logger.level
         handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(name)s: %(message)s", "%H:%M:%S"))
         logger.addHandler(handler)
         logger.setLevel(logging.DEBUG)
         context.find_root().call_on_close(lambda: logger.removeHandler(handler))
-        context.find_root().call_on_close(lambda: logger.setLevel(level))
+        context.find_root().call_on_close(lambda: logger.setLevel(previous_level))
     return verbose
 
 
@@ -41,7 +41,7 @@ def add_verbose_option(command: Callable[..., None]) -> Callable[..., None]:
     """Add --verbose to a command that is already adapted for typer."""
 
     def call(verbose: bool, **values: Any) -> None:
-        # No notices in a pipe, which a program may read.
+        # Announce compilation only on a terminal: a program may be reading a pipe.
         with notice.only_if(sys.stderr.isatty() and not values.get("quiet")):
             command(**values)
 

@@ -56,9 +56,8 @@ class Snapshot:
     def head(self) -> str:
         """Return the progress of the run in one line."""
         requested = sum(info.replications for info in self.log.cells)
-        return (
-            f"{self.status}: {self.done:,} of {count(requested, 'replication')} in {count(len(self.log.cells), 'cell')}"
-        )
+        cells = count(len(self.log.cells), "cell")
+        return f"{self.status}: {self.done:,} of {count(requested, 'replication')} in {cells}"
 
 
 def watch(run: str | Path, *, pause: float = 2.0) -> None:
@@ -105,7 +104,8 @@ def _poll(run: str | Path, pause: float) -> Iterator[Snapshot]:
         snapshot = read_snapshot(run)
         yield snapshot
         if snapshot.done != done or snapshot.log.folder is None or not snapshot.log.folder.is_abandoned():
-            done, last_active = snapshot.done, started  # the run is still active
+            done = snapshot.done  # the run is still active
+            last_active = started
         if snapshot.status != "running" or started - last_active > _ABANDONED_AFTER_S:
             return
         time.sleep(max(pause, 4 * (time.monotonic() - started)))  # reading must not slow the run down
@@ -128,45 +128,44 @@ def render(now: Snapshot, width: int, height: int, page: int = 0) -> RenderableT
         page: A counter that selects the page, modulo the number of pages.
     """
     groups = list(now.environments.items())
-    most_agents = max(len(cells) for _, cells in groups)
-    min_height = most_agents + 9  # title, six lines of curves, two of axis
+    max_agents = max(len(cells) for _, cells in groups)
+    min_height = max_agents + 9  # title, six lines of curves, two of axis
     per_page = max(1, min(len(groups), (height - 2) // min_height))
     pages = -(-len(groups) // per_page)
-    shown = groups[page % pages * per_page :][:per_page]
-    lines = max(4, min(16, (height - 2) // per_page - most_agents - 3))
+    page_groups = groups[page % pages * per_page :][:per_page]
+    plot_height = max(4, min(16, (height - 2) // per_page - max_agents - 3))
 
     head = now.head()
     if pages > 1:
         head += f"; environments page by page, {len(groups)} in all"
     parts: list[Text] = [Text(head)]
-    for environment, cells in shown:
-        parts += [rich_line(environment, "bold"), *_render_panel(now, cells, min(width, 100), lines)]
+    for environment, cells in page_groups:
+        parts += [rich_line(environment, "bold"), *_render_panel(now, cells, min(width, 100), plot_height)]
     return Group(*parts)
 
 
 def _render_panel(snapshot: Snapshot, cells: list[CellInfo], width: int, height: int) -> Iterator[Text]:
-    known = {info.agent: snapshot.curves[info.cell] for info in cells if snapshot.curves[info.cell].replications}
+    curves = {info.agent: snapshot.curves[info.cell] for info in cells if snapshot.curves[info.cell].replications}
     colours = {info.agent: COLOURS[i % len(COLOURS)] for i, info in enumerate(cells)}
-    if known:
+    if curves:
         bound = cells[0].bound
-        top, _ = choose_axis_top({agent: curve.mean for agent, curve in known.items()})
+        top, _ = choose_axis_top({agent: curve.mean for agent, curve in curves.items()})
         log_t = bound is not None and len(bound.starts) == 1
-        lines = {agent: (curve.t, curve.mean) for agent, curve in known.items()}
+        lines = {agent: (curve.t, curve.mean) for agent, curve in curves.items()}
         yield plot(lines, colours, top=top, width=width, height=height, log_t=log_t)
 
     for info in cells:
-        yield Text.assemble(
-            ("━━ ", colours[info.agent]), rich_line(_describe_cell(info, snapshot.curves[info.cell])), no_wrap=True
-        )
+        description = rich_line(_describe_cell(info, snapshot.curves[info.cell]))
+        yield Text.assemble(("━━ ", colours[info.agent]), description, no_wrap=True)
 
 
 def _describe_cell(info: CellInfo, curve: Curve) -> str:
-    reached = "no replication yet"
+    final_mean = "no replication yet"
     if curve.replications:
-        reached = number(float(curve.mean[-1]))
+        final_mean = number(float(curve.mean[-1]))
     if curve.replications > 1:
-        reached += f" ± {number(float(curve.half_width[-1]), 2)}"
-    return f"{info.agent}  {reached}  ({curve.replications:,} of {info.replications:,})"
+        final_mean += f" ± {number(float(curve.half_width[-1]), 2)}"
+    return f"{info.agent}  {final_mean}  ({curve.replications:,} of {info.replications:,})"
 
 
 def _print_progress(snapshot: Snapshot) -> None:
@@ -174,10 +173,10 @@ def _print_progress(snapshot: Snapshot) -> None:
     say(snapshot.head())
     if snapshot.status == "running":
         for environment, cells in snapshot.environments.items():
-            known = [
+            descriptions = [
                 _describe_cell(info, snapshot.curves[info.cell])
                 for info in cells
                 if snapshot.curves[info.cell].replications
             ]
-            if known:
-                say(f"  {environment}: {'; '.join(known)}")
+            if descriptions:
+                say(f"  {environment}: {'; '.join(descriptions)}")

@@ -49,6 +49,5 @@ def print_arms_bench(rows: Sequence[dict[str, Any]]) -> None:
     times = {(row["agent"], row["arms"]): row["us_per_round"] for row in rows}
     body = [[name, *(f"{times[name, n]:.2f}" for n in arms)] for name in dict.fromkeys(row["agent"] for row in rows)]
     columns = ["agent", *(f"{n:,} arms" for n in arms)]
-    print_table(
-        "Microseconds per round of one replication, with the environment", columns, body, right=range(1, len(columns))
-    )
+    title = "Microseconds per round of one replication, with the environment"
+    print_table(title, columns, body, right=range(1, len(columns)))

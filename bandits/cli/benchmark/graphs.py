@@ -40,12 +40,12 @@ def measure_graphs(
     for name in only or _DEFAULT_AGENTS:
         for n_arms in arms:
             graph = environment("gaussian_side_observations", graph="barabasi_albert", n_arms=n_arms, sigma=0.5)
-            (nanoseconds,) = measure_median_nanoseconds(
-                [prepare_batch(graph, agent(name), replications, horizon)], repeats
-            )
-            extra_bytes = _measure_memory(graph, agent(name), 2 * replications) - _measure_memory(
-                graph, agent(name), replications
-            )
+            batch = prepare_batch(graph, agent(name), replications, horizon)
+            (nanoseconds,) = measure_median_nanoseconds([batch], repeats)
+
+            # The difference between two batch sizes leaves out the memory that all replications share.
+            double_batch_bytes = _measure_memory(graph, agent(name), 2 * replications)
+            extra_bytes = double_batch_bytes - _measure_memory(graph, agent(name), replications)
             rows.append(
                 {
                     "agent": name,
@@ -60,9 +60,9 @@ def measure_graphs(
     return rows
 
 
-def _measure_memory(graph: Spec, player: Spec, size: int) -> int:
+def _measure_memory(graph: Spec, agent_spec: Spec, size: int) -> int:
     """Return the memory that the environment and the agent of a batch hold after some rounds."""
-    cell = Cell(graph, player, seed=0, checkpoints=(_MEMORY_ROUNDS,), replications=size)
+    cell = Cell(graph, agent_spec, seed=0, checkpoints=(_MEMORY_ROUNDS,), replications=size)
     tracemalloc.start()
     try:
         built_environment = cell.build_environment(Streams(0, size))

@@ -29,11 +29,12 @@ from ...text.numbers import number
 from ...text.tables import print_table
 from ...text.terminal import say
 
-RATIO_TARGET, BUSY_TARGET = 5.0, 0.8
+RATIO_TARGET = 5.0  # speed-up from batching
+BUSY_TARGET = 0.8  # GPU utilisation
 SIZES = {"cpu": (64, 20), "cuda": (1024, 200)}  # (seeds, steps): smoke size on a CPU, full size on a GPU
 _NO_GPU = "GPU use was not measured, because this ran on the CPU."
 _MAX_UNBATCHED_SEEDS = 16
-_BUSY_S = 5.0  # seconds of sampling; the driver averages utilisation over the last second or less
+_SAMPLING_S = 5.0  # seconds of sampling; the driver averages utilisation over the last second or less
 
 
 def measure_neural(*, device: str = "auto", replications: int | None = None, repeats: int = 5) -> dict[str, Any]:
@@ -53,34 +54,36 @@ def measure_neural(*, device: str = "auto", replications: int | None = None, rep
         UsageError: Torch is not installed, or there is no GPU and "cuda" is asked for.
     """
     need_torch("bandits bench --neural")
-    kind = choose_device(Settings(device=device), 1.0)  # type: ignore[arg-type]  # Settings checks the value
-    if device == "cuda" and kind == "cpu":
+    device_type = choose_device(Settings(device=device), 1.0)  # type: ignore[arg-type]  # Settings checks the value
+    if device == "cuda" and device_type == "cpu":
         raise UsageError("no GPU is visible: --device cpu measures the CPU")
 
-    default_size, steps = SIZES[kind]
+    default_size, steps = SIZES[device_type]
     size = replications or default_size
     cell = TrialCell(
         trial("digit_ddim", network="unet_eps", steps=steps, training=0.0, precision="float32"),
         seed=1,
         replications=size,
     )
-    gpus = 1.0 if kind == "cuda" else 0.0
-    batched_job = TrialJob(cell, kind, gpus, batch=size)
+    gpus = 1.0 if device_type == "cuda" else 0.0
+    batched_job = TrialJob(cell, device_type, gpus, batch=size)
     single_job = replace(batched_job, batch=1)
     n_single = min(size, _MAX_UNBATCHED_SEEDS)
-    clock = time.process_time if kind == "cpu" else time.perf_counter
+    clock = time.process_time if device_type == "cpu" else time.perf_counter
 
     def seconds_per_seed(job: TrialJob, seeds: int) -> float:
         start = clock()
         job.run(0, seeds)  # the log is on the CPU, so the GPU has finished when this returns
         return (clock() - start) / seeds
 
-    batched, single = batched_job.run(0, size), single_job.run(0, n_single)  # also loads and warms up
+    batched = batched_job.run(0, size)  # also loads and warms up
+    single = single_job.run(0, n_single)
     timings = [(seconds_per_seed(batched_job, size), seconds_per_seed(single_job, n_single)) for _ in range(repeats)]
-    fast, slow = (statistics.median(column) for column in zip(*timings, strict=True))
-    busy, note = None, _NO_GPU
-    if kind == "cuda":
-        busy, note = _measure_gpu_utilisation(lambda: batched_job.run(0, size))
+    batched_s, single_s = (statistics.median(column) for column in zip(*timings, strict=True))
+    utilisation = None
+    note = _NO_GPU
+    if device_type == "cuda":
+        utilisation, note = _measure_gpu_utilisation(lambda: batched_job.run(0, size))
 
     return {
         "what": f"digit UNet in float32, DDIM with {steps} steps",
@@ -90,13 +93,13 @@ def measure_neural(*, device: str = "auto", replications: int | None = None, rep
         "batch": max(lanes for _, lanes in batched.facts["batches"]),
         "steps": steps,
         "repeats": repeats,
-        "clock": "CPU time of one thread" if kind == "cpu" else "wall time",
-        "seeds_per_s": round(1 / fast, 3),
-        "alone_seeds_per_s": round(1 / slow, 3),
-        "ratio": round(slow / fast, 3),
+        "clock": "CPU time of one thread" if device_type == "cpu" else "wall time",
+        "seeds_per_s": round(1 / batched_s, 3),
+        "alone_seeds_per_s": round(1 / single_s, 3),
+        "ratio": round(single_s / batched_s, 3),
         "ratio_target": RATIO_TARGET,
         "largest_difference": _find_largest_difference(batched.rows, single.rows),
-        "gpu_busy": busy,
+        "gpu_busy": utilisation,
         "gpu_busy_target": BUSY_TARGET,
         "gpu_note": note,
     }
@@ -119,7 +122,7 @@ def _measure_gpu_utilisation(work: Callable[[], Any]) -> tuple[float | None, str
         return None, f"GPU use was not measured, because nvidia-ml-py is not installed: {remedy}"
     except Exception as error:  # the driver's library has errors of its own
         return None, f"GPU use was not measured: {in_one_line(error, 120)}"
-    return sample_utilisation(work, lambda: torch.cuda.utilization() / 100, _BUSY_S), ""
+    return sample_utilisation(work, lambda: torch.cuda.utilization() / 100, _SAMPLING_S), ""
 
 
 def sample_utilisation(
@@ -147,8 +150,8 @@ def sample_utilisation(
         done.set()
         watcher.join()
 
-    counted = [share for at, share in samples if (start + stop) / 2 <= at <= stop]
-    return statistics.fmean(counted or [read()])
+    second_half = [share for timestamp, share in samples if (start + stop) / 2 <= timestamp <= stop]
+    return statistics.fmean(second_half or [read()])
 
 
 def print_neural_bench(measured: dict[str, Any]) -> None:

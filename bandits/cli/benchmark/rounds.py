@@ -1,6 +1,7 @@
-"""Measure the engine on this machine: nanoseconds per run-step beside the floor, the cost of the random numbers alone.
+"""Benchmark the engine in nanoseconds per run-step, which is one round of one replication.
 
-With many features, arithmetic takes the time, and the floor is one replication in NumPy with BLAS (`with_blas`).
+The baseline, or "floor", is the cost of drawing the random numbers alone. With many features, arithmetic takes the
+time, and the floor is one replication in NumPy with BLAS (`with_blas`).
 
 Every workload is played as in a long run, with its environment and 200 checkpoints. The loop and the floor are timed
 alternately in CPU time, and the median of the repeats is reported. Quote the ratio, which depends less on the machine
@@ -53,8 +54,8 @@ def measure(
                 f"there is no workload '{name}'.{did_you_mean(name, names)} Choose from: {', '.join(sorted(names))}"
             )
 
-    chosen = [workload for workload in WORKLOADS if not only or workload.name in only]
-    return [_measure_workload(workload, replications, horizon, repeats) for workload in chosen]
+    workloads = [workload for workload in WORKLOADS if not only or workload.name in only]
+    return [_measure_workload(workload, replications, horizon, repeats) for workload in workloads]
 
 
 def _measure_workload(workload: Workload, replications: int, horizon: int, repeats: int) -> dict[str, Any]:
@@ -64,20 +65,20 @@ def _measure_workload(workload: Workload, replications: int, horizon: int, repea
     if workload.at_most is not None:
         replications, horizon = map(min, (replications, horizon), workload.at_most)
 
-    works = {
+    benchmarks = {
         "ns_per_run_step": prepare_batch(workload.environment, workload.agent, replications, horizon),
     }
     if workload.with_blas is not None:
-        works["floor_ns"] = partial(_run_on_one_thread, workload.with_blas, horizon), horizon
+        benchmarks["floor_ns"] = partial(_run_on_one_thread, workload.with_blas, horizon), horizon
         workload.with_blas(1)  # imports SciPy
     else:
-        works["floor_ns"] = _prepare_floor(workload, replications * n_learners)
-        works["ns_of_few"] = prepare_batch(workload.environment, workload.agent, _SMALL_BATCH, horizon)
+        benchmarks["floor_ns"] = _prepare_floor(workload, replications * n_learners)
+        benchmarks["ns_of_few"] = prepare_batch(workload.environment, workload.agent, _SMALL_BATCH, horizon)
     if workload.with_many_arms is not None:
-        tenth = max(2, replications // 10)
-        works["ns_of_many_arms"] = prepare_batch(workload.with_many_arms, workload.agent, tenth, horizon)
+        batch_size = max(2, replications // 10)
+        benchmarks["ns_of_many_arms"] = prepare_batch(workload.with_many_arms, workload.agent, batch_size, horizon)
 
-    ns = dict(zip(works, measure_median_nanoseconds([*works.values()], repeats), strict=True))
+    ns = dict(zip(benchmarks, measure_median_nanoseconds([*benchmarks.values()], repeats), strict=True))
     return {
         "workload": workload.name,
         "what": workload.what,
@@ -149,11 +150,13 @@ def print_bench(rows: Sequence[dict[str, Any]]) -> None:
         "ns_of_few": (f"ns, batch of {_SMALL_BATCH}", 0),
         "ns_of_many_arms": (f"ns, K = {MANY_ARMS}", 0),
     }
-    body = [
-        [row["workload"], row["what"]]
-        + ["" if row[name] is None else f"{row[name]:.{digits}f}" for name, (_, digits) in columns.items()]
-        for row in rows
-    ]
+    body = []
+    for row in rows:
+        cells = [row["workload"], row["what"]]
+        for name, (_, digits) in columns.items():
+            text = "" if row[name] is None else f"{row[name]:.{digits}f}"
+            cells.append(text)
+        body.append(cells)
 
     title = "CPU time per run-step, with environment and 200 checkpoints; the floor is its random numbers alone"
     if any(row["ns_of_few"] is None for row in rows):

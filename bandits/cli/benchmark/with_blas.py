@@ -1,4 +1,4 @@
-"""The floor of workloads with many features: one replication in NumPy, with BLAS and rank-one updates.
+"""Speed baselines for workloads with many features: one replication in NumPy, with BLAS and rank-one updates.
 
 These are the loops that a user would write, environment included. The exact results depend on the machine, and nothing
 checks the rounding errors that pile up.
@@ -17,23 +17,27 @@ def linucb(d: int, n_arms: int, horizon: int, *, disjoint: bool = False) -> floa
 
     rng = np.random.default_rng(0)
     n_models = n_arms if disjoint else 1
-    inverse = np.tile(np.eye(d), (n_models, 1, 1))
+    inverse_gram = np.tile(np.eye(d), (n_models, 1, 1))
     theta = np.zeros((n_models, d))
     true_theta = _draw_unit_vectors(rng, n_models, d)
     regret = 0.0
 
     for _ in range(horizon):
-        x = _draw_unit_vectors(rng, 1 if disjoint else n_arms, d)
-        u = (inverse.reshape(-1, d) @ x[0]).reshape(n_arms, d) if disjoint else x @ inverse[0]
-        square = (u * x).sum(axis=1)
+        if disjoint:
+            x = _draw_unit_vectors(rng, 1, d)
+            u = (inverse_gram.reshape(-1, d) @ x[0]).reshape(n_arms, d)
+        else:
+            x = _draw_unit_vectors(rng, n_arms, d)
+            u = x @ inverse_gram[0]
+        variance = (u * x).sum(axis=1)
         prediction = (theta @ x.T).ravel()
         means = (true_theta @ x.T).ravel()
-        arm = (prediction + np.sqrt(square)).argmax()
+        arm = (prediction + np.sqrt(variance)).argmax()
 
-        m = arm % n_models
-        gain = 1.0 / (1.0 + square[arm])
-        theta[m] += gain * (means[arm] + rng.standard_normal() - prediction[arm]) * u[arm]
-        dger(-gain, u[arm], u[arm], a=inverse[m].T, overwrite_a=True)
+        model = arm % n_models
+        gain = 1.0 / (1.0 + variance[arm])
+        theta[model] += gain * (means[arm] + rng.standard_normal() - prediction[arm]) * u[arm]
+        dger(-gain, u[arm], u[arm], a=inverse_gram[model].T, overwrite_a=True)
         regret += means.max() - means[arm]
     return regret
 

@@ -25,8 +25,8 @@ class Workload:
         what: A description in one line.
         agent, environment: The cell to play.
         with_many_arms: The same environment with `MANY_ARMS`; None if the number of arms is fixed.
-        normals, uniforms: Random numbers that one run-step needs: the floor.
-        at_most: Largest batch and horizon, where a round takes microseconds.
+        normals, uniforms: Random numbers per round and replication. Drawing these is the speed baseline ("floor").
+        at_most: Largest batch and horizon, for workloads in which a round takes microseconds.
         with_blas: Plays a given number of rounds of one replication in NumPy; if given, this is the floor.
     """
 
@@ -45,8 +45,8 @@ def _space_evenly(low: float, high: float, n_arms: int = 10) -> list[float]:
     return [float(value) for value in np.linspace(low, high, n_arms)]
 
 
-def _make_few_and_many_arms(with_arms: Callable[[int], Spec], n_arms: int = 10) -> tuple[Spec, Spec]:
-    return with_arms(n_arms), with_arms(MANY_ARMS)
+def _make_few_and_many_arms(make_environment: Callable[[int], Spec], n_arms: int = 10) -> tuple[Spec, Spec]:
+    return make_environment(n_arms), make_environment(MANY_ARMS)
 
 
 def _compute_noise(i: int, j: int) -> float:
@@ -56,23 +56,24 @@ def _compute_noise(i: int, j: int) -> float:
 
 def _make_side_observations(percent: int) -> Spec:
     """Return an instance of ten arms, each of which observes itself and this percentage of the others."""
-    sigma = [
-        [_compute_noise(i, j) if i == j or (53 * (10 * i + j) + 7) % 100 < percent else math.inf for j in range(10)]
-        for i in range(10)
-    ]
+    sigma = [[math.inf] * 10 for _ in range(10)]
+    for i in range(10):
+        for j in range(10):
+            if i == j or (53 * (10 * i + j) + 7) % 100 < percent:  # a fixed, pseudo-random choice of edges
+                sigma[i][j] = _compute_noise(i, j)
     return environment("gaussian_side_observations", means=_space_evenly(0.0, 0.9), sigma=sigma)
 
 
-def make_high_dimensional_workload(name: str, what: str, agent_name: str, d: int = 384) -> Workload:
+def make_high_dimensional_workload(name: str, description: str, agent_name: str, d: int = 384) -> Workload:
     """Return the workload of a linear agent on ten arms, for one period between factorisations, with a NumPy floor."""
     disjoint = agent_name == "linucb_disjoint"
     linear_environment = environment("linear", n_arms=10, n_features=d, shared=disjoint)
     loop = partial(with_blas.lin_ts)
     if "ucb" in agent_name:
         loop = partial(with_blas.linucb, disjoint=disjoint)
-    what = f"{what}, K = 10, d = {d}"
+    description = f"{description}, K = 10, d = {d}"
     return Workload(
-        name, what, agent(agent_name), linear_environment, at_most=(2, 1000), with_blas=partial(loop, d, 10)
+        name, description, agent(agent_name), linear_environment, at_most=(2, 1000), with_blas=partial(loop, d, 10)
     )
 
 
@@ -81,7 +82,7 @@ _GAUSSIAN = _make_few_and_many_arms(
 )
 _BERNOULLI = _make_few_and_many_arms(lambda n: environment("bernoulli", means=_space_evenly(0.1, 0.6, n)))
 _LINEAR = _make_few_and_many_arms(lambda n: environment("linear", n_arms=n, n_features=10))
-_POPULATION = _make_few_and_many_arms(lambda n: environment("collaborative", n_learners=24, n_bandits=4, n_arms=n), 40)
+_MULTI_AGENT = _make_few_and_many_arms(lambda n: environment("collaborative", n_learners=24, n_bandits=4, n_arms=n), 40)
 _SPARSE = _make_side_observations(30)  # so that the LP has something to solve
 _LARGE = environment(
     "gaussian_side_observations", means=_space_evenly(0, 0.9, 200), graph="random", density=0.3, sigma=[0.5, 2]
@@ -97,8 +98,8 @@ WORKLOADS = (
     Workload("W4", "LP tracking, always solving, K = 10", agent("lp_tracking", always_solve=True), _SPARSE, normals=10),
     Workload("W4b", "LP tracking as in the package, K = 10", agent("lp_tracking"), _SPARSE, normals=10),
     Workload("W4c", "LP tracking, K = 200, dense graph", agent("lp_tracking"), _LARGE, normals=200, at_most=(8, 1000)),
-    Workload("W5", "24 learners alone, K = 40", agent("isolated_ucb"), *_POPULATION, uniforms=1),
-    Workload("W5b", "24 learners who gossip, K = 40", agent("gosine_context_unaware"), *_POPULATION, uniforms=1),
+    Workload("W5", "24 learners alone, K = 40", agent("isolated_ucb"), *_MULTI_AGENT, uniforms=1),
+    Workload("W5b", "24 learners who gossip, K = 40", agent("gosine_context_unaware"), *_MULTI_AGENT, uniforms=1),
     Workload("W6", "LinUCB, K = 10, 10 fresh features each", agent("linucb"), *_LINEAR, normals=101),
     Workload("W7", "Bernoulli KL-UCB, K = 10", agent("kl_ucb"), *_BERNOULLI, uniforms=1),
     Workload("W7b", "Bernoulli Bayes-UCB, K = 10", agent("bayes_ucb"), *_BERNOULLI, uniforms=1),
