@@ -1,7 +1,7 @@
 """Execution backends: this process, a local process pool, or Ray.
 
 Each backend asks for tasks, keeps a bounded number in flight, and yields their results in any order. A result is
-encoded log rows or a failure in words; no exception object crosses a process border.
+encoded log rows or an error message; no exception object is sent between processes.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ def run_tasks(
         settings: Backend and number of workers.
         gpu_share: The largest share of a GPU that a task takes. On this machine, at most one process has each share.
         isolated: Whether to run nothing in this process; "serial" then uses one worker.
-        say: Gets the lines that a user should read meanwhile.
+        say: Callback that prints a status line for the user.
     """
     if settings.debug:
         while (task := queue.next(1)) is not None:

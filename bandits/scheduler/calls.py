@@ -23,7 +23,7 @@ class Returned(NamedTuple):
 
 @dataclass(frozen=True)
 class Call:
-    """A function call for a worker, with a description for messages and a time limit in seconds."""
+    """A function call for a worker, with a description for messages (``what``) and a time ``limit`` in seconds."""
 
     what: str
     function: Callable[..., Any]
@@ -48,11 +48,11 @@ def collected_warnings() -> Iterator[dict[str, None]]:
         warnings.filterwarnings("always", category=UserWarning)
         show_as_usual = warnings.showwarning
 
-        def show(message: Warning | str, category: type[Warning], *where: Any, **more: Any) -> None:
+        def show(message: Warning | str, category: type[Warning], *location: Any, **keywords: Any) -> None:
             if category is UserWarning:
                 messages[str(message)] = None
             else:
-                show_as_usual(message, category, *where, **more)
+                show_as_usual(message, category, *location, **keywords)
 
         warnings.showwarning = show
         yield messages

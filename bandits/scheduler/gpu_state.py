@@ -15,9 +15,9 @@ def garbage_freed() -> Iterator[None]:
 
     A model in a reference cycle stays until a full garbage collection, which a lack of GPU memory does not trigger.
     """
-    before = _count_allocated_bytes()
+    bytes_before = _count_allocated_bytes()
     yield
-    if _count_allocated_bytes() > before:
+    if _count_allocated_bytes() > bytes_before:
         gc.collect()
         with suppress(RuntimeError):  # CUDA is broken
             sys.modules["torch"].cuda.empty_cache()

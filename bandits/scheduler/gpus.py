@@ -32,13 +32,15 @@ class Kernels:
             raise UsageError(f"determinism must be auto, strict or off, got '{self.determinism}'")
 
     def as_facts(self) -> dict[str, Any]:
-        """Return the facts to store beside log rows; none for the default."""
-        return {} if self == DEFAULT_KERNELS else {"kernels": asdict(self)}
+        """Return the metadata to store with log rows; empty for the default."""
+        if self == DEFAULT_KERNELS:
+            return {}
+        return {"kernels": asdict(self)}
 
     @staticmethod
-    def from_facts(facts: Mapping[str, Any]) -> Kernels:
-        """Return the choice with which log rows were computed."""
-        return Kernels(**facts.get("kernels", {}))
+    def from_facts(metadata: Mapping[str, Any]) -> Kernels:
+        """Read the choice of kernels from the metadata of log rows."""
+        return Kernels(**metadata.get("kernels", {}))
 
 
 DEFAULT_KERNELS = Kernels()
@@ -60,12 +62,12 @@ def gpu_count() -> int:
 
 def visible_gpus() -> list[str]:
     """Return the GPUs that this process may use, as ``CUDA_VISIBLE_DEVICES`` names them."""
-    named = [name.strip() for name in os.environ.get("CUDA_VISIBLE_DEVICES", "").split(",") if name.strip()]
+    device_ids = [name.strip() for name in os.environ.get("CUDA_VISIBLE_DEVICES", "").split(",") if name.strip()]
     count = gpu_count()
-    if not count:  # the script of a search needs no torch
-        return [name for name in named if name.isdecimal() or name.startswith(("GPU-", "MIG-"))]
-    if len(named) >= count:
-        return named[:count]
+    if not count:  # a command that is being tuned may use GPUs without torch
+        return [name for name in device_ids if name.isdecimal() or name.startswith(("GPU-", "MIG-"))]
+    if len(device_ids) >= count:
+        return device_ids[:count]
     return [str(i) for i in range(count)]
 
 

@@ -19,7 +19,7 @@ from .progress import Progress, SilentProgress
 from .settings import Settings
 from .worker import Worker, WorkerEnded
 
-PATIENCE_S = 60.0  # after which a message names the slow call
+PATIENCE_S = 60.0  # a call that takes longer is reported to the user
 
 
 class IsolatedCall:
@@ -42,7 +42,8 @@ class IsolatedCall:
     @staticmethod
     def of(settings: Settings, progress: Progress | None = None) -> IsolatedCall:
         """Create the caller for a run's settings. With ``debug``, functions are called in this process."""
-        return IsolatedCall(settings.task_timeout, progress, NOTHING if settings.debug else None)
+        code = NOTHING if settings.debug else None
+        return IsolatedCall(settings.task_timeout, progress, code)
 
     def __enter__(self) -> IsolatedCall:
         return self
@@ -82,7 +83,9 @@ class IsolatedCall:
         try:
             value, error, messages = self._worker.receive()
         except WorkerEnded as end:
-            raise PlayError(str(end) if end.timed_out else f"{what}: the worker process died: {end}") from None
+            if end.timed_out:
+                raise PlayError(str(end)) from None
+            raise PlayError(f"{what}: the worker process died: {end}") from None
 
         for message in messages:
             warnings.warn(message, stacklevel=3)

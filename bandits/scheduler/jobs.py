@@ -58,7 +58,7 @@ class Job(ABC):
 
     @property
     def is_given_code(self) -> bool:
-        """Whether some of `user_code` is a parameter, which even a `built_in` job may have."""
+        """Whether a user's function or class is passed as a parameter, which even a `built_in` job allows."""
         return False
 
     @property
@@ -145,12 +145,12 @@ class Estimate:
     Attributes:
         seconds: Seconds per replication, on one core.
         rows: Log rows per replication, in units of an ordinary row of some 28 bytes.
-        chunk: Tasks are best a multiple of this many replications.
+        chunk: Batch size. A task should be a multiple of this many replications.
         least: Smallest efficient task, in replications. Fixed overhead dominates a smaller task.
         grain: Tasks begin and end at multiples of this many replications, except for the first and the last.
         measured: Whether the seconds were measured. A guess sets no limit to the time of a task.
         once: Seconds that measuring the job takes. Only a dry run fills this in.
-        warm_up: Seconds that a process spends once on what the environment keeps for all agents. Only a dry run fills
+        warm_up: Seconds that a process spends once on the environment's cache for all agents. Only a dry run fills
             this in.
         size: Bytes that the log of a replication takes on disk. Only a dry run fills this in.
     """

@@ -51,7 +51,7 @@ class _Slot:
         """Receive the task's result, and drop the worker if it has died or its CUDA state is broken."""
         assert self.worker is not None
         result = receive_result(self.worker)
-        if result.spoiled:
+        if result.cuda_broken:
             self.worker.end()
         if not self.worker.alive:
             self.worker = None
@@ -69,7 +69,8 @@ def run_in_pool(
         crew: Idle workers to take from and give back to; None to start and end workers here.
     """
     slots = [_Slot(gpus, next_task) for gpus, next_task in sources]
-    with IdleWorkers() if crew is None else nullcontext(crew) as idle_workers:
+    worker_context = IdleWorkers() if crew is None else nullcontext(crew)
+    with worker_context as idle_workers:
         try:
             while True:
                 _fill_idle_slots(slots, code, idle_workers)

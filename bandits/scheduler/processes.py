@@ -15,10 +15,10 @@ from multiprocessing import forkserver, resource_tracker, util
 from multiprocessing.connection import Connection
 from typing import Any
 
-PRELOADED = "bandits.simulation.warm"  # what every process needs, imported once
+PRELOADED = "bandits.simulation.warm"  # the module that the fork server imports for all workers
 UNGUARDED_SCRIPT = 78  # exit status of `exit_if_worker_importing`
 
-_starting = threading.Lock()  # `_start_server` changes the environment for a moment, and runs may start in threads
+_server_lock = threading.Lock()  # `_start_server` changes the environment for a moment, and runs may start in threads
 
 
 def prepare_processes(modules: Collection[str]) -> None:
@@ -92,7 +92,7 @@ def _prepare_context(*modules: str) -> Any:
         return multiprocessing.get_context("spawn")
     context = multiprocessing.get_context("forkserver")
     context.set_forkserver_preload([PRELOADED, *modules])
-    with _starting:
+    with _server_lock:
         _start_server()
     return context
 
@@ -103,8 +103,8 @@ def _start_server() -> None:
     Both find modules where this process does. By default both would look into the working directory first, and run
     any file named ``numpy.py`` there. Both ignore Ctrl-C, which would otherwise print a traceback.
     """
-    quiet = "ignore:resource_tracker"  # a killed worker does not release the locks of libraries
-    warnings = ",".join(filter(None, [os.environ.get("PYTHONWARNINGS"), quiet]))
+    tracker_filter = "ignore:resource_tracker"  # a killed worker does not release the locks of libraries
+    warnings = ",".join(filter(None, [os.environ.get("PYTHONWARNINGS"), tracker_filter]))
     overrides = {"PYTHONPATH": os.pathsep.join(sys.path), "PYTHONSAFEPATH": "1", "PYTHONWARNINGS": warnings}
     overrides |= _get_thread_limit()
 
@@ -126,12 +126,12 @@ def _start_server() -> None:
 def _shorten_names_of_sockets() -> None:
     """Move the sockets of multiprocessing to /tmp if their paths could exceed the limit of 104 characters."""
     if len(os.fsencode(tempfile.gettempdir())) > 70:
-        before = tempfile.tempdir
+        previous_tempdir = tempfile.tempdir
         tempfile.tempdir = "/tmp"
         try:
             util.get_temp_dir()  # creates the folder, and caches its path
         finally:
-            tempfile.tempdir = before
+            tempfile.tempdir = previous_tempdir
 
 
 def terminate_as_interrupt() -> AbstractContextManager[None]:
@@ -163,9 +163,11 @@ def defer_signals(*signals: signal.Signals) -> Iterator[None]:
 def _override_handlers(handler: Callable[[int, Any], object], *signals: signal.Signals) -> Iterator[None]:
     """Replace the handlers of signals inside the block. This has no effect outside the main thread."""
     in_main_thread = threading.current_thread() is threading.main_thread()
-    before = {number: signal.signal(number, handler) for number in signals if in_main_thread}
+    previous_handlers = {number: signal.signal(number, handler) for number in signals if in_main_thread}
     try:
         yield
     finally:
-        for number, former in before.items():
-            signal.signal(number, signal.SIG_DFL if former is None else former)  # None: a handler set in C
+        for number, previous in previous_handlers.items():
+            if previous is None:  # a handler that was set in C
+                previous = signal.SIG_DFL
+            signal.signal(number, previous)

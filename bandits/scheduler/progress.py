@@ -40,7 +40,7 @@ class SilentProgress:
 
 
 @dataclass
-class _Tally:
+class _CellProgress:
     """Counts of a cell's replications. ``played`` and ``seconds`` cover only the current call."""
 
     label: str
@@ -51,7 +51,7 @@ class _Tally:
 
     @property
     def share(self) -> float:
-        """Share that is done; a part of a small run may have nothing to play."""
+        """Finished fraction of the replications; 1 if there are none, as can happen with --part."""
         return self.done / self.total if self.total else 1.0
 
     def add(self, count: int, seconds: float) -> None:
@@ -78,16 +78,16 @@ class PlainProgress:
         self._stream = stream
         self._horizon = horizon
         self._pause = pause
-        self._cells: dict[str, _Tally] = {}
-        self._finished = 0
+        self._cells: dict[str, _CellProgress] = {}
+        self._n_finished = 0
         self._done_at_start = 0.0  # cells finished before, in fractions
         self._last_line_at = self._start = time.monotonic()
 
     def add(self, key: str, label: str, total: int, done: int) -> None:
         """Remember a cell."""
-        self._cells[key] = _Tally(label, total, done)
+        self._cells[key] = _CellProgress(label, total, done)
         self._done_at_start += self._cells[key].share
-        self._finished += done >= total
+        self._n_finished += done >= total
 
     def say(self, text: str) -> None:
         """Write one line."""
@@ -102,9 +102,9 @@ class PlainProgress:
             rate += " per core"
 
         if cell.done >= cell.total:
-            self._finished += 1
+            self._n_finished += 1
             replications = wording.count(cell.total, "replication")
-            self.say(f"[{self._finished}/{len(self._cells)}] {cell.label}: {replications}, {rate}")
+            self.say(f"[{self._n_finished}/{len(self._cells)}] {cell.label}: {replications}, {rate}")
             self._last_line_at = time.monotonic()
         elif time.monotonic() - self._last_line_at > self._pause:
             self.say(f"  {cell.label}: {cell.done}/{cell.total} replications, {rate}, {self._format_time_left()}")
@@ -118,9 +118,10 @@ class PlainProgress:
         """Do nothing: plain lines need no clean-up."""
 
     def _format_time_left(self) -> str:
-        done = sum(cell.share for cell in self._cells.values())
-        left = (time.monotonic() - self._start) * (len(self._cells) - done) / max(done - self._done_at_start, 1e-9)
-        return f"about {wording.duration(left)} left"
+        cells_done = sum(cell.share for cell in self._cells.values())
+        elapsed = time.monotonic() - self._start
+        seconds_left = elapsed * (len(self._cells) - cells_done) / max(cells_done - self._done_at_start, 1e-9)
+        return f"about {wording.duration(seconds_left)} left"
 
 
 class RichProgress:
@@ -159,16 +160,16 @@ class RichProgress:
             console=console,
         )
 
-        self._ids: dict[str, Any] = {}
-        self._cells: dict[str, _Tally] = {}
-        self._finished = 0
+        self._bar_ids: dict[str, Any] = {}
+        self._cells: dict[str, _CellProgress] = {}
+        self._n_finished = 0
         self._total_bar: Any = None
 
     def add(self, key: str, label: str, total: int, done: int) -> None:
         """Add a cell."""
         self._bars.start()
-        self._cells[key] = _Tally(label, total, done)
-        self._finished += done >= total
+        self._cells[key] = _CellProgress(label, total, done)
+        self._n_finished += done >= total
         if len(self._cells) > self.MOST_BARS:
             self._update_total_bar()
         elif done < total:
@@ -176,20 +177,19 @@ class RichProgress:
 
     def _add_bar(self, key: str) -> None:
         """Add the bar of a cell, in place of a finished bar if there are many."""
-        if len(self._ids) >= self.MOST_BARS:
-            finished = next((other for other in self._ids if self._cells[other].share >= 1.0), None)
+        if len(self._bar_ids) >= self.MOST_BARS:
+            finished = next((other for other in self._bar_ids if self._cells[other].share >= 1.0), None)
             if finished is not None:
-                self._bars.remove_task(self._ids.pop(finished))
+                self._bars.remove_task(self._bar_ids.pop(finished))
         cell = self._cells[key]
-        self._ids[key] = self._bars.add_task(
-            wording.one_line(cell.label), total=cell.total, completed=cell.done, rate=""
-        )
+        label = wording.one_line(cell.label)
+        self._bar_ids[key] = self._bars.add_task(label, total=cell.total, completed=cell.done, rate="")
 
     def _update_total_bar(self) -> None:
         """Show how many of all cells are finished."""
         if self._total_bar is None:
             self._total_bar = self._bars.add_task("all cells", rate="")
-        self._bars.update(self._total_bar, total=len(self._cells), completed=self._finished)
+        self._bars.update(self._total_bar, total=len(self._cells), completed=self._n_finished)
 
     def say(self, text: str) -> None:
         """Write one line above the bars."""
@@ -200,19 +200,19 @@ class RichProgress:
         cell = self._cells[key]
         cell.add(count, seconds)
         if cell.done >= cell.total:
-            self._finished += 1
-        elif key not in self._ids:
+            self._n_finished += 1
+        elif key not in self._bar_ids:
             self._add_bar(key)
-        if key in self._ids:
-            self._bars.update(self._ids[key], completed=cell.done, rate=cell.rate(self._horizon))
+        if key in self._bar_ids:
+            self._bars.update(self._bar_ids[key], completed=cell.done, rate=cell.rate(self._horizon))
         if self._total_bar is not None:
             self._update_total_bar()
 
     def fail(self, key: str, text: str) -> None:
         """Write the failure above the bars."""
         self._bars.console.print(rich_line(text), style="red")
-        if key in self._ids:
-            self._bars.update(self._ids[key], rate="failed")
+        if key in self._bar_ids:
+            self._bars.update(self._bar_ids[key], rate="failed")
 
     def close(self) -> None:
         """Leave the bars as they are."""

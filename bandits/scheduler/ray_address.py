@@ -15,7 +15,7 @@ from ..errors import UsageError
 
 _TOKEN = Path("~/.ray/auth_token").expanduser()  # where Ray keeps the token
 _TOKEN_VARIABLES = {"RAY_AUTH_TOKEN", "RAY_AUTH_TOKEN_PATH", "RAY_ENABLE_K8S_TOKEN_AUTH"}  # Ray's other sources
-_START_ONE = "start one with 'RAY_AUTH_MODE=token ray start --head', or give HOST:PORT"
+_START_CLUSTER_HINT = "start one with 'RAY_AUTH_MODE=token ray start --head', or give HOST:PORT"
 
 
 class NoRayHere(UsageError):
@@ -38,10 +38,10 @@ def check_address(address: str) -> None:
     else:
         target = resolve_auto_address()
         remark = " (which is what 'auto' means here)"
-        remedy = _START_ONE
+        remedy = _START_CLUSTER_HINT
 
-    if target != "auto" and (why := why_unreachable(target)):
-        raise UsageError(f"no Ray cluster answers at '{target}'{remark} ({why}): {remedy}")
+    if target != "auto" and (reason := why_unreachable(target)):
+        raise UsageError(f"no Ray cluster answers at '{target}'{remark} ({reason}): {remedy}")
 
 
 def why_unreachable(address: str) -> str | None:
@@ -74,7 +74,8 @@ def resolve_auto_address() -> str:
         return "auto"
     except (ConnectionError, ValueError) as error:
         raise UsageError(
-            f"--ray-address auto: no Ray cluster runs on this machine, and RAY_ADDRESS names none: {_START_ONE}"
+            f"--ray-address auto: no Ray cluster runs on this machine, and RAY_ADDRESS names none: "
+            f"{_START_CLUSTER_HINT}"
         ) from error
 
 
@@ -91,9 +92,9 @@ def use_token(address: str) -> None:
     if address == "auto" or address.startswith("ray://"):  # the control server's address is unknown
         return
 
-    chosen = os.environ.get("RAY_AUTH_MODE")
+    explicit_mode = os.environ.get("RAY_AUTH_MODE")
     has_token = not _TOKEN_VARIABLES.isdisjoint(os.environ) or _TOKEN.is_file()
-    modes = [chosen] if chosen else ["disabled", "token"]
+    modes = [explicit_mode] if explicit_mode else ["disabled", "token"]
     for mode in modes:
         os.environ["RAY_AUTH_MODE"] = mode
         import_module("ray._raylet").Config.initialize("")  # Ray has read the environment already
@@ -102,8 +103,8 @@ def use_token(address: str) -> None:
 
     problem = "refuses the token of this machine" if has_token else "requires a token"
     remedy = "copy ~/.ray/auth_token from its head node, or set RAY_AUTH_TOKEN"
-    if chosen:
-        problem = f"cannot be joined with RAY_AUTH_MODE={chosen}"
+    if explicit_mode:
+        problem = f"cannot be joined with RAY_AUTH_MODE={explicit_mode}"
         remedy = f"unset that; if it has a token, {remedy}"
     raise UsageError(f"the Ray cluster at {address} {problem}: {remedy}")
 

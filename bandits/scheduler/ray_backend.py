@@ -59,7 +59,7 @@ class RayBackend:
         address: Address of a running cluster. None selects the cluster that this process uses already, or else a Ray
             that is started for the run, out of reach of other machines.
         code: User code that each worker must load.
-        say: Gets the lines that a user should read meanwhile.
+        say: Callback that prints a status line for the user.
         stalled: An event that is set while the cluster has no cores.
     """
 
@@ -108,7 +108,7 @@ class RayBackend:
                     retiring -= 1
                     pipe.send(message.task)
                 else:
-                    retiring += message.spoiled
+                    retiring += message.cuda_broken
                     running -= 1
                     yield message
 
@@ -149,7 +149,7 @@ class _RelayPipe:
         self._connection = connection
         self._head = None if address == "auto" else address
         self._checked_at = time.monotonic()
-        self._away_since: float | None = None
+        self._unreachable_since: float | None = None
         self._delivered: set[str] = set()  # keys of the files that the relay has
 
     def send(self, message: Task | Delivery) -> None:
@@ -193,10 +193,10 @@ class _RelayPipe:
 
         self._checked_at = now
         if why_unreachable(self._head) is None:
-            self._away_since = None
-        elif self._away_since is None:
-            self._away_since = now
-        elif time.monotonic() - self._away_since > _PATIENCE_S:
+            self._unreachable_since = None
+        elif self._unreachable_since is None:
+            self._unreachable_since = now
+        elif time.monotonic() - self._unreachable_since > _PATIENCE_S:
             raise BackendLost(f"the head of the Ray cluster at {self._head} has not answered for {_PATIENCE_S:g} s")
 
 

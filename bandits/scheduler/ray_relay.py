@@ -42,9 +42,9 @@ from .worker import execute_in_time
 RAY_DIED = "Ray has died, and its running tasks are lost"
 _POLL_S = 1.0  # between two checks of the size of the cluster
 _MOST_MISSES = 10  # missing files that a job may request; reading its own temporary files would never end
-_REPLY_S = 1.0  # for a spoiled worker to send its result, before it ends
+_REPLY_S = 1.0  # time for a worker with broken CUDA to send its result before exiting
 
-_spoiled = threading.Event()  # in a worker: CUDA is broken
+_cuda_broken = threading.Event()  # in a worker: CUDA is broken
 
 
 @dataclass(frozen=True)
@@ -148,7 +148,7 @@ class _SharedFiles:
         self._put = put
         self._by_hash: dict[bytes, Any] = {}
         self._by_key: dict[str, Any] = {}  # None for a file that the driver lacks
-        self._keys_of_job: dict[str, frozenset[str]] = defaultdict(frozenset)
+        self._keys_by_job: dict[str, frozenset[str]] = defaultdict(frozenset)
 
     def put(self, delivery: Delivery) -> None:
         """Store a file, unless another with the same content is there."""
@@ -160,13 +160,13 @@ class _SharedFiles:
             self._by_hash[digest] = self._put(np.frombuffer(delivery.content, dtype=np.uint8))
         self._by_key[delivery.key] = self._by_hash[digest]
 
-    def note(self, unfinished: Unfinished) -> None:
+    def record_request(self, unfinished: Unfinished) -> None:
         """Let all later tasks of a job have the file that this task asks for. Ray's thread calls this."""
-        self._keys_of_job[unfinished.task.job.key] |= {unfinished.request.key}
+        self._keys_by_job[unfinished.task.job.key] |= {unfinished.request.key}
 
     def get_references(self, task: Task) -> dict[str, Any]:
         """Return the references to the files of a task's job, by key, as far as the driver has answered."""
-        keys = sorted(self._keys_of_job.get(task.job.key, ()))
+        keys = sorted(self._keys_by_job.get(task.job.key, ()))
         return {key: self._by_key[key] for key in keys if key in self._by_key}
 
 
@@ -191,7 +191,7 @@ class _Dispatcher:
         # workers, because a reused worker would keep the modules of the earlier code.
         runtime = {"env_vars": {"BANDITS_USER_CODE": code.state}} if code.state else None
         remote = partial(ray.remote, max_retries=0, runtime_env=runtime)  # the task queue retries
-        self._in_kept_worker = remote(max_calls=0)(execute_on_node)
+        self._in_reused_worker = remote(max_calls=0)(execute_on_node)
         self._in_new_worker = remote(max_calls=1)(execute_on_node)
 
         self._resources: Mapping[str, float] = {}
@@ -225,7 +225,7 @@ class _Dispatcher:
         # Ray may give a worker another GPU, and CUDA stays on the first GPU. On a cluster, an idle worker would also
         # hold the memory of a share that Ray has given to another run.
         keeps_worker = gpus == 0 or (available == 1 and not self._on_cluster)
-        function = self._in_kept_worker if keeps_worker else self._in_new_worker
+        function = self._in_reused_worker if keeps_worker else self._in_new_worker
 
         files = self.files.get_references(task)
         keys = tuple(files) if self._on_cluster else None
@@ -234,14 +234,14 @@ class _Dispatcher:
         reference = function.options(num_cpus=1.0, num_gpus=gpus).remote(*arguments)
         reference.future().add_done_callback(partial(self._report, task, time.monotonic()))
 
-    def _report(self, task: Task, since: float, future: Any) -> None:
-        """Send the driver the outcome of a task that was submitted at the time ``since``."""
+    def _report(self, task: Task, submitted_at: float, future: Any) -> None:
+        """Send the driver the outcome of a task that was submitted at the time ``submitted_at``."""
         if (error := future.exception()) is not None:
-            self._outbox.send(_translate_error(self._ray, error, task, since))
+            self._outbox.send(_translate_error(self._ray, error, task, submitted_at))
             return
         reply, rows = future.result()
         if isinstance(reply, Unfinished):
-            self.files.note(reply)
+            self.files.record_request(reply)
         self._outbox.send(reply, rows)
 
 
@@ -260,11 +260,11 @@ def execute_on_node(
     Returns:
         The result without its log rows, and the rows, if any.
     """
-    if _spoiled.is_set():  # the driver expects this death, and sends the task again
+    if _cuda_broken.is_set():  # the driver expects this death, and sends the task again
         os._exit(1)
     if version != __version__:
-        here = f"{socket.gethostname()} has bandits {__version__}"
-        return BackendLost(f"{here}, but the driver has {version}: install the same version on both"), None
+        node_version = f"{socket.gethostname()} has bandits {__version__}"
+        return BackendLost(f"{node_version}, but the driver has {version}: install the same version on both"), None
 
     files = None
     if keys is not None:
@@ -276,7 +276,7 @@ def execute_on_node(
     except FileNeeded as needed:
         return Unfinished(task, needed.request), None
 
-    if result.spoiled:
+    if result.cuda_broken:
         _retire_worker()
     if result.data is not None:
         return replace(result, data=b""), PickleBuffer(result.data)
@@ -288,7 +288,7 @@ def execute_on_node(
 
 def _retire_worker() -> None:
     """End this worker soon, or at its next task. Ray has no call by which a task returns and ends its worker."""
-    _spoiled.set()
+    _cuda_broken.set()
     timer = threading.Timer(_REPLY_S, os._exit, (1,))
     timer.daemon = True
     timer.start()
@@ -331,17 +331,16 @@ def _connect_to_ray(ray: ModuleType, address: str | None, workers: int) -> str |
             return None
         leave_out_api_server()
         size = {"num_cpus": workers, "object_store_memory": 512 * 2**20}
-        return str(
-            ray.init(address="local", include_dashboard=False, **size, **log_options).address_info["session_dir"]
-        )
+        context = ray.init(address="local", include_dashboard=False, **size, **log_options)
+        return str(context.address_info["session_dir"])
     except UsageError:
         raise
     except Exception as error:  # if the node does not come up in time, Ray raises a bare Exception
-        why = str(error).partition("\n")[0]
+        reason = str(error).partition("\n")[0]
         if address is None:
-            raise NoRayHere(f"Ray cannot start here ({why})") from error
+            raise NoRayHere(f"Ray cannot start here ({reason})") from error
         remedy = "start the run on a machine of the cluster, where 'ray start' was called"
-        raise UsageError(f"cannot join the Ray cluster at {address} ({why}): {remedy}") from error
+        raise UsageError(f"cannot join the Ray cluster at {address} ({reason}): {remedy}") from error
 
 
 def _explain_gpu_shortage(task: Task, may_grow: bool) -> str:
@@ -350,20 +349,20 @@ def _explain_gpu_shortage(task: Task, may_grow: bool) -> str:
     Raises:
         UsageError: Ray cannot gain nodes, so the task would wait for ever.
     """
-    asks = f"{task.job.label} asks for {task.job.gpus:g} GPU(s), and Ray has fewer"
+    problem = f"{task.job.label} asks for {task.job.gpus:g} GPU(s), and Ray has fewer"
     if not may_grow:
-        raise UsageError(f"{asks}: use --device cpu")
-    return f"{asks}: waiting for a node that has them; to do without, stop this run and use --device cpu"
+        raise UsageError(f"{problem}: use --device cpu")
+    return f"{problem}: waiting for a node that has them; to do without, stop this run and use --device cpu"
 
 
-def _translate_error(ray: ModuleType, error: BaseException, task: Task, since: float) -> Result | BackendLost:
+def _translate_error(ray: ModuleType, error: BaseException, task: Task, submitted_at: float) -> Result | BackendLost:
     """Translate an error of Ray into a failed task, or into the end of the run.
 
     Args:
         ray: The module.
         error: The error that Ray has in place of a result.
         task: The task.
-        since: Monotonic time of the task's submission.
+        submitted_at: Monotonic time of the task's submission.
     """
     if isinstance(error, ray.exceptions.LocalRayletDiedError | ConnectionError):
         return BackendLost(RAY_DIED)
@@ -377,7 +376,7 @@ def _translate_error(ray: ModuleType, error: BaseException, task: Task, since: f
         node = ip[1] if ip else "a machine"
         return BackendLost(f"{node} lacks this version of bandits: install it there")
 
-    overdue = task.limit is not None and time.monotonic() - since >= task.limit  # may include waiting for a core
+    overdue = task.limit is not None and time.monotonic() - submitted_at >= task.limit  # may include waiting for a core
     if overdue and isinstance(error, ray.exceptions.WorkerCrashedError):
         reason = f"the worker process died, or was ended after {task.limit:,.3g} s: --task-timeout gives more time"
         died = False  # another try would take as long

@@ -26,7 +26,7 @@ from .tasks import Result
 
 _log = logging.getLogger(__name__)
 
-_SHORT_WAIT_S = 2.0  # needs no explanation
+_SHORT_WAIT_S = 2.0  # shorter waits are not reported to the user
 
 JobSource = Callable[[Result | None], Sequence[Job]]  # gets None first, then each recorded result; returns new jobs
 
@@ -74,8 +74,8 @@ class Outcome:
 def total_timing(entries: Iterable[tuple[str, Mapping[str, float]]]) -> dict[str, dict[str, float]]:
     """Add up entries of `Outcome.timing`, by key."""
     total: dict[str, dict[str, float]] = {}
-    for key, spent in entries:
-        total[key] = {name: total.get(key, {}).get(name, 0) + value for name, value in spent.items()}
+    for key, timing in entries:
+        total[key] = {name: total.get(key, {}).get(name, 0) + value for name, value in timing.items()}
     return total
 
 
@@ -112,30 +112,31 @@ def run_jobs(
         if ranges:
             missing.append((job, ranges))
 
-    added = source(None)
-    todo = [*(job for job, _ in missing), *added]
-    if not todo:
+    new_jobs = source(None)
+    pending_jobs = [*(job for job, _ in missing), *new_jobs]
+    if not pending_jobs:
         return outcome
 
     if settings.backend in ("auto", "pool") and settings.worker_count > 1 and not settings.debug:
-        prepare_processes({job.imports for job in todo} - {""})
+        prepare_processes({job.imports for job in pending_jobs} - {""})
     queue = TaskQueue(missing, settings.task_timeout)
-    for job in added:
+    for job in new_jobs:
         queue.add(job)
 
-    risky = settings.task_timeout is not None or not all(job.built_in for job in todo)
-    risky = risky or (bool(user_code()) and any(job.is_given_code for job in todo))  # only workers record inputs
-    isolated = risky and user_code().travels  # code that cannot be pickled has to play in this process
-    results = run_tasks(queue, settings, max(job.gpus for job in todo), isolated, progress.say)
+    needs_isolation = settings.task_timeout is not None or not all(job.built_in for job in pending_jobs)
+    if not needs_isolation and user_code():  # only workers record the inputs of user code
+        needs_isolation = any(job.is_given_code for job in pending_jobs)
+    isolated = needs_isolation and user_code().travels  # code that cannot be pickled has to play in this process
+    results = run_tasks(queue, settings, max(job.gpus for job in pending_jobs), isolated, progress.say)
 
     try:
         with _explain_waits(queue, progress), closing(results):
             for backend, result in results:
                 outcome.backend = backend
-                if (settled := queue.settle(result)) is not None:
-                    _record_result(settled, folder, outcome, progress)
+                if (final_result := queue.settle(result)) is not None:
+                    _record_result(final_result, folder, outcome, progress)
                     on_part(outcome)
-                    for job in source(settled):
+                    for job in source(final_result):
                         queue.add(job)
     except BackendLost as error:
         outcome.lost = str(error)
@@ -176,21 +177,21 @@ def _record_result(result: Result, folder: RunFolder, outcome: Outcome, progress
     folder.write_part(key, task.first, task.count, result.data)
     _log.debug("%s: %s written, after %.2f s", task.job.label, task.what, result.seconds)
 
-    spent = outcome.timing.setdefault(key, {"seconds": 0.0, "replications": 0})
-    spent["seconds"] += result.seconds
-    spent["replications"] += task.count
+    timing = outcome.timing.setdefault(key, {"seconds": 0.0, "replications": 0})
+    timing["seconds"] += result.seconds
+    timing["replications"] += task.count
     progress.advance(key, task.count, result.seconds)
 
 
 @contextmanager
 def _explain_waits(queue: TaskQueue, progress: Progress) -> Iterator[None]:
     """Look at the running tasks every second, and say each reason for a wait once."""
-    over = threading.Event()
+    stop_event = threading.Event()
     start = time.time()
 
     def watch() -> None:
         seen = set[str]()
-        while not over.wait(1.0):
+        while not stop_event.wait(1.0):
             for line in _describe_waits(queue, start):
                 if line not in seen:
                     seen.add(line)
@@ -200,15 +201,15 @@ def _explain_waits(queue: TaskQueue, progress: Progress) -> Iterator[None]:
     try:
         yield
     finally:
-        over.set()
+        stop_event.set()
 
 
 def _describe_waits(queue: TaskQueue, start: float) -> Iterator[str]:
     """Yield a line for each running task that compiles, is late, or reports its own progress."""
     if queue.stalled.is_set():  # no task is running, as the backend has said
         return
-    for task, since in tuple(queue.running.values()):
-        age = time.monotonic() - since
+    for task, started_at in tuple(queue.running.values()):
+        age = time.monotonic() - started_at
         label = task.job.label
         if task.measure and age > _SHORT_WAIT_S:
             yield f"{task.job.preparing} {label}"

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 BackendName = Literal["auto", "serial", "pool", "ray"]
 
-_MOST_ON_WINDOWS = 61  # workers: Windows cannot wait for more connections at once
+_MAX_WINDOWS_WORKERS = 61  # Windows cannot wait for more connections at once
 
 
 @dataclass(frozen=True)
@@ -105,7 +105,9 @@ class Settings:
         """Number of processes to use."""
         cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
         count = self.workers or math.ceil(min(cores or 1, cpu_quota()))
-        return min(count, _MOST_ON_WINDOWS) if sys.platform == "win32" else count
+        if sys.platform == "win32":
+            count = min(count, _MAX_WINDOWS_WORKERS)
+        return count
 
     @property
     def workers_here(self) -> int:

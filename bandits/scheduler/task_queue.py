@@ -26,7 +26,8 @@ MAX_ROWS = 2_000_000  # log rows per task: bounds the memory of a worker
 SHORT_SECONDS = 0.25  # no task is cut shorter, so a job that takes less needs no measurement
 NEAR = 200  # jobs that are looked at for the next task, so that thousands of others cost nothing
 MAX_ATTEMPTS = 3  # after this many worker deaths, a task fails
-PATIENCE_S, PATIENCE = 3600.0, 100.0  # a task may take an hour, or so many times what was predicted
+PATIENCE_S = 3600.0  # the default time limit of a task is at least this long,
+PATIENCE = 100.0  # and at least this multiple of the predicted time
 
 Ranges = list[tuple[int, int]]  # of replications, as (first, count)
 JobFilter = Callable[[Job], bool]
@@ -41,19 +42,21 @@ class _Backlog:
         ranges: Replications that were not handed out yet.
         estimate: Predicted cost of a replication; None until the job is profiled.
         running: Number of the job's tasks in progress.
-        proven: Whether a task of the job has succeeded.
+        has_succeeded: Whether a task of the job has succeeded.
     """
 
     job: Job
     ranges: Ranges
     estimate: Estimate | None = None
     running: int = 0
-    proven: bool = False
+    has_succeeded: bool = False
 
     @property
     def seconds(self) -> float:
         """Predicted core seconds of the replications that were not handed out yet."""
-        return sum(count for _, count in self.ranges) * self.estimate.seconds if self.estimate else 0.0
+        if self.estimate is None:
+            return 0.0
+        return sum(count for _, count in self.ranges) * self.estimate.seconds
 
 
 class TaskQueue:
@@ -79,7 +82,7 @@ class TaskQueue:
         self._deaths: Counter[object] = Counter()  # number of worker deaths, by task
         self._retries: list[Task] = []  # to be tried again at once
         self._last_attempts: list[Task] = []  # to be tried a last time, with the machine's memory to itself
-        self._measuring_s: list[float] = []
+        self._profiling_s: list[float] = []
         self._unprofiled_s: list[float] = []  # durations of tasks that were played without profiling
         self._short_s: dict[str, float] = {}  # duration of the latest job of each kind, if it was short
 
@@ -89,9 +92,9 @@ class TaskQueue:
 
     def add(self, job: Job) -> None:
         """Add a job that is not in the queue. The job is not profiled: all its replications are one task."""
-        whole = Estimate(seconds=TASK_SECONDS, rows=1, grain=job.replications, measured=False)
+        estimate = Estimate(seconds=TASK_SECONDS, rows=1, grain=job.replications, measured=False)
         self._required.update(job.requires)
-        self._backlogs[job.key] = _Backlog(job, [(0, job.replications)], whole)
+        self._backlogs[job.key] = _Backlog(job, [(0, job.replications)], estimate)
 
     def __bool__(self) -> bool:
         """Return whether anything is left to do."""
@@ -116,12 +119,12 @@ class TaskQueue:
         beyond the first `NEAR` are extrapolated from these predictions.
         """
         upcoming = self._list_next_jobs()
-        known = [backlog.seconds for backlog in upcoming if backlog.estimate is not None]
-        average_s = _mean(self._measuring_s) + _mean(known + self._unprofiled_s)
+        profiled_s = [backlog.seconds for backlog in upcoming if backlog.estimate is not None]
+        average_s = _mean(self._profiling_s) + _mean(profiled_s + self._unprofiled_s)
         kinds = [backlog.job.kind for backlog in upcoming if backlog.estimate is None and backlog.ranges]
-        unknown = [self._short_s.get(kind, average_s) for kind in kinds]
+        guessed_s = [self._short_s.get(kind, average_s) for kind in kinds]
         n_later = len(self._backlogs) - len(upcoming)
-        return sum(known) + sum(unknown) + n_later * _mean(unknown or [average_s])
+        return sum(profiled_s) + sum(guessed_s) + n_later * _mean(guessed_s or [average_s])
 
     def next(self, workers: int, after: Task | None = None, accepts: JobFilter = lambda job: True) -> Task | None:
         """Hand out the next task; None if running tasks must finish first.
@@ -136,19 +139,19 @@ class TaskQueue:
             self.running[task.key] = task, time.monotonic()
         return task
 
-    def _choose_task(self, workers: int, after: Task | None, accepts: JobFilter) -> Task | None:
+    def _choose_task(self, workers: int, last_task: Task | None, accepts: JobFilter) -> Task | None:
         """Choose by priority: retries, a short job, jobs that others wait for, all other jobs, and last attempts."""
         if (retry := _pop_first(self._retries, accepts)) is not None:
             return retry
         if (short := self._take_short_job(accepts)) is not None:
             return short
 
-        available = self._list_available(self._list_next_jobs(), accepts) or self._list_available(
-            self._backlogs.values(), accepts
-        )
+        available = self._list_available(self._list_next_jobs(), accepts)
+        if not available:
+            available = self._list_available(self._backlogs.values(), accepts)
         dependencies = [backlog for backlog in available if backlog.job.key in self._required]
         other_jobs = [backlog for backlog in available if backlog.job.key not in self._required]
-        task = self._make_task(dependencies, workers, after) or self._make_task(other_jobs, workers, after)
+        task = self._make_task(dependencies, workers, last_task) or self._make_task(other_jobs, workers, last_task)
         if task is None and not self.running:
             return _pop_first(self._last_attempts, accepts)
         return task
@@ -168,39 +171,39 @@ class TaskQueue:
 
     def _list_available(self, backlogs: Iterable[_Backlog], accepts: JobFilter) -> list[_Backlog]:
         """Return the accepted jobs with unassigned replications whose dependencies are finished."""
-        held = {task.job.key for task in self._last_attempts}  # jobs on hold until their last attempt
+        on_hold = {task.job.key for task in self._last_attempts}  # jobs on hold until their last attempt
         return [
             backlog
             for backlog in backlogs
             if backlog.ranges
-            and backlog.job.key not in held
+            and backlog.job.key not in on_hold
             and self._backlogs.keys().isdisjoint(backlog.job.requires)
             and accepts(backlog.job)
         ]
 
-    def _make_task(self, available: list[_Backlog], workers: int, after: Task | None) -> Task | None:
+    def _make_task(self, available: list[_Backlog], workers: int, last_task: Task | None) -> Task | None:
         """Make a task of one of these jobs: a measurement, an unsplittable job, or a piece of a measured job.
 
         Args:
             available: Jobs that have work to hand out.
             workers: Number of workers that share the work.
-            after: The last task of the worker that asks.
+            last_task: The last task of the worker that asks.
         """
-        new = [backlog for backlog in available if backlog.estimate is None and not backlog.running]
-        unsplittable = [backlog for backlog in new if backlog.job.one_batch and workers > 1]
-        to_profile = [backlog for backlog in new if not (backlog.job.one_batch and workers > 1)]
+        unstarted = [backlog for backlog in available if backlog.estimate is None and not backlog.running]
+        unsplittable = [backlog for backlog in unstarted if backlog.job.one_batch and workers > 1]
+        to_profile = [backlog for backlog in unstarted if not (backlog.job.one_batch and workers > 1)]
         ready = [backlog for backlog in available if backlog.estimate is not None]
 
-        measuring = sum(task.measure for task, _ in self.running.values())
+        n_profiling = sum(task.measure for task, _ in self.running.values())
         # Leave one worker to play while the others profile.
-        if to_profile and (not (ready or unsplittable) or measuring < max(1, workers - 1)):
+        if to_profile and (not (ready or unsplittable) or n_profiling < max(1, workers - 1)):
             to_profile[0].running += 1
             return Task(to_profile[0].job, *to_profile[0].ranges[0], measure=True, limit=self._choose_time_limit(0.0))
 
         # Prefer the family whose models this worker has loaded, then a family that no other worker is loading.
         if unsplittable:
-            busy_families = {task.job.family for task, _ in self.running.values() if task is not after}
-            loaded_family = after.job.family if after else None
+            busy_families = {task.job.family for task, _ in self.running.values() if task is not last_task}
+            loaded_family = last_task.job.family if last_task else None
             backlog = min(
                 unsplittable,
                 key=lambda backlog: (backlog.job.family != loaded_family, backlog.job.family in busy_families),
@@ -209,10 +212,9 @@ class TaskQueue:
             return Task(backlog.job, *backlog.ranges.pop(0), limit=self._time_limit)
 
         if ready:
-            # An unproven job may still crash or hang, so it gets only one worker while there is other work.
-            return self._split_off_task(
-                min(ready, key=lambda backlog: backlog.running > 0 and not backlog.proven), workers
-            )
+            # A job may crash or hang, so until its first success it gets only one worker while there is other work.
+            backlog = min(ready, key=lambda backlog: backlog.running > 0 and not backlog.has_succeeded)
+            return self._split_off_task(backlog, workers)
         return None
 
     def _split_off_task(self, backlog: _Backlog, workers: int) -> Task:
@@ -240,7 +242,7 @@ class TaskQueue:
 
         Return the result if it must be recorded: log rows, or a job's first failure.
         """
-        task, since = self.running.pop(result.task.key)
+        task, started_at = self.running.pop(result.task.key)
         backlog = self._backlogs.get(task.job.key)
         if backlog is None:  # the job has failed meanwhile
             return result if result.data is not None else None
@@ -256,9 +258,9 @@ class TaskQueue:
         if result.estimate is not None:
             backlog.estimate = result.estimate
             _log.debug("%s: estimated %.3g s for each replication", task.job.label, result.estimate.seconds)
-            self._measuring_s.append(time.monotonic() - since)
+            self._profiling_s.append(time.monotonic() - started_at)
             if result.estimate.measured:
-                self._note_pace(task.job, result.estimate.seconds)
+                self._update_short_kinds(task.job, result.estimate.seconds)
             return None
 
         if result.data is None:
@@ -279,8 +281,8 @@ class TaskQueue:
 
     def _record_success(self, backlog: _Backlog, result: Result) -> None:
         """Update a job's estimate from a finished task, and remove the job after its last task."""
-        backlog.proven = True
-        self._note_pace(backlog.job, result.seconds / result.task.count)
+        backlog.has_succeeded = True
+        self._update_short_kinds(backlog.job, result.seconds / result.task.count)
         if backlog.estimate is None:
             self._unprofiled_s.append(result.seconds)
         elif result.task.count >= backlog.estimate.least:  # a smaller task is mostly overhead
@@ -289,7 +291,7 @@ class TaskQueue:
         if not backlog.ranges and not backlog.running:
             self._remove_job(backlog.job.key)
 
-    def _note_pace(self, job: Job, seconds: float) -> None:
+    def _update_short_kinds(self, job: Job, seconds: float) -> None:
         """Note whether jobs of this kind are short, from the seconds of one replication."""
         if (job_seconds := seconds * job.replications) < SHORT_SECONDS:
             self._short_s[job.kind] = job_seconds

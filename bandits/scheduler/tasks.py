@@ -51,7 +51,7 @@ class Task:
         with garbage_freed():
             result = self._attempt(code)
         # Also after a success: CUDA reports errors late, and a measurement ignores them.
-        return replace(result, spoiled=cuda_is_broken())
+        return replace(result, cuda_broken=cuda_is_broken())
 
     def execute_unguarded(self) -> Result:
         """Run the task in this process, and let exceptions propagate."""
@@ -92,10 +92,13 @@ class Task:
             output = Output(output)
 
         part = identify_part(self.job.key, self.first, self.count)
-        share = {"gpus": self.job.gpus} if self.job.gpus else {}  # a replay needs as much
+        metadata = dict(output.facts)
+        if self.job.gpus:
+            metadata["gpus"] = self.job.gpus  # a replay needs the same share of a GPU
         recorder = get_recorder()
-        inputs = {"inputs": recorder.list_inputs()} if recorder and self.job.user_code else {}
-        data = encode(output.rows, {**output.facts, **share, **inputs, **part})
+        if recorder and self.job.user_code:
+            metadata["inputs"] = recorder.list_inputs()
+        data = encode(output.rows, metadata | part)
         tensors = None if output.tensors is None else encode(output.tensors, part)
         return Result(self, data, seconds=time.perf_counter() - start, tensors=tensors, facts=output.facts)
 
@@ -120,7 +123,7 @@ class Result:
         facts: The job's metadata: see `Output`.
         estimate: The job's cost, from a profiling task.
         died: Whether the worker died, in which case a retry may succeed.
-        spoiled: Whether CUDA is now broken in the worker, which must then get no further task.
+        cuda_broken: Whether CUDA is now broken in the worker, which must then get no further task.
     """
 
     task: Task
@@ -132,4 +135,4 @@ class Result:
     facts: Mapping[str, Any] = field(default_factory=dict)
     estimate: Estimate | None = None
     died: bool = False
-    spoiled: bool = False
+    cuda_broken: bool = False

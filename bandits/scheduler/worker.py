@@ -153,7 +153,7 @@ class WorkerEnded(Exception):
         elif fatal := re.match(r"Fatal Python error: (.+)", self.traceback):
             message = fatal[1].lower() + _find_user_line(dump)
         elif status is not None and status < 0:
-            name = {known.value: known.name for known in signal.Signals}.get(-status, f"signal {-status}")
+            name = {member.value: member.name for member in signal.Signals}.get(-status, f"signal {-status}")
             message = f"killed by {name}"
             if name == "SIGKILL":
                 message += ", possibly out of memory: fewer --workers or a smaller --batch may help"
@@ -212,7 +212,8 @@ def execute_in_time(work: Work, code: UserCode = NOTHING, file: int = 2) -> Any:
         file: Descriptor that gets the stack at a time-out.
     """
     import_module(PRELOADED)  # before the clock starts
-    with _exit_on_timeout(work.limit, file), recording() if _has_user_code(work, code) else nullcontext():
+    input_recording = recording() if _has_user_code(work, code) else nullcontext()
+    with _exit_on_timeout(work.limit, file), input_recording:
         return work.execute(code)
 
 

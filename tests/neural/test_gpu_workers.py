@@ -71,12 +71,12 @@ def test_a_device_side_assert_fails_only_its_own_job(stand_in, backend):
 
 
 def test_a_spoiled_worker_of_ray_answers_and_then_ends(stand_in, monkeypatch):
-    monkeypatch.setattr(ray_relay, "_spoiled", threading.Event())
+    monkeypatch.setattr(ray_relay, "_cuda_broken", threading.Event())
     monkeypatch.setattr(ray_relay, "threading", mock.Mock())  # for its timer
     monkeypatch.setattr(ray_relay, "os", mock.Mock(_exit=sys.exit))
     execute = partial(ray_relay.execute_on_node, code=NOTHING, version=__version__)
     result, _ = execute(Task(Probe("guilty", 1.0, bad_index=True), 0, 1))
-    assert result.spoiled
+    assert result.cuda_broken
     ray_relay.threading.Timer.return_value.start.assert_called_once()
     with pytest.raises(SystemExit):
         execute(Task(Probe("innocent", 1.0), 0, 1))
@@ -84,15 +84,15 @@ def test_a_spoiled_worker_of_ray_answers_and_then_ends(stand_in, monkeypatch):
 
 def test_on_ray_a_task_is_not_blamed_for_the_end_of_a_spoiled_worker(monkeypatch):
     guilty, innocent = (Task(Probe(name, 1.0), 0, 1) for name in ("guilty", "innocent"))
-    spoiled = Result(guilty, None, spoiled=True)
+    cuda_broken = Result(guilty, None, cuda_broken=True)
     death = Result(innocent, None, died=True)
-    pipe = mock.Mock(**{"receive.side_effect": [1, spoiled, death, death]})  # first the number of cores
+    pipe = mock.Mock(**{"receive.side_effect": [1, cuda_broken, death, death]})  # first the number of cores
     monkeypatch.setattr(ray_backend, "need_ray", lambda: None)
     monkeypatch.setattr(ray_backend, "start_process", lambda *_, **__: (mock.Mock(), mock.Mock()))
     monkeypatch.setattr(ray_backend, "_RelayPipe", lambda *_: pipe)
     results = list(ray_backend.RayBackend(1).run(partial(next, iter([guilty, innocent]), None)))
     assert [call.args[0] for call in pipe.send.call_args_list] == [guilty, innocent, innocent]
-    assert results == [spoiled, death], "one death is excused, and the second is its own"
+    assert results == [cuda_broken, death], "one death is excused, and the second is its own"
 
 
 def test_each_job_sees_only_its_own_gpus_and_jobs_without_one_use_the_other_cores(stand_in, monkeypatch):

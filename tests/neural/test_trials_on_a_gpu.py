@@ -176,7 +176,7 @@ def test_garbage_is_freed_after_a_task_that_fails(job_of, stand_in):
         raise ValueError("diverged")
 
     result = Task(job_of(run), 0, 1).execute()
-    assert "diverged" in result.cause and not result.spoiled
+    assert "diverged" in result.cause and not result.cuda_broken
     assert stand_in.used[0] == 0
 
 
