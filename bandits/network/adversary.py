@@ -27,7 +27,7 @@ from ..numerics.streams import Stream
 
 Attack = Literal["hide_best", "invert", "praise_worst", "forge"]
 
-_PRAISED = 5  # arms
+_N_PRAISED_ARMS = 5  # for the attack "praise_worst"
 _EXAGGERATION = 100.0  # pulls that are claimed for each true pull
 
 
@@ -66,7 +66,7 @@ class Adversary:
             self._targets = np.zeros_like(best)
             self._recommended = rank == 0
         elif attack == "praise_worst":
-            self._targets = self._recommended = (rank < _PRAISED) & ~best
+            self._targets = self._recommended = (rank < _N_PRAISED_ARMS) & ~best
         else:
             self._targets = best
             self._recommended = ~best

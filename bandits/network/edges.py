@@ -33,18 +33,18 @@ class Edges(NamedTuple):
         """The row of each edge, shape (E,)."""
         return np.repeat(np.arange(self.n_learners), np.diff(self.start))
 
-    def select(self, kept: BoolArray) -> Edges:
-        """Return the edges that are marked, (E,)."""
-        before = np.concatenate(([0], np.cumsum(kept)))
-        return Edges(before[self.start], self.partner[kept], self.weight[kept])
+    def select(self, mask: BoolArray) -> Edges:
+        """Return the edges where ``mask`` (E,) is true."""
+        n_selected_before = np.concatenate(([0], np.cumsum(mask)))
+        return Edges(n_selected_before[self.start], self.partner[mask], self.weight[mask])
 
     def look_up(self, asker: IntArray, partner: IntArray) -> FloatArray:
         """Return the entries at these rows and columns; 0 where there is no edge."""
         n = self.n_learners
         codes = np.append(self.asker * n + self.partner, n * n)  # the last code is a sentinel
-        wanted = asker * n + partner
-        position = np.searchsorted(codes, wanted)
-        return np.where(codes[position] == wanted, np.append(self.weight, 0.0)[position], 0.0)
+        query_codes = asker * n + partner
+        position = np.searchsorted(codes, query_codes)
+        return np.where(codes[position] == query_codes, np.append(self.weight, 0.0)[position], 0.0)
 
     def row_sums(self) -> FloatArray:
         """Return the sum of each row, (N,). Entries are added in order, for the same bits on any machine."""
@@ -75,7 +75,7 @@ def pairs_to_edges(n_learners: int, asker: IntArray, partner: IntArray, weight: 
 
 
 def matrix_to_edges(matrix: NDArray[Any] | Edges) -> Edges:
-    """Return the positive entries of a matrix (N, N); edges stay as they are."""
+    """Return the positive entries of a matrix (N, N); an `Edges` is returned unchanged."""
     if isinstance(matrix, Edges):
         return matrix
     asker, partner = np.nonzero(matrix > 0)

@@ -3,7 +3,7 @@
 A message is sent, and counted, if its link is up and its receiver has budget left. The message arrives unless it is
 lost at random, or the link is down in the round of arrival.
 
-Slots of the network stream's uniforms in a round, for N learners: 2 N for questions to partners, 2 N for questions to
+Slots of the network stream's uniforms in a round, for N learners: 2 N for requests to partners, 2 N for requests to
 a random peer, N^2 for the loss of arrays on each link, and then 2 N for each peer that all learners ask.
 """
 
@@ -29,17 +29,16 @@ class Faults(NamedTuple):
     """The faults that the messages of one round meet.
 
     Attributes:
-        part_now: The part of the network that each learner is in when a message is sent, (N,); -1 for an absent
-            learner.
-        part_on_arrival: The same after the delay.
+        partition: The network partition of each learner when a message is sent, (N,); -1 if it is absent.
+        arrival_partition: The partition of each learner after the delay, (N,).
         loss: Probability that a message is lost.
         budget: Largest number of messages to a learner.
         hops: Number of messages counted for each message sent: 2 if a server relays messages.
         active: Whether each of the links in question is active, (E, B); empty if all are.
     """
 
-    part_now: IntArray
-    part_on_arrival: IntArray
+    partition: IntArray
+    arrival_partition: IntArray
     loss: float
     budget: int
     hops: int = 1
@@ -47,7 +46,7 @@ class Faults(NamedTuple):
 
 
 class Questions(NamedTuple):
-    """The questions of one round of gossip.
+    """The requests of one round of gossip.
 
     Attributes:
         first_slot: Slots ``first_slot + i`` and ``first_slot + N + i`` of the uniforms belong to learner i.
@@ -101,12 +100,12 @@ def draw_active_partner(partners: Edges, active: BoolArray, asker: int, uniform:
         if active[e]:
             total += _get_odds(partners, first, e)
 
-    rest = uniform * total
+    remaining_odds = uniform * total
     partner = -1
     for e in range(first, end):
-        if active[e] and rest >= 0.0:
+        if active[e] and remaining_odds >= 0.0:
             partner = partners.partner[e]
-            rest -= _get_odds(partners, first, e)
+            remaining_odds -= _get_odds(partners, first, e)
     return partner
 
 
@@ -117,9 +116,9 @@ def _get_odds(partners: Edges, first: int, e: int) -> float:
 
 
 @inline
-def is_up(part: IntArray, i: int, j: int) -> bool:
+def is_up(partition: IntArray, i: int, j: int) -> bool:
     """Return whether messages pass between two learners."""
-    return bool(part[i] >= 0 and part[i] == part[j])
+    return bool(partition[i] >= 0 and partition[i] == partition[j])
 
 
 @inline
@@ -164,19 +163,19 @@ def exchange(key: Key, t: int, questions: Questions, faults: Faults, messages: I
                 partner = draw_active_partner(questions.partners, faults.active[:, b], i, uniform)
             else:
                 partner = draw_partner(questions.partners, i, uniform)
-            if partner < 0 or not is_up(faults.part_now, i, partner) or offers[partner, b] < 0:
+            if partner < 0 or not is_up(faults.partition, i, partner) or offers[partner, b] < 0:
                 continue
 
             receiver = find_receiver(i, partner, offers[partner, b], questions.members[i])
             payer = i if questions.charge_asker else receiver
-            if messages[payer, b] + faults.hops > faults.budget or not is_up(faults.part_now, payer, partner):
+            if messages[payer, b] + faults.hops > faults.budget or not is_up(faults.partition, payer, partner):
                 continue
             messages[payer, b] += faults.hops
             replies[3, i, b] = partner
 
             if faults.loss > 0.0 and uniform_at(key, b, t, slot + n_learners) < faults.loss:
                 continue
-            if is_up(faults.part_now, receiver, partner) and is_up(faults.part_on_arrival, receiver, partner):
+            if is_up(faults.partition, receiver, partner) and is_up(faults.arrival_partition, receiver, partner):
                 replies[0, i, b] = partner
                 replies[1, i, b] = receiver
                 replies[2, i, b] = offers[partner, b]
@@ -208,14 +207,14 @@ def transmit(
     """
     n_learners, size = messages.shape
     arrives = np.zeros((pairs.shape[0], size), dtype=np.bool_)
-    room = faults.budget - faults.hops
+    max_count = faults.budget - faults.hops
 
     for e in range(pairs.shape[0]):
         i, j = pairs[e, 0], pairs[e, 1]
-        if not is_up(faults.part_now, i, j):
+        if not is_up(faults.partition, i, j):
             continue
         for b in range(size):
-            if sizes[e, b] < 0 or messages[i, b] > room or (both_ways and messages[j, b] > room):
+            if sizes[e, b] < 0 or messages[i, b] > max_count or (both_ways and messages[j, b] > max_count):
                 continue
 
             messages[i, b] += faults.hops
@@ -224,7 +223,7 @@ def transmit(
                 messages[j, b] += faults.hops
                 bits[j, b] += faults.hops * sizes[e, b]
             lost = faults.loss > 0.0 and uniform_at(key, b, t, (4 + i) * n_learners + j) < faults.loss
-            arrives[e, b] = is_up(faults.part_on_arrival, i, j) and not lost
+            arrives[e, b] = is_up(faults.arrival_partition, i, j) and not lost
     return arrives
 
 
@@ -265,8 +264,8 @@ class Links:
         self._key = stream.key
         self._loss = float(loss)
         self._budget = np.iinfo(np.int64).max if budget is None else budget
-        self._away = [tuple(spell) for spell in away]
-        self._splits = [tuple(spell) for spell in splits]
+        self._away = [tuple(period) for period in away]
+        self._splits = [tuple(period) for period in splits]
 
     def ask(self, t: int, questions: Questions, bits: int) -> IntArray:
         """Run `exchange` under the faults of round t, and count ``bits`` for each reply."""
@@ -275,9 +274,9 @@ class Links:
             partners = questions.partners
             faults = faults._replace(active=self.schedule.mark_active(t, partners.asker, partners.partner))
 
-        before = self.messages.copy()
+        previous_counts = self.messages.copy()
         replies = exchange(self._key, t, questions, faults, self.messages)
-        self.bits += (self.messages - before) * bits
+        self.bits += (self.messages - previous_counts) * bits
         return replies
 
     def carry(self, t: int, pairs: IntArray, sizes: IntArray | int, *, both_ways: bool = False) -> BoolArray:
@@ -303,19 +302,21 @@ class Links:
 
     def find_faults(self, t: int) -> Faults:
         """Return the faults that the messages of round t meet."""
-        now = self._parts(t)
-        on_arrival = self._parts(t + self.delay) if self.delay and self._cuts_in_transit else now
-        return Faults(now, on_arrival, self._loss, self._budget, self.hops)
+        at_sending = self._find_partitions(t)
+        on_arrival = at_sending
+        if self.delay and self._cuts_in_transit:
+            on_arrival = self._find_partitions(t + self.delay)
+        return Faults(at_sending, on_arrival, self._loss, self._budget, self.hops)
 
-    def _parts(self, t: int) -> IntArray:
-        """Number the parts into which splits cut the network in round t, (N,); a learner that is away has -1."""
-        part = np.zeros(len(self.messages), dtype=np.int64)
+    def _find_partitions(self, t: int) -> IntArray:
+        """Return the network partition of each learner in round t, (N,); a learner that is away has -1."""
+        partition = np.zeros(len(self.messages), dtype=np.int64)
         for first, last, n in self._splits:
             if first <= t <= last:
-                part[n:] += 1
+                partition[n:] += 1
         for learner, first, last in self._away:
             if first <= t <= last:
-                part[learner] = -1
+                partition[learner] = -1
         if self.hops > 1:  # a part without the server has no relay
-            part[part > 0] = -1
-        return part
+            partition[partition > 0] = -1
+        return partition

@@ -19,7 +19,7 @@ class Messages:
         receiver: The learner that gets the reply, shape (N, B): the one who asked, or a peer in its group.
         arm: The arm in the message, shape (N, B); -1 if no message arrives.
         from_peers: Whether learners asked their peers instead of partners from the gossip matrix.
-        sent: The round of the question.
+        sent: The round in which the request was sent.
         topic: The label that was given to `Network.pull_all_peers`.
     """
 

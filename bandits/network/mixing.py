@@ -25,7 +25,9 @@ _DIGITS = 7  # decimals kept of LAPACK's results, whose last digits differ betwe
 
 
 def compute_metropolis_weights(links: Edges, has_own_weight: BoolArray) -> Edges:
-    """Return the Metropolis weights on some links of a gossip matrix, whose diagonal is positive where marked, (N,).
+    """Return the Metropolis weights on some links of a gossip matrix.
+
+    ``has_own_weight``, (N,), marks the learners whose diagonal entry in that matrix is positive.
 
     A learner with d neighbours, unless it has a weight of its own, keeps ``1 / (d + 1)`` and offers the rest in
     proportion to its row. A link gets the smaller of its two offers: ``1 / (1 + max(d_i, d_j))`` without edge weights.
@@ -39,13 +41,13 @@ def compute_metropolis_weights(links: Edges, has_own_weight: BoolArray) -> Edges
     factor = degree / (degree + 1) / links.row_sums()[asker]
     offers = links._replace(weight=np.where(has_own_weight[asker], links.weight, links.weight * factor))
 
-    returned = offers.look_up(links.partner, asker)
-    for i, j in zip(asker[returned == 0], links.partner[returned == 0], strict=True):
+    reverse_offers = offers.look_up(links.partner, asker)
+    for i, j in zip(asker[reverse_offers == 0], links.partner[reverse_offers == 0], strict=True):
         raise UnsupportedProblem(
             f"needs an undirected network to mix, but learner {i} hears learner {j}, who does not hear it: "
             "add the reverse edge"
         )
-    return links._replace(weight=np.minimum(offers.weight, returned))
+    return links._replace(weight=np.minimum(offers.weight, reverse_offers))
 
 
 @kernel
@@ -112,9 +114,10 @@ class Mixer:
         undirected = edges.select(edges.asker < edges.partner)
         self._pairs = np.stack([undirected.asker, undirected.partner], axis=1)
         self._pair_weights = undirected.weight
-        self._under_way: FloatArray | None = None
+        self._under_way: FloatArray | None = None  # the change that the pending step will make
         self._arrives = np.zeros((len(self._pairs), links.messages.shape[1]), dtype=np.bool_)
-        self._due = self._last = 0
+        self._due = 0  # the round in which the pending step ends
+        self._last = 0  # the round of the latest call of `mix`
 
     def mix(self, t: int, values: FloatArray) -> FloatArray:
         """Return ``W values`` for float64 of shape (N, ..., B), as a new array; each link carries two messages.
@@ -150,10 +153,10 @@ class Mixer:
 
     def exchanged(self) -> BoolArray:
         """Return whether any link of each learner worked in the step that began last, shape (N, B)."""
-        works = np.zeros(self._links.messages.shape, dtype=np.bool_)
+        has_exchanged = np.zeros(self._links.messages.shape, dtype=np.bool_)
         link, lane = np.nonzero(self._arrives)
-        works[self._pairs[link].T, lane] = True
-        return works
+        has_exchanged[self._pairs[link].T, lane] = True
+        return has_exchanged
 
     @cached_property
     def weights(self) -> FloatArray:
@@ -183,6 +186,6 @@ class Mixer:
 
     @cached_property
     def _spectrum(self) -> tuple[FloatArray, FloatArray]:
-        """Eigenvalues and eigenvectors of W without its limit."""
+        """Eigenvalues and eigenvectors of W minus the limit of its powers, which averages over each component."""
         connected = self._component[:, None] == self._component
         return np.linalg.eigh(self.weights - connected / self.size)

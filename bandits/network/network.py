@@ -33,8 +33,8 @@ class Network:
             has no neighbours. The number N stands for the complete graph, whose N^2 edges are listed only if an agent
             uses them.
         n_arms: Number of arms K. An arm has ``ceil(log2 K)`` bits.
-        delay: Rounds until a message arrives. A reply is from the round of the question. The reply is lost if an outage
-            or a split has cut its link by then.
+        delay: Rounds until a message arrives. A reply is made in the round of the request. The reply is lost if
+            an outage or a split has cut its link by then.
         loss: Probability that a message is lost.
         budget: Largest number of messages to each learner; None for no limit.
         away: Periods (learner, first round, last round) in which a learner neither sends nor receives.
@@ -88,9 +88,9 @@ class Network:
         self.messages = self._links.messages
         self.bits = self._links.bits
         self.delay = delay
-        in_force = {"loss": loss > 0, "budget": budget is not None, "away": len(away), "splits": len(splits)}
-        in_force["active_links"] = schedule is not None
-        self.faults = [name for name, holds in in_force.items() if holds]
+        has_fault = {"loss": loss > 0, "budget": budget is not None, "away": len(away), "splits": len(splits)}
+        has_fault["active_links"] = schedule is not None
+        self.faults = [name for name, is_active in has_fault.items() if is_active]
         self.reliable = not self.faults
         self.silent = loss == 1 or budget == 0
 
@@ -99,9 +99,9 @@ class Network:
             self.forgers = adversary.learners
         self._adversary = adversary
         self._n_arms = n_arms
-        self._everyone = np.ones_like(self.messages, dtype=np.bool_)
-        self._nobody = np.empty((self.n_learners, 0), dtype=np.int64)
-        self._under_way: dict[int, list[Messages]] = {}
+        self._everyone = np.ones_like(self.messages, dtype=np.bool_)  # the default of `Questions.asking`
+        self._nobody = np.empty((self.n_learners, 0), dtype=np.int64)  # `Questions.members` without peer groups
+        self._under_way: dict[int, list[Messages]] = {}  # messages in transit, by round of arrival
         self._arrays_under_way: dict[int, list[Arrays]] = {}
 
     @cached_property
@@ -220,9 +220,8 @@ class Network:
         sender = np.full((n_learners, position.max(initial=0) + 1, size), -1)
         sender[pairs[:, 0], position] = np.where(arrives, pairs[:, 1:], -1)
         copies = np.zeros((*sender.shape[:2], *values.shape[1:]), dtype=values.dtype)
-        copies[pairs[:, 0], position] = np.where(
-            _expand_like(arrives, values), values[pairs[:, 1]], values.dtype.type(0)
-        )
+        sent_values = values[pairs[:, 1]]
+        copies[pairs[:, 0], position] = np.where(_expand_like(arrives, values), sent_values, values.dtype.type(0))
         self._arrays_under_way.setdefault(t + self.delay, []).append(Arrays(sender, copies, t))
 
     def received(self, t: int) -> list[Arrays]:

@@ -32,7 +32,7 @@ class LinkSchedule:
         self._n_learners = neighbours.n_learners
         self._codes = np.unique(self._encode(neighbours.asker, neighbours.partner))
         self._rule = rule
-        self._period: list[IntArray] = []
+        self._period: list[IntArray] = []  # for a periodic rule, the active links of each round
 
         if not self._codes.size:
             raise ValueError("active_links chooses among the links of the network, which has none: add some")
@@ -44,9 +44,9 @@ class LinkSchedule:
                 raise ValueError("active_links is empty, expected a list of pairs for each round, such as [[[0, 1]]]")
             self._period = [self._find_listed(pairs) for pairs in rule]
 
-    def mark_active(self, t: int, one: IntArray, other: IntArray) -> BoolArray:
+    def mark_active(self, t: int, source: IntArray, target: IntArray) -> BoolArray:
         """Return whether the link between two learners, each (E,), is active in round t: shape (E, B)."""
-        position, is_linked = self._find(one, other)
+        position, is_linked = self._find(source, target)
         if self._period:
             is_listed = np.isin(position, self._period[(t - 1) % len(self._period)])
             active = np.repeat(is_listed[:, None], self._stream.size, axis=1)
@@ -58,14 +58,14 @@ class LinkSchedule:
         active[~is_linked] = False
         return active
 
-    def _encode(self, one: IntArray, other: IntArray) -> IntArray:
+    def _encode(self, source: IntArray, target: IntArray) -> IntArray:
         """Return a number for each unordered pair of learners."""
-        codes: IntArray = np.minimum(one, other) * self._n_learners + np.maximum(one, other)
+        codes: IntArray = np.minimum(source, target) * self._n_learners + np.maximum(source, target)
         return codes
 
-    def _find(self, one: IntArray, other: IntArray) -> tuple[IntArray, BoolArray]:
+    def _find(self, source: IntArray, target: IntArray) -> tuple[IntArray, BoolArray]:
         """Return the position of each pair among the links, and whether the pair is a link at all."""
-        codes = self._encode(one, other)
+        codes = self._encode(source, target)
         position = np.minimum(np.searchsorted(self._codes, codes), self._codes.size - 1)
         return position, self._codes[position] == codes
 

@@ -43,11 +43,11 @@ class Server:
             raise ValueError(f"sizes must have the shape (N, B) = {links.messages.shape}, got {np.shape(sizes)}")
 
         faults = links.find_faults(t)
-        sent = (sizes >= 0) & (faults.part_now == 0)[:, None] & (links.messages < faults.budget)
+        sent = (sizes >= 0) & (faults.partition == 0)[:, None] & (links.messages < faults.budget)
         links.messages += sent
         links.bits += sent * sizes
 
-        arrives: BoolArray = sent & (faults.part_on_arrival == 0)[:, None]
+        arrives: BoolArray = sent & (faults.arrival_partition == 0)[:, None]
         if faults.loss > 0.0:
             arrives &= stream.uniforms(t, len(sizes)) >= faults.loss
         return arrives
