@@ -32,8 +32,8 @@ as played, with the mean of the low rewards. After any other reward, the rival's
 
 A choice takes time O(non-zeros of x times those of all arms), an update O(non-zeros of x times those of one arm).
 
-Provenance: the rule is this project's own and has no regret bound. Its constants were chosen on other tables than
-those on which `benchmarks/bakeoff` measures it.
+Provenance: the rule is this project's own and has no regret bound. The results for contextual bandits say on which
+tables its constants were chosen.
 
 References:
     [1] Graepel, Quinonero Candela, Borchert and Herbrich, "Web-Scale Bayesian Click-Through Rate Prediction for

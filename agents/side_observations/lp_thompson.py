@@ -22,9 +22,8 @@ Thompson sampling, the agent explores with the arms that the LP finds cheapest.
 The allocation only chooses among observers, so it need not be exact. From 1,000 arms on, the LP is therefore solved
 sparsely, and only when the number of rounds has grown by a quarter. No K x K matrix is made then.
 
-No guarantee is proved. On each of the 18 worked instances the mean regret of version 1 is within 10 % of the better of
-LP tracking and pooled Thompson sampling at T = 1e3, 1e4 and 1e5: at worst 1.10 times that regret (a star whose best arm
-is a leaf, at 1e3), mostly below both. The experiment ``worked_instances`` measures that.
+No guarantee is proved. The experiment ``worked_instances`` compares the agent with LP tracking and pooled Thompson
+sampling.
 
 Provenance: this project's own algorithm.
 
