@@ -25,7 +25,7 @@ def _call(context: Any, builder: Any, signature: Any, values: Any) -> Any:
 
 
 def _define(function: Any, result: Any) -> None:
-    """Let kernels call a function of an address and a tuple."""
+    """Register ``function(address, arguments)`` with numba, so that kernels can call it."""
     type_callable(function)(lambda context: lambda address, arguments: result)
     lower_builtin(function, types.Integer, types.BaseTuple)(_call)
 

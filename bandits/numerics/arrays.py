@@ -26,7 +26,8 @@ _LARGE = 2**26  # bytes; from here on, it takes less time to ask whether an arra
 def empty(shape: int | tuple[int, ...], dtype: DTypeLike = np.float64) -> NDArray[Any]:
     """Like `np.empty`, but raise `MemoryError` if the array would not fit into the remaining memory."""
     dtype = np.dtype(dtype)
-    size = math.prod(shape if isinstance(shape, tuple) else (shape,)) * dtype.itemsize
+    dimensions = shape if isinstance(shape, tuple) else (shape,)
+    size = math.prod(dimensions) * dtype.itemsize
     if size < _SMALL:
         return np.empty(shape, dtype)
     if size >= _LARGE and size > memory_left():

@@ -171,7 +171,7 @@ class Capture:
                 self._follow(recorded, t)
 
     def _follow(self, condition: _Launch, t: int) -> None:
-        """Do what follows a condition that holds."""
+        """Run the Python function and the launches that a true condition guards."""
         self.is_outdated |= condition.outdates
         if condition.in_python is not None:
             condition.in_python()
@@ -198,7 +198,8 @@ class _Source:
     def write_lines(self, launches: Sequence[_Launch], after: Sequence[_Launch] = ()) -> Iterator[str]:
         """Yield the source lines of these launches. ``after`` holds the launches after the enclosing condition."""
         for number, recorded in enumerate(launches, start=1):
-            call = self._write_call(recorded, "condition" if recorded.body or recorded.in_python else "statement")
+            use: Use = "condition" if recorded.body or recorded.in_python else "statement"
+            call = self._write_call(recorded, use)
             rest = [*launches[number:], *after]
             assert not (recorded.outdates and rest), "these launches would get the arrays that were replaced"
             if recorded.in_python is not None:

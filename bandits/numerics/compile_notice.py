@@ -16,7 +16,12 @@ _log = logging.getLogger(__name__)
 
 @dataclass
 class Notice:
-    """One line for each process, once compiling goes on for longer than ``patience`` seconds."""
+    """A warning, logged once per process, that compilation takes long.
+
+    Attributes:
+        wanted: Whether the warning is enabled.
+        patience: Seconds of compilation before the warning is logged.
+    """
 
     wanted: bool = True
     patience: float = 0.5
@@ -27,14 +32,15 @@ class Notice:
         """Note that a kernel was not in the cache."""
         if self._said or not self.wanted:
             return
-        self._since = time.monotonic() if self._since is None else self._since
+        if self._since is None:
+            self._since = time.monotonic()
         if time.monotonic() - self._since >= self.patience:
             self._said = True
             _log.warning("compiling with numba: this takes some seconds, on first use only")
 
     @contextmanager
     def only_if(self, wanted: bool) -> Iterator[None]:
-        """Stay silent inside, unless the notice is wanted."""
+        """Suppress the notice inside the ``with`` block, unless ``wanted`` is true."""
         before = self.wanted
         self.wanted = self.wanted and wanted
         try:

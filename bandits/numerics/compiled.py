@@ -94,7 +94,8 @@ class Compiled(partial[Any]):
 
     def __reduce__(self) -> str | tuple[Any, ...]:
         """Pickle the package's kernels by name, and other kernels as Python functions for the receiver to compile."""
-        module, name = self.py_func.__module__ or "", self.py_func.__qualname__  # `eval` gives no module
+        module = self.py_func.__module__ or ""  # `eval` gives no module
+        name = self.py_func.__qualname__
         if module.startswith("bandits.") and getattr(sys.modules.get(module), name, None) is self:
             return name
         return _again, (self.py_func, self.options)
@@ -152,4 +153,5 @@ def _compile_without_gc(compile_: Callable[..., Any], *arguments: Any, **named: 
 
 
 def _again(function: Callable[..., Any], options: dict[str, Any]) -> Compiled:
+    """Rebuild a pickled kernel. Pickles refer to this function by name."""
     return Compiled(function, **options)

@@ -18,7 +18,9 @@ _NUGGET = 1e-8  # added to the diagonal, so that the factorisation works for arm
 
 def positions_in_a_row(n_arms: int) -> FloatArray:
     """Place arms at equal distances from 0 to 1: (K, 1)."""
-    return np.linspace(0.0, 1.0, n_arms)[:, None] if n_arms > 1 else np.zeros((1, 1))
+    if n_arms > 1:
+        return np.linspace(0.0, 1.0, n_arms)[:, None]
+    return np.zeros((1, 1))
 
 
 def root_of_correlations(positions: FloatArray, length: float) -> FloatArray:

@@ -1,6 +1,6 @@
 """Private copies of the global generators of NumPy, Python and torch, for third-party code that draws from them.
 
-A process has one set of global generators. So a lock lets one thread at a time put its copies in force.
+A process has one set of global generators. So a lock lets one thread at a time install its copies.
 """
 
 from __future__ import annotations
@@ -35,7 +35,8 @@ class _CallerState(NamedTuple):
 
     @classmethod
     def read(cls, with_torch: bool) -> _CallerState:
-        return cls(get_bit_generator(), read_state(), torch_generator().get_state() if with_torch else None)
+        torch_state = torch_generator().get_state() if with_torch else None
+        return cls(get_bit_generator(), read_state(), torch_state)
 
 
 def _install_generators(generators: _CallerState | GlobalGenerators) -> None:

@@ -132,7 +132,10 @@ def fingerprint(function: Any, on_dispatcher: Callable[[Any], object] = lambda d
                 visit(item)
         elif isinstance(value, type) and not hasattr(value, "class_type"):  # a jitclass has code of its own
             add(value.__module__, value.__qualname__, getattr(value, "_fields", ()))
-            add([(member.name, member.value) for member in value] if issubclass(value, Enum) else None)
+            members = None
+            if issubclass(value, Enum):
+                members = [(member.name, member.value) for member in value]
+            add(members)
         elif isinstance(value, FunctionType | BuiltinFunctionType | np.ufunc):
             add(getattr(value, "__module__", None), value.__name__)  # of a library, whose version is part of the key
         elif isinstance(value, bool | int | float | complex | str | bytes | None | np.generic | np.dtype | types.Type):
@@ -162,7 +165,7 @@ def recompile_helpers(function: Any) -> None:
 
 
 def _loads_global(code: CodeType, name: str) -> bool:
-    """Whether a name is more than an attribute: ``np.empty`` does not reach the module's own function ``empty``."""
+    """Return whether code loads a name as a global. In ``np.empty``, the name ``empty`` is only an attribute."""
     return any(step.opname == "LOAD_GLOBAL" and step.argval == name for step in dis.get_instructions(code))
 
 

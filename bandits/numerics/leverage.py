@@ -105,13 +105,18 @@ def pivotal(p: FloatArray, order: IntArray, uniforms: FloatArray) -> IntArray:
         half = len(items) // 2
         a, pa = play_branch(items[:half])
         b, pb = play_branch(items[half:])
-        if pa <= 0.0 or pb <= 0.0:
-            return (b, pb) if pa <= 0.0 else (a, pa)
+        if pa <= 0.0:
+            return b, pb
+        if pb <= 0.0:
+            return a, pa
         if pa + pb < 1.0:
-            return (a if next(draws) < pa / (pa + pb) else b), pa + pb
-        a_survives = next(draws) < (1.0 - pa) / (2.0 - pa - pb)
-        drawn.append(b if a_survives else a)
-        return (a if a_survives else b), pa + pb - 1.0
+            winner = a if next(draws) < pa / (pa + pb) else b
+            return winner, pa + pb
+        if next(draws) < (1.0 - pa) / (2.0 - pa - pb):
+            drawn.append(b)
+            return a, pa + pb - 1.0
+        drawn.append(a)
+        return b, pa + pb - 1.0
 
     survivor, chance = play_branch(order)
     if chance > 0.5:  # 1 but for rounding

@@ -18,7 +18,7 @@ lost: set[str] = set()  # features that are unavailable in this process
 
 @contextmanager
 def optional(feature: str) -> Iterator[None]:
-    """Do without a feature if the code inside fails, and note that in `lost`."""
+    """Suppress any error inside the ``with`` block, and record the feature as unavailable in `lost`."""
     try:
         yield
     except Exception as error:  # a changed name can fail in any way

@@ -28,7 +28,9 @@ def _map_memory(generator: object) -> memoryview | None:
 
     memory = memoryview((ctypes.c_ubyte * _LAYOUT.size).from_address(id(generator) + header)).cast("B")
     *words, position = generator.getstate()[1]
-    return memory if _LAYOUT.unpack(memory) == (position, *words) else None
+    if _LAYOUT.unpack(memory) == (position, *words):
+        return memory
+    return None
 
 
 _generator: Any = getattr(random.getstate, "__self__", None)  # this reference keeps the memory alive

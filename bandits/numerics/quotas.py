@@ -17,21 +17,21 @@ _CGROUPS = Path("/sys/fs/cgroup")
 
 def memory_quota() -> float:
     """Return the lowest limit in bytes; infinite if there is none."""
-    files = [
-        folder / name for folder in _list_cgroup_folders("memory") for name in ("memory.max", "memory.limit_in_bytes")
-    ]
+    folders = _list_cgroup_folders("memory")
+    files = [folder / name for folder in folders for name in ("memory.max", "memory.limit_in_bytes")]
     cpus = _read_slurm_limit("CPUS_ON_NODE") or _read_slurm_limit("CPUS_PER_TASK") or 1
     megabytes = _read_slurm_limit("MEM_PER_NODE") or _read_slurm_limit("MEM_PER_CPU") * cpus
-    return min(filter(None, [*(_parse_limit(_read(file)) for file in files), megabytes * 2**20]), default=math.inf)
+    limits = [_parse_limit(_read(file)) for file in files] + [megabytes * 2**20]
+    return min(filter(None, limits), default=math.inf)
 
 
 def cpu_quota() -> float:
     """Return the lowest limit in cores, which may be a fraction; infinite if there is none."""
     limits = [_read_slurm_limit("CPUS_PER_TASK") or _read_slurm_limit("CPUS_ON_NODE")]
     for folder in _list_cgroup_folders("cpu"):
-        text = (
-            _read(folder / "cpu.max") or f"{_read(folder / 'cpu.cfs_quota_us')} {_read(folder / 'cpu.cfs_period_us')}"
-        )
+        text = _read(folder / "cpu.max")
+        if not text:  # version 1 has two files
+            text = f"{_read(folder / 'cpu.cfs_quota_us')} {_read(folder / 'cpu.cfs_period_us')}"
         quota, _, period = text.partition(" ")
         limits.append(_parse_limit(quota) / (_parse_limit(period) or math.inf))
     return min(filter(None, limits), default=math.inf)

@@ -26,7 +26,10 @@ _OTHER_SEED_NAMES = ("random_seed", "seed")  # what other libraries, and users, 
 
 def seeded_clone(estimator: Any, seed: int) -> Any:
     """Return an unfitted copy of an estimator, seeded by `seed_estimator`."""
-    clone = estimator.__sklearn_clone__() if hasattr(estimator, "__sklearn_clone__") else copy.deepcopy(estimator)
+    if hasattr(estimator, "__sklearn_clone__"):
+        clone = estimator.__sklearn_clone__()
+    else:
+        clone = copy.deepcopy(estimator)
     seed_estimator(clone, seed)
     return clone
 
@@ -62,7 +65,11 @@ def reproducibly(seed: int) -> Iterator[None]:
         python_state = random.getstate()
         try:
             reseed(seed)
-            with joblib.parallel_config(backend="sequential") if joblib else nullcontext():
+            if joblib:
+                backend = joblib.parallel_config(backend="sequential")
+            else:
+                backend = nullcontext()
+            with backend:
                 yield
         finally:
             np.random.set_state(numpy_state)  # noqa: NPY002
@@ -70,7 +77,7 @@ def reproducibly(seed: int) -> Iterator[None]:
 
 
 def reseed(seed: int) -> None:
-    """Seed the global generators again within `reproducibly`. For many calls, that is faster than a block each."""
+    """Reseed the global generators inside `reproducibly`, which is faster than entering a new ``with`` block."""
     np.random.seed(seed % 2**32)  # noqa: NPY002
     random.seed(int(seed))
 

@@ -249,7 +249,8 @@ class Stream:
         start, rows = self._blocks.get(kind, (-_ROUNDS, None))
         if rows is None or not start <= t < start + _ROUNDS or t < self.earliest:
             self._check_round(t)
-            rows = empty((_ROUNDS, self.size)) if rows is None else rows
+            if rows is None:
+                rows = empty((_ROUNDS, self.size))
             start = t - t % _ROUNDS
             fill(rows, self.key, start, kind)
             self._blocks[kind] = (start, rows)

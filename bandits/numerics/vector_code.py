@@ -35,10 +35,11 @@ def _define(function: Any, signatures: Sequence[Any], code: Callable[..., Any]) 
         return next((signature for signature in signatures if signature.args == given), None)
 
     def lower(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
-        values = [
-            context.make_array(kind)(context, builder, value).data if kind == _ARRAY else value
-            for kind, value in zip(signature.args, arguments, strict=True)
-        ]
+        values = []
+        for kind, value in zip(signature.args, arguments, strict=True):
+            if kind == _ARRAY:
+                value = context.make_array(kind)(context, builder, value).data
+            values.append(value)
         return code(builder, *values) or context.get_dummy_value()
 
     typers = {2: lambda a, b: result(a, b), 3: lambda a, b, c: result(a, b, c)}  # numba reads their signatures
@@ -61,7 +62,7 @@ def _prefetch(builder: Any, array: Any, at: Any) -> None:
     hint = builder.module.declare_intrinsic("llvm.prefetch.p0", fnty=kind)
     for line in range(0, 64, 8):
         address = builder.bitcast(builder.gep(array, [builder.add(at, at.type(line))]), kind.args[0])
-        builder.call(hint, [address, _INDEX(0), _INDEX(2), _INDEX(1)])  # to read, into the second level, data
+        builder.call(hint, [address, _INDEX(0), _INDEX(2), _INDEX(1)])  # flags: read, L2 cache, data
 
 
 def _shuffle_vectors(builder: Any, left: Any, right: Any, order: Sequence[int]) -> Any:
@@ -109,10 +110,6 @@ _define(prefetch, [types.void(_ARRAY, types.intp)], _prefetch)
 _define(read_block, [types.void(_ARRAY, _STARTS, types.intp, _ARRAY)], _read_block)
 _define(write_block, [types.void(_ARRAY, _STARTS, types.intp, _ARRAY)], _write_block)
 _OPERANDS = [_VECTOR(_VECTOR, _VECTOR), _VECTOR(types.float64, _VECTOR), _VECTOR(_VECTOR, types.float64)]
-for _function, _name in {
-    operator.add: "fadd",
-    operator.sub: "fsub",
-    operator.mul: "fmul",
-    operator.truediv: "fdiv",
-}.items():
+_INSTRUCTIONS = {operator.add: "fadd", operator.sub: "fsub", operator.mul: "fmul", operator.truediv: "fdiv"}
+for _function, _name in _INSTRUCTIONS.items():
     _define(_function, _OPERANDS, partial(_emit_arithmetic, _name))

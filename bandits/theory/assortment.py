@@ -1,7 +1,7 @@
 """Optimal assortments under the multinomial logit (MNL) model, for known attractions and prices.
 
-With attractions v, and 1 for buying nothing, a visitor who sees the articles S buys article k of them with probability
-``v[k] / (1 + sum of v over S)``: the multinomial logit model.
+With attractions v, and 1 for buying nothing, a customer who is offered the set S buys item k in S with probability
+``v[k] / (1 + sum of v over S)``.
 """
 
 from __future__ import annotations
@@ -39,10 +39,12 @@ def _find_best(attraction: FloatArray, prices: FloatArray, best: IntArray) -> No
 
 
 def best_assortment(attraction: FloatArray, prices: FloatArray, n_places: int) -> IntArray:
-    """Find the assortment of at most M articles with the largest expected revenue: (K, B) and (K,) to (M, B).
+    """Find the assortment of at most M = ``n_places`` items with the largest expected revenue.
 
-    Empty positions are -1. An article is worth offering if its price is above the revenue z of the whole assortment. So
-    take the articles with the largest positive ``v (price - z)``, compute their revenue, and repeat with that z.
+    Attractions have the shape (K, B), prices (K,), and the result (M, B), where empty positions are -1.
+
+    An item is worth offering if its price is above the revenue z of the whole assortment. So take the items with the
+    largest positive ``v (price - z)``, compute their revenue, and repeat with that z.
     """
     best = np.empty((n_places, attraction.shape[1]), dtype=np.int64)
     _find_best(attraction, prices, best)

@@ -28,7 +28,7 @@ import numpy as np
 from ..numerics.arrays import FloatArray, IntArray
 from ..numerics.kernels import inline, kernel, log
 
-_EDGE = 1e-9
+_EDGE = 1e-9  # least distance of a Bernoulli mean from 0 and 1
 
 
 @inline

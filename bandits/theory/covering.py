@@ -38,7 +38,8 @@ def solve_simplex(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tup
 def solve_highs(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple[FloatArray, FloatArray] | None:
     """Solve the covering LP of `solve_simplex` with HiGHS.
 
-    HiGHS drops entries below 1e-9 and tolerates absolute errors, so rows are scaled to entries, then to needs, of 1.
+    HiGHS drops entries below 1e-9 and has absolute tolerances. So the first attempt scales each row to a largest entry
+    of 1, and the second attempt to a right-hand side of 1.
     """
     from scipy.optimize import linprog
 
@@ -53,7 +54,9 @@ def solve_highs(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple
             c = np.maximum(result.x, 0.0) * unit
             y = np.maximum(-result.ineqlin.marginals, 0.0)
             with np.errstate(divide="ignore", invalid="ignore"):
-                c, y = c / min(1.0, (scaled @ c / demand).min()), y / max(1.0, (y @ scaled).max())  # make both feasible
+                # Rescale the primal and the dual solution to be feasible.
+                c = c / min(1.0, (scaled @ c / demand).min())
+                y = y / max(1.0, (y @ scaled).max())
             if abs(c.sum() - y @ demand) <= _TOLERANCE * c.sum() < math.inf:
                 return c / cost, y / scale
     return None
@@ -123,7 +126,8 @@ def solve_rationally(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> 
         row[q] = 1 / tableau[p, q]
         tableau[:, q] = 0
         tableau += np.outer(column, row)
-        tableau[p], basic[p], nonbasic[q] = row, nonbasic[q], basic[p]
+        tableau[p] = row
+        basic[p], nonbasic[q] = nonbasic[q], basic[p]
 
     values, prices = np.zeros((2, n + m))
     values[basic] = x

@@ -238,6 +238,7 @@ class WarmSimplex:
         self._gap_floor = gap_floor
         self._exact = kind == "graves_lai"
 
+        # 1 for the arms that have a constraint
         self._wanted = (np.isfinite(precision).all(axis=0) & (precision > 0).any(axis=0)).astype(np.float64)
         finite = np.where(np.isfinite(precision), precision, 0.0).T
         row_scale, column_scale = balance(finite)
@@ -249,14 +250,13 @@ class WarmSimplex:
         )
 
         self.state = simplex_batch.new_state(k, size)
-        self._room = simplex_batch.new_room(self.state)
+        self._room = simplex_batch.new_room(self.state)  # scratch space
         self._status = np.zeros(size, dtype=np.int64)
 
-        well_scaled = precision.max(initial=0.0) / _SMALL_BASIS_RANGE < precision.min(
-            where=precision > 0, initial=np.inf
-        )
+        min_precision = precision.min(where=precision > 0, initial=np.inf)
+        well_scaled = precision.max(initial=0.0) / _SMALL_BASIS_RANGE < min_precision
         by_bases = k > simplex_batch._MOST_ARMS and well_scaled  # large programs keep a small basis, and no tableau
-        self._sides = np.array([transposed, matrix]) if by_bases else None
+        self._sides = np.array([transposed, matrix]) if by_bases else None  # the primal and the dual matrix
         self._bases = new_bases(k, size if by_bases else 0)  # saved and restored with a policy
 
     @property
@@ -356,8 +356,8 @@ class _Edges(NamedTuple):
 class _Exploration:
     """The program of one instance, without the rows that free plays satisfy and the columns of free plays.
 
-    `simplex_batch` bisects, too. This class is in Python because any step may need HiGHS, which compiled code cannot
-    call.
+    The exact program needs a bisection, as in `simplex_batch`. Here the bisection is in Python, because any step may
+    need HiGHS, which compiled code cannot call.
     """
 
     def __init__(
@@ -411,11 +411,14 @@ class _Exploration:
             middle = 0.5 * (left + right)
             point = self._solve_at(math.exp(middle), others)
             if point.slope < 0.0:
-                left, below = middle, point
+                left = middle
+                below = point
             else:
-                right, above = middle, point
+                right = middle
+                above = point
 
-        below, above = below or point, above or point
+        below = below or point
+        above = above or point
         share = 0.0
         if above.slope > below.slope:  # interpolate to where the slope is 0
             share = above.slope / (above.slope - below.slope)
@@ -437,7 +440,8 @@ class _Exploration:
         """Solve for the current needs: a small program by our simplex, else by HiGHS, else in rationals."""
         need = self.need[self.rows]
         cost = self.gap[self.columns]
-        solution = (solve_sparse if self.sparse else solve_simplex)(self.matrix, need, cost)
+        solve = solve_sparse if self.sparse else solve_simplex
+        solution = solve(self.matrix, need, cost)
         if solution is None:
             self.retries += 1
             if self.solver == "simplex":

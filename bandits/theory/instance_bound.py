@@ -55,10 +55,16 @@ class InstanceBound:
         except ValueError as error:
             raise BadParameter(str(error)) from error
 
-        graph = sigma if isinstance(sigma, FeedbackGraph) else FeedbackGraph.of_matrix(sigma)
+        if isinstance(sigma, FeedbackGraph):
+            graph = sigma
+        else:
+            graph = FeedbackGraph.of_matrix(sigma)
         self.names = names
         self.observability = observability(graph)
-        self.domination = fractional_domination_number(graph) if graph.n_arms <= _MOST_DOMINATED else None
+        if graph.n_arms <= _MOST_DOMINATED:
+            self.domination = fractional_domination_number(graph)
+        else:
+            self.domination = None
 
     def as_json(self) -> dict[str, Any]:
         """Return the bound as plain data."""

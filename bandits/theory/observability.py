@@ -29,7 +29,9 @@ def observability(graph: FeedbackGraph) -> Observability:
     if not observers.all():
         return "not observable"
     strongly = np.isfinite(graph.own_sd) | (observers == graph.n_arms - 1)
-    return "strongly observable" if strongly.all() else "weakly observable"
+    if strongly.all():
+        return "strongly observable"
+    return "weakly observable"
 
 
 def fractional_cover(graph: FeedbackGraph) -> FloatArray:

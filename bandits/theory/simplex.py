@@ -9,7 +9,7 @@ costs two products with the part of the tableau that matters, and an exchange of
 changes:
 
     value of a basic variable     x[i] = sum_q tableau[i, q] * lower[nonbasic[q]]          at least lower[basic[i]]
-    price of a non-basic one      d[q] = cost[nonbasic[q]] + sum_i cost[basic[i]] * tableau[i, q]    at least 0
+    reduced cost, or *price*      d[q] = cost[nonbasic[q]] + sum_i cost[basic[i]] * tableau[i, q]    at least 0
 
 Dual simplex steps are taken while some x is below its bound, then primal steps while some d is negative. If both are
 infeasible at first, the costs are raised until x is feasible. The prices of the loads solve the dual program, and every
@@ -98,7 +98,7 @@ def write_values(work: Work, lower: FloatArray, lowest: bool) -> int:
     """Write the values x of the basic variables.
 
     Returns:
-        The row furthest below its bound beyond rounding, or -1. With ``lowest``, the violated row of the lowest label.
+        The row furthest below its bound beyond rounding, or -1. Bland's rule takes the lowest violated label instead.
     """
     tableau = work.tableau
     basic = work.basic
@@ -133,7 +133,7 @@ def write_prices(work: Work, cost: FloatArray, lowest: bool) -> int:
     """Write the prices d of the non-basic variables.
 
     Returns:
-        The column with the most negative price beyond rounding, or -1. With ``lowest``, the lowest label wins instead.
+        The column with the most negative price beyond rounding, or -1. Bland's rule takes the lowest label instead.
     """
     tableau = work.tableau
     basic = work.basic

@@ -1,4 +1,7 @@
-"""Compiled allocation LPs of a batch: from estimates to needs and costs, then `bandits.theory.simplex`.
+"""Compiled allocation LPs of a batch: build each LP from estimated means, and solve it by `bandits.theory.simplex`.
+
+The variables are the *plays* of each arm, and the *loads*, which are the left-hand sides of the constraints. The
+right-hand sides are the *needs*. A leader is *blind* if it does not observe itself.
 
 Most estimates leave the basis of the last program optimal. So lanes are first rechecked, all of a block side by side:
 the basic solution that the old tableau gives for the new numbers is kept if its certificate holds. The remaining lanes
@@ -100,7 +103,7 @@ def write_blind_needs(
     row_scale: FloatArray,
     lower: FloatArray,
 ) -> bool:
-    """Write the Graves-Lai needs at leader information ``u = (1 + growth) * 2 / least^2``; False if u is infeasible.
+    """Write the Graves-Lai needs at leader information ``u = (1 + growth) 2 / min_gap^2``; False if u is infeasible.
 
     Each other arm that the leader does not see needs ``1 / (gap^2 / 2 - 1 / u)``, computed without cancellation.
     """
@@ -181,7 +184,7 @@ def prepare(program: Program, block: Block) -> None:
 
 @lean_kernel
 def sort_tableaus(state: State, number: int, front: State, order: LabelArray) -> None:
-    """Copy a block's state to ``front``, the rows of plays and the columns of loads first; order is scratch (2, K).
+    """Copy a block to ``sorted_state``, the rows of plays and the columns of loads first; order is scratch (2, K).
 
     These rows and columns are equally many and keep their order, so sums keep their order too. Other entries would be
     multiplied by 0, and are not copied. A lane with the same age in both states has not pivoted since the last copy.
@@ -348,7 +351,7 @@ def solve_listed(
 
     Adjacent lanes of one block are prepared and rechecked side by side. A lane is then solved alone if its basis has
     changed, or if its leader is blind (does not observe itself). Means and allocation have shape (K, B); status and
-    lanes have shape (n,). A lane of -1 is skipped. The worst status is returned.
+    lanes have shape (n,). A lane of -1 is skipped. ``room`` is scratch space from `new_room`. Return the worst status.
     """
     front, block = room
     k, width = block.mean.shape

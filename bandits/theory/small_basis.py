@@ -1,7 +1,8 @@
 """Compiled allocation LPs with many arms: a revised simplex method that keeps only the small part of the basis.
 
-Of K plays few are basic, say k: about 20 of 200 on a dense graph. So in place of a tableau of K x K, a lane keeps the
-k x k inverse of the matrix at (tight constraints, basic plays), and an exchange costs O(k K).
+The LP has a variable for the plays of each of K arms. Few variables are basic, say k: about 20 of 200 on a dense graph.
+So in place of a K x K tableau, a lane keeps the k x k inverse of the matrix at (tight constraints, basic variables),
+and a pivot costs O(k K).
 
 The program and its dual are treated alike, as *sides* 0 and 1 of every array:
 
@@ -12,7 +13,8 @@ The basic variables of one side are the tight constraints of the other. New esti
 The costs are updated first and then the needs, so that one side is always feasible while `repair` fixes the other.
 
 Sums have a fixed order and each lane is solved by itself, so bits depend on neither batch nor machine. Every solution
-is checked against its dual. Lanes that fail, and the exact program of a blind leader, are left to `simplex_batch`.
+is checked against its dual. `simplex_batch` takes over the lanes that fail, and the exact program of a leader that does
+not observe itself.
 """
 
 from __future__ import annotations
@@ -126,7 +128,7 @@ def worst_violation(lane: Lane, s: int, k: int) -> tuple[int, int]:
 
 @lean_kernel
 def move(lane: Lane, s: int, k: int, fall: FloatArray, shrink: FloatArray) -> tuple[int, int, float]:
-    """Ratio test: lower the values of side s by ``fall`` and its slacks by ``shrink``, while side s stays feasible.
+    """Ratio test: lower the values and slacks of side s at the given rates, as far as side s stays feasible.
 
     Returns:
         The position of the variable that reaches 0, or the constraint that becomes tight, the other being -1; and the
@@ -292,7 +294,7 @@ def certify_solution(lane: Lane, k: int) -> bool:
 def write_bound(program: Program, block: Block, s: int, bound: FloatArray) -> None:
     """Write the needs (side 0) or the costs (side 1) of a block of one lane.
 
-    An arm that the leader sees gets a negative need, which never binds. So the leader may as well have a cost.
+    An arm that the leader observes gets a negative need, which never binds. So the leader need not have the cost 0.
     """
     n_arms = bound.size
     for j in range(n_arms):

@@ -91,7 +91,8 @@ def _get_axis(panel: Axes, name: str) -> Any:
 def _set_limits(panel: Axes, name: str, ends: Limits) -> None:
     axis = _get_axis(panel, name)
     view = sorted(axis.get_view_interval())
-    low, high = (default if end is None else end for end, default in zip(ends, view, strict=True))
+    low = view[0] if ends[0] is None else ends[0]
+    high = view[1] if ends[1] is None else ends[1]
     if axis.get_scale() == "log" and min(low, high) <= 0:
         raise BadParameter(
             f"{name}lim must be positive on a logarithmic axis, got {min(low, high):g}: raise it, or choose linear "
@@ -99,7 +100,9 @@ def _set_limits(panel: Axes, name: str, ends: Limits) -> None:
         )
     if low >= high:
         raise BadParameter(f"{name}lim leaves nothing to show, from {low:g} to {high:g}: give both ends")
-    panel.set(**{f"{name}lim": (high, low) if axis.get_inverted() else (low, high)})
+    if axis.get_inverted():
+        low, high = high, low
+    panel.set(**{f"{name}lim": (low, high)})
 
 
 def _share_axis(panels: Sequence[Any], name: str) -> None:
@@ -121,7 +124,10 @@ def _hide_inner_labels(panels: Sequence[Any], name: str) -> None:
 
     columns = panels[0].get_gridspec().ncols
     for k, (panel, axis) in enumerate(zip(panels, axes, strict=True)):
-        at_edge = k + columns >= len(panels) if name == "x" else k % columns == 0
+        if name == "x":
+            at_edge = k + columns >= len(panels)
+        else:
+            at_edge = k % columns == 0
         if not at_edge:
             axis.set_label_text("")
             panel.tick_params(axis=name, which="both", labelbottom=False, labelleft=False)

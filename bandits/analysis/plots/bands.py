@@ -79,7 +79,10 @@ def compute_band(opened: LogView, facts: CellInfo, kind: str, column: str | None
     if kind not in ("t", "none"):
         return opened.band(facts, kind, column)  # type: ignore[arg-type]  # a kind with an interval
     curve = opened.curve(facts, column)  # one pass over the log parts, without keeping them in memory
-    half = curve.half_width if kind == "t" else np.full_like(curve.mean, np.nan)
+    if kind == "t":
+        half = curve.half_width
+    else:
+        half = np.full_like(curve.mean, np.nan)
     return Band(curve.t, curve.mean, curve.mean - half, curve.mean + half, "t", 0.95, curve.replications)
 
 
@@ -149,12 +152,8 @@ def _draw_band(panel: Axes, band: Band, i: int, label: str) -> None:
     shown = thin_checkpoints(band.t.size)
     if band.t.size == 1:
         ends = np.abs(np.array([band.low, band.high]) - band.middle)
-        options: dict[str, Any] = {
-            "color": style["color"],
-            "linestyle": "none",
-            "capsize": 3,
-            "elinewidth": 1.0,
-        } | marker(i)
+        options: dict[str, Any] = {"color": style["color"], "linestyle": "none", "capsize": 3, "elinewidth": 1.0}
+        options |= marker(i)
         error = ends if np.isfinite(ends).all() else None
         panel.errorbar(band.t, band.middle, yerr=error, label=plain_text(label), **options)
         return

@@ -160,7 +160,8 @@ def draw(
     if over == "auto" and (kind in SINGLE_INSTANCE_KINDS or is_instance_axis(opened.cells, against)):
         over = "none"
     opened = opened._view(over, environments, labels)
-    opened = opened if bound else opened._without_bounds()
+    if not bound:
+        opened = opened._without_bounds()
 
     with using(style, width, math=math, ax=ax, cuts=not axes.sets_height):
         figure = KINDS[kind](opened, agents=agents, **given_options)

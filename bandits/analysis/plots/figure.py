@@ -45,7 +45,8 @@ class Figure(_Figure):
 
     def _repr_png_(self) -> bytes:
         """Return a PNG of 256 colours, which is a third of the size and keeps notebooks small."""
-        drawn, small = io.BytesIO(), io.BytesIO()
+        drawn = io.BytesIO()
+        small = io.BytesIO()
         self.savefig(drawn, format="png", dpi="figure")
         Image.open(drawn).convert("RGB").quantize(256, dither=Image.Dither.NONE).save(small, "png", optimize=True)
         return small.getvalue()

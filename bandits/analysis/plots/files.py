@@ -101,9 +101,8 @@ def save_kinds(
     """
     wanted = kinds
     if "all" in kinds and isinstance(opened, Log):
-        wanted = kinds_for(
-            opened._view(choices.get("over") or "auto", choices.get("environments"), choices.get("labels"))
-        )
+        view = opened._view(choices.get("over") or "auto", choices.get("environments"), choices.get("labels"))
+        wanted = kinds_for(view)
     names = list(dict.fromkeys(wanted))
     if len(names) > 1 and out is not None and out.suffix:
         raise BadParameter(f"cannot write {len(names)} figures to the single file {out}: give --out a folder")
@@ -179,13 +178,16 @@ def save_overview(
 
     claim = str(opened.folders[0].facts()["experiment"].get("claim", ""))
     with using(style):
-        figure = draw_pictures(opened) if name == "pictures" else draw_overview(opened, claim)
-        dpi = 100 if name == "pictures" else 120
-        return _write_figure(
-            figure,
-            _resolve_figure_path(opened, place, name, out, None, None),
-            dpi if style == "default" else _DPI[style],
-        )
+        if name == "pictures":
+            figure = draw_pictures(opened)
+            dpi = 100
+        else:
+            figure = draw_overview(opened, claim)
+            dpi = 120
+        file = _resolve_figure_path(opened, place, name, out, None, None)
+        if style != "default":
+            dpi = _DPI[style]
+        return _write_figure(figure, file, dpi)
 
 
 def _draw_and_save(
@@ -239,7 +241,9 @@ def _resolve_figure_path(
     column: str | None,
 ) -> Path:
     """Return the path of a figure: ``out``, a file in that folder, or a file in the run's ``figures`` folder."""
-    sweep_suffix = "" if against is None else f"-against-{_sanitise_file_name(against)}"
+    sweep_suffix = ""
+    if against is not None:
+        sweep_suffix = f"-against-{_sanitise_file_name(against)}"
     if isinstance(opened, NeuralLog) and kind == "regret":
         kind = _sanitise_file_name(column or "metrics")
     elif column is not None:

@@ -43,7 +43,9 @@ def limit_height(
         least = max(least, 1.08 * max(float(np.nanmax(curve)) for curve in curves.values()), _find_top_of_bands(panel))
     top = choose_axis_top(curves, theory, least)[0]
     upper = upper or {}
-    ends = [*upper.values(), *(() if get_style().cuts else (theory or {}).values())]
+    ends = list(upper.values())
+    if theory and not get_style().cuts:
+        ends += theory.values()
     least = max([least, *(1.08 * end for end in ends if end <= 2.0 * top)])
 
     top, cut_off = choose_axis_top(curves, theory, least)
@@ -73,7 +75,7 @@ def choose_axis_top(
 
     Outliers end above five times the lower quartile of the final values. With several poor agents, the median could be
     an outlier itself. Lower bounds stay in view unless they would double the height. The report's script applies the
-    same rule, and a test compares the two.
+    same rule, and a test compares the two. See `limit_height` for the arguments.
     """
     theory = theory or {}
     last = {name: float(curve[-1]) for name, curve in curves.items()}
@@ -104,9 +106,8 @@ def _annotate(panel: Axes, notes: Sequence[str], wide: float, below: bool) -> No
     columns = 1 if subplot is None else subplot.get_gridspec().ncols
     inches = panel.figure.figure.get_figwidth() / columns
     width = int((9.5 * 8 / size * get_style().narrow * inches - 4) * wide)
-    text = plain_text(
-        "\n".join(textwrap.fill(note, width, break_long_words=False, break_on_hyphens=False) for note in notes)
-    )
+    paragraphs = [textwrap.fill(note, width, break_long_words=False, break_on_hyphens=False) for note in notes]
+    text = plain_text("\n".join(paragraphs))
 
     box = {"facecolor": "white", "edgecolor": "none", "alpha": 0.75, "pad": 1.5}
     options: dict[str, Any] = {"fontsize": size, "bbox": box, "linespacing": get_style().spacing}

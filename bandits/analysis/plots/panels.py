@@ -95,15 +95,15 @@ class Grid:
         columns = columns or default_columns(n_panels)
         if style.width is not None:
             columns = min(columns, max(1, int(style.width / 2.2)))
-        columns = -(-n_panels // -(-n_panels // columns))  # the fewest columns that keep the number of rows
+        rows = math.ceil(n_panels / columns)
+        columns = math.ceil(n_panels / rows)  # the fewest columns that keep the number of rows
         panel_width, panel_height = size or {1: (7.2, 4.1), 2: (5.8, 3.9), 3: (4.7, 3.4), 4: (4.3, 3.1)}[columns]
         if style.width is not None and size is None:
             panel_height = min(panel_height, 0.5 + 0.55 * style.width / columns)
         elif style.width is not None:
             panel_height *= 0.7
-        rows = -(-n_panels // columns)
         width = style.width or max(panel_width * columns, 7.2)
-        legend_rows = -(-len(names) // _count_legend_columns(names, width))
+        legend_rows = math.ceil(len(names) / _count_legend_columns(names, width))
         legend = 0.22 * style.sizes["legend"] / 9 * legend_rows
         title = 0.6 if style.titled else 0.2
 
@@ -138,9 +138,12 @@ class Grid:
 
         size = get_style().sizes["head"]
         width = int((get_style().letters(10, "head") * self.figure.get_figwidth() / self.columns - 8) * share)
-        text = wrap_text(line if len(line) <= width else name, width)
-        if remark and len(line) > width:
-            text += "\n" + wrap_text(remark, width)
+        if len(line) <= width:
+            text = wrap_text(line, width)
+        else:
+            text = wrap_text(name, width)
+            if remark:
+                text += "\n" + wrap_text(remark, width)
         self.panels[environment].set_title(text, fontsize=size, linespacing=get_style().spacing)
 
     def finish(self, title: str, notes: Sequence[str] = (), missing: Mapping[str, str] | None = None) -> Figure:

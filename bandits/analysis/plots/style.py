@@ -74,7 +74,7 @@ class Style:
     cuts: bool = True
 
     def letters(self, size: float, what: str) -> float:
-        """Return characters per inch in text of kind ``what``, given 12 per inch at the default style's ``size``."""
+        """Return the characters per inch for ``what``, a key of ``sizes``, if 12 fit at a font size of ``size``."""
         return 12 * size / self.sizes[what] * self.narrow
 
 
@@ -219,7 +219,10 @@ def plain_text(text: str) -> str:
     breaks stay, and other control characters are shown as escape sequences.
     """
     shown = "\n".join(escape_controls(shorten_text(line, 300)) for line in text.split("\n"))
-    shown = _check_math(shown) if get_style().math else shown.replace("$", r"\$")
+    if get_style().math:
+        shown = _check_math(shown)
+    else:
+        shown = shown.replace("$", r"\$")
     return f"\u200b{shown}" if text.startswith("_") else shown
 
 

@@ -20,7 +20,7 @@ _FORMER_NAMES = {  # in the runs of releases up to 0.2.0
 
 
 def all_bounds(facts: CellInfo, column: str = "regret") -> list[Bound]:
-    """Return the environment's lower bounds, the main one first; none for a column other than regret."""
+    """Return the lower bounds of the cell ``facts``, the main bound first; none for a column other than regret."""
     if column != "regret":
         return []
     if facts.bound is None:

@@ -39,7 +39,9 @@ def render_primer(opened: Log) -> Html:
 def describe_runs(folders: Sequence[RunFolder]) -> list[Html]:
     """Return a section on how the agents were tuned and whether the user's code has changed; usually empty."""
     lines = [line.strip() for folder in folders for line in list_run_notes(folder)]
-    return [section("Notes on this run", as_list(lines))] if lines else []
+    if lines:
+        return [section("Notes on this run", as_list(lines))]
+    return []
 
 
 def describe_environment(facts: CellInfo) -> Html:
@@ -75,4 +77,6 @@ def _summarise_agent(facts: CellInfo) -> str:
 def _get_summary(kind: Kind, name: str) -> str:
     """Return the first line of the docstring of a registered agent or environment, as plain text."""
     entry = find(kind, name)
-    return "" if entry is None else entry.summary.replace("`", "")
+    if entry is None:
+        return ""
+    return entry.summary.replace("`", "")

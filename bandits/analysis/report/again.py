@@ -20,13 +20,16 @@ def render_reproduction(facts: Mapping[str, Any], path: str) -> list[Html]:
         name: facts[name] for name in ("started", "finished", "wall_s", "backend", "workers", "commit") if name in facts
     }
 
+    steps = [
+        html("<p>{description}:</p><pre>{commands}</pre>", description=description, commands=commands)
+        for description, commands in list_reproduction_steps(facts, path)
+    ]
+
     return [
         html(
             "<section id=again><h2>How to run it again</h2>{lines}"
             "<details><summary>Declaration</summary><pre class=wrapped>{declaration}</pre></details></section>",
-            lines=join_html(
-                html("<p>{what}:</p><pre>{how}</pre>", what=w, how=h) for w, h in list_reproduction_steps(facts, path)
-            ),
+            lines=join_html(steps),
             declaration=json.dumps(facts.get("tuned", {}).get("declared", pin_declaration(facts))),
         ),
         html(
@@ -79,9 +82,8 @@ def list_reproduction_steps(facts: Mapping[str, Any], path: str) -> list[tuple[s
     if not tuned and len(pins) <= 1 and (command := _build_run_command(facts["experiment"])):
         steps.append(("The same numbers again", " ".join([command, *pins])))
     plugins = [plugin["path"] for plugin in facts["plugins"]]
-    steps.append(
-        ("The same numbers from the declaration below, saved as declaration.json", _build_script(plugins, tuned))
-    )
+    script = _build_script(plugins, tuned)
+    steps.append(("The same numbers from the declaration below, saved as declaration.json", script))
     steps.append(("Replay a sample and compare every bit", f"bandits verify {shlex.quote(path)}"))
     return steps
 

@@ -40,7 +40,8 @@ def chart_data(opened: Log) -> dict[str, Any]:
         replications, ``mean``, and the half-width ``half`` of the 95 % interval), ``bounds`` (name and value at each
         round), whether to offer the ratio to the first bound, and whether the time axis is logarithmic.
     """
-    agents, colours = opened.agent_labels, opened.colour_order
+    agents = opened.agent_labels
+    colours = opened.colour_order
     return {
         "agents": [{"name": agent, **_encode_style(colours.index(agent))} for agent in agents],
         "environments": [

@@ -54,7 +54,9 @@ def _escape_controls(data: Any) -> Any:
         return {name: _escape_controls(value) for name, value in data.items()}
     if isinstance(data, list):
         return [_escape_controls(value) for value in data]
-    return escape_controls(data) if isinstance(data, str) else data
+    if isinstance(data, str):
+        return escape_controls(data)
+    return data
 
 
 def _read_asset(name: str) -> Html:
@@ -81,7 +83,10 @@ def header(facts: Mapping[str, Any], outcome: str, size: str, *more: Html) -> Ht
         circumstances += f" in {number(facts['wall_s'], 3)} s"
     if facts.get("devices"):
         circumstances += f" on {'; '.join(facts['devices'])}"
-    winner = html("<p class=winner>{outcome}</p>", outcome=outcome) if outcome else ""
+    if outcome:
+        winner = html("<p class=winner>{outcome}</p>", outcome=outcome)
+    else:
+        winner = ""
 
     return html(
         "<header><h1>{name}</h1>{winner}<p>{summary}</p><p>{size}, seed {seed}; status: {status}{circumstances}, "
@@ -135,7 +140,7 @@ def render_failures(facts: Mapping[str, Any], damaged: Sequence[str]) -> list[Ht
 
 
 def render_figures(figures: Mapping[str, str], lacking: Sequence[str]) -> list[Html]:
-    """Embed SVG figures as images, which isolates their scripts and styles, and add notes below."""
+    """Embed SVG figures as images, which isolates their scripts and styles. ``lacking`` holds notes to print below."""
     parts = []
     lines = list(lacking)
     embedded_size = 0

@@ -82,7 +82,10 @@ def build_page(
     ]
     if figure_parts:
         body.append(section("More figures", *figure_parts))
-    body += render_reproduction(facts, paths[0]) if len(runs) == 1 else render_joint_reproduction(paths)
+    if len(runs) == 1:
+        body += render_reproduction(facts, paths[0])
+    else:
+        body += render_joint_reproduction(paths)
     return document(facts["experiment"]["name"], join_html(body, "\n"), data)
 
 

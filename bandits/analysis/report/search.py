@@ -64,9 +64,8 @@ def _render_best_trial(opened: NeuralLog, best: Ranked) -> Html:
     lines = [*best.settings.items(), *metrics.items()]
     if opened.files(facts.cell):
         lines.append(("files", shlex.quote(f"{facts.run}/best")))
-    if remaining := ", ".join(
-        f"{name}={value}" for name, value in facts.parameters.items() if name not in best.settings
-    ):
-        lines.append(("other parameters", remaining))
+    fixed_parameters = [f"{name}={value}" for name, value in facts.parameters.items() if name not in best.settings]
+    if fixed_parameters:
+        lines.append(("other parameters", ", ".join(fixed_parameters)))
     note = opened.search.get("note") or selection_note(best)
     return section("Best trial", join_html([facts_table(lines), *notes([note])]))

@@ -124,9 +124,8 @@ def _render_matrix_rows(pairs: Sequence[Comparison], order: Sequence[str]) -> It
         i, j = rank[pair.agent], rank[pair.other]
         kinds = ("better", "worse") if pair.separated else ("open", "open")
         for at, kind, sign in zip(((i, j), (j, i)), kinds, _get_signs(pair), strict=True):
-            cells[at] = html(
-                "<td class={kind} data-pair={k}>{text}</td>", kind=kind, k=k, text=_format_difference(pair, sign)
-            )
+            text = _format_difference(pair, sign)
+            cells[at] = html("<td class={kind} data-pair={k}>{text}</td>", kind=kind, k=k, text=text)
 
     for i, agent in enumerate(order):
         row = join_html(cells.get((i, j), Html("<td class=self></td>")) for j in range(len(order)))
@@ -141,7 +140,7 @@ def _get_signs(pair: Comparison) -> tuple[str, str]:
 
 
 def facts_table(facts: Mapping[str, Any] | Iterable[tuple[str, Any]]) -> Html:
-    """Render a table with one name and value in each row."""
+    """Render a table with a row for each (name, value) pair in ``facts``."""
     pairs = facts.items() if isinstance(facts, Mapping) else facts
     rows = join_html(html("<tr><th scope=row>{k}</th><td>{v}</td></tr>", k=k, v=v) for k, v in pairs)
     return html("<div class=wide><table class=facts><tbody>{rows}</tbody></table></div>", rows=rows)

@@ -52,6 +52,6 @@ def _render_text(text: Text) -> Html:
         shade = 0
         if last > first:
             shade = min(int(SHADES * (step - first) / (last - first)), SHADES - 1)
-        span = "<span class=w{shade} title='{came}'>{word}</span>"
-        words.append(html(span, shade=shade, came=count_text(step), word=word))
+        span = "<span class=w{shade} title='{step}'>{word}</span>"
+        words.append(html(span, shade=shade, step=count_text(step), word=word))
     return html("<p>{words}</p>", words=join_html(words))

@@ -77,7 +77,7 @@ def neural_figures(opened: NeuralLog) -> dict[str, str]:
 
 
 def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, figures: Mapping[str, str]) -> Html:
-    """Build the page of a neural run: outcome, claim, quality against work and images; all else is folded.
+    """Build the page of a neural run: outcome, claim, quality against cost, and images. Other sections are collapsed.
 
     Args:
         opened: The log of the run.
@@ -149,10 +149,10 @@ def _render_metric_sections(opened: NeuralLog, comparisons: Sequence[Comparison]
     """Render a collapsed section for each metric, headline metrics first, and for the costs; a table per task."""
     summary = opened.summary()
     labels, shared = opened.short_labels()
-    names = {
-        variant.first.cell: labels[variant.first.cell] if variant.first.plain else variant.label
-        for variant in opened.variants()
-    }
+    names = {}
+    for variant in opened.variants():
+        key = variant.first.cell
+        names[key] = labels[key] if variant.first.plain else variant.label
 
     metrics = summary[~summary["count"].astype(bool)]
     folds = []
@@ -251,9 +251,8 @@ def _render_cost_tables(rows: pd.DataFrame) -> list[Html]:
     for task, task_rows in rows.groupby("task", sort=False):
         means = task_rows.pivot_table(index="trial", columns="metric", values="mean", sort=False)
         body = [(str(row[0]), map(count_text, row[1:])) for row in means.itertuples()]
-        parts.append(
-            html("<h3>{task}</h3>{table}", task=task, table=table(["trial", *means.columns], body, "results trials"))
-        )
+        costs = table(["trial", *means.columns], body, "results trials")
+        parts.append(html("<h3>{task}</h3>{table}", task=task, table=costs))
     return parts
 
 

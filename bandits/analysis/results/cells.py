@@ -1,4 +1,4 @@
-"""Metadata of cells, available without reading their logs: the rows of cells.parquet."""
+"""Metadata of cells, from cells.parquet. A cell is one agent on one environment."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class CellInfo:
         replications: Number of replications declared.
         bound: Lower bound; None if unknown. For several instances, the mean of their bounds.
         more_bounds: More bounds, which hold only for some agents.
-        n_learners: Number of learners in a population; None for a single learner.
+        n_learners: Number of learners in a multi-agent environment; None for a single learner.
         learners: Log rows for each (replication, t): the number of learners if each was logged separately, else 1.
         seconds: Core seconds per replication; NaN if unknown.
         seed, streams: Seed of all randomness, as text (seeds have 64 bits), and version of the random streams.
@@ -62,8 +62,8 @@ class CellInfo:
         pooled: The source cells, if runs of several seeds are read as one. ``seed`` then has the form "1+2".
         shared_seed: For pooled cells, a seed that all agents of the environment have played, if there is one.
         upper_bound: Constant of the agent's asymptotic guarantee, ``regret <= upper_bound * ln t``; None if unknown.
-        assignment: The bandit of each learner of a population; empty if the run does not say.
-        metric: The column that leads the environment's tables; None for regret, or if the run does not say.
+        assignment: The bandit of each learner in a multi-agent environment; empty if not recorded.
+        metric: The main column of the environment's tables; None for regret, or if not recorded.
         declared_as: The original labels, under "agent" and "environment", that `Log.relabel` has replaced.
         uniform_regret: Expected regret of uniform play in one round; None if unknown, or if the agent stops early.
         own_bounds: Whether each replication has its own instance, whose bound is in the log.
@@ -112,6 +112,11 @@ class CellInfo:
     agent_versions: Mapping[str, int] = field(default_factory=dict)
 
     @property
+    def key(self) -> str:
+        """The cell's key, which is stored as ``cell``."""
+        return self.cell
+
+    @property
     def sources(self) -> tuple[Source, ...]:
         """The logged cells that hold this cell's replications."""
         if self.instances:
@@ -147,11 +152,15 @@ class CellInfo:
 
     def name_of(self, kind: str) -> str:
         """Return the registered name of the "agent" or the "environment"."""
-        return self.agent_name if kind == "agent" else self.environment_name
+        if kind == "agent":
+            return self.agent_name
+        return self.environment_name
 
     def parameters_of(self, kind: str) -> Mapping[str, Any]:
         """Return the parameters of the "agent" or the "environment"."""
-        return self.agent_parameters if kind == "agent" else self.environment_parameters
+        if kind == "agent":
+            return self.agent_parameters
+        return self.environment_parameters
 
     def settings_of(self, kind: str, whole: str = "") -> dict[str, Any]:
         """Return the parameters by path. Nested parameters other than ``whole`` expand to ``of``, ``of.n_arms``."""
@@ -169,9 +178,10 @@ class CellInfo:
         """Return the names that select the "agent" or the "environment": see `choose`."""
         labels = {getattr(self, kind), self.declared_as.get(kind, self.name_of(kind))}
         names = {*labels, *(re.split("[:(]", label)[0].strip() for label in labels), self.name_of(kind)}
-        for label in labels if kind == "environment" or self.is_trial else ():
-            settings = {*split(label.partition("(")[2][:-1]), *read_label(label)[1]}
-            names |= {name for part in settings if "=" in part for name in (part, re.sub(r"^(\w+\.)+", "", part))}
+        if kind == "environment" or self.is_trial:
+            for label in labels:
+                settings = {*split(label.partition("(")[2][:-1]), *read_label(label)[1]}
+                names |= {name for part in settings if "=" in part for name in (part, re.sub(r"^(\w+\.)+", "", part))}
         return names
 
     def name_quantity(self, column: str) -> str:
@@ -180,11 +190,15 @@ class CellInfo:
 
     def find_cost_sign(self, column: str) -> float | None:
         """Return -1 if more of a column is better, 1 if less is, and None if that is unknown."""
-        return cost_sign(column) if column in LARGER_IS_BETTER | SMALLER_IS_BETTER else None
+        if column in LARGER_IS_BETTER | SMALLER_IS_BETTER:
+            return cost_sign(column)
+        return None
 
     def versions_of(self, kind: str) -> Mapping[str, int]:
         """Return the versions of the "agent" or the "environment"."""
-        return self.agent_versions if kind == "agent" else self.environment_versions
+        if kind == "agent":
+            return self.agent_versions
+        return self.environment_versions
 
     def checkpoint(self, at: int | None) -> int:
         """Return the given round, by default the horizon.
@@ -232,12 +246,9 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
         bound = None
         if row["bound_constants"] is not None:
             allocation = row.get("bound_allocation")  # older runs have no such column
-            bound = Bound(
-                row["bound_name"],
-                np.array(row["bound_constants"]),
-                tuple(row["bound_starts"]),
-                None if allocation is None else np.array(allocation),
-            )
+            if allocation is not None:
+                allocation = np.array(allocation)
+            bound = Bound(row["bound_name"], np.array(row["bound_constants"]), tuple(row["bound_starts"]), allocation)
 
         cells.append(
             CellInfo(
@@ -285,13 +296,15 @@ def _show_versions(cells: list[CellInfo], kind: str) -> list[CellInfo]:
     by_name = group_by(cells, lambda cell: cell.name_of(kind))
     compared = {name for name, group in by_name.items() if _compares_versions(group, kind)}
 
-    def show(cell: CellInfo) -> CellInfo:
+    def add_version(cell: CellInfo) -> CellInfo:
+        if cell.name_of(kind) not in compared:
+            return cell
         parameters = {"version": _get_version(cell, kind), **cell.parameters_of(kind)}
         if kind == "agent":
             return replace(cell, agent_parameters=parameters)
         return replace(cell, environment_parameters=parameters)
 
-    return [show(cell) if cell.name_of(kind) in compared else cell for cell in cells]
+    return [add_version(cell) for cell in cells]
 
 
 def _get_version(cell: CellInfo, kind: str) -> int | None:
@@ -326,7 +339,9 @@ def contradictions(recorded: pa.Table, declared: pa.Table, *, same_code: bool) -
     its metrics and, unless ``same_code`` is true, an environment's theoretical results. Bounds may differ by rounding,
     since another version of the solver may have computed them.
     """
-    ignored = READINGS if same_code else (*READINGS, *_THEORY, "agent_versions", "environment_versions")
+    ignored = set(READINGS)
+    if not same_code:
+        ignored |= {*_THEORY, "agent_versions", "environment_versions"}
     stored_rows = {row["cell"]: row for row in recorded.to_pylist()}
     lines = {}
     for row in declared.to_pylist():
@@ -401,7 +416,9 @@ def name_units(cells: Iterable[CellInfo], n: int | None = None) -> str:
 
 def name_kind(cells: Iterable[CellInfo], kind: str) -> str:
     """Return "agent" or "environment", or the counterpart in a neural run: "trial" or "metric"."""
-    return {"agent": "trial", "environment": "metric"}[kind] if any(facts.is_trial for facts in cells) else kind
+    if any(facts.is_trial for facts in cells):
+        return {"agent": "trial", "environment": "metric"}[kind]
+    return kind
 
 
 def name_quantities(cells: Iterable[CellInfo], column: str) -> str:
@@ -435,7 +452,9 @@ def varied(cells: Sequence[CellInfo], *, nested: bool = False) -> dict[str, list
     """
     values: dict[str, list[Any]] = {}
     for kind in ("environment", "agent"):
-        parameters = [{**(facts.settings_of(kind) if nested else {}), **facts.parameters_of(kind)} for facts in cells]
+        parameters = [facts.parameters_of(kind) for facts in cells]
+        if nested:
+            parameters = [{**facts.settings_of(kind), **facts.parameters_of(kind)} for facts in cells]
         for name in dict.fromkeys(name for settings in parameters for name in settings):
             if len({json.dumps(settings[name]) for settings in parameters if name in settings}) > 1:
                 values[f"{kind}.{name}"] = [settings.get(name) for settings in parameters]

@@ -29,7 +29,7 @@ def find_derivation(facts: CellInfo, column: str, stored: Callable[[str], bool])
     ``stored(name)`` returns whether the log has a column.
 
     - ``width[2]`` is the value of arm 2 in a per-arm column, such as ``pulls``.
-    - ``optimal`` of a population is stored as a number of learners, and read as a share of all learners.
+    - ``optimal`` in a multi-agent run is stored as a number of learners, and read as a share of all learners.
     - ``reward_per_round`` is the mean reward of the rounds since the checkpoint before.
     - ``average_reward`` is the mean reward of rounds 1 to t.
     - ``simple_regret``, where no arm is recommended, is the regret of an action drawn uniformly from rounds 1 to t.

@@ -27,7 +27,13 @@ Rows = dict[tuple[str, str], dict[Any, CellInfo]]
 
 @dataclass(frozen=True)
 class Point:
-    """Position of a cell in a sweep: panel, curve and parameter value. The value is None if the cell was not swept."""
+    """Position of a cell in a sweep.
+
+    Attributes:
+        panel, curve: Labels of the panel and the curve that show the cell.
+        value: The value of the swept parameter; None if the cell was not swept.
+        facts: The cell's metadata.
+    """
 
     panel: str
     curve: str
@@ -41,7 +47,7 @@ class Point:
 
 @dataclass(frozen=True)
 class Families:
-    """Cells by panel and curve.
+    """A sweep's cells, by panel and curve. A family is a set of cells that differ only in the swept parameter.
 
     Attributes:
         parameter: Name of the parameter alone.
@@ -118,7 +124,9 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
 
     def mean(facts: CellInfo) -> float:
         _, evidence = log.evidence(facts, column, facts.checkpoint(at))
-        return float(evidence.mean()) if len(evidence) else math.nan
+        if len(evidence):
+            return float(evidence.mean())
+        return math.nan
 
     means = [{value: mean(facts) for value, facts in row.items()} for row in rows.values()]
     index = pd.MultiIndex.from_tuples(rows, names=[name_kind(log.cells, kind) for kind in ("environment", "agent")])
@@ -243,7 +251,10 @@ def _build_points(cells: Sequence[CellInfo], kind: str, owner: str, parameter: s
 
     points = []
     for facts in cells:
-        value = facts.settings_of(kind, parameter).get(parameter) if facts.cell in labels else None
+        if facts.cell in labels:
+            value = facts.settings_of(kind, parameter).get(parameter)
+        else:
+            value = None
         panel, curve = _get_labels(facts)
         if value is not None and kind == "environment":
             panel = labels[facts.cell]
@@ -279,10 +290,10 @@ def _label_families(namesakes: Sequence[CellInfo], kind: str, parameter: str) ->
         key: _find_shared_title([getattr(facts, kind) for facts in group], name) for key, group in members.items()
     }
     uses = Counter(titles.values())
-    labels = {
-        key: title if uses[title] == 1 and title != name and len(uses) > 1 else as_call(title, key)
-        for key, title in titles.items()
-    }
+    labels = {}
+    for key, title in titles.items():
+        is_distinctive = uses[title] == 1 and title != name and len(uses) > 1
+        labels[key] = title if is_distinctive else as_call(title, key)
     return {cell: labels[tuple(parts)] for cell, parts in differences.items()}
 
 
@@ -290,7 +301,8 @@ def _list_settings(facts: CellInfo, kind: str, parameter: str) -> dict[str, Any]
     """Return every setting that can distinguish cells of one registered name. A trial's last step is implied."""
     settings = facts.settings_of(kind, parameter)
     seed = "run_seed" if "seed" in settings else "seed"
-    return settings | {seed: facts.seed, "T": None if facts.is_trial else facts.horizon}
+    horizon = None if facts.is_trial else facts.horizon
+    return settings | {seed: facts.seed, "T": horizon}
 
 
 def _find_shared_title(labels: Sequence[str], name: str) -> str:

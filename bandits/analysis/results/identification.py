@@ -49,6 +49,11 @@ def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.Data
     for facts in select_best_arm_cells(log):
         t = facts.checkpoint(at)
         samples = log.margins(facts, "samples", t).estimate_mean(level)
+        error_rate = np.nan
+        if log.logs(facts, "wrong"):
+            error_rate = float(log.values(facts, "wrong", t)[1].mean())
+        lower_bound = np.nan if facts.fewest_samples is None else facts.fewest_samples
+
         rows.append(
             {
                 "cell": facts.cell,
@@ -59,9 +64,9 @@ def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.Data
                 "samples": float(samples.mean),
                 "low": float(samples.low),
                 "high": float(samples.high),
-                "wrong": float(log.values(facts, "wrong", t)[1].mean()) if log.logs(facts, "wrong") else float("nan"),
+                "wrong": error_rate,
                 "undecided": _compute_undecided_share(log, facts, t),
-                "fewest": float("nan") if facts.fewest_samples is None else facts.fewest_samples,
+                "fewest": lower_bound,
             }
         )
         if averaged:

@@ -48,9 +48,8 @@ def average_instances(cells: Sequence[CellInfo], parameters: Sequence[str]) -> l
         if environment not in family_of:
             result += group
         elif environment in labels:  # the first of its family
-            result += _average_family(
-                labels[environment], [environments[f.environment] for f in family_of[environment]]
-            )
+            instances = [environments[f.environment] for f in family_of[environment]]
+            result += _average_family(labels[environment], instances)
     return result
 
 
@@ -217,7 +216,9 @@ def _find_shared_label(family: Sequence[CellInfo]) -> str:
         else:
             # "random 7" belongs to the family "random".
             labels.add(facts.environment.rstrip("0123456789 ") or facts.environment)
-    return labels.pop() if len(labels) == 1 else family[0].environment_name
+    if len(labels) == 1:
+        return labels.pop()
+    return family[0].environment_name
 
 
 def _average_family(label: str, family: Sequence[Sequence[CellInfo]]) -> list[CellInfo]:

@@ -172,9 +172,8 @@ class Log(LogView):
         import pandas as pd
 
         labels = {name: [getattr(facts, name) for facts in self.cells] for name in ("cell", "environment", "agent")}
-        return pd.DataFrame(
-            {**labels, **{n: pd.Series(v, dtype=object) for n, v in varied(self.cells, nested=True).items()}}
-        )
+        values = {name: pd.Series(column, dtype=object) for name, column in varied(self.cells, nested=True).items()}
+        return pd.DataFrame({**labels, **values})
 
     def to_pandas(self, *, at: int | None = None, columns: Sequence[str] | None = None) -> pd.DataFrame:
         """Return log rows, with the labels of their agent and environment.
@@ -234,7 +233,9 @@ class Log(LogView):
         file_schemas = [file.physical_schema for rows in datasets for file in rows.get_fragments()]
         schema = unify_schemas([*file_schemas, datasets[0].schema]).remove_metadata()
         datasets = [rows.replace_schema(schema) for rows in datasets]
-        return datasets[0] if len(datasets) == 1 else dataset.dataset(datasets)
+        if len(datasets) == 1:
+            return datasets[0]
+        return dataset.dataset(datasets)
 
     select = LogView.select  # named here, so that the reference lists both
     relabel = LogView.relabel

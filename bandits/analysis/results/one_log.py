@@ -49,7 +49,8 @@ def pseudo_values(values: FloatArray, halves: FloatArray, share: FloatArray) -> 
     if n < 2:
         return values  # too few for an interval
 
-    mean, by_half = values.mean(axis=0), halves.mean(axis=0)
+    mean = values.mean(axis=0)
+    by_half = halves.mean(axis=0)
     click_variance = halves.var(axis=1, ddof=1).mean(axis=0)
     shared_variance = by_half.var(axis=0, ddof=1)
     shared_variance = np.maximum(n * shared_variance - click_variance, 0.0) / (n - 1)

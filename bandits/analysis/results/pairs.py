@@ -94,7 +94,10 @@ def comparisons(
 
     if not pairs:
         single_agent = all(len(cells) < 2 for cells in by_environment(log.cells).values())
-        requirement = "two agents" if single_agent else "two agents with finished replications"
+        if single_agent:
+            requirement = "two agents"
+        else:
+            requirement = "two agents with finished replications"
         if not all(log.logs(facts, column) for facts in log.cells):
             requirement = f"two agents whose logs have '{column}'"
         elif not single_agent and select_best_arm_cells(log):
@@ -148,13 +151,14 @@ def best(log: Records, at: int | None = None, column: str | None = None) -> pd.D
             chances = cap_by_p_values(chances, np.array([p.get(frozenset((likeliest, f.agent)), 0.0) for f in cells]))
 
         for j, facts in enumerate(cells):
+            mean = float(values[:, j].mean()) if len(values) else NAN
             rows.append(
                 {
                     "environment": environment,
                     "agent": facts.agent,
                     "t": t,
                     "replications": facts.block * len(values),
-                    "mean": float(values[:, j].mean()) if len(values) else NAN,
+                    "mean": mean,
                     "share_best": float(shares[j]),
                     "chance_best_mean": float(chances[j]),
                 }
@@ -286,9 +290,8 @@ def common_values(log: Records, cells: Sequence[CellInfo], column: str, t: int) 
     common = columns[0][0]
     for replications, _ in columns[1:]:
         common = common[find_common_indices(common, replications)[0]]
-    return common, np.column_stack(
-        [values[find_common_indices(replications, common)[0]] for replications, values in columns]
-    )
+    aligned = [values[find_common_indices(replications, common)[0]] for replications, values in columns]
+    return common, np.column_stack(aligned)
 
 
 def _find_common_round(cells: Sequence[CellInfo], at: int | None) -> int:
@@ -313,7 +316,10 @@ def _read_sample(log: Records, facts: CellInfo, column: str, t: int) -> Sample:
         blocks = f"{count(len(values), 'block')} of {count(facts.block, 'replication')}"
         return Sample(facts.agent, facts.noise, numbers, values, pairs=blocks)
     if not log.replays_log(facts, column):
-        margins = cache(partial(log.margins, facts, column, t)) if facts.instances else None
+        if facts.instances:
+            margins = cache(partial(log.margins, facts, column, t))
+        else:
+            margins = None
         return Sample(facts.agent, facts.noise, numbers, values, unit=facts.unit, margins=margins)
     replays = count(len(log.values(facts, column, t)[0]), "replay")
     return Sample(facts.agent, facts.noise, numbers, values, pairs=f"{replays} of one log")

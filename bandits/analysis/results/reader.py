@@ -25,7 +25,7 @@ MOST_CACHED = 2**26  # numbers in memory, 512 MB
 
 
 class Reader:
-    """Rows of the finished replications of cells.
+    """Reader of the finished replications of cells. In all methods, ``facts`` is the metadata of the cell to read.
 
     Args:
         folders: Run folders. A replication that several folders hold is read from the first.
@@ -67,8 +67,8 @@ class Reader:
     def arrays(self, facts: CellInfo, column: str) -> Iterator[tuple[IntArray, Any]]:
         """Yield a column piece by piece: replications (r,) and values (r, C), or (r, C, K) for a column of lists.
 
-        Rows of the learners of a population are summed, or averaged if the agent logged the column. The column may be
-        a derived metric.
+        In a multi-agent run, the learners' rows are summed, or averaged if the agent logged the column. The column may
+        be a derived metric.
         """
         source, compute = self._derivation(facts, column) or (column, np.asarray)
         for replications, table in self.tables(facts, [source]):
@@ -89,13 +89,17 @@ class Reader:
                 values = _reshape_by_learner(facts, table.select([source]), len(replications))
                 computed = [compute(values[:, :, learner]) for learner in range(facts.learners)]
                 table = table.append_column(name, [np.stack(computed, axis=2).ravel()])
-            yield table if columns is None else table.select(list(columns))
+            if columns is not None:
+                table = table.select(list(columns))
+            yield table
 
     def values(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
         """Return the replications (R,) and a column's values, (R, C) at all checkpoints or (R,) at one round."""
         if facts.instances:
             numbers, means = self._instance_means(facts, column)
-            return numbers, means if at is None else means[:, facts.position(at)]
+            if at is not None:
+                means = means[:, facts.position(at)]
+            return numbers, means
         if at is None:
             return self._values(facts, column, slice(None))
         if at == facts.horizon:
@@ -106,7 +110,7 @@ class Reader:
         return replications.copy(), values.copy()
 
     def outline(self, facts: CellInfo, column: str) -> tuple[IntArray, Outline]:
-        """Return the replications (R,) and a column's `Outline`, reading part by part to bound the memory.
+        """Return the replications (R,) and a column's summary statistics, reading part by part to bound the memory.
 
         Raises:
             NotLogged: There is no such column, or it has lists of numbers.
@@ -177,14 +181,15 @@ class Reader:
             return self._cache[key]
 
         replications, values = read()
-        shared = np.array_equal(replications, self._latest)
-        if shared:  # most cells have the same replications, so one array serves them all
-            replications = self._latest
-        size = replications.size * (1 if shared else 2) + 2 * facts.checkpoints.size
+        size = replications.size + 2 * facts.checkpoints.size
+        if np.array_equal(replications, self._latest):
+            replications = self._latest  # most cells have the same replications, so one array serves them all
+        else:
+            size += replications.size
         if size <= self._room:
             self._cache[key] = (replications, values)
             self._latest = replications
-            self._room = self._room - size
+            self._room -= size
         return replications, values
 
     def _values(self, facts: CellInfo, column: str, j: int | slice) -> tuple[IntArray, FloatArray]:
@@ -228,7 +233,9 @@ class Reader:
             if missing := [name for name in columns or () if name not in table.column_names]:
                 raise NotLogged(f"the log has no column '{missing[0]}', it has {', '.join(table.column_names)}")
             replications = np.unique(flatten_column(table["replication"])).astype(np.int64)
-            yield replications, table if columns is None else table.select(list(columns))
+            if columns is not None:
+                table = table.select(list(columns))
+            yield replications, table
 
         for source in facts.sources:
             read_spans: list[range] = []
@@ -278,8 +285,9 @@ class Reader:
 
         names = ["replication", "reward"]
         tables = [self._read(run, run.unopened_parts(cell)[0], names) for run in (first, folder)]
-        (a, x), (b, y) = ([flatten_column(rows[name]) if rows else np.zeros(0) for name in names] for rows in tables)
-        if not np.allclose(x[np.isin(a, b)], y[np.isin(b, a)]):
+        first_numbers, first_rewards = _extract_rewards(tables[0])
+        numbers, rewards = _extract_rewards(tables[1])
+        if not np.allclose(first_rewards[np.isin(first_numbers, numbers)], rewards[np.isin(numbers, first_numbers)]):
             raise RunFolderError(
                 f"{facts.agent} on {facts.environment} has different results in {first.place} and {folder.place} for "
                 "the same replications: its code has changed between these runs. Leave out one run, or this agent"
@@ -295,6 +303,13 @@ class Reader:
             if (name := f"{folder.place}/{part.path}") not in self.damaged:
                 self.damaged.append(name)
             return None
+
+
+def _extract_rewards(rows: pa.Table | None) -> tuple[IntArray, FloatArray]:
+    """Return the replication number and the reward of each row; empty arrays for a skipped part."""
+    if not rows:
+        return np.zeros(0, dtype=np.int64), np.zeros(0)
+    return flatten_column(rows["replication"]), flatten_column(rows["reward"])
 
 
 def _mask_outside_spans(replications: IntArray, spans: Sequence[range]) -> Any:
@@ -331,7 +346,7 @@ def _aggregate_learners(facts: CellInfo, table: pa.Table, replications: int) -> 
 
 
 def _is_mean_of_learners(field: pa.Field) -> bool:
-    """Return whether a population's value is the mean of its learners' rows, not their sum."""
+    """Return whether the group's value is the mean of the learners' rows, not their sum."""
     return field.name == BOUND_COLUMN or _is_logged_by_agent(field)
 
 

@@ -80,7 +80,7 @@ class Band:
 
 
 class Records:
-    """Cells and their logged values.
+    """Cells and their logged values. In all methods, ``facts`` is the metadata of one cell, an item of ``cells``.
 
     Attributes:
         cells: Metadata of each cell, in order of declaration.
@@ -217,7 +217,9 @@ class Records:
         halves = np.concatenate([block[:, j] for _, block in self._reader.arrays(facts, "halves")]).astype(np.float64)
         share = self._reader.values(facts, "log_share")[1][:, j].mean(axis=0)
         pseudo = pseudo_values(values.reshape(len(values), -1), np.moveaxis(halves, 1, 2), share)
-        return np.arange(len(pseudo)), pseudo if at is None else pseudo[:, 0]
+        if at is not None:
+            pseudo = pseudo[:, 0]
+        return np.arange(len(pseudo)), pseudo
 
     def margins(
         self, facts: CellInfo, column: str, at: int | None = None, units: Sequence[int] | IntArray | None = None
@@ -228,9 +230,12 @@ class Records:
             chosen = find_common_indices(numbers, np.asarray(units))[0]
             numbers, values = numbers[chosen], values[chosen]
 
+        if not facts.shares_noise:
+            return Margins(values)
+
         total = Margins(values[:0])
         # Read one instance at a time, since all instances together may not fit into memory.
-        for number in numbers.tolist() if facts.shares_noise else ():
+        for number in numbers.tolist():
             settings = [self.evidence(instance, column, at) for instance in expand_instances([facts.instances[number]])]
             settings = [(replications, sample) for replications, sample in settings if len(sample)]
             for replications, sample in settings:
@@ -288,7 +293,10 @@ class Records:
                 "band t or quantiles"
             )
 
-        values = Margins(self.singles(facts, column)[1]) if kind == "quantiles" else self.margins(facts, column)
+        if kind == "quantiles":
+            values = Margins(self.singles(facts, column)[1])
+        else:
+            values = self.margins(facts, column)
         played = len(values)
         if self.replays_log(facts, column):  # the rows of `values` are pseudo-values, not replications
             played = len(self.values(facts, column)[0])
@@ -322,9 +330,8 @@ class Records:
             return np.full((numbers.size, t.size), np.nan)
         if facts.instances:
             instance_bounds = [facts.instances[number].bound for number in numbers.tolist()]
-            return np.array([bound.at(t) for bound in instance_bounds if bound is not None]).reshape(
-                numbers.size, t.size
-            )
+            curves = [bound.at(t) for bound in instance_bounds if bound is not None]
+            return np.array(curves).reshape(numbers.size, t.size)
         if facts.own_bounds:
             return np.outer(self.own_constants(facts, numbers), np.log(t))
         return np.tile(facts.bound.at(t), (numbers.size, 1))
@@ -353,7 +360,9 @@ class Records:
         numbers, _ = self.evidence(facts, "regret", at)
         regret = self.margins(facts, "regret", at, numbers).apply(linear)
         bounds = self.bounds(facts, numbers)
-        bounds = linear(bounds if at is None else bounds[:, facts.position(at)])
+        if at is not None:
+            bounds = bounds[:, facts.position(at)]
+        bounds = linear(bounds)
         if not len(regret):
             return regret
 
@@ -382,7 +391,7 @@ class Records:
         return np.concatenate(plays)
 
     def _outline(self, facts: CellInfo, column: str) -> Outline:
-        """Return the outline of a column from the reader; an empty outline if only other cells have the column."""
+        """Return a column's summary statistics, which are empty if only other cells have the column."""
         try:
             return self._reader.outline(facts, column)[1]
         except NotLogged as error:

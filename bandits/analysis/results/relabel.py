@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from typing import Any
 
 from ...errors import BadParameter, did_you_mean
 from ...text.labels import round_labels
@@ -33,11 +34,14 @@ def round_cell_labels(cells: Sequence[CellInfo]) -> list[CellInfo]:
 
 
 def _apply_labels(cells: Sequence[CellInfo], kind: str, new: Mapping[str, str]) -> list[CellInfo]:
-    return [
-        facts if new[old] == old else replace(facts, declared_as={kind: old, **facts.declared_as}, **{kind: new[old]})  # type: ignore[arg-type]  # a label
-        for facts in cells
-        for old in [getattr(facts, kind)]
-    ]
+    relabelled = []
+    for facts in cells:
+        old = getattr(facts, kind)
+        if new[old] != old:
+            changes: dict[str, Any] = {kind: new[old], "declared_as": {kind: old, **facts.declared_as}}
+            facts = replace(facts, **changes)
+        relabelled.append(facts)
+    return relabelled
 
 
 def _resolve_labels(cells: Sequence[CellInfo], kind: str, labels: Mapping[str, str]) -> dict[str, str]:

@@ -212,9 +212,18 @@ def table(
 
     kinds = name_kind(log.cells, "environment"), name_kind(log.cells, "agent")
     caption = _write_caption(shown, sizes, list(map(make_result, shown)), column, at, level)
-    columns = round_labels(str(head).removesuffix(".0") if isinstance(head, float) else str(head) for head in heads)
-    heading = kinds[0] if against is None else label or against.rpartition(".")[2]
+    columns = round_labels(map(_format_heading, heads))
+    if against is None:
+        heading = kinds[0]
+    else:
+        heading = label or against.rpartition(".")[2]
     return ResultsTable(list(columns.values()), results, heading, " ".join(caption + settings), kinds)
+
+
+def _format_heading(value: object) -> str:
+    if isinstance(value, float):
+        return str(value).removesuffix(".0")
+    return str(value)
 
 
 def _write_caption(
@@ -232,7 +241,10 @@ def _write_caption(
         when = "the last step"
     mean = f"Mean {name_quantities(shown, column)} at {when}"
     size = _format_range([sizes[facts.cell] for facts in shown])
-    over = name_units(shown, 1) if size == "1" else f"{size} {name_units(shown)}"
+    if size == "1":
+        over = name_units(shown, 1)
+    else:
+        over = f"{size} {name_units(shown)}"
     caption = [
         f"{mean}, ± the half-width of its {100 * level:g} % confidence interval over {over}"
         f"{_describe_crossed_samples(shown)}."
@@ -257,7 +269,9 @@ def _describe_crossed_samples(cells: Sequence[CellInfo]) -> str:
     crossed = [facts for facts in cells if facts.shares_noise]
     if any(facts.is_trial for facts in crossed):
         return ", with items and networks as the samples"
-    return " and the replications that they share" if crossed else ""
+    if crossed:
+        return " and the replications that they share"
+    return ""
 
 
 def _arrange_by_environment(cells: Sequence[CellInfo]) -> tuple[list[str], Rows, list[str]]:
@@ -309,7 +323,9 @@ def _find_best_cells(log: LogView, means: Mapping[str, float], column: str, at: 
 def _format_range(numbers: Sequence[int]) -> str:
     """Format one number, or the range of several: "200", "180 to 200"."""
     low, high = min(numbers, default=0), max(numbers, default=0)
-    return f"{low:,}" if low == high else f"{low:,} to {high:,}"
+    if low == high:
+        return f"{low:,}"
+    return f"{low:,} to {high:,}"
 
 
 def _count_decimals(result: Result) -> int:
@@ -328,7 +344,10 @@ def _format_result(result: Result, decimals: int) -> list[str]:
     """Format the mean and the half-width. Omit unknown values, and a half-width of 0."""
     if math.isnan(result.mean):
         return []
-    values = [result.mean, result.half_width] if result.half_width > 0 else [result.mean]
+    if result.half_width > 0:
+        values = [result.mean, result.half_width]
+    else:
+        values = [result.mean]
     return [f"{value:z,.{decimals}f}" for value in values]
 
 

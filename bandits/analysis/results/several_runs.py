@@ -86,9 +86,10 @@ def combine_run_metadata(runs: Sequence[Mapping[str, Any]], *, finished: bool) -
         finished: Whether the runs together have all replications.
     """
     seeds = dict.fromkeys(str(facts["experiment"]["seed"]) for facts in runs)
+    status = "complete" if finished else "incomplete"
     return dict(runs[0]) | {
         "experiment": runs[0]["experiment"] | {"seed": ", ".join(seeds)},
-        "status": "complete" if finished else "incomplete",
+        "status": status,
         "wall_s": sum(facts.get("wall_s") or 0.0 for facts in runs),
         "failures": union(facts["failures"] for facts in runs),
         "left_out": union(facts["left_out"] for facts in runs),

@@ -109,6 +109,7 @@ def summary_rows(
         values, interval = estimate_column(log, facts, column, t, level, method)
         lower_bound = facts.bound if column == "regret" else None
         bound = NAN if lower_bound is None else facts.bound_at(t)
+        median = float(np.median(values)) if len(values) else NAN
         row = _get_label_columns(facts) | {
             "t": t,
             "replications": facts.block * len(values),
@@ -116,7 +117,7 @@ def summary_rows(
             "low": float(interval.low),
             "high": float(interval.high),
             "sd": _compute_sd(log, facts, column, t, values),
-            "median": float(np.median(values)) if len(values) else NAN,
+            "median": median,
         }
 
         for metric in metrics:
@@ -173,7 +174,9 @@ def _compute_sd(log: Records, facts: CellInfo, column: str, t: int, values: Floa
     """Return the standard deviation of single replications at one round."""
     if facts.block > 1 and np.isfinite(values).all():
         return float(log.curve(facts, column).sd[facts.position(t)])
-    return float(values.std(ddof=1)) if len(values) > 1 and np.isfinite(values).all() else NAN
+    if len(values) > 1 and np.isfinite(values).all():
+        return float(values.std(ddof=1))
+    return NAN
 
 
 def bound(log: Records) -> pd.DataFrame:
@@ -215,7 +218,9 @@ def allocation(log: Records, at: int | None = None) -> pd.DataFrame:
             continue
 
         plays = mean_interval(pulls.astype(np.float64))
-        optimal = None if facts.bound is None else facts.bound.allocation
+        optimal_plays: FloatArray | float = NAN
+        if facts.bound is not None and facts.bound.allocation is not None:
+            optimal_plays = facts.bound.allocation * np.log(t)
         arm_columns = {
             "arm": np.arange(pulls.shape[1]),
             "t": t,
@@ -223,7 +228,7 @@ def allocation(log: Records, at: int | None = None) -> pd.DataFrame:
             "plays": plays.mean,
             "low": plays.low,
             "high": plays.high,
-            "bound": np.nan if optimal is None else optimal * np.log(t),
+            "bound": optimal_plays,
         }
         if names := facts.environment_parameters.get("arm_names"):
             arm_columns["arm_name"] = names
@@ -260,8 +265,9 @@ def slope(log: Records, decades: float = 1.0, level: float = 0.95) -> pd.DataFra
         late = last_decades(facts.checkpoints, decades)
         t = facts.checkpoints[late]
         interval = log.growth(facts, decades, level)
-        bound_values = None if facts.bound is None else facts.bound.at(t)[None, :]
-        bound = NAN if bound_values is None else float(log_slopes(t, bound_values)[0])
+        bound = NAN
+        if facts.bound is not None:
+            bound = float(log_slopes(t, facts.bound.at(t)[None, :])[0])
         ratio = _normalise_interval(interval, bound)
         if facts.bound_varies:
             ratios = log.ratio_margins(facts, partial(fit_slopes, facts, decades))

@@ -29,7 +29,9 @@ Summary: TypeAlias = "pd.DataFrame | Sequence[Mapping[str, Any]]"
 
 
 def _to_rows(summary: Summary) -> Sequence[Mapping[Any, Any]]:
-    return summary if isinstance(summary, Sequence) else summary.to_dict("records")
+    if isinstance(summary, Sequence):
+        return summary
+    return summary.to_dict("records")
 
 
 def tables_and_notes(log: Records, summary: Summary, column: str) -> tuple[list[TextTable], list[str]]:
@@ -75,9 +77,11 @@ def _build_environment_table(rows: Sequence[Mapping[str, Any]], column: str) -> 
         names.append(name)
 
     if column == "optimal":
-        heading, unit = "% optimal action", 100
+        heading = "% optimal action"
+        unit = 100
     else:
-        heading, unit = f"mean {column.replace('_', ' ')}", 1
+        heading = f"mean {column.replace('_', ' ')}"
+        unit = 1
     columns = {
         "agent": names,
         heading: [number(unit * row[column]) for row in rows],
@@ -142,7 +146,9 @@ def quantity_notes(log: Records) -> list[str]:
     """Return a line that names the quantities logged by agents, or an empty list."""
     representatives = {facts.agent_name: facts for facts in log.cells}.values()
     names = dict.fromkeys(name for facts in representatives for name in log.quantities(facts))
-    return [f"Agents also logged: {', '.join(names)}. --column NAME shows or plots one."] if names else []
+    if names:
+        return [f"Agents also logged: {', '.join(names)}. --column NAME shows or plots one."]
+    return []
 
 
 def environment_notes(cells: Sequence[CellInfo]) -> list[str]:

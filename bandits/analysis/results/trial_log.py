@@ -45,8 +45,10 @@ __all__ = ["NeuralLog", "TrialFacts", "open_log"]
 class NeuralLog(TrialRecords):
     """The log of a neural run, or of several.
 
+    In all methods, ``facts`` is the metadata of one trial, an item of ``cells``.
+
     Attributes:
-        cells: Facts about each trial and training, in order of declaration.
+        cells: Metadata of each trial and training, in order of declaration.
         folders: The run folders.
         skip_damaged: Whether to skip damaged files.
         damaged: Damaged files skipped so far.
@@ -64,15 +66,13 @@ class NeuralLog(TrialRecords):
         for name, namesakes in named.items():
             first = namesakes[0].parameters
             constant = {key for key in first if all(facts.parameters.get(key) == first[key] for facts in namesakes)}
-            if len(namesakes) > 1 and (
-                common := format_parameters({key: first[key] for key in first if key in constant})
-            ):
+            common = format_parameters({key: first[key] for key in first if key in constant})
+            if len(namesakes) > 1 and common:
                 shared.append(f"{name}: {common}")
 
             for facts in namesakes:
-                differing = format_parameters(
-                    {key: value for key, value in facts.parameters.items() if key not in constant}
-                )
+                varying = {key: value for key, value in facts.parameters.items() if key not in constant}
+                differing = format_parameters(varying)
                 if not differing:
                     short_label = name
                 elif len(named) == 1:
@@ -92,7 +92,10 @@ class NeuralLog(TrialRecords):
 
         frames = []
         for facts in self.trials:
-            rows = self.rows(facts) if metric is None else self._filter_rows(facts, metric)
+            if metric is None:
+                rows = self.rows(facts)
+            else:
+                rows = self._filter_rows(facts, metric)
             frame = rows.to_pandas()
             frame.insert(0, "trial", facts.trial)
             frame.insert(0, "cell", facts.cell)

@@ -1,4 +1,4 @@
-"""The releases and versions that have played stored runs, found without constructing anything."""
+"""The package releases and class versions that stored runs used, found without building agents or environments."""
 
 from __future__ import annotations
 
@@ -49,22 +49,23 @@ def infer_versions(cells: Sequence[CellInfo], runs: Mapping[str, Mapping[str, An
     if not recorded and len(set(releases.values())) <= 1:
         return list(cells)
 
-    def complete(cell: CellInfo) -> CellInfo:
+    def fill_versions(cell: CellInfo) -> CellInfo:
+        if cell.agent_versions:
+            return cell
         release = releases.get(cell.run)
-        agent = _infer_cell_versions(cell, "agent", release, recorded)
         return replace(
             cell,
-            agent_versions=agent,
+            agent_versions=_infer_cell_versions(cell, "agent", release, recorded),
             environment_versions=_infer_cell_versions(cell, "environment", release, recorded),
         )
 
-    return [cell if cell.agent_versions else complete(cell) for cell in cells]
+    return [fill_versions(cell) for cell in cells]
 
 
 def _infer_cell_versions(
     cell: CellInfo, kind: Literal["agent", "environment"], release: str | None, recorded: Sequence[CellInfo]
 ) -> dict[str, int]:
-    """Return the versions of a release for the classes that play a cell's agent or environment.
+    """Return the versions that the classes of a cell's agent or environment had in a release.
 
     The parent of a user's class is known from a later run's record, or if the class is registered.
     """

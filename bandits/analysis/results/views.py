@@ -56,12 +56,18 @@ class LogView(Records):
 
         Numbers in labels are rounded, unless ``exact`` is true, as in output for other programs.
         """
-        parameters = split_names([over] if isinstance(over, str) else over)
+        if isinstance(over, str):
+            over = [over]
+        parameters = split_names(over)
 
         def relabel_and_select(log: Self) -> Self:
-            log = log if exact else log._round_labels()
-            named = log if labels is None else log.relabel(labels)
-            return named if environments is None else named.select(None, environments)
+            if not exact:
+                log = log._round_labels()
+            if labels is not None:
+                log = log.relabel(labels)
+            if environments is not None:
+                log = log.select(None, environments)
+            return log
 
         families = self._averaged(parameters)
         try:

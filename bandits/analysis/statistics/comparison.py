@@ -91,7 +91,10 @@ class Sample:
         if self.networks is not None:
             return self
         items = self.replications if self.crossed is None else self.crossed[0]
-        numbers = np.zeros(1, dtype=np.int64) if networks is None else np.unique(networks)
+        if networks is None:
+            numbers = np.zeros(1, dtype=np.int64)
+        else:
+            numbers = np.unique(networks)
         n = len(numbers)
         return replace(
             self,
@@ -139,7 +142,7 @@ class Comparison:
         p_holm: The same, corrected by Holm for all pairs of the family.
         family: Number of pairs compared on this environment: the family over which p_holm is corrected.
         alpha: Bound on the probability of separating any equal pair of the family.
-        separated: Whether p_holm is at most alpha.
+        separated: Whether the difference is significant: p_holm is at most alpha.
         replications: Pairs of replications; the smaller sample if not paired. For replays of one log, the number of
             halves.
         paired: Whether the agents share their noise.
@@ -351,7 +354,8 @@ def _test_pair(a: Sample, b: Sample, level: float, sign: float) -> _Test:
         result = independent_test(sign * a.values, sign * b.values, level)
 
     if result.difference < 0:
-        a, b, result = b, a, _swap_agents(result)
+        a, b = b, a
+        result = _swap_agents(result)
     return _Test(a.agent, b.agent, crossed or a.noise == b.noise, pairs, result)
 
 
@@ -365,7 +369,10 @@ def _add_shared_noise(result: TestResult, both: Margins, level: float) -> tuple[
     half = float(estimate.high - estimate.mean)
     p = math.nan
     if not math.isnan(half):
-        p = gap.find_p_value() if half > ROUNDING * np.abs(both.values).max() else result.p
+        if half > ROUNDING * np.abs(both.values).max():
+            p = gap.find_p_value()
+        else:
+            p = result.p
     result = replace(result, low=result.difference - half, high=result.difference + half, p=p)
     return result, count(len(gap), "paired instance")
 

@@ -49,7 +49,7 @@ _LOG_LEAST_P = -200.0  # for smaller p, the squared quantiles of Student's t ove
 
 @dataclass(frozen=True)
 class Margins:
-    """The values of N units, and the noise that the units share. Further axes, such as rounds, are pointwise.
+    """Row and column means of a table of instances by replications. Further axes, such as rounds, are pointwise.
 
     Attributes:
         values: The value of each replication, or the mean of each instance, (N, ...).
@@ -83,7 +83,9 @@ class Margins:
 
     def apply(self, linear: Callable[[FloatArray], FloatArray]) -> Margins:
         """Return the margins of a linear function of each unit's values, such as a slope or a difference."""
-        return replace(self, values=linear(self.values), noise=None if self.noise is None else linear(self.noise))
+        values = linear(self.values)
+        noise = None if self.noise is None else linear(self.noise)
+        return replace(self, values=values, noise=noise)
 
     def fold_noise(self) -> FloatArray | None:
         """Return the centred replication means, (fewest, ...). Further replications are added in, modulo fewest."""
@@ -118,7 +120,9 @@ class Margins:
 
         if overshoot(0.0) >= 0:
             return 1.0
-        return math.exp(brentq(overshoot, _LOG_LEAST_P, 0.0)) if overshoot(_LOG_LEAST_P) > 0 else 0.0
+        if overshoot(_LOG_LEAST_P) > 0:
+            return math.exp(brentq(overshoot, _LOG_LEAST_P, 0.0))
+        return 0.0
 
 
 @dataclass(frozen=True)

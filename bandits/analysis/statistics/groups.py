@@ -140,9 +140,8 @@ def difference(first: Group, second: Group, level: float = 0.95, groups: int = 2
             if gap:
                 p = min(2 / float(comb(first.n + second.n, first.n)), 1.0)
             return Difference(gap, gap, gap, p)
-        freedom = error**4 / sum(
-            part**2 / (group.n - 1) for part, group in zip(variances, (first, second), strict=True)
-        )
+        denominator = sum(part**2 / (group.n - 1) for part, group in zip(variances, (first, second), strict=True))
+        freedom = error**4 / denominator  # Welch-Satterthwaite
         half = -float(stdtrit(freedom, tail)) * error
         p = 2 * float(stdtr(freedom, -abs(gap) / error))
         low = gap - half
@@ -151,7 +150,10 @@ def difference(first: Group, second: Group, level: float = 0.95, groups: int = 2
     if groups > 2:
         from scipy.stats import studentized_range  # takes a second to import
 
-        p = float(studentized_range.sf(-math.sqrt(2) * ndtri(p / 2), groups, np.inf)) if p > 0 else 0.0
+        if p > 0:
+            p = float(studentized_range.sf(-math.sqrt(2) * ndtri(p / 2), groups, np.inf))
+        else:
+            p = 0.0
     if p > 1 - level:  # keep 0 in the interval, even if only the exact test fails to reject
         low, high = min(low, 0.0), max(high, 0.0)
     return Difference(gap, low, high, p)
@@ -196,7 +198,9 @@ def _compute_score(first: Group, second: Group, gap: float) -> float:
     variance = rate * (1 - rate) / first.n + (rate + gap) * (1 - rate - gap) / second.n
     distance = second.mean - first.mean - gap
     if variance <= 0:
-        return math.copysign(math.inf, distance) if distance else 0.0
+        if distance:
+            return math.copysign(math.inf, distance)
+        return 0.0
     return distance / math.sqrt(variance * n / (n - 1))
 
 

@@ -49,7 +49,6 @@ class Holdout:
         known = np.asarray(training, dtype=np.float64)
         hidden = np.asarray(test, dtype=np.float64)
         threshold_noise, reply_noise = self._noise * self._draw.standard_normal((2, *np.broadcast(known, hidden).shape))
-        reply: FloatArray = np.where(
-            np.abs(known - hidden) < self._threshold + threshold_noise, known, hidden + reply_noise
-        )
+        agrees = np.abs(known - hidden) < self._threshold + threshold_noise
+        reply: FloatArray = np.where(agrees, known, hidden + reply_noise)
         return reply

@@ -247,8 +247,8 @@ def chance_of_least_mean(values: FloatArray, noise: FloatArray | None = None) ->
 def cap_by_p_values(chances: FloatArray, p: FloatArray) -> FloatArray:
     """Cap the leading agent's probability of having the best mean, to agree with the tests: (A,).
 
-    Let p be the leader's largest p-value against any rival. The cap is 1 - p / 2, and at most 90 % if p is above 5 %.
-    The excess probability goes to that rival.
+    Let p be the leader's largest p-value against another agent. The cap is 1 - p / 2, and at most 90 % if p is above
+    5 %. The excess probability goes to that other agent.
 
     Args:
         chances: The result of `chance_of_least_mean`.

@@ -10,7 +10,10 @@ from ...numerics.arrays import FloatArray
 def ridge_regression(
     x: FloatArray, reward: FloatArray, weight: FloatArray, centre: FloatArray, pull: float | FloatArray
 ) -> FloatArray:
-    """Minimise the weighted squared errors plus ``pull |theta - centre|^2``: x is (n, d), pull a number or (d,)."""
+    """Minimise the weighted squared errors plus ``penalty |theta - centre|^2``.
+
+    x has the shape (n, d), and the penalty is a number or has the shape (d,).
+    """
     gram = (x * weight[:, None]).T @ x + pull * np.eye(len(centre))
     return np.asarray(centre + np.linalg.solve(gram, x.T @ (weight * (reward - x @ centre))))
 
@@ -18,7 +21,7 @@ def ridge_regression(
 def logistic_regression(
     x: FloatArray, reward: FloatArray, weight: FloatArray, centre: FloatArray, pull: float | FloatArray
 ) -> FloatArray:
-    """Maximise the weighted log-likelihood minus ``pull / 2 |theta - centre|^2`` by Newton's method.
+    """Maximise the weighted log-likelihood minus ``penalty / 2 |theta - centre|^2`` by Newton's method.
 
     The last column of x must be 1, for the intercept.
     """

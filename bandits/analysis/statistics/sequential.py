@@ -1,8 +1,8 @@
 """Group-sequential test of all pairs of agents, with control of the family-wise error rate.
 
-After R, 2R, 4R, ... replications every pair of agents is looked at; a run stops once every pair is settled. A pair
-is *separated* if its difference is significant. Stopping at the first significant result errs far more often than one
-test does, so the looks share the error (alpha spending):
+After R, 2R, 4R, ... replications, an interim analysis (a *look*) tests every pair of agents. A run stops once every
+pair is decided. A pair is *separated* if its difference is significant. Stopping at the first significant result errs
+far more often than one test does, so the looks share the error (alpha spending):
 
     look k may spend  alpha_k = alpha / (k (k + 1)),      alpha_1 + alpha_2 + ... <= alpha however many looks,
     and separates a pair if the p-value of its paired t test is at most alpha_k / (m - s),
@@ -131,10 +131,12 @@ def judge(differences: FloatArray, looks: Sequence[int], alpha: float = 0.05, ma
             if margin > 0 and -margin <= low and high <= margin:
                 settled[j] = _make_verdict("equivalent", k, n, tests[j], threshold)
             elif n == looks[-1]:
-                latest[j] = _make_verdict("open" if differences[:n, j].any() else "same", k, n, tests[j], threshold)
+                state: State = "open" if differences[:n, j].any() else "same"
+                latest[j] = _make_verdict(state, k, n, tests[j], threshold)
         if len(settled) == m:
             break
-    return [settled[j] if j in settled else latest[j] for j in range(m)]
+    verdicts = latest | settled
+    return [verdicts[j] for j in range(m)]
 
 
 def _make_verdict(state: State, look: int, replications: int, test: list[float], threshold: float) -> Verdict:

@@ -63,17 +63,21 @@ def paired_test(first: FloatArray, second: FloatArray, level: float = 0.95) -> T
         return _make_untested_result(math.nan, n)
     gap = gaps(first, second)
     if n < 2:
-        return _make_untested_result(float(gap.mean()) if n else math.nan, n)
+        difference = float(gap.mean()) if n else math.nan
+        return _make_untested_result(difference, n)
     difference, low, high, p = (float(column[0]) for column in t_tests(gap[:, None], 1 - level))
     sd = float(gap.std(ddof=1)) if low < high else 0.0
-    return TestResult(difference, low, high, effect_size(difference, sd), p, sd, n, cochran(gap) if sd else 0.0)
+    min_pairs = cochran(gap) if sd else 0.0
+    return TestResult(difference, low, high, effect_size(difference, sd), p, sd, n, min_pairs)
 
 
 def effect_size(difference: float, sd: float) -> float:
     """Return Cohen's d: a mean difference in standard deviations. Without any spread d is 0 or infinite."""
     if sd:
         return difference / sd
-    return math.copysign(math.inf, difference) if difference else 0.0
+    if difference:
+        return math.copysign(math.inf, difference)
+    return 0.0
 
 
 def paired_p_values(first: FloatArray, others: FloatArray) -> FloatArray:

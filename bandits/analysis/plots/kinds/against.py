@@ -111,7 +111,9 @@ def draw_against(
 
     cells = [point.facts for point in points if len(values[point.facts.cell])]
     is_neural = cells[0].is_trial
-    when = format_round(cells, at) or (" at the last step" if is_neural else " at the horizon")
+    when = format_round(cells, at)
+    if not when:
+        when = " at the last step" if is_neural else " at the horizon"
     subject = name_quantities(cells, column)
     if ratio:
         bounds = [UNIT_RATIO_LABEL]
@@ -136,7 +138,8 @@ def draw_against(
     for name, panel in grid.panels.items():
         drawn[name].scale(log_x, log_y)
         quantity = name_quantities((point.facts for point in points if point.panel == name), column)
-        panel.set_ylabel(plain_text(("regret / bound" if ratio else quantity) + when))
+        y_label = "regret / bound" if ratio else quantity
+        panel.set_ylabel(plain_text(y_label + when))
         panel.set_xlabel(x_label)
         if name != quantity and (len(panels) > 1 or sweep.kind == "agent" or name != sweep.owner):
             grid.head(name)
@@ -189,7 +192,9 @@ class _Panel:
                 self._draw_upper_bound(i, name, curve_points)
         if self.ratio:
             self.panel.axhline(1.0, **bound_line(UNIT_RATIO_LABEL))
-        self.theory = {UNIT_RATIO_LABEL: 1.0} if self.ratio else self._draw_lower_bounds()
+            self.theory = {UNIT_RATIO_LABEL: 1.0}
+        else:
+            self.theory = self._draw_lower_bounds()
 
     def heights(self) -> FloatArray:
         """Return the y values of all curves, and the positive y values of the bounds."""
@@ -212,11 +217,12 @@ class _Panel:
             return np.array([draw_level(self.panel, self.values[curve_points[0].facts.cell], band, i, name)])
 
         curve_points = sorted(curve_points, key=self.x)
-        bars = np.array(
-            [summarise_values(self.values[point.facts.cell], band) for point in curve_points], dtype=np.float64
-        )
+        summaries = [summarise_values(self.values[point.facts.cell], band) for point in curve_points]
+        bars = np.array(summaries, dtype=np.float64)
         centres: FloatArray = bars[:, 0]
-        error = None if np.isnan(bars[:, 1:]).all() else np.abs(bars[:, 1:].T - centres)
+        error = None
+        if not np.isnan(bars[:, 1:]).all():
+            error = np.abs(bars[:, 1:].T - centres)
         options: dict[str, Any] = {"capsize": 2, "elinewidth": 1.0, "markersize": 4, "linewidth": get_style().line}
         options |= marker(i) | line_style(i)
         self.panel.errorbar([self.x(p) for p in curve_points], centres, yerr=error, label=plain_text(name), **options)
@@ -240,7 +246,10 @@ class _Panel:
             known = [(p, bounds[k]) for p in self.points if len(bounds := all_bounds(p.facts, self.column)) > k]
             if not known:
                 break
-            level = {(None if p.value is None else self.x(p)): p.facts.bound_at(self.at, bound) for p, bound in known}
+            level = {}
+            for point, bound in known:
+                position = None if point.value is None else self.x(point)
+                level[position] = point.facts.bound_at(self.at, bound)
             options = bound_line(bound_name(known[0][1], k, "T"), k)
             if self.sweep.kind == "agent":
                 self.panel.axhline(max(level.values()), **options)

@@ -26,7 +26,9 @@ if TYPE_CHECKING:
 BOUND = "bound (asymptotic), c ln T"
 _NAME_WIDTH = 9  # letters in a line below a group of bars
 MOST_ARMS = 10  # with more arms, the minor arms are pooled
-_BAR, _WIDTH, _HEIGHT = 0.05, 16.0, 2.9  # least width of a bar, widest figure, height of a panel, in inches
+_BAR = 0.05  # inches
+_WIDTH = 16.0  # inches
+_HEIGHT = 2.9  # inches
 
 
 @dataclass(frozen=True)

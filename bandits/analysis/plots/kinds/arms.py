@@ -42,8 +42,12 @@ def draw_arms(opened: LogView, column: str, log: str, band: str) -> Figure:
 
     names = [f"{noun} {arm}" for arm in range(max_arms)]
     environments = list(by_environment(cells))
-    several = len(environments) > 1
-    titles = [f"{facts.agent} on {facts.environment}" if several else facts.agent for facts in cells]
+    if len(environments) > 1:
+        titles = [f"{facts.agent} on {facts.environment}" for facts in cells]
+        notes = []
+    else:
+        titles = [facts.agent for facts in cells]
+        notes = environments
     grid = Grid.of(titles, names)
 
     replications = 0
@@ -58,4 +62,4 @@ def draw_arms(opened: LogView, column: str, log: str, band: str) -> Figure:
 
     require_replications(replications)
     what = f"{column.replace('_', ' ')} of each {noun}"
-    return grid.finish(format_band_title(what, band, replications), [] if several else environments)
+    return grid.finish(format_band_title(what, band, replications), notes)

@@ -62,7 +62,8 @@ def draw_constant(
     require_replications(any(cloud.size for cloud in points.values()))
     groups = group_by((facts for facts in cells if points[facts.cell].size), lambda facts: panel_names[facts.cell])
     all_points = np.concatenate(list(points.values()), axis=1)
-    log_x, log_y = resolve_log_axes(log, "xy" if _needs_log_scale(all_points) else "")
+    default_log_axes = "xy" if _needs_log_scale(all_points) else ""
+    log_x, log_y = resolve_log_axes(log, default_log_axes)
 
     grid = Grid.of(list(groups), [*chosen.agent_labels, DIAGONAL])
     for name, panel in grid.panels.items():
@@ -74,7 +75,9 @@ def draw_constant(
         grid.head(name)
 
     unknown = {facts.environment for facts in instances} - {facts.environment for facts in cells}
-    notes = [f"Not shown: {count(len(unknown), 'environment')} without such a bound"] if unknown else []
+    notes = []
+    if unknown:
+        notes.append(f"Not shown: {count(len(unknown), 'environment')} without such a bound")
     title = f"Regret / ln T{format_round(cells, at)} against the constant of the lower bound; a point for each instance"
     return grid.finish(title, notes)
 
@@ -89,7 +92,9 @@ def has_many_bounds(opened: Log) -> bool:
 
 def _name_panel(facts: CellInfo) -> str:
     """Return the name of a cell's panel: the family of instances, or else the environment's registered name."""
-    return facts.environment if facts.instances or facts.own_bounds else facts.environment_name
+    if facts.instances or facts.own_bounds:
+        return facts.environment
+    return facts.environment_name
 
 
 def _compute_points(opened: Log, facts: CellInfo, at: int | None) -> FloatArray:
@@ -102,7 +107,9 @@ def _compute_points(opened: Log, facts: CellInfo, at: int | None) -> FloatArray:
     regret = total / math.log(t)
     if not facts.own_bounds:
         assert facts.bound is not None
-        return np.array([[facts.bound.constant], [regret.mean()]]) if regret.size else np.zeros((2, 0))
+        if regret.size:
+            return np.array([[facts.bound.constant], [regret.mean()]])
+        return np.zeros((2, 0))
     if facts.block > 1:
         raise NotLogged("a summarised log has no single instances: run with --log full")
     constants = opened.own_constants(facts, numbers)
@@ -122,7 +129,8 @@ def _draw_panel(panel: Axes, clouds: dict[str, FloatArray], labels: list[str], l
         "alpha": 0.75,
         "rasterized": x.size > MOST_VECTOR_POINTS,
     }
-    options["markersize"] = get_style().line * (3.2 if x.size <= 400 else 2.2)
+    relative_size = 3.2 if x.size <= 400 else 2.2
+    options["markersize"] = get_style().line * relative_size
     for agent, cloud in clouds.items():
         i = labels.index(agent)
         shape = marker(i)["marker"]

@@ -143,7 +143,8 @@ def _compute_difference_band(opened: Log, facts: CellInfo, other: CellInfo, kind
     both = Margins.stack([sides[0].apply(lambda curves: curves[:, m]), sides[1].apply(lambda curves: curves[:, k])])
 
     differences = both.apply(lambda curves: gaps(curves[..., 0], curves[..., 1]))
-    band = band_of(t, differences, "t" if kind == "none" else kind)  # type: ignore[arg-type]  # a kind with an interval
+    interval_kind = "t" if kind == "none" else kind
+    band = band_of(t, differences, interval_kind)  # type: ignore[arg-type]  # a kind with an interval
     played = len(differences)
     if one_log:  # the rows of `differences` are pseudo-values, not replications
         played = min(len(opened.values(side, column, side.horizon)[0]) for side in (facts, other))
@@ -155,12 +156,11 @@ def _compute_difference_band(opened: Log, facts: CellInfo, other: CellInfo, kind
 def _draw_panel(panel: Axes, other: CellInfo, bands: dict[str, Band], labels: list[str], log: str, column: str) -> None:
     panel.axhline(0.0, color="black", linewidth=0.9)
     shown = draw_bands(panel, bands, labels)
-    log_t, _ = resolve_log_axes(log, "x" if is_stationary(other.bound) else "")
+    default_log_axes = "x" if is_stationary(other.bound) else ""
+    log_t, _ = resolve_log_axes(log, default_log_axes)
     set_time_axis(panel, other.checkpoints, log_t)
-    panel.set_ylabel(
-        wrap_text(f"{column.replace('_', ' ')} minus that of {other.agent}", 40)
-        + f"\n{_DIRECTION_LABELS[column in LARGER_IS_BETTER]}"
-    )
+    quantity = wrap_text(f"{column.replace('_', ' ')} minus that of {other.agent}", 40)
+    panel.set_ylabel(f"{quantity}\n{_DIRECTION_LABELS[column in LARGER_IS_BETTER]}")
 
     lows = (bands[agent].low for agent in shown)
     ends = [np.where(np.isfinite(low), low, middle) for low, middle in zip(lows, shown.values(), strict=True)]

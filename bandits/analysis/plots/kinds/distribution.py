@@ -88,7 +88,8 @@ def draw_distribution(
     columns = min(default_columns(len(groups)), 3)
     size = ({1: 7.2, 2: 6.2, 3: 5.2}[columns], 0.9 + 0.36 * rows)
     grid = Grid.of(list(groups), [*_MARKS, _BAND[band], *bounds], columns, size)
-    log_x, _ = resolve_log_axes(log, "x" if _needs_log_scale(cells, values) else "")
+    default_log_axes = "x" if _needs_log_scale(cells, values) else ""
+    log_x, _ = resolve_log_axes(log, default_log_axes)
     if log_x and (nonpositive := [facts.agent for facts in cells if values[facts.cell].min() <= 0]):
         raise BadParameter(
             f"log x: {nonpositive[0]} has replications without positive {column}; choose others with --agents"
@@ -138,7 +139,8 @@ def _draw_panel(
         _draw_row(panel, row, values[facts.cell], means[facts.cell], colour, band)
 
     ends = np.array([float(end) for facts in cells for end in means[facts.cell][1:]])
-    low, high = _choose_limits(np.append(all_values, ends[np.isfinite(ends) & ((ends > 0) | (not log_x))]), log_x)
+    drawable = np.isfinite(ends) & ((ends > 0) | (not log_x))
+    low, high = _choose_limits(np.append(all_values, ends[drawable]), log_x)
     spaced: Any = np.geomspace if log_x else np.linspace
     edges = spaced(low, high, bins + 1)
     for row, facts in enumerate(cells):
@@ -178,7 +180,9 @@ def _draw_row(
     """Draw quantile ranges as lines of three widths, the median as a tick, and the mean with its interval below."""
     ends = np.quantile(values, (0.0, 0.05, 0.25, 0.5, 0.75, 0.95, 1.0))
     thick = get_style().line / 1.6
-    first = row == 0
+    first = row == 0  # only the first row adds legend entries
+    median_label = _MARKS[3] if first else None
+    mean_label = _BAND[band] if first else None
     for name, i, width in zip(_MARKS, (0, 1, 2), (0.7, 2.0, 5.5), strict=False):
         panel.plot(
             [ends[i], ends[-1 - i]], [row + 0.1] * 2, color=colour, linewidth=width * thick, solid_capstyle="butt"
@@ -187,7 +191,7 @@ def _draw_row(
             panel.plot([], [], color=_INK, linewidth=width * thick, label=name)
 
     tick: dict[str, Any] = {"linestyle": "none", "marker": "|", "markersize": 9 * thick, "markeredgewidth": 1.6 * thick}
-    panel.plot([ends[3]], [row + 0.1], color="black", label=_MARKS[3] if first else None, **tick)
+    panel.plot([ends[3]], [row + 0.1], color="black", label=median_label, **tick)
 
     mean, low, high = map(float, interval)
     error = None if np.isnan(low) else [[mean - low], [high - mean]]
@@ -198,15 +202,7 @@ def _draw_row(
         "markerfacecolor": "white",
         "capsize": 2 * thick,
     }
-    panel.errorbar(
-        [mean],
-        [row + 0.3],
-        xerr=error,
-        elinewidth=1.0,
-        markeredgewidth=0.9,
-        label=_BAND[band] if first else None,
-        **options,
-    )
+    panel.errorbar([mean], [row + 0.3], xerr=error, elinewidth=1.0, markeredgewidth=0.9, label=mean_label, **options)
 
 
 def _draw_histogram(panel: Axes, row: int, values: FloatArray, edges: FloatArray, colour: str) -> None:

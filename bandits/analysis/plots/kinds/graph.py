@@ -99,7 +99,10 @@ def draw_graph(
             notes.append(f"On {environment} the bound asks for more plays than there are rounds: areas are cut off")
 
         for label, values in plays.items():
-            colour = "0.25" if label == BOUND else bar_style(chosen.colour_order.index(label))["facecolor"]
+            if label == BOUND:
+                colour = "0.25"
+            else:
+                colour = bar_style(chosen.colour_order.index(label))["facecolor"]
             title = f"{label}: {number(values.sum(), 3)} plays"
             if several:
                 title += f" on {environment}"
@@ -150,7 +153,10 @@ def _lay_out_graph(graph: FeedbackGraph, facts: CellInfo, best: BoolArray, plays
     position = (position - position.min(axis=0)) / np.maximum(np.ptp(position, axis=0), 1e-9)
 
     names = facts.environment_parameters.get("arm_names")
-    labels = [shorten_text(names[arm], 20) if names else str(arm) for arm in arms]
+    if names:
+        labels = [shorten_text(names[arm], 20) for arm in arms]
+    else:
+        labels = [str(arm) for arm in arms]
     return _Drawing(arms, labels, best[arms], position, edges)
 
 
@@ -182,14 +188,17 @@ def _name_nodes(panel: Axes, drawing: _Drawing, nodes: list[int], plays: FloatAr
     size = get_style().sizes["small"]
     placed: list[tuple[FloatArray, float]] = []  # centre and half the width of each name, in points
     for node in nodes:
-        text = drawing.names[node] if drawing.best[node] else f"{drawing.names[node]}: {number(plays[node], 3)}"
+        text = drawing.names[node]
+        if not drawing.best[node]:
+            text += f": {number(plays[node], 3)}"
         half = 0.3 * size * len(text)
         distance = 0.5 * np.sqrt(max(areas[node], 130.0 * drawing.best[node])) + 0.8 * size
         for offset in (distance, -distance):
             centre = drawing.position[node] * points + (0.0, offset)
-            if not any(
+            overlaps = (
                 (np.abs(centre - other) < (half + other_half, 1.2 * size)).all() for other, other_half in placed
-            ):
+            )
+            if not any(overlaps):
                 placed.append((centre, half))
                 where: dict[str, Any] = {
                     "xytext": (0, offset),

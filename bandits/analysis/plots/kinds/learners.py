@@ -66,9 +66,8 @@ def draw_learners(
         if not log_y:
             panel.set_ylim(bottom=0)
         grid.head(environment)
-    return grid.finish(
-        format_band_title(f"regret of each learner{format_round(cells, at)}", band, replications, "bars")
-    )
+    title = format_band_title(f"regret of each learner{format_round(cells, at)}", band, replications, "bars")
+    return grid.finish(title)
 
 
 def draw_learner_curves(
@@ -116,8 +115,9 @@ def draw_learner_curves(
             panel.set(ylabel="regret of a learner", yscale="log" if log_y else "linear")
             grid.head(titles[facts.cell])
         limits = np.array([panel.get_ylim() for panel in panels])
+        bottom = limits.min() if log_y else 0
         for panel in panels:
-            panel.set_ylim(limits.min() if log_y else 0, limits.max())
+            panel.set_ylim(bottom, limits.max())
 
     replications = max(map(len, regret.values()))
     return grid.finish(f"Mean cumulative regret of each learner, over {count(replications, 'replication')}", notes)
@@ -192,8 +192,10 @@ def _set_learner_axis(panel: Axes, facts: CellInfo) -> FloatArray:
 
 def _draw_points(panel: Axes, x: FloatArray, regret: FloatArray, band: str, i: int, agent: str) -> None:
     middle, low, high = summarise_values(regret, band)
-    error = None if np.isnan(low).all() else np.abs([middle - low, high - middle])
-    options: dict[str, Any] = (
-        {"markersize": 4} | marker(i) | {"color": line_style(i)["color"], "linestyle": "none", "elinewidth": 1.0}
-    )
+    if np.isnan(low).all():
+        error = None
+    else:
+        error = np.abs([middle - low, high - middle])
+    options: dict[str, Any] = {"markersize": 4} | marker(i)
+    options |= {"color": line_style(i)["color"], "linestyle": "none", "elinewidth": 1.0}
     panel.errorbar(x, middle, yerr=error, label=plain_text(agent), **options)

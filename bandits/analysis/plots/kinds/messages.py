@@ -44,7 +44,7 @@ def draw_messages(
 
     Raises:
         BadParameter: The round was not recorded, or ``log`` or ``band`` is wrong.
-        NotLogged: The run has no population.
+        NotLogged: The run has no multi-agent environment.
         RunFolderError: No replication is finished yet.
     """
     return _draw_communication("messages", opened, agents, environments, log, band, at)
@@ -114,9 +114,8 @@ def _draw_communication(
     notes = []
     if not get_style().titled:
         notes = list(dict.fromkeys(f"{f.agent} is a line ({uncounted[f.cell]})" for f in cells if uncounted[f.cell]))
-    return grid.finish(
-        format_band_title(f"regret{format_round(cells, at)} against {cost}", band, replications, "bars", cells), notes
-    )
+    title = format_band_title(f"regret{format_round(cells, at)} against {cost}", band, replications, "bars", cells)
+    return grid.finish(title, notes)
 
 
 class _Series(NamedTuple):
@@ -130,13 +129,16 @@ class _Series(NamedTuple):
 def _group_into_series(cells: Sequence[CellInfo], uncounted: Mapping[str, str | None]) -> list[_Series]:
     """Return the legend entries of one environment."""
     series = []
-    for (title, _), agent_cells in group_by(cells, lambda f: (f.agent.partition("(")[0].strip(), f.agent_name)).items():
+    by_agent = group_by(cells, lambda f: (f.agent.partition("(")[0].strip(), f.agent_name))
+    for (title, _), agent_cells in by_agent.items():
         parameter = _find_swept_parameter(agent_cells)
         if parameter is None or any(uncounted[facts.cell] for facts in agent_cells):
             for facts in agent_cells:
                 reason = uncounted[facts.cell]
-                explains = reason and get_style().titled  # in print, the caption gives the reason
-                series.append(_Series(f"{facts.agent} ({reason})" if explains else facts.agent, [facts]))
+                label = facts.agent
+                if reason and get_style().titled:  # in print, the caption gives the reason
+                    label += f" ({reason})"
+                series.append(_Series(label, [facts]))
             continue
 
         others = [name.removeprefix("agent.") for name in varied(agent_cells) if name != f"agent.{parameter}"]
@@ -146,7 +148,9 @@ def _group_into_series(cells: Sequence[CellInfo], uncounted: Mapping[str, str | 
         for settings, group in curves.items():
             group.sort(key=lambda facts: facts.agent_parameters[parameter])
             values = [facts.agent_parameters[parameter] for facts in group]
-            span = f"{values[0]:g} to {values[-1]:g}" if len(group) > 1 else f"{values[0]:g}"
+            span = f"{values[0]:g}"
+            if len(group) > 1:
+                span += f" to {values[-1]:g}"
             series.append(_Series(f"{as_call(title, settings)}, {parameter} = {span}", group, values))
     return series
 
@@ -170,10 +174,12 @@ def _draw_series(
 ) -> None:
     """Draw one agent as a point with an error bar, or a sweep as a curve with the parameter's value at both ends."""
     x = [sent[facts.cell] for facts in series.cells]
-    middle, low, high = np.array(
-        [summarise_values(regret[facts.cell], band) for facts in series.cells], dtype=np.float64
-    ).T
-    error = None if np.isnan(low).all() else np.abs([middle - low, high - middle])
+    summaries = [summarise_values(regret[facts.cell], band) for facts in series.cells]
+    middle, low, high = np.array(summaries, dtype=np.float64).T
+    if np.isnan(low).all():
+        error = None
+    else:
+        error = np.abs([middle - low, high - middle])
     options: dict[str, Any] = {"markersize": 6, "capsize": 3} | marker(i) | line_style(i) | {"linestyle": "none"}
     if len(x) > 1:
         options |= line_style(i) | {"linewidth": get_style().line, "capsize": 2, "elinewidth": 0.6 * get_style().line}

@@ -83,8 +83,11 @@ def draw_ratio(
         _draw_panel(panel, {facts.agent: bands[facts.cell] for facts in panel_cells}, labels, log_t, log_y)
         bound = panel_cells[0].bound
         assert bound is not None
-        name = "mean C" if panel_cells[0].bound_varies else "C"
-        grid.head(environment, "" if np.isnan(bound.constant) else f"{name} = {bound.constant:.4g}")
+        remark = ""
+        if not np.isnan(bound.constant):
+            name = "mean C" if panel_cells[0].bound_varies else "C"
+            remark = f"{name} = {bound.constant:.4g}"
+        grid.head(environment, remark)
 
     replications = max(curve.replications for curve in bands.values())
     title = format_band_title("regret over the asymptotic lower bound", band, replications, cells=drawn)

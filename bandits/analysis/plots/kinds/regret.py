@@ -92,9 +92,8 @@ def draw_regret(
     quantity = name_quantities(cells, column)
     if column == "optimal":
         quantity = "share of optimal actions"
-    return grid.finish(
-        format_band_title(quantity, band, max(sizes), cells=cells, fewest=min(sizes)), environment_notes(cells)
-    )
+    title = format_band_title(quantity, band, max(sizes), cells=cells, fewest=min(sizes))
+    return grid.finish(title, environment_notes(cells))
 
 
 def _select_upper_bounded(cells: Sequence[CellInfo], column: str) -> list[CellInfo]:
@@ -127,7 +126,9 @@ def _draw_panel(
     grows_like_log = column == "regret" and is_stationary(cells[0].bound)
     log_t, log_y = resolve_log_axes(log, "x" if grows_like_log else "")
     rounds = np.unique(np.concatenate([bands[facts.cell].t for facts in cells]))
-    set_time_axis(panel, rounds[rounds > 0] if log_t else rounds, log_t)
+    if log_t:
+        rounds = rounds[rounds > 0]
+    set_time_axis(panel, rounds, log_t)
     if log_y and any((middle > 0).any() for middle in shown.values()):
         panel.set_yscale("log", nonpositive="mask")
     elif shown and column == "regret":

@@ -23,7 +23,7 @@ def draw_spreading(
     log: str = "auto",
     band: str = "t",
 ) -> Figure:
-    """Draw the share of learners that hold the best arm of their bandit, over the rounds.
+    """Draw the share of learners whose active set holds the best arm of their bandit, over the rounds.
 
     See `draw` for the options; the time axis is logarithmic unless ``log`` is "none".
 

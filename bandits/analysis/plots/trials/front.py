@@ -40,7 +40,8 @@ def draw_front(opened: NeuralLog) -> Figure:
     pairs = list(combinations(goals, 2))
     columns = min(len(pairs), _MAX_COLUMNS)
     rows = math.ceil(len(pairs) / columns)
-    figure = Drawing(figsize=(8.7, 4.2 if len(pairs) == 1 else 2.8 * rows + 0.5), layout="constrained")
+    height = 4.2 if len(pairs) == 1 else 2.8 * rows + 0.5
+    figure = Drawing(figsize=(8.7, height), layout="constrained")
     axes = figure.subplots(rows, columns, squeeze=False).flatten()
 
     for axis, (y, x) in zip(axes, pairs, strict=False):
@@ -50,7 +51,8 @@ def draw_front(opened: NeuralLog) -> Figure:
             is_wide = goals[metric] == "min" and min(values) > 0 and max(values) >= _LOG_SCALE_RATIO * min(values)
             better = "larger" if goals[metric] == "max" else "smaller"
             label = plain_text(f"{metric} ({better} is better)")
-            axis.set(**{f"{side}label": label, f"{side}scale": "log" if is_wide else "linear"})
+            scale = "log" if is_wide else "linear"
+            axis.set(**{f"{side}label": label, f"{side}scale": scale})
         axis.margins(0.08)  # room for the numbers
         axis.grid(linewidth=0.3)
 
@@ -71,7 +73,9 @@ def _draw_pair(axis: Axes, trials: Sequence[Scored], x: str, y: str, *, joined: 
     if others:
         axis.plot(*zip(*map(point, others), strict=True), "o", color=_GREY, markersize=4, label="other trials")
     if front:
-        line: dict[str, Any] = {"linestyle": "-", "drawstyle": "steps-pre"} if joined else {"linestyle": ""}
+        line: dict[str, Any] = {"linestyle": ""}
+        if joined:
+            line = {"linestyle": "-", "drawstyle": "steps-pre"}
         axis.plot(*zip(*map(point, front), strict=True), marker="o", color=_FRONT, label="Pareto front", **line)
     if len(front) <= _MOST_NUMBERS:
         for at, tied in group_by(front, point).items():

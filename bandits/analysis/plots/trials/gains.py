@@ -131,7 +131,8 @@ def _draw_panel(axis: Axes, rows: Sequence[tuple[int, Gain, bool]]) -> None:
         if not math.isnan(gain.low):
             axis.plot([gain.low, gain.high], [y, y], **style, linewidth=1.4, solid_capstyle="butt")
         fill = style["color"] if gain.separated else "white"
-        axis.plot([gain.mean], [y], marker="s" if control else "o", markersize=5, markerfacecolor=fill, **style)
+        shape = "s" if control else "o"
+        axis.plot([gain.mean], [y], marker=shape, markersize=5, markerfacecolor=fill, **style)
 
     axis.set_xlim(left, right)
     axis.locator_params(axis="x", nbins=5)

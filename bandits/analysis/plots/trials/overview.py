@@ -48,7 +48,8 @@ def draw_overview(opened: NeuralLog, claim: str = "") -> Figure:
         figure.suptitle(plain_text("\n".join(textwrap.fill(line, 110) for line in lines)), fontsize=9)
         return figure
 
-    parts: list[Callable[..., Figure]] = [draw_trade_off if find_trade_off_metrics(opened) else draw_quality]
+    draw_result = draw_trade_off if find_trade_off_metrics(opened) else draw_quality
+    parts: list[Callable[..., Figure]] = [draw_result]
     if any(collect_tensors_by_task(opened).values()):
         parts.append(partial(draw_pictures, each=1))
     drafts = [draw(opened) for draw in parts]  # drawn only to measure their sizes

@@ -53,16 +53,16 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
     if not tasks:
         raise NotLogged("no trial kept a tensor")
 
-    rows = _lay_out_rows(tasks, each or max(1, MOST_ROWS // len(tasks)), 1)
+    rows_per_task = each or max(1, MOST_ROWS // len(tasks))
+    rows = _lay_out_rows(tasks, rows_per_task, 1)
     names = _order_columns(rows)[:MOST_COLUMNS]
     drawn = [tensor for _, (r,), tensors in rows for tensor in _list_tensors(tensors, r)]
     images = [image for tensor in drawn if (image := _to_image(tensor)) is not None]
     cell_height = 2.0 if any(len(image) >= PHOTOGRAPH for image in images) else 1.0
     cell_width = cell_height if len(images) == len(drawn) else 1.5 * cell_height
     if each is None:
-        rows = _lay_out_rows(
-            tasks, max(1, MOST_ROWS // len(tasks)), max(1, int(MOST_COLUMNS / cell_width / len(names)))
-        )
+        replications_per_row = max(1, int(MOST_COLUMNS / cell_width / len(names)))
+        rows = _lay_out_rows(tasks, rows_per_task, replications_per_row)
     blocks = max(len(replications) for _, replications, _ in rows)
     lefts = np.add.outer(np.arange(blocks) * (len(names) + _APART), np.arange(len(names)))  # (blocks, columns)
     width = lefts.max() + 1
@@ -88,7 +88,7 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
 
 
 def _lay_out_rows(tasks: Mapping[str, Mapping[str, Kept]], each: int, blocks: int) -> list[Row]:
-    """Lay out at most ``each`` rows per task, with up to ``blocks`` replications side by side in a row."""
+    """Distribute the first replications of each task over rows."""
     rows: list[Row] = []
     for task, columns in tasks.items():
         shown = sorted({r for kept in columns.values() for r in kept})[: each * blocks]
@@ -148,11 +148,10 @@ def _build_columns(opened: NeuralLog, methods: Mapping[str, Variant], white: Map
     unshared = [name for name in names if name not in shared]
     columns: dict[str, Kept] = {name: shared[name] for name in shared if name != LAST}
     for method, method_tensors in kept.items():
-        columns |= {
-            method if len(unshared) == 1 else f"{name}: {method}": method_tensors[name]
-            for name in unshared
-            if name in method_tensors
-        }
+        for name in unshared:
+            if name in method_tensors:
+                heading = method if len(unshared) == 1 else f"{name}: {method}"
+                columns[heading] = method_tensors[name]
     return columns | {name: shared[name] for name in shared if name == LAST}
 
 
@@ -179,7 +178,7 @@ def _list_tensors(columns: Mapping[str, Kept], replication: int) -> list[NDArray
 
 
 def _draw_tensor(axis: Axes, tensor: NDArray[np.float64], column: float, line: int, narrow: float) -> None:
-    """Draw into the cell from (column, line) to (column + 1, line + 1), whose height is ``narrow`` times its width."""
+    """Draw a tensor into the grid cell at (column, row), whose height is ``aspect`` times its width."""
     left = column + _GAP
     right = column + 1 - _GAP
     top = line + _GAP

@@ -113,9 +113,8 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
 def _collect_panels(opened: NeuralLog) -> list[Panel]:
     """Return the panels of all tasks that have a metric with a direction."""
     panels = []
-    for tasks in group_by(
-        group_by_task(opened.variants()), lambda variants: _make_key_without_budget(variants[0])
-    ).values():
+    task_groups = group_by(group_by_task(opened.variants()), lambda variants: _make_key_without_budget(variants[0]))
+    for tasks in task_groups.values():
         variants = [variant for task in tasks for variant in task]
         if (primary := find_primary_metric(opened, variants)) is None:
             continue
@@ -179,13 +178,8 @@ def _draw_panel(axis: Axes, points: Sequence[Point], methods: Sequence[str]) -> 
         if not costs_differ:  # all cost the same, so they stand side by side
             x = [contenders.index(point) for point in method_points]
         if method_points:
-            _draw_method(
-                axis,
-                x,
-                method_points,
-                {"color": line_style(i)["color"], "markersize": 5, **marker(i)},
-                joined=costs_differ,
-            )
+            style = {"color": line_style(i)["color"], "markersize": 5, **marker(i)}
+            _draw_method(axis, x, method_points, style, joined=costs_differ)
 
     _scale_y_axis(axis, [point.mean for point in contenders or points])
     _draw_levels(axis, levels)
@@ -212,8 +206,8 @@ def _draw_method(
     best = [better((p for p in points if p.cost == cost), key=lambda p: p.mean) for cost in {p.cost for p in points}]
     for at, point in zip(x, points, strict=True):
         ends = np.nan_to_num([[point.mean - point.low], [point.high - point.mean]]).clip(0)
-        faint = joined and point not in best
-        axis.errorbar([at], [point.mean], ends, elinewidth=1, alpha=0.3 if faint else 1, **style)
+        alpha = 0.3 if joined and point not in best else 1
+        axis.errorbar([at], [point.mean], ends, elinewidth=1, alpha=alpha, **style)
     line = sorted((at, point.mean) for at, point in zip(x, points, strict=True) if joined and point in best)
     label = plain_text(points[0].method)
     axis.plot(*zip(*(line or [(x[0], points[0].mean)]), strict=True), linewidth=1, label=label, **style)

@@ -77,9 +77,8 @@ def draw_settings(opened: NeuralLog) -> Figure:
     axes = figure.subplots(rows, columns, sharey=True, squeeze=False).flatten()
     for axis, name in zip(axes, names, strict=False):
         with_setting = [trial for trial in trials if name in trial.settings]
-        for trial, x in zip(
-            with_setting, _place_values(axis, [trial.settings[name] for trial in with_setting]), strict=True
-        ):
+        positions = _place_values(axis, [trial.settings[name] for trial in with_setting])
+        for trial, x in zip(with_setting, positions, strict=True):
             axis.plot([x], [trial.mean], linestyle="", **_choose_style(trial))
             axis.plot([x, x], [trial.low, trial.high], color=_choose_style(trial)["color"], linewidth=0.8, scaley=False)
         axis.set_xlabel(plain_text(name))

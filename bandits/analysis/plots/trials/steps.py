@@ -23,8 +23,7 @@ def draw_steps(opened: NeuralLog) -> Figure:
     Raises:
         NotLogged: Every metric was logged once.
     """
-    best = [
-        variant for task in group_by_task(opened.variants()) for variant in sort_best_first(opened, task)[:MOST_CURVES]
-    ]
+    tasks = group_by_task(opened.variants())
+    best = [variant for task in tasks for variant in sort_best_first(opened, task)[:MOST_CURVES]]
     log = MetricLog(opened, list_curves(opened))._round_labels().select([variant.first.trial for variant in best])
     return draw_regret(log, environments=list(by_environment(log.cells))[:MOST_PANELS])

@@ -22,7 +22,9 @@ def find_trade_off_metrics(opened: NeuralLog) -> list[str]:
     if not claimed or len(group_by_task(variants)) > 1:
         return []
     metrics = [metric for metric in claimed[0].headline if direction(metric, variants)]
-    return metrics if len(metrics) == 2 and set(metrics) <= set(opened.metrics(claimed[0])) else []
+    if len(metrics) == 2 and set(metrics) <= set(opened.metrics(claimed[0])):
+        return metrics
+    return []
 
 
 def draw_trade_off(opened: NeuralLog, inside: Any = None) -> Figure:

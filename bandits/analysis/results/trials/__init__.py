@@ -1,1 +1,1 @@
-"""Results of neural trials, which `results.trial_log` opens. The rest of `results` is about bandits."""
+"""Results of neural trials, as loaded by `results.trial_log`. The other modules of `results` cover bandit runs."""

@@ -79,7 +79,10 @@ def _shorten_names(variant: Variant, other: Variant) -> tuple[str, str]:
     ]
     methods = [str(facts.parameters.get("method") or "") for facts in (a, b)]
     titled = a.titled or b.titled or variant.relabelled or other.relabelled
-    candidates = [[variant.title, other.title]] if titled else [methods, [a.trial_name, b.trial_name], differences]
+    if titled:
+        candidates = [[variant.title, other.title]]
+    else:
+        candidates = [methods, [a.trial_name, b.trial_name], differences]
     for first, second in candidates:
         if first and second and first != second:
             short = round_labels([first, second])

@@ -79,12 +79,14 @@ def front_table(log: TrialRecords, trials: list[Scored]) -> tuple[list[str], lis
     columns = [[str(trial.front or "-") for trial in trials]]
     columns += [[str(trial.settings.get(name, "")) for trial in trials] for name in names]
     columns += [_format_column([trial.values[metric] for trial in trials]) for metric in log.objectives]
-    columns.append(["dominated" if _is_dominated(log, trial) else trial.state for trial in trials])
+    columns.append([_format_state(log, trial) for trial in trials])
     return ["front", *names, *log.objectives, "state"], [list(row) for row in zip(*columns, strict=True)]
 
 
-def _is_dominated(log: TrialRecords, trial: Scored) -> bool:
-    return "front" in log.search and trial.state == "finished" and not trial.front
+def _format_state(log: TrialRecords, trial: Scored) -> str:
+    if "front" in log.search and trial.state == "finished" and not trial.front:
+        return "dominated"
+    return trial.state
 
 
 def _format_column(values: list[float]) -> list[str]:
@@ -97,7 +99,10 @@ def _format_column(values: list[float]) -> list[str]:
 def front_note(front: list[Scored]) -> str:
     """Return a warning of selection bias, with `bandits run` options for an unbiased evaluation of the front."""
     by_name = group_by(front, lambda trial: trial.facts.trial_name)
-    words = ["--agents", ",".join(by_name)] if "trial" in front[0].settings else []
+    if "trial" in front[0].settings:
+        words = ["--agents", ",".join(by_name)]
+    else:
+        words = []
     for name, trials in by_name.items():
         keys = [key for key in trials[0].settings if key in trials[0].facts.parameters]
         rows = [[trial.facts.parameters[key] for key in keys] for trial in trials]

@@ -25,12 +25,14 @@ def find_white_levels(trials: Iterable[Mapping[str, Kept]]) -> dict[str, float]:
 
 
 def standardise_images(tensors: Mapping[str, Kept], white: Mapping[str, float]) -> dict[str, Kept]:
-    """Return a trial's tensors with each image as (1, H, W) or (3, H, W) in [-1, 1]."""
+    """Return a trial's tensors with each image as (1, H, W) or (3, H, W) in [-1, 1], given `find_white_levels`."""
 
     def standardise(name: str, tensor: FloatArray) -> FloatArray:
         if tensor.ndim != 3 or not {tensor.shape[0], tensor.shape[2]} & {1, 3}:
             return tensor
         image = tensor if tensor.shape[0] in (1, 3) else np.moveaxis(tensor, 2, 0)
-        return 2 * image / white[name] - 1 if name in white else image
+        if name in white:
+            return 2 * image / white[name] - 1
+        return image
 
     return {name: {r: standardise(name, tensor) for r, tensor in kept.items()} for name, kept in tensors.items()}

@@ -41,7 +41,10 @@ class MetricCell(CellInfo):
 
     def list_names(self, kind: str) -> set[str]:
         """Return the names that select the metric or the variant, including the label in `NeuralLog.summary`."""
-        return super().list_names(kind) | ({self.variant.label} if kind == "agent" else set())
+        names = super().list_names(kind)
+        if kind == "agent":
+            names.add(self.variant.label)
+        return names
 
     def list_targets(self, kind: str, path: str) -> set[str]:
         """Return the ways to name a parameter, which may be a task parameter."""
@@ -54,7 +57,9 @@ class MetricCell(CellInfo):
     def name_quantity(self, column: str) -> str:
         """Return the label of the metric, without the task."""
         title, _, task = self.environment.partition("(")
-        return title if self.variant.task and task else self.environment
+        if self.variant.task and task:
+            return title
+        return self.environment
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -108,7 +113,8 @@ class MetricLog(LogView):
         if self._at is not None or not steps.size:
             steps = np.array([self._at or 0])
 
-        label = as_call(metric, [variant.task] if variant.task else [])
+        task_labels = [variant.task] if variant.task else []
+        label = as_call(metric, task_labels)
         task = {name: first.parameters.get(name) for name in first.task}
         return MetricCell(
             cell=f"{variant.key} {metric}",
@@ -130,7 +136,7 @@ class MetricLog(LogView):
         )
 
     def find_titles(self, labels: Mapping[str, str]) -> dict[str, str]:
-        """Return what `relabel` changes, as ``titles`` of the trials."""
+        """Return the labels that `relabel` would change, in the form of `TrialRecords.titles`."""
         titles = {}
         before = self._round_labels()
         for old, new in zip(before.cells, before.relabel(labels).cells, strict=True):
@@ -148,7 +154,8 @@ class MetricLog(LogView):
 
     def _read(self, facts: CellInfo, column: str, at: int | None) -> tuple[IntArray, FloatArray]:
         if (logged := self._find_values(facts)) is None:
-            return np.zeros(0, dtype=np.int64), np.zeros((0, 1) if at is None else 0)
+            shape = (0, 1) if at is None else (0,)
+            return np.zeros(0, dtype=np.int64), np.zeros(shape)
         if at is not None:
             return logged.replications, logged.values
         variant = self._cells[facts.cell].variant
@@ -157,7 +164,7 @@ class MetricLog(LogView):
     def margins(
         self, facts: CellInfo, column: str, at: int | None = None, units: Sequence[int] | IntArray | None = None
     ) -> Margins:
-        """Return the values of all replications, with the items and networks that they share."""
+        """Return the values of all replications of the cell ``facts``, with the items and networks that they share."""
         values = self._read(facts, column, at)[1]
         if facts.shares_noise and (design := self._find_values(facts)):
             return _CrossedValues(values, noise=values[:0], design=design)
@@ -172,15 +179,14 @@ class MetricLog(LogView):
             ]
             variants = [replace(self._cells[facts.cell].variant, label=facts.agent) for facts in finite]
             if rivals := [variant for variant in variants if not variant.first.control]:
-                comparisons = compare_variants(
-                    self._trials, rivals, cells[0].environment_name, at, None, alpha, 1 - alpha
-                )
+                metric = cells[0].environment_name
+                comparisons = compare_variants(self._trials, rivals, metric, at, None, alpha, 1 - alpha)
                 pairs += [replace(pair, environment=environment) for pair in comparisons]
         return pairs
 
 
 def choose_metrics(trials: TrialRecords, asked: str | None, *, curves: bool = False) -> list[str]:
-    """Return the comma-separated metrics in ``asked``; else the headline, else metrics with a direction, else all.
+    """Return the comma-separated ``asked``; by default the headline, else metrics with a direction, else all.
 
     Raises:
         NotLogged: ``curves`` is true, but every metric was logged at one step.
@@ -200,8 +206,7 @@ def list_curves(trials: TrialRecords) -> list[str]:
     """Return the metrics that were logged at several steps, the most important first; `NotLogged` if there is none."""
     variants = trials.variants()
     metrics = dict.fromkeys([*rank_metrics(trials, variants), *list_metrics(trials, *variants)])
-    if curves := [
-        metric for metric in metrics if any(trials.list_steps(variant, metric).size > 1 for variant in variants)
-    ]:
+    curves = [metric for metric in metrics if any(trials.list_steps(variant, metric).size > 1 for variant in variants)]
+    if curves:
         return curves
     raise NotLogged("every metric was logged at one step only, so there is no curve: use --against or --kind overview")

@@ -21,7 +21,7 @@ from .variants import TrialFacts, Values, Variant, group_variants
 
 @dataclass
 class TrialRecords:
-    """Trials and their logged metrics.
+    """Trials and their logged metrics. In all methods, ``facts`` is the metadata of one trial, an item of ``cells``.
 
     Attributes:
         cells: Metadata of each trial, in order of declaration, and of each training.
@@ -146,7 +146,10 @@ class TrialRecords:
         if self.rounded:
             short = round_labels(text for variant in variants for text in (variant.label, variant.task))
             variants = [replace(variant, label=short[variant.label], task=short[variant.task]) for variant in variants]
-        return [replace(v, label=self.titles[v.key], relabelled=True) if v.key in self.titles else v for v in variants]
+        for i, variant in enumerate(variants):
+            if variant.key in self.titles:
+                variants[i] = replace(variant, label=self.titles[variant.key], relabelled=True)
+        return variants
 
     def list_steps(self, variant: Variant, metric: str) -> IntArray:
         """Return the steps at which any replication of a variant has logged a metric, increasing."""
@@ -182,7 +185,10 @@ class TrialRecords:
 
         if not variant.first.crossed:
             return Values(step, replications, values)
-        items = replications % variant.first.items if variant.first.items else replications
+        if variant.first.items:
+            items = replications % variant.first.items
+        else:
+            items = replications
         if not (variant.first.pooled or variant.first.networks):
             return Values(step, replications, values, items)
         network_keys = sorted({facts.network for facts in self.trials})

@@ -80,7 +80,7 @@ def rank_trials(log: TrialRecords) -> list[Ranked]:
 
 
 def failed_cells(log: TrialRecords) -> set[str]:
-    """Return the keys of the failed cells. In a search over a function or command, every try must have failed."""
+    """Return the keys of the failed cells. When tuning a function or command, all evaluations must have failed."""
     tried = log.search.get("failed", ())
     lost = {facts.cell for facts in log.trials if facts.cell in tried and not log.metrics(facts)}
     return lost | {failure["cell"] for folder in log.folders for failure in folder.facts()["failures"]}
@@ -157,7 +157,10 @@ def selection_note(best: Ranked) -> str:
     words = ["--agents", name] if "trial" in best.settings else []
     for key in best.settings:
         if key in parameters:
-            typed = parameters[key] if isinstance(parameters[key], str) else json.dumps(parameters[key])
+            if isinstance(parameters[key], str):
+                typed = parameters[key]
+            else:
+                typed = json.dumps(parameters[key])
             words += ["--set", f"{name}.{key}={typed}"]
     words += ["--seed", str(int(best.facts.seed) ^ 1)]  # any other seed
     return (

@@ -142,7 +142,10 @@ def comparisons(
 
     chosen = find_references(variants, against)
     pairs: list[Comparison] = []
-    metrics = [name for name in all_metrics if name not in counts] if metric is None else [metric]
+    if metric is None:
+        metrics = [name for name in all_metrics if name not in counts]
+    else:
+        metrics = [metric]
     for compared in metrics:
         for task in dict.fromkeys(variant.first.asked for variant in variants):
             members = [i for i, variant in enumerate(variants) if variant.first.asked == task and compared in logged[i]]
@@ -237,9 +240,8 @@ def rank_metrics(log: TrialRecords, variants: Sequence[Variant]) -> list[str]:
     judged = [
         name for variant in variants for name in (*variant.first.larger_is_better, *variant.first.smaller_is_better)
     ]
-    order = {
-        name: i for i, name in enumerate(dict.fromkeys((*_list_objectives(log), *headline, *_WELL_KNOWN, *judged)))
-    }
+    by_importance = dict.fromkeys((*_list_objectives(log), *headline, *_WELL_KNOWN, *judged))
+    order = {name: i for i, name in enumerate(by_importance)}
     logged = set(list_metrics(log, *variants))
     return sorted(logged - _find_cost_metrics(log, variants), key=lambda name: (order.get(name, len(order)), name))
 
@@ -287,7 +289,9 @@ def list_metrics(log: TrialRecords, *variants: Variant) -> list[str]:
 
 def _find_metrics_at(log: TrialRecords, variant: Variant, at: int | None) -> set[str]:
     """Return the metrics that a variant has at a step; none without a step."""
-    tables = [] if at is None else map(log.rows, variant.trials)
+    if at is None:
+        return set()
+    tables = map(log.rows, variant.trials)
     return {metric for rows in tables for metric in rows.filter(pc.equal(rows["step"], at))["metric"].to_pylist()}
 
 

@@ -40,9 +40,9 @@ class TrialFacts:
         run: Run folder.
         larger_is_better: Metrics of which more is better.
         smaller_is_better: Metrics of which less is better.
-        counts: Metrics that count work.
-        headline: Metrics that reports begin with, the most telling first.
-        pooled: Parameters that only choose among networks.
+        counts: Metrics that measure computational cost, such as network calls.
+        headline: Metrics that reports begin with, the most important first.
+        pooled: Parameters that only select a trained network, such as its seed.
         task: Parameters that define the task.
         items: Replication r uses item r mod items; None if each replication has its own item.
         networks: Replication r uses network r mod networks; None if all replications use one network.
@@ -71,6 +71,11 @@ class TrialFacts:
     control: bool = False
     reference: bool = False
     claimed: bool = False
+
+    @property
+    def key(self) -> str:
+        """The trial's key, which is stored as ``cell``."""
+        return self.cell
 
     @property
     def crossed(self) -> bool:
@@ -146,13 +151,19 @@ class Values:
             items = estimate.items
             networks = estimate.networks
 
+        sd = median = np.nan
+        if len(self.values) > 1:
+            sd = float(self.values.std(ddof=1))
+        if len(self.values):
+            median = float(np.median(self.values))
+
         return {
             "replications": n,
             "items": items,
             "networks": networks,
             **dict(zip(("mean", "low", "high"), ends, strict=True)),
-            "sd": float(self.values.std(ddof=1)) if len(self.values) > 1 else float("nan"),
-            "median": float(np.median(self.values)) if len(self.values) else float("nan"),
+            "sd": sd,
+            "median": median,
             "shared": self.items is not None,
         }
 
@@ -275,12 +286,13 @@ def find_references(variants: Sequence[Variant], against: str | None) -> set[int
 
     chosen = set()
     for members in group_by(range(len(variants)), lambda i: variants[i].first.asked).values():
-        named = [i for i in members if variants[i].label == against] or [
-            i for i in members if against in variants[i].label
-        ]
+        named = [i for i in members if variants[i].label == against]
+        if not named:
+            named = [i for i in members if against in variants[i].label]
         if len(named) != 1:
             known = [variants[i].label for i in members]
-            where = f" where {variants[members[0]].task}" if variants[members[0]].task else ""
+            task = variants[members[0]].task
+            where = f" where {task}" if task else ""
             raise BadParameter(
                 f"{len(named)} variants are called '{against}'{where}.{did_you_mean(against, known)} There are: {known}"
             )
@@ -311,5 +323,6 @@ def _to_json(data: Any) -> str:
     return json.dumps(data, sort_keys=True)
 
 
+# The fields of `TrialFacts` that cells.parquet stores as lists.
 LISTS = ("larger_is_better", "smaller_is_better", "counts", "headline", "pooled", "task")
 READINGS = (*LISTS, "control")  # fields that say how to interpret a log; a later version of a trial may add to them
