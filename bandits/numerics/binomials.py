@@ -39,8 +39,8 @@ def binomial(uniform: float, n: int, p: float) -> Any:
         return n
 
     mode = int((n + 1) * p)
-    choices = log_gamma(n + 1.0) - log_gamma(mode + 1.0) - log_gamma(n - mode + 1.0)
-    above = below = exp(choices + mode * log(p) + (n - mode) * log(1.0 - p))
+    log_coefficient = log_gamma(n + 1.0) - log_gamma(mode + 1.0) - log_gamma(n - mode + 1.0)
+    above = below = exp(log_coefficient + mode * log(p) + (n - mode) * log(1.0 - p))
     uniform -= above
 
     high = mode
@@ -104,20 +104,21 @@ def _fill_chance_best(a: FloatArray, b: FloatArray, out: FloatArray, work: Float
 
         step = 0.6 * least_sd
         y = top
-        rest = 1.0
+        all_below = 1.0
         total = 0.0
-        while rest > 1e-6 and y > bottom:
-            lost = 1.0 / (1.0 + exp(y))  # 1 - x
-            log_lost = log(lost)
-            rest = 1.0
+        while all_below > 1e-6 and y > bottom:
+            complement = 1.0 / (1.0 + exp(y))  # 1 - x
+            log_complement = log(complement)
+            all_below = 1.0
             for k in range(n_arms):
                 wins, losses = a[k, lane], b[k, lane]
-                f = step * exp(log_normaliser[k] + wins * (y + log_lost) + losses * log_lost)
-                slope = wins * lost - losses * (1.0 - lost)  # of log f, for the end correction of the trapezoidal rule
+                f = step * exp(log_normaliser[k] + wins * (y + log_complement) + losses * log_complement)
+                # The slope of log f gives the end correction of the trapezoidal rule.
+                slope = wins * complement - losses * (1.0 - complement)
                 below[k] = min(max(1.0 - above[k] - f * (0.5 + step * slope / 12.0), 0.0), 1.0)
                 density[k] = f
                 above[k] += f
-                rest *= below[k]
+                all_below *= below[k]
             for k in range(n_arms):
                 chance = density[k]
                 for other in range(n_arms):

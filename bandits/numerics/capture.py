@@ -46,9 +46,9 @@ class _Launch:
     arguments: tuple[Any, ...]
     body: Sequence[_Launch] = ()
     in_python: Callable[[], object] | None = None
-    outdates: bool = False  # whether ``in_python`` replaces arguments of launches
+    needs_recapture: bool = False  # whether ``in_python`` replaces arguments of launches
 
-    def arguments_in(self, t: int) -> list[Any]:
+    def resolve_arguments(self, t: int) -> list[Any]:
         """Return the arguments of round t."""
         return [_resolve_argument(t, argument) for argument in self.arguments]
 
@@ -56,7 +56,7 @@ class _Launch:
 def _resolve_argument(t: int, argument: Any) -> Any:
     """Return an argument's value in round t. An argument that is itself a launch comes from `evaluate`."""
     if isinstance(argument, _Launch):
-        return argument.function(*argument.arguments_in(t))
+        return argument.function(*argument.resolve_arguments(t))
     return t if argument is ROUND else argument
 
 
@@ -121,7 +121,7 @@ def recapture_if(condition: Condition, function: Callable[[], object]) -> None:
     """
     launches = _recording.get()
     if launches is not None:
-        launches.append(_Launch(condition.func, condition.args, in_python=function, outdates=True))
+        launches.append(_Launch(condition.func, condition.args, in_python=function, needs_recapture=True))
     elif condition():
         function()
 
@@ -145,55 +145,55 @@ class Capture:
     def __exit__(self, *exception: object) -> None:
         _recording.reset(self._token)
 
-    def fuse(self, stop: IntArray, *later: Any) -> partial[None]:
+    def fuse(self, stop: IntArray, *placeholders: Any) -> partial[None]:
         """Return the launches as one kernel, with the arrays and numbers that they work on as its first arguments.
 
         Args:
             stop: Shape (1,). When the kernel stops for Python, it writes the argument of `resume` here, never 0.
-            later: Placeholders for the arguments of each call, in order. The first is `ROUND`, which stands for t.
+            placeholders: One for each argument of a call, in order. The first is `ROUND`, which stands for t.
         """
-        source = _Source(later)
+        source = _SourceWriter(placeholders)
         body = [f"    {line}" for line in source.write_lines(self.launches)]
         self._stops = source.stops
-        parameters = ", ".join(["stop", "addresses", *source.bound, *source.later])
+        parameters = ", ".join(["stop", "addresses", *source.bound, *source.placeholder_names])
         fused = _compile("\n".join([f"def fused({parameters}):", *body, "    return"]))
         return partial(fused, stop, np.array(source.addresses, dtype=np.int64), *source.bound.values())
 
     def resume(self, stop: int, t: int) -> None:
         """Run in Python what the fused kernel has left undone in round t. No condition is tested a second time."""
         stopped, *rest = self._stops[stop - 1]
-        self._follow(stopped, t)
+        self._run_branch(stopped, t)
         self._run(rest, t)
 
     def _run(self, launches: Sequence[_Launch], t: int) -> None:
         for recorded in launches:
-            if recorded.function(*recorded.arguments_in(t)):
-                self._follow(recorded, t)
+            if recorded.function(*recorded.resolve_arguments(t)):
+                self._run_branch(recorded, t)
 
-    def _follow(self, condition: _Launch, t: int) -> None:
+    def _run_branch(self, condition: _Launch, t: int) -> None:
         """Run the Python function and the launches that a true condition guards."""
-        self.is_outdated |= condition.outdates
+        self.is_outdated |= condition.needs_recapture
         if condition.in_python is not None:
             condition.in_python()
         self._run(condition.body, t)
 
 
-class _Source:
+class _SourceWriter:
     """Writes the body of a fused kernel, in lines such as ``run_at(addresses[2], (bound_0, later_0, bound_3,))``.
 
     Attributes:
         addresses: Addresses of the kernels that the fused kernel calls.
         bound: The arguments that are the same objects in every round, by their names.
-        later: The names of the other arguments.
+        placeholder_names: The names of the other arguments.
         stops: For each point where the kernel may stop, the condition there and all later launches.
     """
 
-    def __init__(self, later: Sequence[Any]) -> None:
+    def __init__(self, placeholders: Sequence[Any]) -> None:
         self.addresses: list[int] = []
         self.bound: dict[str, Any] = {}
-        self.later = [f"later_{i}" for i in range(len(later))]
+        self.placeholder_names = [f"later_{i}" for i in range(len(placeholders))]
         self.stops: list[Sequence[_Launch]] = []
-        self._names = dict(zip(map(id, later), self.later, strict=True))
+        self._names = dict(zip(map(id, placeholders), self.placeholder_names, strict=True))
 
     def write_lines(self, launches: Sequence[_Launch], after: Sequence[_Launch] = ()) -> Iterator[str]:
         """Yield the source lines of these launches. ``after`` holds the launches after the enclosing condition."""
@@ -201,7 +201,7 @@ class _Source:
             use: Use = "condition" if recorded.body or recorded.in_python else "statement"
             call = self._write_call(recorded, use)
             rest = [*launches[number:], *after]
-            assert not (recorded.outdates and rest), "these launches would get the arrays that were replaced"
+            assert not (recorded.needs_recapture and rest), "these launches would get the arrays that were replaced"
             if recorded.in_python is not None:
                 self.stops.append([recorded, *rest])
                 yield from (f"if {call}:", f"    stop[0] = {len(self.stops)}", "    return")
@@ -212,12 +212,12 @@ class _Source:
                 yield call
 
     def _write_call(self, recorded: _Launch, use: Use) -> str:
-        address, caller = get_kernel_address(recorded.function, recorded.arguments_in(1), use)
-        names = ", ".join(map(self._name, recorded.arguments))
+        address, caller = get_kernel_address(recorded.function, recorded.resolve_arguments(1), use)
+        names = ", ".join(map(self._name_argument, recorded.arguments))
         self.addresses.append(address)
         return f"{caller.__name__}(addresses[{len(self.addresses) - 1}], ({names},))"
 
-    def _name(self, argument: Any) -> str:
+    def _name_argument(self, argument: Any) -> str:
         """Name an argument. Repeated arrays share a name; equal numbers do not, or values would alter the source."""
         if isinstance(argument, _Launch):
             return self._write_call(argument, "value")
@@ -240,7 +240,7 @@ def _compile(text: str) -> Any:
 
 
 @kernel
-def _holds_for(address: int, flags: BoolArray) -> bool:
+def _call_condition(address: int, flags: BoolArray) -> bool:
     return holds_at(address, (flags,))
 
 
@@ -250,5 +250,5 @@ def can_call_addresses() -> bool:
     with optional("calling kernels by their address"):
         flags = np.ones(1, dtype=np.bool_)
         address, _ = get_kernel_address(any_true, [flags], "condition")
-        return _holds_for(address, flags)
+        return _call_condition(address, flags)
     return False

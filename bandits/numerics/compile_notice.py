@@ -25,28 +25,28 @@ class Notice:
 
     wanted: bool = True
     patience: float = 0.5
-    _since: float | None = None
-    _said: bool = False
+    _start_time: float | None = None
+    _has_warned: bool = False
 
     def compiling(self) -> None:
         """Note that a kernel was not in the cache."""
-        if self._said or not self.wanted:
+        if self._has_warned or not self.wanted:
             return
-        if self._since is None:
-            self._since = time.monotonic()
-        if time.monotonic() - self._since >= self.patience:
-            self._said = True
+        if self._start_time is None:
+            self._start_time = time.monotonic()
+        if time.monotonic() - self._start_time >= self.patience:
+            self._has_warned = True
             _log.warning("compiling with numba: this takes some seconds, on first use only")
 
     @contextmanager
     def only_if(self, wanted: bool) -> Iterator[None]:
         """Suppress the notice inside the ``with`` block, unless ``wanted`` is true."""
-        before = self.wanted
+        was_wanted = self.wanted
         self.wanted = self.wanted and wanted
         try:
             yield
         finally:
-            self.wanted = before
+            self.wanted = was_wanted
 
 
 notice = Notice()

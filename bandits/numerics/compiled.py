@@ -34,7 +34,7 @@ class Compiled(partial[Any]):
         update_wrapper(self, function)
         self.py_func = function
         self.options = options
-        self._hold(partial(_first_call, self))
+        self._set_target(partial(_first_call, self))
         if not (function.__module__ or "bandits.").startswith("bandits."):  # `eval` gives no module
             _user_kernels[self] = None
         elif "<" in function.__qualname__:  # made by a function, or a lambda
@@ -45,27 +45,27 @@ class Compiled(partial[Any]):
         """Drop the machine code: the next call compiles again, or loads the code from disk."""
         vars(self).pop("machine_code", None)
         vars(self).pop("_for_kernels", None)
-        self._hold(partial(_first_call, self))
+        self._set_target(partial(_first_call, self))
 
-    def _hold(self, function: Callable[..., Any]) -> None:
+    def _set_target(self, function: Callable[..., Any]) -> None:
         self.__setstate__((function, (), {}, vars(self)))  # type: ignore[attr-defined]  # unknown to mypy
 
     @cached_property
     def machine_code(self) -> Any:
         """The dispatcher of ``numba.njit``, which compiles or loads the code for each new combination of types."""
         # With forceinline, the code would be generated a second time, inside the wrapper.
-        compiled = self._dispatcher(forceinline=False)
-        self._hold(compiled)
+        compiled = self._build_dispatcher(forceinline=False)
+        self._set_target(compiled)
         return compiled
 
     @cached_property
     def _for_kernels(self) -> Any:
         """The dispatcher for compiled callers. Python's wrapper takes most of a small function's time to compile."""
         if self.options["forceinline"]:
-            return self._dispatcher(no_cpython_wrapper=True)
+            return self._build_dispatcher(no_cpython_wrapper=True)
         return self.machine_code
 
-    def _dispatcher(self, **options: Any) -> Any:
+    def _build_dispatcher(self, **options: Any) -> Any:
         from numba import config, njit
 
         from .kernel_cache import KernelCache
@@ -81,8 +81,12 @@ class Compiled(partial[Any]):
         with optional("one compilation for all constant arguments"):
             from numba.core.types.misc import unliteral
 
-            find = compiled.get_call_template
-            compiled.get_call_template = lambda args, *more, **named: find([*map(unliteral, args)], *more, **named)
+            get_template = compiled.get_call_template
+
+            def get_nonliteral_template(argument_types: Any, *args: Any, **kwargs: Any) -> Any:
+                return get_template([*map(unliteral, argument_types)], *args, **kwargs)
+
+            compiled.get_call_template = get_nonliteral_template
         with optional("compiling without garbage collection"):
             compiled.compile = partial(_compile_without_gc, compiled.compile)
         return compiled
@@ -141,13 +145,13 @@ def _first_call(function: Compiled, *arguments: Any) -> Any:
     return function.machine_code(*arguments)
 
 
-def _compile_without_gc(compile_: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+def _compile_without_gc(compile_: Callable[..., Any], *arguments: Any, **keywords: Any) -> Any:
     """Compile with garbage collection off: collection takes a tenth of the time, and frees almost nothing."""
     if not gc.isenabled():  # a function that calls this one is being compiled
-        return compile_(*arguments, **named)
+        return compile_(*arguments, **keywords)
     gc.disable()
     try:
-        return compile_(*arguments, **named)
+        return compile_(*arguments, **keywords)
     finally:
         gc.enable()
 

@@ -51,10 +51,10 @@ def _factorise(positions: FloatArray, root: FloatArray) -> None:
             for k in range(positions.shape[1]):
                 square += (positions[i, k] - positions[j, k]) * (positions[i, k] - positions[j, k])
             r = np.sqrt(5.0 * square)
-            rest = (1.0 + r + r * r / 3.0) * exp(-r) + (_NUGGET if i == j else 0.0)
+            residual = (1.0 + r + r * r / 3.0) * exp(-r) + (_NUGGET if i == j else 0.0)
             for k in range(j):
-                rest -= root[i, k] * root[j, k]
-            root[i, j] = np.sqrt(rest if rest > _NUGGET else _NUGGET) if i == j else rest / root[j, j]
+                residual -= root[i, k] * root[j, k]
+            root[i, j] = np.sqrt(residual if residual > _NUGGET else _NUGGET) if i == j else residual / root[j, j]
 
 
 @kernel

@@ -81,7 +81,7 @@ class GlobalGenerators:
         torch_state = None if self.torch is None else self.torch.numpy().tobytes()
         return np.asarray(state["key"]).tobytes(), state["pos"], self.python, torch_state
 
-    def keep_states(self) -> None:
+    def save_states(self) -> None:
         """Copy back the states of Python and torch, after draws. NumPy's bit generator is exchanged, not copied."""
         self.python = read_state()
         if self.torch is not None:
@@ -92,7 +92,7 @@ class GlobalGenerators:
             stack.enter_context(GENERATORS_LOCK)
             stack.callback(_install_generators, _CallerState.read(self.torch is not None))
             _install_generators(self)
-            stack.callback(self.keep_states)
+            stack.callback(self.save_states)
             self._undo = stack.pop_all()
 
     def __exit__(self, *exception: object) -> None:
@@ -135,7 +135,7 @@ class GeneratorSwitch:
                     generators = self._generators[lane]
                     _install_generators(generators)
                     results.append(next(calls))
-                    generators.keep_states()
+                    generators.save_states()
                 _install_generators(caller_state)
             except BaseException:  # unlike `finally`, this also covers an interrupt of the line above
                 _install_generators(caller_state)

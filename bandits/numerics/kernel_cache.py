@@ -52,7 +52,7 @@ _ARGUMENT_FLAGS = inspect.CO_VARARGS | inspect.CO_VARKEYWORDS  # numba changes o
 _VERSIONS = (_FORMAT, numba.__version__, llvmlite.__version__, np.__version__, platform.python_version())
 
 
-class _Unknown(Exception):
+class _NoFingerprint(Exception):
     """A kernel uses an object without a fingerprint, so the kernel cannot be cached."""
 
 
@@ -103,16 +103,16 @@ def fingerprint(function: Any, on_dispatcher: Callable[[Any], object] = lambda d
                 visit(scope[name], code.co_names)
 
     def visit(value: Any, attributes: tuple[str, ...] = ()) -> None:
-        seen_by_numba = getattr(value, "_numba_type_", None)
-        if isinstance(seen_by_numba, types.Dispatcher):
-            dispatcher = seen_by_numba.dispatcher
-            add(sorted((option, repr(given)) for option, given in dispatcher.targetoptions.items()))
+        numba_type = getattr(value, "_numba_type_", None)
+        if isinstance(numba_type, types.Dispatcher):
+            dispatcher = numba_type.dispatcher
+            add(sorted((option, repr(setting)) for option, setting in dispatcher.targetoptions.items()))
             visit(dispatcher.py_func)
             on_dispatcher(dispatcher)
         elif isinstance(value, FunctionType) and not _is_library_module(value.__module__):
-            first = id(value) not in seen
+            is_new = id(value) not in seen
             add("function", seen.setdefault(id(value), len(seen)))
-            if first:
+            if is_new:
                 visit_code(value.__code__, value.__globals__)
                 for cell in value.__closure__ or ():
                     visit(cell.cell_contents, value.__code__.co_names)
@@ -141,7 +141,7 @@ def fingerprint(function: Any, on_dispatcher: Callable[[Any], object] = lambda d
         elif isinstance(value, bool | int | float | complex | str | bytes | None | np.generic | np.dtype | types.Type):
             add(type(value).__name__, value)
         else:
-            raise _Unknown(type(value).__name__)
+            raise _NoFingerprint(type(value).__name__)
 
     visit(function)
     return digest.hexdigest()
@@ -156,10 +156,10 @@ def fingerprint_or_none(function: Any) -> str | None:
 
 def recompile_helpers(function: Any) -> None:
     """Recompile the user's own ``numba.njit`` functions that a function calls, with the current globals."""
-    reached: list[Any] = []
+    dispatchers: list[Any] = []
     with contextlib.suppress(Exception):  # what no longer compiles fails again when it is called, with its location
-        fingerprint(function, reached.append)
-        for dispatcher in dict.fromkeys(reached):
+        fingerprint(function, dispatchers.append)
+        for dispatcher in dict.fromkeys(dispatchers):
             if not (dispatcher.py_func.__module__ or "").startswith("bandits."):
                 dispatcher.recompile()
 
@@ -178,11 +178,11 @@ class KernelCache:
 
     def __init__(self, dispatcher: Any) -> None:
         self._dispatcher = dispatcher
-        self._replaced = dispatcher._cache
+        self._original_cache = dispatcher._cache
 
     def __getattr__(self, name: str) -> Any:
         """Delegate other attributes to numba's original cache, which stores nothing."""
-        return getattr(self._replaced, name)
+        return getattr(self._original_cache, name)
 
     @property
     def cache_path(self) -> str:
@@ -208,7 +208,7 @@ class KernelCache:
 
         rebuild = CompileResult._rebuild
         target_context.refresh()
-        path = self._path(sig, target_context.codegen())
+        path = self._find_path(sig, target_context.codegen())
         if path is None:
             return None
 
@@ -232,7 +232,7 @@ class KernelCache:
             return
         if not are_unique(function.name for function in data.library.get_defined_functions()):
             return
-        path = self._path(sig, data.codegen)
+        path = self._find_path(sig, data.codegen)
         if path is None:
             return
 
@@ -248,33 +248,33 @@ class KernelCache:
             except OSError:
                 Path(temp.name).unlink(missing_ok=True)
 
-    def _path(self, sig: Any, codegen: Any) -> Path | None:
+    def _find_path(self, sig: Any, codegen: Any) -> Path | None:
         function = self._dispatcher.py_func
         try:
-            called = [fingerprint(t.dispatcher, _require_kernel) for t in sig if isinstance(t, types.Dispatcher)]
+            callee_hashes = [fingerprint(t.dispatcher, _require_kernel) for t in sig if isinstance(t, types.Dispatcher)]
             toolchain = (codegen.magic_tuple(), _VERSIONS, bool(numba.config.BOUNDSCHECK))
-            key = (fingerprint(self._dispatcher, _require_kernel), called, str(sig), *toolchain)
+            key = (fingerprint(self._dispatcher, _require_kernel), callee_hashes, str(sig), *toolchain)
             folder = cache_folder()
-        except (_Unknown, ValueError, RuntimeError):  # an empty closure, or no home
+        except (_NoFingerprint, ValueError, RuntimeError):  # an empty closure, or no home
             return None
-        if " at 0x" in str(sig) and not called:
+        if " at 0x" in str(sig) and not callee_hashes:
             return None  # the type of an object of this process
         return folder / f"{function.__name__}-{hashlib.sha256(repr(key).encode()).hexdigest()[:32]}.code"
 
 
 def _require_kernel(dispatcher: Any) -> None:
-    """Raise `_Unknown` for a function that a user has compiled with numba's own decorators."""
+    """Raise `_NoFingerprint` for a function that a user has compiled with numba's own decorators."""
     if not isinstance(dispatcher._cache, KernelCache):
-        raise _Unknown(dispatcher.py_func.__name__)
+        raise _NoFingerprint(dispatcher.py_func.__name__)
 
 
 def _remove_unused(folder: Path) -> None:
     """Once a day, remove what no process has loaded for a month."""
-    mark = folder / "cleaned"
+    marker_file = folder / "cleaned"
     now = time.time()
-    if mark.exists() and now - mark.stat().st_mtime < _DAY:
+    if marker_file.exists() and now - marker_file.stat().st_mtime < _DAY:
         return
-    mark.touch()
+    marker_file.touch()
     for path in folder.iterdir():
         with contextlib.suppress(OSError):
             if now - path.stat().st_mtime > _UNUSED_DAYS * _DAY:

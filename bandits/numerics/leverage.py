@@ -49,9 +49,9 @@ def leverages(features: FloatArray) -> FloatArray:
 def chances(scores: FloatArray, count: int) -> FloatArray:
     """Return inclusion probabilities (K,) that are proportional to the scores, capped at 1, and sum to ``count``."""
     p = scores / scores.sum() * count
-    while (p > 1.0 + 1e-12).any() and (rest := p[p < 1.0].sum()) > 0.0:
-        sure = p >= 1.0
-        p = np.where(sure, 1.0, p * (count - sure.sum()) / rest)
+    while (p > 1.0 + 1e-12).any() and (uncapped_sum := p[p < 1.0].sum()) > 0.0:
+        is_capped = p >= 1.0
+        p = np.where(is_capped, 1.0, p * (count - is_capped.sum()) / uncapped_sum)
     return np.asarray(np.minimum(p, 1.0))
 
 
@@ -90,7 +90,7 @@ def pivotal(p: FloatArray, order: IntArray, uniforms: FloatArray) -> IntArray:
     Returns:
         The items, in the order in which they won, (sum of p,).
     """
-    drawn: list[int] = []
+    sample: list[int] = []
     draws: Iterator[float] = iter(uniforms.tolist())
 
     def play_branch(items: IntArray) -> tuple[int, float]:
@@ -99,7 +99,7 @@ def pivotal(p: FloatArray, order: IntArray, uniforms: FloatArray) -> IntArray:
             item = int(items[0])
             if p[item] < 1.0:
                 return item, float(p[item])
-            drawn.append(item)
+            sample.append(item)
             return item, 0.0
 
         half = len(items) // 2
@@ -113,15 +113,15 @@ def pivotal(p: FloatArray, order: IntArray, uniforms: FloatArray) -> IntArray:
             winner = a if next(draws) < pa / (pa + pb) else b
             return winner, pa + pb
         if next(draws) < (1.0 - pa) / (2.0 - pa - pb):
-            drawn.append(b)
+            sample.append(b)
             return a, pa + pb - 1.0
-        drawn.append(a)
+        sample.append(a)
         return b, pa + pb - 1.0
 
-    survivor, chance = play_branch(order)
-    if chance > 0.5:  # 1 but for rounding
-        drawn.append(survivor)
-    return np.array(drawn, dtype=np.int64)
+    survivor, probability = play_branch(order)
+    if probability > 0.5:  # 1 but for rounding
+        sample.append(survivor)
+    return np.array(sample, dtype=np.int64)
 
 
 def volume(features: FloatArray, count: int, uniforms: FloatArray) -> IntArray:
@@ -137,17 +137,17 @@ def volume(features: FloatArray, count: int, uniforms: FloatArray) -> IntArray:
     Returns:
         The items, (count,).
     """
-    drawn: dict[int, None] = {}
-    turn = 0
-    while len(drawn) < count:
+    sample: dict[int, None] = {}
+    n_draws = 0
+    while len(sample) < count:
         residual = features.copy()
         for _ in range(features.shape[1]):
             squares = (residual**2).sum(axis=1)
             total = squares.cumsum()
-            uniform = (uniforms[turn % len(uniforms)] + 0.618033988749895 * (turn // len(uniforms))) % 1.0
+            uniform = (uniforms[n_draws % len(uniforms)] + 0.618033988749895 * (n_draws // len(uniforms))) % 1.0
             item = int(np.searchsorted(total, uniform * total[-1], side="right"))
             direction = residual[item] / np.sqrt(squares[item])
             residual -= (residual * direction).sum(axis=1)[:, None] * direction
-            drawn[item] = None
-            turn = turn + 1
-    return np.array([*drawn][:count], dtype=np.int64)
+            sample[item] = None
+            n_draws = n_draws + 1
+    return np.array([*sample][:count], dtype=np.int64)

@@ -63,17 +63,17 @@ class SparseRows(Sequence[Entries]):
         is_new[1:] = (rows[1:] != rows[:-1]) | (entries["arm"][1:] != entries["arm"][:-1])
         is_new[1:] |= entries["index"][1:] != entries["index"][:-1]
         totals = np.bincount(is_new.cumsum() - 1, entries["value"])
-        kept = np.flatnonzero(is_new)[totals != 0]
-        entries = entries[kept]
+        nonzero = np.flatnonzero(is_new)[totals != 0]
+        entries = entries[nonzero]
         entries["value"] = totals[totals != 0]
-        return cls(np.searchsorted(rows[kept], np.arange(shape[0] + 1)), entries, shape[1])
+        return cls(np.searchsorted(rows[nonzero], np.arange(shape[0] + 1)), entries, shape[1])
 
     @classmethod
     def of_matrix(cls, matrix: Any) -> SparseRows:
         """Build rows from a matrix (n, d) of SciPy or NumPy."""
         if is_scipy(matrix):
-            listed = matrix.tocoo()
-            return cls.of_entries(matrix.shape, listed.row, listed.col, listed.data)
+            coo = matrix.tocoo()
+            return cls.of_entries(matrix.shape, coo.row, coo.col, coo.data)
         row, index = np.nonzero(matrix)
         return cls.of_entries(matrix.shape, row, index, matrix[row, index])
 
@@ -114,8 +114,8 @@ class SparseRows(Sequence[Entries]):
     def pool_sizes(self) -> IntArray:
         """Return the number of arms of each row, up to the last that has entries, (n,)."""
         sizes = np.zeros(len(self), dtype=np.int64)
-        filled = np.diff(self.starts) > 0
-        sizes[filled] = self.entries["arm"][self.starts[1:][filled] - 1] + 1
+        nonempty = np.diff(self.starts) > 0
+        sizes[nonempty] = self.entries["arm"][self.starts[1:][nonempty] - 1] + 1
         return sizes
 
 

@@ -35,8 +35,8 @@ STREAM_VERSION = 1  # raised whenever a change alters any draw
 # Numbers are part of the reproducibility contract: never renumber.
 STREAM_NUMBERS = {"instance": 1, "context": 2, "reward": 3, "network": 4, "agent": 5, "ties": 6, "delay": 7}
 
-_ROUNDS = 16  # rounds of a series that are drawn at once
-_LONG = 32  # slots from which a table is worth vectorising along the slots
+_BLOCK_ROUNDS = 16  # rounds of a series that are drawn at once
+_LONG_TABLE = 32  # slots from which a table is worth vectorising along the slots
 
 
 @kernel
@@ -158,20 +158,20 @@ def _fill_permutations(out: IntArray, key: Key, t: int) -> None:
 
 @kernel
 def _fill_uniforms_of_lanes(
-    first: FloatArray, key: Key, t: int, lanes: IntArray, seen: IntArray, out: FloatArray
+    first: FloatArray, key: Key, t: int, lanes: IntArray, counts: IntArray, out: FloatArray
 ) -> None:
     """Write a uniform for each entry of ``lanes`` (n,).
 
-    A lane's first occurrence takes its number from ``first`` (B,). ``seen`` (B,) starts at 0 and counts occurrences.
+    A lane's first occurrence takes its number from ``first`` (B,). ``counts`` (B,) starts at 0 and counts occurrences.
     """
     for i in range(lanes.size):
         b = lanes[i]
-        if seen[b] == 0:
+        if counts[b] == 0:
             out[i] = first[b]
         else:
-            word, _ = block(key, b, t, seen[b], philox.BERNOULLI_TABLE, 0)
+            word, _ = block(key, b, t, counts[b], philox.BERNOULLI_TABLE, 0)
             out[i] = unit(word)
-        seen[b] += 1
+        counts[b] += 1
 
 
 @kernel
@@ -229,12 +229,12 @@ class Stream:
             return
 
         other = self.substream(f"repetition {repetition}")
-        usual = self.key, self._blocks, self._substreams
+        original_state = self.key, self._blocks, self._substreams
         self.key, self._blocks, self._substreams = other.key, other._blocks, other._substreams
         try:
             yield
         finally:
-            self.key, self._blocks, self._substreams = usual
+            self.key, self._blocks, self._substreams = original_state
 
     def move(self, first: int) -> None:
         """Switch to the batch of replications that starts at ``first``."""
@@ -246,12 +246,12 @@ class Stream:
     def _series(self, kind: int, t: int, fill: Callable[..., Any]) -> FloatArray:
         if t is ROUND:
             return self._capture_series(kind, fill)
-        start, rows = self._blocks.get(kind, (-_ROUNDS, None))
-        if rows is None or not start <= t < start + _ROUNDS or t < self.earliest:
+        start, rows = self._blocks.get(kind, (-_BLOCK_ROUNDS, None))
+        if rows is None or not start <= t < start + _BLOCK_ROUNDS or t < self.earliest:
             self._check_round(t)
             if rows is None:
-                rows = empty((_ROUNDS, self.size))
-            start = t - t % _ROUNDS
+                rows = empty((_BLOCK_ROUNDS, self.size))
+            start = t - t % _BLOCK_ROUNDS
             fill(rows, self.key, start, kind)
             self._blocks[kind] = (start, rows)
         row: FloatArray = rows[t - start]
@@ -282,7 +282,7 @@ class Stream:
     def normals(self, t: int, n: int, out: FloatArray | None = None) -> FloatArray:
         """Draw n standard normals per replication: shape (n, B), written into ``out`` if given."""
         out = self._empty(t, n, out)
-        if self.size < FEW_LANES and n >= _LONG:
+        if self.size < FEW_LANES and n >= _LONG_TABLE:
             launch(_fill_long_normal_table, out, self.key, t)
         else:
             launch(_fill_normal_table, out, self.key, t)
@@ -302,8 +302,8 @@ class Stream:
     def gammas(self, t: int, shapes: FloatArray) -> FloatArray:
         """Draw Gamma(shape, 1) for each entry of ``shapes`` (n, B), which lie in [0.01, 1e12]."""
         shapes = self._table(shapes, "shapes")
-        inside = (shapes >= 0.01) & (shapes <= 1e12)
-        _check(bool(inside.all()), "gamma and beta shapes must lie in [0.01, 1e12]", shapes[~inside][:1])
+        in_range = (shapes >= 0.01) & (shapes <= 1e12)
+        _check(bool(in_range.all()), "gamma and beta shapes must lie in [0.01, 1e12]", shapes[~in_range][:1])
         out = self._empty(t, shapes.shape[0])
         _fill_gamma_table(out, shapes, self.key, t)
         return out
@@ -347,8 +347,8 @@ class Stream:
     def categorical(self, t: int, probabilities: FloatArray) -> IntArray:
         """Draw arm k with probability proportional to ``probabilities[k, b]`` (n, B): int64, shape (B,)."""
         weights = self._table(probabilities, "probabilities")
-        sound = (weights >= 0.0).all(axis=0) & (weights <= 1e300).all(axis=0) & (weights > 0.0).any(axis=0)
-        _check(bool(sound.all()), "weights must be at least 0, at most 1e300, and one of them positive", weights)
+        is_valid = (weights >= 0.0).all(axis=0) & (weights <= 1e300).all(axis=0) & (weights > 0.0).any(axis=0)
+        _check(bool(is_valid.all()), "weights must be at least 0, at most 1e300, and one of them positive", weights)
         out = np.empty(self.size, dtype=np.int64)
         uniform = self._series(philox.CATEGORICAL_SERIES, t, fill_uniform_series)
         _choose(weights, uniform, out)
@@ -381,8 +381,8 @@ class Stream:
         return values
 
 
-def _check(holds: bool, expected: str, got: Any) -> None:
-    if not holds:
+def _check(condition: bool, expected: str, got: Any) -> None:
+    if not condition:
         raise ValueError(f"{expected}, got {got}")
 
 

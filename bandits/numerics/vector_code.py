@@ -13,7 +13,7 @@ from numba.extending import lower_builtin, models, register_model, type_callable
 
 from .vectors import load, prefetch, read_block, store, write_block
 
-_EIGHT = ir.VectorType(ir.DoubleType(), 8)
+_LLVM_VECTOR = ir.VectorType(ir.DoubleType(), 8)
 _INDEX = ir.IntType(32)
 
 
@@ -24,15 +24,15 @@ class _Vector(types.Type):  # type: ignore[misc]  # numba has no types for mypy
 _VECTOR = _Vector("float64x8")
 _ARRAY = types.float64[::1]
 _STARTS = types.UniTuple(types.intp, 8)
-register_model(_Vector)(lambda manager, kind: models.PrimitiveModel(manager, kind, _EIGHT))
+register_model(_Vector)(lambda manager, kind: models.PrimitiveModel(manager, kind, _LLVM_VECTOR))
 
 
 def _define(function: Any, signatures: Sequence[Any], code: Callable[..., Any]) -> None:
     """Let kernels call a function with exactly these types; ``code(builder, *arguments)`` gets arrays as pointers."""
 
     def result(*arguments: Any) -> Any:
-        given = tuple(map(types.unliteral, arguments))
-        return next((signature for signature in signatures if signature.args == given), None)
+        argument_types = tuple(map(types.unliteral, arguments))
+        return next((signature for signature in signatures if signature.args == argument_types), None)
 
     def lower(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
         values = []
@@ -49,19 +49,19 @@ def _define(function: Any, signatures: Sequence[Any], code: Callable[..., Any]) 
         lower_builtin(function, *signature.args)(lower)
 
 
-def _load(builder: Any, array: Any, at: Any) -> Any:
-    return builder.load(builder.bitcast(builder.gep(array, [at]), _EIGHT.as_pointer()), align=8)
+def _load(builder: Any, array: Any, offset: Any) -> Any:
+    return builder.load(builder.bitcast(builder.gep(array, [offset]), _LLVM_VECTOR.as_pointer()), align=8)
 
 
-def _store(builder: Any, array: Any, at: Any, vector: Any) -> None:
-    builder.store(vector, builder.bitcast(builder.gep(array, [at]), _EIGHT.as_pointer()), align=8)
+def _store(builder: Any, array: Any, offset: Any, vector: Any) -> None:
+    builder.store(vector, builder.bitcast(builder.gep(array, [offset]), _LLVM_VECTOR.as_pointer()), align=8)
 
 
-def _prefetch(builder: Any, array: Any, at: Any) -> None:
+def _prefetch(builder: Any, array: Any, offset: Any) -> None:
     kind = ir.FunctionType(ir.VoidType(), [ir.IntType(8).as_pointer(), _INDEX, _INDEX, _INDEX])
     hint = builder.module.declare_intrinsic("llvm.prefetch.p0", fnty=kind)
     for line in range(0, 64, 8):
-        address = builder.bitcast(builder.gep(array, [builder.add(at, at.type(line))]), kind.args[0])
+        address = builder.bitcast(builder.gep(array, [builder.add(offset, offset.type(line))]), kind.args[0])
         builder.call(hint, [address, _INDEX(0), _INDEX(2), _INDEX(1)])  # flags: read, L2 cache, data
 
 
@@ -73,9 +73,9 @@ def _emit_arithmetic(instruction: str, builder: Any, *operands: Any) -> Any:
     """Emit one instruction without fast-math flags. A scalar operand is broadcast to a vector."""
 
     def vector(value: Any) -> Any:
-        if value.type == _EIGHT:
+        if value.type == _LLVM_VECTOR:
             return value
-        first = builder.insert_element(_EIGHT(None), value, _INDEX(0))
+        first = builder.insert_element(_LLVM_VECTOR(None), value, _INDEX(0))
         return _shuffle_vectors(builder, first, first, [0] * 8)
 
     return getattr(builder, instruction)(*map(vector, operands))

@@ -15,9 +15,9 @@ from ..numerics.kernels import kernel
 @kernel
 def _find_best(attraction: FloatArray, prices: FloatArray, best: IntArray) -> None:
     """Write the best assortment of each lane into ``best`` (M, B)."""
-    n_arms, n_places = attraction.shape[0], best.shape[0]
+    n_arms, slate_size = attraction.shape[0], best.shape[0]
     gain = np.empty(n_arms)
-    assortment = np.empty(n_places, dtype=np.int64)
+    assortment = np.empty(slate_size, dtype=np.int64)
     for b in range(best.shape[1]):
         best_revenue, improved = 0.0, True
         best[:, b] = -1
@@ -25,7 +25,7 @@ def _find_best(attraction: FloatArray, prices: FloatArray, best: IntArray) -> No
             for k in range(n_arms):
                 gain[k] = attraction[k, b] * (prices[k] - best_revenue)
             income, all_attractions = 0.0, 1.0
-            for position in range(n_places):
+            for position in range(slate_size):
                 k = int(gain.argmax())
                 assortment[position] = k if gain[k] > 0.0 else -1
                 if gain[k] > 0.0:

@@ -44,8 +44,8 @@ def divergence(p: float, q: float, sd: float) -> float:
     """Return the KL divergence of two rewards with means p and q: Gaussian, or Bernoulli where sd is 0."""
     if sd > 0.0:
         return (p - q) * (p - q) / (2.0 * sd * sd)
-    both: float = _log_term(p, q) + _log_term(1.0 - p, 1.0 - q)
-    return both if both > 0.0 else 0.0
+    kl: float = _log_term(p, q) + _log_term(1.0 - p, 1.0 - q)
+    return kl if kl > 0.0 else 0.0
 
 
 @inline
@@ -105,16 +105,16 @@ def optimal_weights(
             continue
 
         best = 0
-        nearest = np.inf
+        min_divergence = np.inf
         for k in range(1, n_arms):
             if mean[k, b] > mean[best, b]:
                 best = k
         for k in range(n_arms):
             gap = divergence(clip_mean(mean[best, b], sd), clip_mean(mean[k, b], sd), sd)
-            if k != best and gap < nearest:
-                nearest = gap
+            if k != best and gap < min_divergence:
+                min_divergence = gap
 
-        if not 1e-12 < nearest < np.inf:
+        if not 1e-12 < min_divergence < np.inf:
             ties = 0.0
             for k in range(n_arms):
                 x[k] = 1.0 if mean[best, b] - mean[k, b] < 1e-6 else 0.0
@@ -123,7 +123,7 @@ def optimal_weights(
                 weights[k, b] = x[k] / ties
             continue
 
-        z_min = 1.0 / nearest
+        z_min = 1.0 / min_divergence
         z_previous = 2.0 * z_min
         z_current = (1.0 + np.sqrt(n_arms - 1.0)) * z_min * 1.01
         previous_residual = 1.0 / np.sqrt(sum_kl_ratios(mean, b, best, 1.0 / z_previous, sd, precision, x)) - 1.0
@@ -159,14 +159,14 @@ def characteristic_time(means: FloatArray, sd: float | None = None) -> tuple[flo
 
     w = weights[:, 0]
     best = int(mean.argmax())
-    least = math.inf
+    min_information = math.inf
     for k in range(len(w)):
         if k != best:
             m = (w[best] * mean[best, 0] + w[k] * mean[k, 0]) / (w[best] + w[k])
             value = w[best] * divergence(mean[best, 0], m, noise) + w[k] * divergence(mean[k, 0], m, noise)
-            least = min(least, value)
-    if least > 1e-12:
-        return 1.0 / least, w
+            min_information = min(min_information, value)
+    if min_information > 1e-12:
+        return 1.0 / min_information, w
     return math.inf, w
 
 

@@ -105,21 +105,21 @@ def solve_rationally(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> 
     programs.
     """
     m, n = matrix.shape
-    exact = np.vectorize(Fraction, otypes=[object])
-    tableau = exact(matrix)
-    lower = exact(np.append(np.zeros(n), need))
-    rates = exact(np.append(cost, np.zeros(m)))
+    to_fractions = np.vectorize(Fraction, otypes=[object])
+    tableau = to_fractions(matrix)
+    lower = to_fractions(np.append(np.zeros(n), need))
+    rates = to_fractions(np.append(cost, np.zeros(m)))
     basic = np.arange(n, n + m)
     nonbasic = np.arange(n)
 
     while True:
         x = tableau @ lower[nonbasic]
         d = rates[nonbasic] + rates[basic] @ tableau
-        short = np.flatnonzero(x < lower[basic])
-        if not short.size:
+        violated = np.flatnonzero(x < lower[basic])
+        if not violated.size:
             break
 
-        p = short[basic[short].argmin()]
+        p = violated[basic[violated].argmin()]
         q = min(np.flatnonzero(tableau[p] > 0), key=lambda j: (d[j] / tableau[p, j], nonbasic[j]))
         row = -tableau[p] / tableau[p, q]
         column = tableau[:, q].copy()

@@ -50,7 +50,7 @@ Kind = Literal["lp", "graves_lai"]
 Solver = Literal["none", "simplex", "highs", "rational"]
 
 _MAX_SD_RATIO = 1e100  # largest ratio of two standard deviations whose squares stay well inside a double
-_MOST_DENSE = 256**2  # entries of a bound's program for our simplex; a larger one goes to HiGHS, as a sparse matrix
+_MAX_DENSE_ENTRIES = 256**2  # for our simplex; a larger program goes to HiGHS, as a sparse matrix
 _SMALL_BASIS_RANGE = 1e12  # largest ratio of precisions for `small_basis`; noiseless observations exceed it
 
 
@@ -130,9 +130,9 @@ def graph_bound(means: ArrayLike, graphs: Sequence[FeedbackGraph], kind: Kind = 
     if free.all():
         return InformationBound(0.0, zeros, zeros, (), kind, "free", "none")
 
-    unseen = ~edges.reach()
+    unseen = ~edges.mask_observed()
     if kind == "graves_lai" and free.sum() > 1:
-        unseen |= free & ~edges.reach(free[edges.action % n]) & ~edges.reach(np.isinf(edges.precision))
+        unseen |= free & ~edges.mask_observed(free[edges.action % n]) & ~edges.mask_observed(np.isinf(edges.precision))
     if unseen.any():
         undefined = np.full(n, np.nan)
         binding = tuple(np.flatnonzero(unseen).tolist())
@@ -140,18 +140,18 @@ def graph_bound(means: ArrayLike, graphs: Sequence[FeedbackGraph], kind: Kind = 
 
     gap_unit = power_of_2(gap.max())
     gap /= gap_unit
-    program = _Exploration(edges, gap, free, most_dense=_MOST_DENSE)
+    program = _AllocationProgram(edges, gap, free, max_dense_entries=_MAX_DENSE_ENTRIES)
     if not program.rows.size:
         return InformationBound(0.0, zeros, zeros, (), kind, "free", "none")
     c, y = program.solve(exact=kind == "graves_lai")
 
-    paid = y * program.need > 1e-12 * float(gap @ c)
+    is_binding = y * program.need > 1e-12 * float(gap @ c)
     play_unit = (sd_unit / gap_unit) ** 2
     return InformationBound(
         float(gap @ c) * gap_unit * play_unit,
         c * play_unit,
         y * gap_unit * sd_unit**2,
-        tuple(np.flatnonzero(paid).tolist()),
+        tuple(np.flatnonzero(is_binding).tolist()),
         kind,
         "optimal",
         program.solver,
@@ -315,13 +315,13 @@ class WarmSimplex:
         free = np.arange(mean.size) == mean.argmax()
         played, seen = np.nonzero(self._precision)
         edges = _Edges(played, seen, self._precision[played, seen], mean.size)
-        program = _Exploration(edges, np.where(free, 0.0, gap), free, self._wanted > 0)
+        program = _AllocationProgram(edges, np.where(free, 0.0, gap), free, self._wanted > 0)
         if not program.rows.size:
             return np.zeros_like(mean)
         return program.solve(exact=self._exact)[0]
 
 
-class _Point(NamedTuple):
+class _BisectionPoint(NamedTuple):
     allocation: FloatArray
     dual: FloatArray
     slope: float  # derivative in u of the least cost
@@ -336,24 +336,24 @@ class _Edges(NamedTuple):
     n_arms: int
     n_graphs: int = 1
 
-    def reach(self, chosen: BoolArray | slice = slice(None)) -> BoolArray:
+    def mask_observed(self, edge_mask: BoolArray | slice = slice(None)) -> BoolArray:
         """Whether each arm is revealed by one of the chosen edges, (K,)."""
-        return np.bincount(self.seen[chosen], minlength=self.n_arms) > 0
+        return np.bincount(self.seen[edge_mask], minlength=self.n_arms) > 0
 
     def matrix(self, arms: IntArray, actions: IntArray, *, sparse: bool) -> Any:
         """Return the matrix of precisions, with a row for each observed arm and a column for each action."""
-        inside = np.isin(self.seen, arms) & np.isin(self.action, actions)
-        entries = np.searchsorted(arms, self.seen[inside]), np.searchsorted(actions, self.action[inside])
+        is_included = np.isin(self.seen, arms) & np.isin(self.action, actions)
+        entries = np.searchsorted(arms, self.seen[is_included]), np.searchsorted(actions, self.action[is_included])
         if sparse:
             from scipy.sparse import csr_array
 
-            return csr_array((self.precision[inside], entries), shape=(arms.size, actions.size))
+            return csr_array((self.precision[is_included], entries), shape=(arms.size, actions.size))
         matrix = np.zeros((arms.size, actions.size))
-        matrix[entries] = self.precision[inside]
+        matrix[entries] = self.precision[is_included]
         return matrix
 
 
-class _Exploration:
+class _AllocationProgram:
     """The program of one instance, without the rows that free plays satisfy and the columns of free plays.
 
     The exact program needs a bisection, as in `simplex_batch`. Here the bisection is in Python, because any step may
@@ -365,22 +365,22 @@ class _Exploration:
         edges: _Edges,
         gap: FloatArray,
         free: BoolArray,
-        wanted: BoolArray | np.bool_ | bool = True,
-        most_dense: float = math.inf,
+        constrained: BoolArray | np.bool_ | bool = True,
+        max_dense_entries: float = math.inf,
     ) -> None:
         free_actions = np.tile(free, edges.n_graphs)
-        open_rows = ~edges.reach(np.isinf(edges.precision) | free_actions[edges.action]) & wanted
+        active_rows = ~edges.mask_observed(np.isinf(edges.precision) | free_actions[edges.action]) & constrained
         if free.sum() > 1:  # several best arms need not be told apart
-            open_rows &= ~free
+            active_rows &= ~free
 
         self.gap = gap
-        self.least = float(gap[~free].min())
-        self.rows = np.flatnonzero(open_rows)
+        self.min_gap = float(gap[~free].min())
+        self.rows = np.flatnonzero(active_rows)
         actions = np.flatnonzero(~free_actions)
         self.columns = actions % gap.size  # the arm of each column
         self.leader = int(free.argmax())
-        self.blind = self.leader in self.rows
-        self.sparse = self.rows.size * actions.size > most_dense
+        self.leader_unobserved = self.leader in self.rows
+        self.sparse = self.rows.size * actions.size > max_dense_entries
         self.matrix = edges.matrix(self.rows, actions, sparse=self.sparse)
         self.need = np.zeros(gap.size)
         self.retries = 0
@@ -388,19 +388,19 @@ class _Exploration:
 
     def solve(self, *, exact: bool) -> tuple[FloatArray, FloatArray]:
         """Return the allocation and the dual. ``exact`` matters only if the leader does not observe itself."""
-        if exact and self.blind:
-            return self.exact()
-        return self.linear()
+        if exact and self.leader_unobserved:
+            return self.solve_exact()
+        return self.solve_linear()
 
-    def linear(self) -> tuple[FloatArray, FloatArray]:
+    def solve_linear(self) -> tuple[FloatArray, FloatArray]:
         """Return the allocation and dual of the linear program."""
-        self.need[self.rows] = 2.0 / np.where(self.gap > 0, self.gap, self.least)[self.rows] ** 2
+        self.need[self.rows] = 2.0 / np.where(self.gap > 0, self.gap, self.min_gap)[self.rows] ** 2
         return self._solve()
 
-    def exact(self) -> tuple[FloatArray, FloatArray]:
+    def solve_exact(self) -> tuple[FloatArray, FloatArray]:
         """Return the allocation and dual of the Graves-Lai program of a leader that does not see itself."""
         others = self.rows[self.rows != self.leader]
-        if (self.gap[others] > self.least).all():
+        if (self.gap[others] > self.min_gap).all():
             point = self._solve_at(0.0, others)
             if point.slope >= 0.0:
                 return point.allocation, point.dual
@@ -425,16 +425,16 @@ class _Exploration:
         allocation = above.allocation + share * (below.allocation - above.allocation)
         return allocation, above.dual + share * (below.dual - above.dual)
 
-    def _solve_at(self, growth: float, others: IntArray) -> _Point:
+    def _solve_at(self, growth: float, others: IntArray) -> _BisectionPoint:
         """Solve the program at ``u = (1 + growth) 2 / Dmin^2``; ``others`` are all rows except the leader's."""
-        unit = 2.0 / self.least**2
-        u = 2.0 / self.least**2 * (1.0 + growth)
+        unit = 2.0 / self.min_gap**2
+        u = 2.0 / self.min_gap**2 * (1.0 + growth)
         gap = self.gap[others]
-        excess = (gap - self.least) * (gap + self.least) / self.least**2 + growth / (1.0 + growth)
+        excess = (gap - self.min_gap) * (gap + self.min_gap) / self.min_gap**2 + growth / (1.0 + growth)
         self.need[others] = unit / excess
         self.need[self.leader] = u
         c, y = self._solve()
-        return _Point(c, y, float(y[self.leader] - (y[others] * (self.need[others] / u) ** 2).sum()))
+        return _BisectionPoint(c, y, float(y[self.leader] - (y[others] * (self.need[others] / u) ** 2).sum()))
 
     def _solve(self) -> tuple[FloatArray, FloatArray]:
         """Solve for the current needs: a small program by our simplex, else by HiGHS, else in rationals."""

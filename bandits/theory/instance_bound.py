@@ -15,8 +15,8 @@ from ..text.tables import Parts, TextTable
 from .information_lp import Kind, lower_bound
 from .observability import fractional_domination_number, observability
 
-_MOST_ROWS = 40  # with more arms, the table lists only the best arm and the most played arms
-_MOST_DOMINATED = 10_000  # arms; the domination number of 5,000 takes a second, but that of 20,000 over twenty
+_MAX_ROWS = 40  # with more arms, the table lists only the best arm and the most played arms
+_MAX_DOMINATION_ARMS = 10_000  # arms; the domination number of 5,000 takes a second, but that of 20,000 over twenty
 
 KINDS = {"lp": "linear program", "graves_lai": "exact Graves-Lai constant"}
 
@@ -61,10 +61,9 @@ class InstanceBound:
             graph = FeedbackGraph.of_matrix(sigma)
         self.names = names
         self.observability = observability(graph)
-        if graph.n_arms <= _MOST_DOMINATED:
+        self.domination: float | None = None
+        if graph.n_arms <= _MAX_DOMINATION_ARMS:
             self.domination = fractional_domination_number(graph)
-        else:
-            self.domination = None
 
     def as_json(self) -> dict[str, Any]:
         """Return the bound as plain data."""
@@ -84,26 +83,26 @@ class InstanceBound:
         if self.names is not None:
             fields["arm_names"] = list(self.names)
         if self.horizon:
-            fields |= {"horizon": self.horizon, "regret": self._regret()}
+            fields |= {"horizon": self.horizon, "regret": self._compute_regret()}
         return fields
 
     def parts(self) -> Parts:
         """Yield the table of the allocation, and then the lines about the bound."""
         bound = self.bound
         exact = self.exact.value
-        yield self._table()
-        if len(self.means) > _MOST_ROWS:
-            played = np.count_nonzero(bound.allocation > 0)
-            yield f"The bound plays {played:,} of {len(self.means):,} arms; --json lists all."
+        yield self._build_table()
+        if len(self.means) > _MAX_ROWS:
+            n_played = np.count_nonzero(bound.allocation > 0)
+            yield f"The bound plays {n_played:,} of {len(self.means):,} arms; --json lists all."
 
         yield f"regret per ln T    {number(bound.value, 8)}  ({KINDS[bound.kind]}; solver: {bound.solver})"
         if exact != bound.value:
             yield f"exact constant     {number(exact, 8)}  (Graves-Lai; a best arm does not see itself)"
         if self.horizon:
-            yield f"regret by T        {number(self._regret(), 8)}"
+            yield f"regret by T        {number(self._compute_regret(), 8)}"
         if self.observability is not None:
             if self.domination is None:
-                size = f"not computed above {_MOST_DOMINATED:,} arms"
+                size = f"not computed above {_MAX_DOMINATION_ARMS:,} arms"
             else:
                 size = f"{self.domination:,.6g}"
             yield f"feedback graph     {self.observability}; fractional domination number {size}"
@@ -115,7 +114,7 @@ class InstanceBound:
         elif bound.status == "free" and exact < math.inf:
             yield "Playing the best arm also shows the other arms well enough: regret grows more slowly than ln T."
 
-    def _regret(self) -> float:
+    def _compute_regret(self) -> float:
         """Return the bound on the regret at the horizon."""
         if self.bound.status == "infinite":
             return math.inf
@@ -123,13 +122,13 @@ class InstanceBound:
 
     def _choose_listed_arms(self) -> list[int]:
         """Choose the table's arms. If not all fit, take a best arm and the most played arms, or the unseen arms."""
-        if len(self.means) <= _MOST_ROWS:
+        if len(self.means) <= _MAX_ROWS:
             return list(range(len(self.means)))
         plays = self.bound.allocation
         most_played = [arm for arm in np.argsort(-plays, kind="stable").tolist() if plays[arm] > 0]
-        return list(dict.fromkeys([int(np.argmax(self.means)), *(most_played or self.bound.binding)]))[:_MOST_ROWS]
+        return list(dict.fromkeys([int(np.argmax(self.means)), *(most_played or self.bound.binding)]))[:_MAX_ROWS]
 
-    def _table(self) -> TextTable:
+    def _build_table(self) -> TextTable:
         bound = self.bound
         best = max(self.means)
         scales = {"plays per ln T": 1.0}
@@ -142,12 +141,12 @@ class InstanceBound:
             mean = self.means[arm]
             plays = bound.allocation[arm]
             if mean == best and plays == 0:
-                played = ["free"] * len(scales)
+                play_columns = ["free"] * len(scales)
             else:
-                played = [number(plays * scale) for scale in scales.values()]
+                play_columns = [number(plays * scale) for scale in scales.values()]
             mark = binding if arm in bound.binding else ""
             name = str(arm) if self.names is None else self.names[arm]
-            rows.append([name, number(mean), number(best - mean), *played, number(bound.dual[arm]), mark])
+            rows.append([name, number(mean), number(best - mean), *play_columns, number(bound.dual[arm]), mark])
 
         heads = ["arm", "mean", "gap", *scales, "price of information", ""]
         return TextTable("", heads, rows, right=range(1, len(heads) - 1))

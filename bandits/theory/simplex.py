@@ -88,13 +88,13 @@ def exchange(tableau: FloatArray, p: int, q: int) -> None:
 
 
 @inline
-def _precedes(label: int, chosen: int, better: bool, lowest: bool) -> bool:
+def _precedes(label: int, current_label: int, better: bool, use_bland: bool) -> bool:
     """Whether a candidate replaces the current choice: by the lower label under Bland's rule, else if ``better``."""
-    return label < chosen if lowest else better
+    return label < current_label if use_bland else better
 
 
 @inline
-def write_values(work: Work, lower: FloatArray, lowest: bool) -> int:
+def write_values(work: Work, lower: FloatArray, use_bland: bool) -> int:
     """Write the values x of the basic variables.
 
     Returns:
@@ -119,7 +119,7 @@ def write_values(work: Work, lower: FloatArray, lowest: bool) -> int:
     p, worst = -1, 0.0
     for i in range(m):
         shortfall = lower[basic[i]] - x[i]
-        if shortfall > 0.0 and (p < 0 or _precedes(basic[i], basic[p], shortfall > worst, lowest)):
+        if shortfall > 0.0 and (p < 0 or _precedes(basic[i], basic[p], shortfall > worst, use_bland)):
             magnitude = lower[basic[i]]
             for q in range(n):
                 magnitude += abs(tableau[i, q]) * weight[q]
@@ -129,7 +129,7 @@ def write_values(work: Work, lower: FloatArray, lowest: bool) -> int:
 
 
 @inline
-def write_prices(work: Work, cost: FloatArray, lowest: bool) -> int:
+def write_prices(work: Work, cost: FloatArray, use_bland: bool) -> int:
     """Write the prices d of the non-basic variables.
 
     Returns:
@@ -153,7 +153,7 @@ def write_prices(work: Work, cost: FloatArray, lowest: bool) -> int:
 
     p, worst = -1, 0.0
     for q in range(n):
-        if d[q] < 0.0 and (p < 0 or _precedes(nonbasic[q], nonbasic[p], d[q] < worst, lowest)):
+        if d[q] < 0.0 and (p < 0 or _precedes(nonbasic[q], nonbasic[p], d[q] < worst, use_bland)):
             magnitude = cost[nonbasic[q]]
             for i in range(m):
                 magnitude += abs(tableau[i, q]) * weight[i]
@@ -164,7 +164,7 @@ def write_prices(work: Work, cost: FloatArray, lowest: bool) -> int:
 
 
 @kernel
-def find_entering(tableau: FloatArray, nonbasic: LabelArray, d: FloatArray, p: int, lowest: bool) -> int:
+def find_entering(tableau: FloatArray, nonbasic: LabelArray, d: FloatArray, p: int, use_bland: bool) -> int:
     """Find the column that raises row p at the least unit price. The largest pivot, or lowest label, wins a tie."""
     q = -1
     best = np.inf
@@ -172,14 +172,16 @@ def find_entering(tableau: FloatArray, nonbasic: LabelArray, d: FloatArray, p: i
         pivot = tableau[p, j]
         if pivot > _SMALLEST_PIVOT:
             ratio = max(d[j], 0.0) / pivot
-            tie = ratio == best and _precedes(nonbasic[j], nonbasic[q], pivot > tableau[p, q], lowest)
+            tie = ratio == best and _precedes(nonbasic[j], nonbasic[q], pivot > tableau[p, q], use_bland)
             if q < 0 or ratio < best or tie:
                 q, best = j, ratio
     return q
 
 
 @kernel
-def find_leaving(tableau: FloatArray, basic: LabelArray, lower: FloatArray, x: FloatArray, q: int, lowest: bool) -> int:
+def find_leaving(
+    tableau: FloatArray, basic: LabelArray, lower: FloatArray, x: FloatArray, q: int, use_bland: bool
+) -> int:
     """Find the row that meets its bound first as column q grows; the largest pivot, or lowest label, wins a tie."""
     p = -1
     best = np.inf
@@ -187,7 +189,7 @@ def find_leaving(tableau: FloatArray, basic: LabelArray, lower: FloatArray, x: F
         pivot = -tableau[i, q]
         if pivot > _SMALLEST_PIVOT:
             ratio = max(x[i] - lower[basic[i]], 0.0) / pivot
-            tie = ratio == best and _precedes(basic[i], basic[p], pivot > -tableau[p, q], lowest)
+            tie = ratio == best and _precedes(basic[i], basic[p], pivot > -tableau[p, q], use_bland)
             if p < 0 or ratio < best or tie:
                 p, best = i, ratio
     return p
@@ -210,12 +212,12 @@ def descend(work: Work, lower: FloatArray, cost: FloatArray) -> int:
     copy_vector(cost, rates)
     is_shifted = False
     for step in range(limit):
-        lowest = 2 * step >= limit
-        p = write_values(work, lower, lowest)
+        use_bland = 2 * step >= limit
+        p = write_values(work, lower, use_bland)
         if p < 0 and is_shifted:
             copy_vector(cost, rates)
             is_shifted = False
-        q = write_prices(work, rates, lowest)
+        q = write_prices(work, rates, use_bland)
         if p < 0 and q < 0:
             return step
 
@@ -224,9 +226,9 @@ def descend(work: Work, lower: FloatArray, cost: FloatArray) -> int:
                 for j in range(nonbasic.size):
                     rates[nonbasic[j]] -= min(d[j], 0.0)
                 is_shifted = True
-            q = find_entering(tableau, nonbasic, d, p, lowest)
+            q = find_entering(tableau, nonbasic, d, p, use_bland)
         else:
-            p = find_leaving(tableau, basic, lower, work.x, q, lowest)
+            p = find_leaving(tableau, basic, lower, work.x, q, use_bland)
         if p < 0 or q < 0:
             break
 

@@ -98,8 +98,8 @@ def write_blind_needs(
     growth: float,
     leader: int,
     gap: FloatArray,
-    least: float,
-    open_row: FloatArray,
+    min_gap: float,
+    active_rows: FloatArray,
     row_scale: FloatArray,
     lower: FloatArray,
 ) -> bool:
@@ -108,11 +108,11 @@ def write_blind_needs(
     Each other arm that the leader does not see needs ``1 / (gap^2 / 2 - 1 / u)``, computed without cancellation.
     """
     k = gap.size
-    unit = 2.0 / (least * least)
+    unit = 2.0 / (min_gap * min_gap)
     share = growth / (1.0 + growth)
     for j in range(k):
-        if open_row[j] > 0.0 and j != leader:
-            excess = (gap[j] - least) * (gap[j] + least) / (least * least) + share
+        if active_rows[j] > 0.0 and j != leader:
+            excess = (gap[j] - min_gap) * (gap[j] + min_gap) / (min_gap * min_gap) + share
             if excess <= 0.0:
                 return False
             lower[k + j] = unit / excess * row_scale[j]
@@ -124,11 +124,11 @@ def write_blind_needs(
 
 @kernel
 def blind_slope(
-    growth: float, leader: int, least: float, row_scale: FloatArray, lower: FloatArray, y: FloatArray
+    growth: float, leader: int, min_gap: float, row_scale: FloatArray, lower: FloatArray, y: FloatArray
 ) -> float:
     """Return the optimal cost's derivative in u, from the dual: each other need b falls by (b / u)^2 per unit of u."""
     k = y.size
-    u = 2.0 / (least * least) * (1.0 + growth)
+    u = 2.0 / (min_gap * min_gap) * (1.0 + growth)
     slope: float = y[leader] * row_scale[leader]
     for j in range(k):
         if j != leader:
@@ -149,12 +149,12 @@ def prepare(program: Program, block: Block) -> None:
     k, width = gap.shape
     top = block.scratch[0, 0]
     low = block.scratch[0, 1]
-    least = block.scratch[0, 2]
+    min_gap = block.scratch[0, 2]
 
     argmax(mean, leader, top)
     for s in range(width):
         low[s] = top[s]
-        least[s] = np.inf
+        min_gap[s] = np.inf
     for i in range(k):
         for s in range(width):
             low[s] = mean[i, s] if mean[i, s] < low[s] else low[s]
@@ -169,10 +169,10 @@ def prepare(program: Program, block: Block) -> None:
             value = floor[s] if value < floor[s] else value
             gap[i, s] = value
             leads = leader[s] == i
-            least[s] = value if value < least[s] and not leads else least[s]
+            min_gap[s] = value if value < min_gap[s] and not leads else min_gap[s]
             cost[i, s] = 0.0 if leads else value * scale
     for s in range(width):
-        gap[leader[s], s] = least[s]
+        gap[leader[s], s] = min_gap[s]
 
     for j in range(k):
         scale = program.row_scale[j]
@@ -183,43 +183,43 @@ def prepare(program: Program, block: Block) -> None:
 
 
 @lean_kernel
-def sort_tableaus(state: State, number: int, front: State, order: LabelArray) -> None:
+def sort_tableaus(state: State, block_index: int, sorted_state: State, order: LabelArray) -> None:
     """Copy a block to ``sorted_state``, the rows of plays and the columns of loads first; order is scratch (2, K).
 
     These rows and columns are equally many and keep their order, so sums keep their order too. Other entries would be
     multiplied by 0, and are not copied. A lane with the same age in both states has not pivoted since the last copy.
     """
     _, k, width = state.basic.shape
-    for s in range(min(width, len(state.age) - number * width)):
-        lane = unsigned(number * width + s)
-        if front.age[lane, 0] == state.age[lane, 0] and front.age[lane, 1] == state.age[lane, 1]:
+    for s in range(min(width, len(state.age) - block_index * width)):
+        lane = unsigned(block_index * width + s)
+        if sorted_state.age[lane, 0] == state.age[lane, 0] and sorted_state.age[lane, 1] == state.age[lane, 1]:
             continue
-        front.age[lane, 0], front.age[lane, 1] = state.age[lane, 0], state.age[lane, 1]
+        sorted_state.age[lane, 0], sorted_state.age[lane, 1] = state.age[lane, 0], state.age[lane, 1]
 
         rows = columns = 0
         for i in range(k):
-            row = state.basic[number, i, s]
-            column = state.nonbasic[number, i, s]
-            at = rows if row < k else k - 1 - (i - rows)  # the others fill up from the end
-            order[0, at] = i
-            front.basic[number, at, s] = row
+            row = state.basic[block_index, i, s]
+            column = state.nonbasic[block_index, i, s]
+            target = rows if row < k else k - 1 - (i - rows)  # the others fill up from the end
+            order[0, target] = i
+            sorted_state.basic[block_index, target, s] = row
             rows += int(row < k)
-            at = columns if column >= k else k - 1 - (i - columns)
-            order[1, at] = i
-            front.nonbasic[number, at, s] = column
+            target = columns if column >= k else k - 1 - (i - columns)
+            order[1, target] = i
+            sorted_state.nonbasic[block_index, target, s] = column
             columns += int(column >= k)
 
         for i in range(rows):
             for q in range(columns):
-                front.tableau[number, i, q, s] = state.tableau[number, order[0, i], order[1, q], s]
+                sorted_state.tableau[block_index, i, q, s] = state.tableau[block_index, order[0, i], order[1, q], s]
 
 
 @lean_kernel
-def recheck(program: Program, front: State, number: int, block: Block) -> None:
+def recheck(program: Program, sorted_state: State, block_index: int, block: Block) -> None:
     """Write the basic solution that each lane's sorted tableau gives for the new program, and whether it is optimal."""
-    tableau = front.tableau[number]
-    basic = front.basic[number]
-    nonbasic = front.nonbasic[number]
+    tableau = sorted_state.tableau[block_index]
+    basic = sorted_state.basic[block_index]
+    nonbasic = sorted_state.nonbasic[block_index]
     lower = block.lower
     cost = block.cost
     solution = block.solution
@@ -231,28 +231,28 @@ def recheck(program: Program, front: State, number: int, block: Block) -> None:
     rate = scratch[3]
     k, width = basic.shape
 
-    used = 0  # rows in which some lane has a play
+    n_rows = 0  # rows in which some lane has a play
     for i in range(k):
         is_play = False
         for s in range(width):
             is_play |= basic[i, s] < k
-        used += int(is_play)
+        n_rows += int(is_play)
 
-    for i in range(used):
+    for i in range(n_rows):
         for s in range(width):
             bound[i, s] = lower[nonbasic[i, s], s]
             rate[i, s] = cost[basic[i, s], s]
         for s in range(width):
             x[i, s] = d[i, s] = 0.0
-    for i in range(used):
-        for q in range(used):
+    for i in range(n_rows):
+        for q in range(n_rows):
             for s in range(width):
                 entry = tableau[i, q, s]
                 x[i, s] += entry * bound[q, s]
                 d[q, s] += entry * rate[i, s]
 
     solution.fill(0.0)
-    for i in range(used):
+    for i in range(n_rows):
         for s in range(width):
             x[i, s] = x[i, s] if (rate[i, s] > 0.0) & (x[i, s] > 0.0) else 0.0
             d[i, s] = d[i, s] if (bound[i, s] > 0.0) & (d[i, s] > 0.0) else 0.0
@@ -299,20 +299,20 @@ def solve_lane(program: Program, state: State, lane: int, block: Block, work: Wo
     Where the leader does not see itself, and the program is to be exact, the information u on the leader is found by
     bisection.
     """
-    number, s = divmod(lane, block.leader.size)
+    block_index, s = divmod(lane, block.leader.size)
     gap = block.gap[:, s].copy()
     lower = block.lower[:, s].copy()
     cost = block.cost[:, s].copy()
     leader, age = block.leader[s], state.age[lane]
-    least = gap[leader]
+    min_gap = gap[leader]
     blind = program.exact and program.unseen[leader, leader] > 0.0
-    open_row = program.unseen[leader]
+    active_rows = program.unseen[leader]
     row_scale = program.row_scale
 
     if age[0] >= 0:
-        copy_matrix(state.tableau[number, :, :, s], work.tableau)
-        copy_vector(state.basic[number, :, s], work.basic)
-        copy_vector(state.nonbasic[number, :, s], work.nonbasic)
+        copy_matrix(state.tableau[block_index, :, :, s], work.tableau)
+        copy_vector(state.basic[block_index, :, s], work.basic)
+        copy_vector(state.nonbasic[block_index, :, s], work.nonbasic)
 
     status = SOLVED
     left = -37.0
@@ -320,20 +320,20 @@ def solve_lane(program: Program, state: State, lane: int, block: Block, work: Wo
     steps = 1 + _BISECTIONS if blind else 1
     for step in range(steps):  # the first is at the least information that the leader can have
         growth = exp(0.5 * (left + right)) if step else 0.0
-        if blind and not write_blind_needs(growth, leader, gap, least, open_row, row_scale, lower):
+        if blind and not write_blind_needs(growth, leader, gap, min_gap, active_rows, row_scale, lower):
             continue
         status = max(status, solve_in_work(program.matrix, program.transposed, lower, cost, age, work))
-        falls = blind and blind_slope(growth, leader, least, row_scale, lower, work.y) < 0.0
-        if status == FAILED or (step == 0 and not falls):
+        cost_decreases = blind and blind_slope(growth, leader, min_gap, row_scale, lower, work.y) < 0.0
+        if status == FAILED or (step == 0 and not cost_decreases):
             break
-        if step and falls:
+        if step and cost_decreases:
             left = 0.5 * (left + right)
         elif step:
             right = 0.5 * (left + right)
 
-    copy_matrix(work.tableau, state.tableau[number, :, :, s])
-    copy_vector(work.basic, state.basic[number, :, s])
-    copy_vector(work.nonbasic, state.nonbasic[number, :, s])
+    copy_matrix(work.tableau, state.tableau[block_index, :, :, s])
+    copy_vector(work.basic, state.basic[block_index, :, s])
+    copy_vector(work.nonbasic, state.nonbasic[block_index, :, s])
     return status
 
 
@@ -353,12 +353,12 @@ def solve_listed(
     changed, or if its leader is blind (does not observe itself). Means and allocation have shape (K, B); status and
     lanes have shape (n,). A lane of -1 is skipped. ``room`` is scratch space from `new_room`. Return the worst status.
     """
-    front, block = room
+    sorted_state, block = room
     k, width = block.mean.shape
     mean = block.mean
     work = new_work(k, k)
     order = np.empty((2, k), dtype=np.uint32)
-    prepared = -1
+    block_index = -1
     worst = SOLVED
 
     for n in range(lanes.size):
@@ -367,20 +367,20 @@ def solve_listed(
         if lane < 0:
             continue
 
-        if not 0 <= prepared * width <= lane < (prepared + 1) * width:
-            prepared = lane // width
-            inside = min(width, means.shape[1] - prepared * width)
+        if not 0 <= block_index * width <= lane < (block_index + 1) * width:
+            block_index = lane // width
+            n_lanes = min(width, means.shape[1] - block_index * width)
             for i in range(k):
-                for s in range(inside):
-                    mean[i, s] = means[i, unsigned(prepared * width + s)]
-                for s in range(inside, width):
+                for s in range(n_lanes):
+                    mean[i, s] = means[i, unsigned(block_index * width + s)]
+                for s in range(n_lanes, width):
                     mean[i, s] = mean[i, 0]
             prepare(program, block)
             if k <= _MOST_ARMS:
-                sort_tableaus(state, prepared, front, order)
-                recheck(program, front, prepared, block)
+                sort_tableaus(state, block_index, sorted_state, order)
+                recheck(program, sorted_state, block_index, block)
 
-        s = unsigned(lane - prepared * width)
+        s = unsigned(lane - block_index * width)
         leader = unsigned(block.leader[s])
         blind = program.exact and program.unseen[leader, leader] > 0.0
         if block.proved[s] > 0.0 and not blind and block.floor[s] < np.inf and state.age[unsigned(lane), 0] >= 0:

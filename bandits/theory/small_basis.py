@@ -127,7 +127,7 @@ def worst_violation(lane: Lane, s: int, k: int) -> tuple[int, int]:
 
 
 @lean_kernel
-def move(lane: Lane, s: int, k: int, fall: FloatArray, shrink: FloatArray) -> tuple[int, int, float]:
+def move(lane: Lane, s: int, k: int, value_rate: FloatArray, slack_rate: FloatArray) -> tuple[int, int, float]:
     """Ratio test: lower the values and slacks of side s at the given rates, as far as side s stays feasible.
 
     Returns:
@@ -139,19 +139,19 @@ def move(lane: Lane, s: int, k: int, fall: FloatArray, shrink: FloatArray) -> tu
     constraint = -1
     length = np.inf
     for j in range(slack.size):
-        if (shrink[j] > _SMALLEST_PIVOT) & (slack[j] < length * shrink[j]):
+        if (slack_rate[j] > _SMALLEST_PIVOT) & (slack[j] < length * slack_rate[j]):
             constraint = j
-            length = max(slack[j], 0.0) / shrink[j]
+            length = max(slack[j], 0.0) / slack_rate[j]
     for i in range(k):
-        if (fall[i] > _SMALLEST_PIVOT) & (value[i] < length * fall[i]):
+        if (value_rate[i] > _SMALLEST_PIVOT) & (value[i] < length * value_rate[i]):
             position = i
             constraint = -1
-            length = max(value[i], 0.0) / fall[i]
+            length = max(value[i], 0.0) / value_rate[i]
 
     for j in range(slack.size):
-        slack[j] -= length * shrink[j]
+        slack[j] -= length * slack_rate[j]
     for i in range(k):
-        value[i] -= length * fall[i]
+        value[i] -= length * value_rate[i]
     return position, constraint, length
 
 
@@ -167,8 +167,8 @@ def subtract_outer(inverse: FloatArray, left: FloatArray, right: FloatArray, k: 
 
 
 @lean_kernel
-def exchange(lane: Lane, s: int, k: int, leaves: int, tightens: int) -> int:
-    """Take a dual simplex step for side s: the variable at position ``leaves`` drops out, or a constraint tightens.
+def exchange(lane: Lane, s: int, k: int, leaving: int, tightening: int) -> int:
+    """Take a dual simplex step for side s: the variable at position ``leaving`` drops out, or a constraint tightens.
 
     The other side moves until one of its variables drops out or one of its constraints tightens. So the basis shrinks,
     grows, or swaps a row or a column: each is an update of rank one of the inverses.
@@ -180,58 +180,58 @@ def exchange(lane: Lane, s: int, k: int, leaves: int, tightens: int) -> int:
     sign = 2.0 * s - 1.0
     basic = lane.basic
     inverse = lane.inverse
-    fall = lane.scratch[0]
+    value_rate = lane.scratch[0]
     column = lane.scratch[1]
-    shrink = lane.scratch[2]
+    slack_rate = lane.scratch[2]
     row = lane.scratch[3]
 
-    if tightens >= 0:
-        write_values(lane, o, k, lane.matrix[o, tightens], fall)
+    if tightening >= 0:
+        write_values(lane, o, k, lane.matrix[o, tightening], value_rate)
     else:
         for j in range(k):
-            fall[j] = -sign * inverse[o, leaves, j]
-    write_loads(lane, o, k, fall, shrink)
-    for j in range(shrink.size):
-        tightened = lane.matrix[o, tightens, j] if tightens >= 0 else 0.0
-        shrink[j] = sign * (shrink[j] - tightened)
+            value_rate[j] = -sign * inverse[o, leaving, j]
+    write_loads(lane, o, k, value_rate, slack_rate)
+    for j in range(slack_rate.size):
+        tightened = lane.matrix[o, tightening, j] if tightening >= 0 else 0.0
+        slack_rate[j] = sign * (slack_rate[j] - tightened)
     for j in range(k):
-        shrink[basic[s, j]] = lane.slack[o, basic[s, j]] = 0.0
-    other_leaves, enters, length = move(lane, o, k, fall, shrink)
+        slack_rate[basic[s, j]] = lane.slack[o, basic[s, j]] = 0.0
+    other_leaving, entering, length = move(lane, o, k, value_rate, slack_rate)
     if length == np.inf:
         return -1
 
     # The positions that change in the two bases; k is a new one at the end.
-    i = leaves if leaves >= 0 else k
-    r = other_leaves if other_leaves >= 0 else k
-    grows = tightens >= 0 and enters >= 0
-    if enters >= 0:
-        write_values(lane, s, k, lane.matrix[s, enters], column)
+    i = leaving if leaving >= 0 else k
+    r = other_leaving if other_leaving >= 0 else k
+    grows = tightening >= 0 and entering >= 0
+    if entering >= 0:
+        write_values(lane, s, k, lane.matrix[s, entering], column)
     else:
         for j in range(k):
             column[j] = inverse[s, r, j]
-    if leaves >= 0:
+    if leaving >= 0:
         lane.slack[o, basic[s, i]] = length
         for j in range(k):
-            fall[j] = inverse[o, i, j]
+            value_rate[j] = inverse[o, i, j]
 
     if grows:
-        pivot = -sign * shrink[enters]
-    elif enters < 0:
-        pivot = fall[r]
+        pivot = -sign * slack_rate[entering]
+    elif entering < 0:
+        pivot = value_rate[r]
     else:
         pivot = column[i]
     divisor = -pivot if grows else pivot
     for j in range(k):
-        row[j] = fall[j] / divisor
+        row[j] = value_rate[j] / divisor
     subtract_outer(inverse[o], column, row, k)
     subtract_outer(inverse[s], row, column, k)
 
-    if enters >= 0:
-        basic[s, i] = enters
+    if entering >= 0:
+        basic[s, i] = entering
         for j in range(k):
             inverse[o, i, j] = inverse[s, j, i] = row[j]
-    if tightens >= 0:
-        basic[o, r] = tightens
+    if tightening >= 0:
+        basic[o, r] = tightening
         lane.value[o, r] = length
         for j in range(k):
             inverse[o, j, r] = inverse[s, r, j] = column[j] / divisor
@@ -239,7 +239,7 @@ def exchange(lane: Lane, s: int, k: int, leaves: int, tightens: int) -> int:
     if grows:
         inverse[o, k, k] = inverse[s, k, k] = 1.0 / pivot
         return k + 1
-    if leaves >= 0 and other_leaves >= 0:  # the last variables fill the vacated positions
+    if leaving >= 0 and other_leaving >= 0:  # the last variables fill the vacated positions
         k -= 1
         basic[s, i], basic[o, r], lane.value[o, r] = basic[s, k], basic[o, k], lane.value[o, k]
         for j in range(k + 1):
@@ -257,12 +257,12 @@ def repair(lane: Lane, s: int, k: int) -> tuple[int, int]:
         if k < 0:
             return k, step
         evaluate(lane, s, k)
-        leaves, tightens = worst_violation(lane, s, k)
-        if leaves < 0 and tightens < 0:
+        leaving, tightening = worst_violation(lane, s, k)
+        if leaving < 0 and tightening < 0:
             return k, step
         if step == 0:
             evaluate(lane, 1 - s, k)
-        k = exchange(lane, s, k, leaves, tightens)
+        k = exchange(lane, s, k, leaving, tightening)
     return -1, limit
 
 

@@ -156,7 +156,7 @@ def test_a_large_weighted_graph_is_stored_as_edges(kind):
 def test_the_sparse_program_has_the_value_of_the_dense_one(monkeypatch, self_loops):
     world = built(graph="random", n_arms=40, density=0.2, sigma=[0.5, 2], self_loops=self_loops)
     dense = lower_bound(world.means, world.sigma, "graves_lai")
-    monkeypatch.setattr("bandits.theory.information_lp._MOST_DENSE", 0)
+    monkeypatch.setattr("bandits.theory.information_lp._MAX_DENSE_ENTRIES", 0)
     sparse = lower_bound(world.means, world.problem.feedback_graph, "graves_lai")
     assert (dense.solver, sparse.solver) == ("simplex", "highs")
     assert sparse.value == pytest.approx(dense.value, rel=1e-7)

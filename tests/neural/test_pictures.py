@@ -62,7 +62,7 @@ def test_tasks_that_are_left_out_are_counted(painted, monkeypatch):
     ]
     places = [[round(edge - 0.5) for edge in picture.get_extent()[::3]] for picture in axis.images]
     assert places == [[column, row] for row in range(6) for column in range(4)]
-    monkeypatch.setattr(pictures, "MOST_ROWS", 1)
+    monkeypatch.setattr(pictures, "MAX_ROWS", 1)
     assert "1 of 2 tasks" in pictures.draw_pictures(painted).get_supxlabel()
 
 

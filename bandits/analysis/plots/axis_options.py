@@ -33,7 +33,7 @@ class AxisOptions:
     shared: str
 
     @classmethod
-    def checked(
+    def from_arguments(
         cls, xlabel: str | None, ylabel: str | None, xlim: Limits | None, ylim: Limits | None, share: str | None
     ) -> AxisOptions:
         """Check the arguments of `draw`, before anything is drawn."""
@@ -50,7 +50,7 @@ class AxisOptions:
         """Whether the user's options determine the range of the y axis."""
         return self.limits["y"] is not None or "y" in self.shared
 
-    def in_per_cent(self) -> AxisOptions:
+    def convert_per_cent(self) -> AxisOptions:
         """Convert the y limits from per cent to fractions, for an axis that displays fractions as per cent."""
         ends = self.limits["y"]
         if ends is None:
@@ -78,10 +78,10 @@ class AxisOptions:
 def _are_limits(ends: object) -> bool:
     if not isinstance(ends, tuple | list) or len(ends) != 2:
         return False
-    given = [end for end in ends if end is not None]
-    if not all(isinstance(end, Real) and math.isfinite(end) for end in given):
+    numbers = [end for end in ends if end is not None]
+    if not all(isinstance(end, Real) and math.isfinite(end) for end in numbers):
         return False
-    return len(given) < 2 or bool(given[0] < given[1])
+    return len(numbers) < 2 or bool(numbers[0] < numbers[1])
 
 
 def _get_axis(panel: Axes, name: str) -> Any:

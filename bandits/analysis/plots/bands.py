@@ -56,23 +56,26 @@ def format_band_title(
         cells: The cells that are drawn. The cells determine the unit of n.
         fewest: Smallest sample size of any curve, if some curves have fewer than n.
     """
-    middle, span = BANDS[kind]
+    middle, band_caption = BANDS[kind]
     cells = list(cells)
     sample_size = name_units(cells, n)
     if 0 < fewest < n and sample_size[0].isdigit():
         sample_size = f"{fewest:,} to {sample_size}"
 
-    if kind == "median" and any(facts.shares_noise for facts in cells):
+    if kind == "median" and any(cell.shares_noise for cell in cells):
         return (
             f"{middle} {what} over {sample_size}; they are not independent, so only the mean has an interval (band t)"
         )
-    if span and n > 1 and (kind == "quantiles" or not explain_missing_intervals(cells)):
-        return f"{middle} {what}; {marks}: {span.format(n=sample_size)}"
+    if band_caption and n > 1 and (kind == "quantiles" or not explain_missing_intervals(cells)):
+        return f"{middle} {what}; {marks}: {band_caption.format(n=sample_size)}"
     return f"{middle} {what} over {sample_size}"
 
 
 def compute_band(opened: LogView, facts: CellInfo, kind: str, column: str | None = None) -> Band:
-    """Compute the curve of a column with its band. The band's ends are NaN where there is no interval."""
+    """Compute the curve of a column with its band. The band's ends are NaN where there is no interval.
+
+    ``opened`` is the log of the run, and ``facts`` is the cell's metadata.
+    """
     if facts.is_trial:
         curves = opened.margins(facts, opened.column())
         return Band(facts.checkpoints, *summarise_values(curves, kind), "t", 0.95, len(curves))
@@ -87,22 +90,25 @@ def compute_band(opened: LogView, facts: CellInfo, kind: str, column: str | None
 
 
 def read_band_values(opened: LogView, facts: CellInfo, kind: str, column: str, at: int | None) -> Margins:
-    """Return the values at one round, (R,), from which this kind of band is computed."""
+    """Return the values at one round, (R,), from which this kind of band is computed.
+
+    ``opened`` is the log of the run, and ``facts`` is the cell's metadata.
+    """
     if kind in QUANTILE_BANDS and not facts.shares_noise:
         return Margins(opened.singles(facts, column, facts.checkpoint(at))[1])
     return opened.margins(facts, column, facts.checkpoint(at))
 
 
-def read_band_ratios(opened: LogView, facts: CellInfo, kind: str, at: int | None = None) -> Margins:
+def read_band_ratios(log: LogView, cell: CellInfo, kind: str, at: int | None = None) -> Margins:
     """Return regret divided by the bound, for this kind of band: (R, C), or (R,) at one round."""
     if kind not in QUANTILE_BANDS:
-        return opened.ratio_margins(facts, at=at)
-    if facts.bound_varies:
+        return log.ratio_margins(cell, at=at)
+    if cell.bound_varies:
         raise BadParameter(
             f"band {kind} does not apply to the ratio of two means over instances: choose band t, or kind 'constant' "
             "to see each instance"
         )
-    return read_band_values(opened, facts, kind, "regret", at).apply(lambda regret: regret / facts.bound_at(at))
+    return read_band_values(log, cell, kind, "regret", at).apply(lambda regret: regret / cell.bound_at(at))
 
 
 def scale_band(band: Band, factor: FloatArray | float) -> Band:
@@ -140,16 +146,16 @@ def draw_bands(panel: Axes, bands: Mapping[str, Band], labels: Sequence[str]) ->
         bands: The band of each agent, by label.
         labels: All agents of the run. An agent's position in this list selects its colour and dashes.
     """
-    played = {agent: band for agent, band in bands.items() if band.replications}
-    for agent, band in played.items():
+    nonempty_bands = {agent: band for agent, band in bands.items() if band.replications}
+    for agent, band in nonempty_bands.items():
         _draw_band(panel, band, labels.index(agent), agent)
-    return {agent: band.middle for agent, band in played.items()}
+    return {agent: band.middle for agent, band in nonempty_bands.items()}
 
 
 def _draw_band(panel: Axes, band: Band, i: int, label: str) -> None:
     """Draw the thinned line and band of the i-th agent. A single round becomes a point with an error bar."""
     style = line_style(i)
-    shown = thin_checkpoints(band.t.size)
+    indices = thin_checkpoints(band.t.size)
     if band.t.size == 1:
         ends = np.abs(np.array([band.low, band.high]) - band.middle)
         options: dict[str, Any] = {"color": style["color"], "linestyle": "none", "capsize": 3, "elinewidth": 1.0}
@@ -159,12 +165,12 @@ def _draw_band(panel: Axes, band: Band, i: int, label: str) -> None:
         return
 
     markers = {}
-    if get_style().marked and np.isfinite(band.middle[shown]).any():  # stagger the markers of different agents
+    if get_style().marked and np.isfinite(band.middle[indices]).any():  # stagger the markers of different agents
         markers = marker(i) | {"markevery": (0.14 * (0.1 + 0.618 * i % 1), 0.14)}
-    t = band.t[shown]
-    panel.plot(t, band.middle[shown], label=plain_text(label), linewidth=get_style().line, **style, **markers)
+    t = band.t[indices]
+    panel.plot(t, band.middle[indices], label=plain_text(label), linewidth=get_style().line, **style, **markers)
 
-    low, high = band.low[shown], band.high[shown]
+    low, high = band.low[indices], band.high[indices]
     finite = np.isfinite(low) & np.isfinite(high)
     if finite.any():
         panel.fill_between(t, low, high, where=finite, color=style["color"], alpha=0.18, linewidth=0)

@@ -19,14 +19,14 @@ _TO_OKLAB = np.array([[0.2105, 0.7936, -0.0041], [1.9780, -2.4286, 0.4506], [0.0
 _TO_LUMINANCE = np.array([0.2126, 0.7152, 0.0722])
 _SAME_GREY = 0.4  # an invisible difference in CIE L*
 _CHROMA = (0.05, 0.19)  # duller colours look grey, or black like the bounds; stronger colours clash with the palette
-_MOST_COLOURS = 256  # a reader could not distinguish more colours in a legend
+_MAX_COLOURS = 256  # a reader could not distinguish more colours in a legend
 
 
 def choose_colour(palette: tuple[str, ...], i: int) -> str:
     """Return the colour of the i-th agent."""
     if i < len(palette):
         return palette[i]
-    return _extend_palette(palette)[i % _MOST_COLOURS]
+    return _extend_palette(palette)[i % _MAX_COLOURS]
 
 
 @cache
@@ -38,14 +38,14 @@ def _extend_palette(palette: tuple[str, ...]) -> list[str]:
     chroma = np.hypot(*_to_oklab(rgb)[:, 1:].T)
     rgb = rgb[(chroma >= _CHROMA[0]) & (chroma <= _CHROMA[1])]
 
-    near = np.abs(_compute_lightness(rgb) - _compute_lightness(palette_rgb)[:, None]) <= _SAME_GREY
-    rgb = rgb[near.any(axis=0)]
-    matches_grey = near[:, near.any(axis=0)]
+    same_grey = np.abs(_compute_lightness(rgb) - _compute_lightness(palette_rgb)[:, None]) <= _SAME_GREY
+    rgb = rgb[same_grey.any(axis=0)]
+    matches_grey = same_grey[:, same_grey.any(axis=0)]
 
     points = _to_oklab(rgb)
     distance = np.linalg.norm(points[:, None] - _to_oklab(palette_rgb), axis=2).min(axis=1)
     colours = list(palette)
-    for i in range(len(palette), _MOST_COLOURS):
+    for i in range(len(palette), _MAX_COLOURS):
         farthest = int(np.argmax(distance * matches_grey[i % len(palette)]))
         colours.append(f"#{bytes(rgb[farthest].tolist()).hex().upper()}")
         distance = np.minimum(distance, np.linalg.norm(points - points[farthest], axis=1))
@@ -54,8 +54,8 @@ def _extend_palette(palette: tuple[str, ...]) -> list[str]:
 
 def _to_linear_rgb(rgb: FloatArray) -> FloatArray:
     """Convert sRGB colours, (n, 3) with channels from 0 to 255, to linear intensities."""
-    share = rgb / 255
-    return np.where(share <= 0.04045, share / 12.92, ((share + 0.055) / 1.055) ** 2.4)
+    channel = rgb / 255
+    return np.where(channel <= 0.04045, channel / 12.92, ((channel + 0.055) / 1.055) ** 2.4)
 
 
 def _compute_lightness(rgb: FloatArray) -> FloatArray:

@@ -134,8 +134,8 @@ def draw(
         )
 
     if isinstance(opened, NeuralLog):
-        relabelled = opened.relabel(labels) if labels else opened
-        opened = MetricLog(relabelled, choose_metrics(relabelled, column, curves=against is None), at)
+        trial_log = opened.relabel(labels) if labels else opened
+        opened = MetricLog(trial_log, choose_metrics(trial_log, column, curves=against is None), at)
         column = labels = None
         over = "none"
 
@@ -153,9 +153,9 @@ def draw(
     if not bound and kind in ("ratio", "constant", "allocation", "graph"):
         raise NotLogged(f"a figure of kind '{kind}' compares with the bound, so it cannot be drawn without")
 
-    axes = AxisOptions.checked(xlabel, ylabel, xlim, ylim, share)
+    axes = AxisOptions.from_arguments(xlabel, ylabel, xlim, ylim, share)
     if (kind, column, against) == ("regret", "optimal", None):
-        axes = axes.in_per_cent()
+        axes = axes.convert_per_cent()
 
     if over == "auto" and (kind in SINGLE_INSTANCE_KINDS or is_instance_axis(opened.cells, against)):
         over = "none"
@@ -179,20 +179,23 @@ def list_kinds_accepting(choice: str) -> list[str]:
 
 
 def kinds_for(opened: Log) -> list[str]:
-    """Return the kinds of figures that fit a run."""
-    fits = dict.fromkeys(_MULTI_AGENT, any(facts.n_learners is not None for facts in opened.cells))
-    fits["learners"] = fits["learner_curves"] = any(facts.learners > 1 for facts in opened.cells)
-    fits["cost"] = any(opened.logs(facts, column) for facts in opened.cells for column in COMPARATORS)
+    """Return the kinds of figures that fit a run.
+
+    ``opened`` is the log of the run.
+    """
+    fits = dict.fromkeys(_MULTI_AGENT, any(cell.n_learners is not None for cell in opened.cells))
+    fits["learners"] = fits["learner_curves"] = any(cell.learners > 1 for cell in opened.cells)
+    fits["cost"] = any(opened.logs(cell, column) for cell in opened.cells for column in COMPARATORS)
     fits["graph"] = any(map(_has_named_nodes, opened.cells))  # other feedback graphs are drawn on request
     fits["constant"] = has_many_bounds(opened)
-    if all(facts.instances for facts in opened.cells):
+    if all(cell.instances for cell in opened.cells):
         fits |= dict.fromkeys(SINGLE_INSTANCE_KINDS, False)
 
     groups = by_environment(opened.cells).values()
-    paired = all(len({facts.noise for facts in group}) == 1 for group in groups)
+    paired = all(len({cell.noise for cell in group}) == 1 for group in groups)
     fits["difference"] = paired and any(len(group) > 1 for group in groups)
     return [kind for kind in KINDS if fits.get(kind, True)]
 
 
-def _has_named_nodes(facts: CellInfo) -> bool:
-    return facts.environment_name.endswith("side_observations") and "arm_names" in facts.environment_parameters
+def _has_named_nodes(cell: CellInfo) -> bool:
+    return cell.environment_name.endswith("side_observations") and "arm_names" in cell.environment_parameters

@@ -45,8 +45,9 @@ class Figure(_Figure):
 
     def _repr_png_(self) -> bytes:
         """Return a PNG of 256 colours, which is a third of the size and keeps notebooks small."""
-        drawn = io.BytesIO()
-        small = io.BytesIO()
-        self.savefig(drawn, format="png", dpi="figure")
-        Image.open(drawn).convert("RGB").quantize(256, dither=Image.Dither.NONE).save(small, "png", optimize=True)
-        return small.getvalue()
+        full_png = io.BytesIO()
+        quantised_png = io.BytesIO()
+        self.savefig(full_png, format="png", dpi="figure")
+        image = Image.open(full_png).convert("RGB").quantize(256, dither=Image.Dither.NONE)
+        image.save(quantised_png, "png", optimize=True)
+        return quantised_png.getvalue()

@@ -90,7 +90,7 @@ def save_kinds(
 ) -> tuple[list[Saved], list[str]]:
     """Save several kinds of figure, each with the options that apply. "all" means every kind that fits the log.
 
-    ``place`` is the path of the run. See `save` for the other arguments.
+    ``place`` is the path of the run. See `save` for the other arguments. ``opened`` is the log of the run.
 
     Returns:
         The saved figures, and the reason for each kind that "all" included but that could not be drawn.
@@ -99,17 +99,17 @@ def save_kinds(
         BadParameter: An option applies to none of the requested kinds, or several figures would go into one file.
         NotLogged: The run does not hold a kind that was asked for by name, or none at all.
     """
-    wanted = kinds
+    requested_kinds = kinds
     if "all" in kinds and isinstance(opened, Log):
         view = opened._view(choices.get("over") or "auto", choices.get("environments"), choices.get("labels"))
-        wanted = kinds_for(view)
-    names = list(dict.fromkeys(wanted))
+        requested_kinds = kinds_for(view)
+    names = list(dict.fromkeys(requested_kinds))
     if len(names) > 1 and out is not None and out.suffix:
         raise BadParameter(f"cannot write {len(names)} figures to the single file {out}: give --out a folder")
 
     options = {name: value for name, value in choices.items() if value is not None and (name, value) != ("log", "auto")}
     saved = []
-    left_out = []
+    omissions = []
     for name in names:
         inapplicable = [
             choice
@@ -124,28 +124,28 @@ def save_kinds(
         except NotLogged as error:
             if name in kinds:
                 raise
-            left_out.append(f"{name}: {error}")
-    return saved, left_out
+            omissions.append(f"{name}: {error}")
+    return saved, omissions
 
 
-def save_declared(place: str, figures: Callable[[Log], Iterable[tuple[str, Figure]]]) -> list[str]:
+def save_declared(run_path: str, figures: Callable[[Log], Iterable[tuple[str, Figure]]]) -> list[str]:
     """Save an experiment's own figures in the run folder, and return the file paths.
 
     Raises:
         UsageError: The function that draws the figures failed.
     """
-    opened = load_regret(place)
+    log = load_regret(run_path)
     paths = []
     try:
-        for name, figure in figures(opened):
+        for name, figure in figures(log):
             png = io.BytesIO()
             figure.savefig(png, format="png", dpi=_DPI["default"], metadata={"Software": "bandits"})
             file = f"figures/{_sanitise_file_name(name)}.png"
-            opened.folders[0].write(file, png.getvalue())
-            paths.append(f"{place}/{file}")
+            log.folders[0].write(file, png.getvalue())
+            paths.append(f"{run_path}/{file}")
     except Exception as error:
         cause = error if isinstance(error, BanditsError) else with_location(error)
-        raise UsageError(f"the log is in {place}, but the experiment's figures failed: {cause}") from error
+        raise UsageError(f"the log is in {run_path}, but the experiment's figures failed: {cause}") from error
     return paths
 
 
@@ -165,7 +165,7 @@ def save_overview(
 ) -> Path:
     """Draw the overview of a neural run into a file (`bandits.analysis.plots.trials.overview`), and return the path.
 
-    With the name "pictures", draw only the grid of the images that the trials saved.
+    With the name "pictures", draw only the grid of the images that the trials saved. ``opened`` is the log of the run.
 
     Raises:
         NotLogged: The run is not neural, compares nothing, or kept no images.
@@ -191,7 +191,7 @@ def save_overview(
 
 
 def _draw_and_save(
-    opened: Log | NeuralLog,
+    log: Log | NeuralLog,
     run: str | Path,
     kind: str,
     out: str | Path | None,
@@ -199,9 +199,9 @@ def _draw_and_save(
     width: str | None,
     choices: dict[str, Any],
 ) -> Saved:
-    file = _resolve_figure_path(opened, run, kind, out, choices.get("against"), choices.get("column"))
+    file = _resolve_figure_path(log, run, kind, out, choices.get("against"), choices.get("column"))
     with using(style, width):
-        figure = draw(opened, kind, style=style, width=width, **choices)
+        figure = draw(log, kind, style=style, width=width, **choices)
         return Saved(_write_figure(figure, file, _DPI[style]), str(figure.get_label()))
 
 
@@ -233,7 +233,7 @@ def _write_reproducibly(figure: Figure, file: Path, dpi: int) -> None:
 
 
 def _resolve_figure_path(
-    opened: Log | NeuralLog,
+    log: Log | NeuralLog,
     run: str | Path,
     kind: str,
     out: str | Path | None,
@@ -244,17 +244,17 @@ def _resolve_figure_path(
     sweep_suffix = ""
     if against is not None:
         sweep_suffix = f"-against-{_sanitise_file_name(against)}"
-    if isinstance(opened, NeuralLog) and kind == "regret":
+    if isinstance(log, NeuralLog) and kind == "regret":
         kind = _sanitise_file_name(column or "metrics")
     elif column is not None:
         kind = column if kind == "regret" else f"{kind}-{column}"
     name = f"{kind}{sweep_suffix}.png"
 
     if out is None:
-        if opened.folder is None or not opened.folder.is_local:
+        if log.folder is None or not log.folder.is_local:
             raise UsageError(f"{run} is not a single local run folder: give the path of the figure with --out")
-        is_uri = "://" in opened.folder.place
-        root = opened.folder.path if is_uri else Path(opened.folder.place)
+        is_uri = "://" in log.folder.place
+        root = log.folder.path if is_uri else Path(log.folder.place)
         return root / "figures" / name
 
     file = Path(out)

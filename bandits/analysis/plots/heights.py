@@ -78,17 +78,20 @@ def choose_axis_top(
     same rule, and a test compares the two. See `limit_height` for the arguments.
     """
     theory = theory or {}
-    last = {name: float(curve[-1]) for name, curve in curves.items()}
+    final_values = {name: float(curve[-1]) for name, curve in curves.items()}
     bound = max(theory.values(), default=0.0)
-    outlier_threshold = max(5.0 * float(np.quantile(list(last.values()), 0.25)), 2.0 * bound)
-    highest_shown = max(float(np.nanmax(curve)) for name, curve in curves.items() if last[name] <= outlier_threshold)
+    outlier_threshold = max(5.0 * float(np.quantile(list(final_values.values()), 0.25)), 2.0 * bound)
+    highest_shown = max(
+        float(np.nanmax(curve)) for name, curve in curves.items() if final_values[name] <= outlier_threshold
+    )
     if bound <= 2.0 * highest_shown:
         highest_shown = max(highest_shown, bound)
 
     top = max(1.08 * highest_shown, least)
     if not top > 0:
         return 1.0, []
-    return top, [f"{name}\u00a0{number(value, 3)}" for name, value in (last | dict(theory)).items() if value > top]
+    final_values |= theory
+    return top, [f"{name}\u00a0{number(value, 3)}" for name, value in final_values.items() if value > top]
 
 
 def _find_coinciding_curves(curves: Mapping[str, FloatArray]) -> list[list[str]]:
@@ -97,7 +100,7 @@ def _find_coinciding_curves(curves: Mapping[str, FloatArray]) -> list[list[str]]
     return [names for names in groups.values() if len(names) > 1]
 
 
-def _annotate(panel: Axes, notes: Sequence[str], wide: float, below: bool) -> None:
+def _annotate(panel: Axes, notes: Sequence[str], width_share: float, below: bool) -> None:
     """Write notes in the upper left corner, where regret curves are low; with ``below``, in the lower left corner."""
     if not notes:
         return
@@ -105,7 +108,7 @@ def _annotate(panel: Axes, notes: Sequence[str], wide: float, below: bool) -> No
     subplot = panel.get_subplotspec()
     columns = 1 if subplot is None else subplot.get_gridspec().ncols
     inches = panel.figure.figure.get_figwidth() / columns
-    width = int((9.5 * 8 / size * get_style().narrow * inches - 4) * wide)
+    width = int((9.5 * 8 / size * get_style().narrow * inches - 4) * width_share)
     paragraphs = [textwrap.fill(note, width, break_long_words=False, break_on_hyphens=False) for note in notes]
     text = plain_text("\n".join(paragraphs))
 

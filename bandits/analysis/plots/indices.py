@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from ...simulation.specs import Spec
 
 
-MOST = 12  # the lines of more arms cannot be told apart
+MAX_ARMS = 12  # the lines of more arms cannot be told apart
 
 
 def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: int = 0) -> Figure:
@@ -44,34 +44,34 @@ def draw_indices(environment: Spec, agent: Spec, *, horizon: int = 1000, seed: i
 
     cell = Cell(environment, agent, seed, (horizon,), 1, ())
     streams = Streams(seed, 2)  # a batch has at least two replications
-    world = cell.build_environment(streams)
-    player = cell.build_agent(world, Streams(seed, 2))
+    built_environment = cell.build_environment(streams)
+    built_agent = cell.build_agent(built_environment, Streams(seed, 2))
 
-    policy: Any = player.agent if isinstance(player, DelayedAgent) else player
+    policy: Any = built_agent.agent if isinstance(built_agent, DelayedAgent) else built_agent
     state: Any = policy  # the arrays `mean` and `pulls` are not part of the protocol
     has_state = all(isinstance(getattr(state, name, None), np.ndarray) for name in ("mean", "pulls"))
-    n_arms = world.problem.n_arms
+    n_arms = built_environment.problem.n_arms
     if not (has_state and supports(policy, SupportsArmIndex)):
         raise UnsupportedProblem(f"agent {agent.label} has no index to draw: take an index policy, such as ucb1")
-    if n_arms > MOST:
-        raise BadParameter(f"{environment.label} has {n_arms} arms, but this figure shows at most {MOST}")
+    if n_arms > MAX_ARMS:
+        raise BadParameter(f"{environment.label} has {n_arms} arms, but this figure shows at most {MAX_ARMS}")
 
     means, indices = np.full((2, horizon, n_arms), np.nan)
-    out = np.empty((n_arms, 2))
+    current_indices = np.empty((n_arms, 2))
     for t in range(1, horizon + 1):
-        context = world.observe(t)
-        policy.index(t, out)
+        context = built_environment.observe(t)
+        policy.index(t, current_indices)
         pulled = state.pulls[:, 0] > 0
         means[t - 1, pulled] = state.mean[pulled, 0]
-        indices[t - 1, pulled] = out[pulled, 0]
-        action = player.act(t, context)
-        player.update(t, action, world.step(t, action))
+        indices[t - 1, pulled] = current_indices[pulled, 0]
+        action = built_agent.act(t, context)
+        built_agent.update(t, action, built_environment.step(t, action))
 
-    names = world.problem.arm_names or [f"arm {k}" for k in range(n_arms)]
+    names = built_environment.problem.arm_names or [f"arm {k}" for k in range(n_arms)]
     grid = Grid.of([environment.label], names)
     panel = grid.panels[environment.label]
     rounds = np.arange(1, horizon + 1)
-    true_means = getattr(world, "means", None)
+    true_means = getattr(built_environment, "means", None)
     for k in range(n_arms):
         style = line_style(k)
         panel.fill_between(rounds, means[:, k], indices[:, k], color=style["color"], alpha=0.12, linewidth=0, zorder=1)

@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 
-_MOST_VERTICES = 40_000  # bands with more vertices are rasterised, which makes SVG and PDF files smaller
-_MOST_DECADES = 8  # with more decades, only some decades get a tick
+_MAX_VERTICES = 40_000  # bands with more vertices are rasterised, which makes SVG and PDF files smaller
+_MAX_DECADES = 8  # with more decades, only some decades get a tick
 
 
 def require_replications(finished: object) -> None:
@@ -199,7 +199,7 @@ class Grid:
     def _rasterise_large_bands(self) -> None:
         """Rasterise the bands in vector files if the outlines of the bands would take more space."""
         bands = [band for panel in self.panels.values() for band in panel.collections]
-        if sum(len(path.vertices) for band in bands for path in band.get_paths()) > _MOST_VERTICES:
+        if sum(len(path.vertices) for band in bands for path in band.get_paths()) > _MAX_VERTICES:
             for panel in self.panels.values():
                 panel.set_rasterization_zorder(1.5)  # the zorder of bands is 1, and of lines 2
 
@@ -212,9 +212,9 @@ def _wrap_title(text: str, width: int) -> list[str]:
 
 def _count_legend_columns(names: Sequence[str], width: float) -> int:
     """Return the most columns of a legend that fit: about 12 letters of 9 points to the inch, and the handles."""
-    letters = get_style().letters(9, "legend") * width
-    fitting = [n for n in range(2, min(6, len(names)) + 1) if _measure_legend(names, n) <= letters]
-    return max(fitting, default=1)
+    max_characters = get_style().letters(9, "legend") * width
+    column_counts = [n for n in range(2, min(6, len(names)) + 1) if _measure_legend(names, n) <= max_characters]
+    return max(column_counts, default=1)
 
 
 def _measure_legend(names: Sequence[str], columns: int) -> int:
@@ -226,7 +226,10 @@ def _measure_legend(names: Sequence[str], columns: int) -> int:
 
 
 def axis_name(column: str, facts: CellInfo, *, by_agent: bool = False) -> str:
-    """Return the axis label for a log column; ``by_agent`` says that the agent logged the column."""
+    """Return the axis label for a log column; ``by_agent`` says that the agent logged the column.
+
+    ``facts`` is the cell's metadata.
+    """
     if column == "optimal":
         return "share of optimal actions"
     if column == "worst_regret":
@@ -241,7 +244,7 @@ def axis_name(column: str, facts: CellInfo, *, by_agent: bool = False) -> str:
 
 def format_round(cells: Sequence[CellInfo], at: int | None, word: str = "at") -> str:
     """Format the round that a figure shows, such as " at T = 1,000". Return "" if the cells differ in this round."""
-    rounds = {facts.checkpoint(at) for facts in cells}
+    rounds = {cell.checkpoint(at) for cell in cells}
     if len(rounds) != 1:
         return ""
     return f" {word} {name_clock(cells, at)} {max(rounds):,}"
@@ -262,12 +265,12 @@ def format_log_ticks(axis: Any, low: float, high: float) -> None:
     """Label a logarithmic axis with plain numbers. A short axis also gets labels at 2 and 5."""
     if high < 1e6 and low >= 1e-3:
         axis.set_major_formatter("{x:,g}")
-        widest = 1000 if high < 10_000 else 100  # longer labels need more room
-        if high < widest * low:
+        max_ratio = 1000 if high < 10_000 else 100  # longer labels need more room
+        if high < max_ratio * low:
             axis.set_minor_formatter(label_2_and_5)
             major = axis.get_major_ticks(1)[0]
-            shorter = major.get_tick_padding() - axis.get_minor_ticks(1)[0].get_tick_padding()
-            axis.set_tick_params(which="minor", pad=major.get_pad() + shorter)  # all labels on one line
+            extra_padding = major.get_tick_padding() - axis.get_minor_ticks(1)[0].get_tick_padding()
+            axis.set_tick_params(which="minor", pad=major.get_pad() + extra_padding)  # all labels on one line
         else:
             axis.set_minor_formatter("")
 
@@ -277,7 +280,7 @@ def set_symlog_scale(panel: Axes, name: str, low: float, high: float) -> None:
     first = math.floor(math.log10(low))
     decades = math.log10(high) - first
     getattr(panel, f"set_{name}scale")("symlog", linthresh=10.0**first, linscale=max(0.4, 0.12 * decades))
-    exponents = range(first, math.floor(math.log10(high)) + 1, math.ceil(decades / _MOST_DECADES) or 1)
+    exponents = range(first, math.floor(math.log10(high)) + 1, math.ceil(decades / _MAX_DECADES) or 1)
     axis = getattr(panel, f"{name}axis")
     axis.set_ticks([0.0, *(10.0**exponent for exponent in exponents)])
     axis.set_ticks([], minor=True)
@@ -306,5 +309,5 @@ def resolve_log_axes(log: str, auto: str, impossible: Mapping[str, str] | None =
     for axis, reason in (impossible or {}).items():
         if axis in log.replace("auto", ""):
             raise BadParameter(f"log {log}: the {axis} axis of this figure cannot be logarithmic, {reason}")
-    chosen = auto if log == "auto" else log.replace("none", "")
-    return "x" in chosen, "y" in chosen
+    log_axes = auto if log == "auto" else log.replace("none", "")
+    return "x" in log_axes, "y" in log_axes

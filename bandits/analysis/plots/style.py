@@ -78,13 +78,13 @@ class Style:
         return 12 * size / self.sizes[what] * self.narrow
 
 
-_FIXED = {"svg.hashsalt": "bandits"}  # without a fixed salt, the IDs in an SVG file are random
+_REPRODUCIBLE_RC = {"svg.hashsalt": "bandits"}  # without a fixed salt, the IDs in an SVG file are random
 # A Times-like font, and a fallback for missing glyphs. Both come with matplotlib.
 _FONTS = ["STIXGeneral", "DejaVu Sans"]
 TRUE_TYPE = {"pdf.fonttype": 42, "ps.fonttype": 42}  # embedded: journals refuse Type 3
 STYLES = {
     "default": Style(
-        "default", _COLOURS, sizes={"title": 11, "head": 10, "legend": 9, "note": 8, "small": 7}, rc=_FIXED
+        "default", _COLOURS, sizes={"title": 11, "head": 10, "legend": 9, "note": 8, "small": 7}, rc=_REPRODUCIBLE_RC
     ),
     "publication": Style(
         "publication",
@@ -98,7 +98,7 @@ STYLES = {
         spacing=0.95,
         sizes={"title": 9, "head": 8, "legend": 7.5, "note": 7, "small": 6},
         width=3.5,
-        rc=_FIXED
+        rc=_REPRODUCIBLE_RC
         | {"font.family": _FONTS, "mathtext.fontset": "stix", "font.size": 8, "axes.labelsize": 8}
         | {"xtick.labelsize": 7.5, "ytick.labelsize": 7.5, "axes.linewidth": 0.6, "hatch.linewidth": 0.6}
         | {"xtick.major.width": 0.6, "ytick.major.width": 0.6, "xtick.minor.width": 0.4, "ytick.minor.width": 0.4}
@@ -198,8 +198,8 @@ def wrap_text(text: str, width: int) -> str:
     """Wrap text to ``width`` characters. Longer words break after a separator such as "_", where possible."""
     if get_style().math and "$" in text:  # a formula must stay on one line
         return plain_text(text)
-    cut = re.sub(rf"\S{{{width + 1},}}", lambda word: " ".join(_split_word(word[0], width)), text)
-    return plain_text("\n".join(textwrap.wrap(cut, width)))
+    breakable = re.sub(rf"\S{{{width + 1},}}", lambda word: " ".join(_split_word(word[0], width)), text)
+    return plain_text("\n".join(textwrap.wrap(breakable, width)))
 
 
 def _split_word(word: str, width: int) -> list[str]:
@@ -218,12 +218,12 @@ def plain_text(text: str) -> str:
     Dollar signs start mathematics only if the style asks for that. A leading "_" does not hide a legend label. Line
     breaks stay, and other control characters are shown as escape sequences.
     """
-    shown = "\n".join(escape_controls(shorten_text(line, 300)) for line in text.split("\n"))
+    escaped = "\n".join(escape_controls(shorten_text(line, 300)) for line in text.split("\n"))
     if get_style().math:
-        shown = _check_math(shown)
+        escaped = _check_math(escaped)
     else:
-        shown = shown.replace("$", r"\$")
-    return f"\u200b{shown}" if text.startswith("_") else shown
+        escaped = escaped.replace("$", r"\$")
+    return f"\u200b{escaped}" if text.startswith("_") else escaped
 
 
 def _check_math(text: str) -> str:

@@ -68,19 +68,22 @@ def style_upper_bound(agent: str, i: int) -> dict[str, Any]:
 
 def format_constants(bounds: Sequence[Bound]) -> str:
     """Format the constants of the bounds, such as "C = 25, C′ = 40"."""
-    known = {f"C{'′' * k}": bound.constant for k, bound in enumerate(bounds) if not np.isnan(bound.constant)}
-    text = ", ".join(f"{letter} = {constant:.4g}" for letter, constant in known.items())
+    constants = {f"C{'′' * k}": bound.constant for k, bound in enumerate(bounds) if not np.isnan(bound.constant)}
+    text = ", ".join(f"{letter} = {constant:.4g}" for letter, constant in constants.items())
     # A lower bound of 0 need not be attained by any agent, and is uninformative beside a positive bound.
-    if known and len(known) == len(bounds) and not any(known.values()):
+    if constants and len(constants) == len(bounds) and not any(constants.values()):
         return f"{text}: the bound allows o(ln t)"
     return text
 
 
 def explain_missing_ratio(facts: CellInfo) -> str:
-    """Return the reason why regret has no ratio to the bound; empty if the ratio exists."""
+    """Return the reason why regret has no ratio to the bound; empty if the ratio exists.
+
+    ``facts`` is the cell's metadata.
+    """
     if facts.bound is None:
         return "no bound is known"
-    late = facts.checkpoints[facts.checkpoints >= min(10, facts.horizon)]
-    if (facts.bound.at(late) > 0).all():
+    late_rounds = facts.checkpoints[facts.checkpoints >= min(10, facts.horizon)]
+    if (facts.bound.at(late_rounds) > 0).all():
         return ""
     return "the bound is 0"

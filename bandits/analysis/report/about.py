@@ -12,7 +12,7 @@ from ..results.cells import CellInfo
 from ..results.log import Log
 from .document import as_list, fold, section
 
-MOST_UNFOLDED = 4  # descriptions of more agents would push the curves off the screen
+MAX_EXPANDED_AGENTS = 4  # descriptions of more agents would push the curves off the screen
 _ITEM = "<li><code>{name}</code>: {text}</li>"
 
 _ROUNDS = "In each of T rounds, an agent chooses an arm of the environment and gets a random reward."
@@ -25,13 +25,13 @@ _BOUND = (
 )
 
 
-def render_primer(opened: Log) -> Html:
+def render_primer(log: Log) -> Html:
     """Define the terms that this page uses, in one paragraph."""
     sentences = [_ROUNDS]
-    if opened.column() == "regret":
+    if log.column() == "regret":
         sentences.append(_REGRET)
     sentences.append(_REPLICATIONS)
-    if any(facts.bound is not None for facts in opened.cells):
+    if any(cell.bound is not None for cell in log.cells):
         sentences.append(_BOUND)
     return html("<p class=primer>{text}</p>", text=" ".join(sentences))
 
@@ -44,32 +44,32 @@ def describe_runs(folders: Sequence[RunFolder]) -> list[Html]:
     return []
 
 
-def describe_environment(facts: CellInfo) -> Html:
+def describe_environment(cell: CellInfo) -> Html:
     """Describe the environment of a cell; empty if the environment's plug-in is not loaded."""
-    summary = _get_summary("environment", facts.environment_name)
+    summary = _get_summary("environment", cell.environment_name)
     if not summary:
         return Html()
-    if facts.n_learners is not None:
-        summary += f" Regret is the sum over its {facts.n_learners:,} learners."
+    if cell.n_learners is not None:
+        summary += f" Regret is the sum over its {cell.n_learners:,} learners."
     return html("<p>{summary}</p>", summary=summary)
 
 
 def describe_agents(cells: Sequence[CellInfo]) -> Html:
     """List the algorithms that play an environment, each once and with its summary."""
-    summaries = {facts.agent_name: _summarise_agent(facts) for facts in cells}
+    summaries = {cell.agent_name: _summarise_agent(cell) for cell in cells}
     items = [html(_ITEM, name=name, text=text) for name, text in summaries.items() if text]
     if not items:
         return Html()
-    listed = html("<ul class=about>{items}</ul>", items=join_html(items))
-    if len(items) > MOST_UNFOLDED:
-        return fold(f"The {len(items)} algorithms", listed)
-    return listed
+    bullet_list = html("<ul class=about>{items}</ul>", items=join_html(items))
+    if len(items) > MAX_EXPANDED_AGENTS:
+        return fold(f"The {len(items)} algorithms", bullet_list)
+    return bullet_list
 
 
-def _summarise_agent(facts: CellInfo) -> str:
-    summary = _get_summary("agent", facts.agent_name)
-    entry = find("agent", facts.agent_name)
-    if entry is not None and facts.n_learners is not None and not entry.abilities.plays_population:
+def _summarise_agent(cell: CellInfo) -> str:
+    summary = _get_summary("agent", cell.agent_name)
+    entry = find("agent", cell.agent_name)
+    if entry is not None and cell.n_learners is not None and not entry.abilities.plays_population:
         summary += " Each learner runs its own copy, without messages."
     return summary
 

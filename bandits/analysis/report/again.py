@@ -15,7 +15,10 @@ from .tables import facts_table
 
 
 def render_reproduction(facts: Mapping[str, Any], path: str) -> list[Html]:
-    """Return the sections on how to reproduce a run, and on its provenance."""
+    """Return the sections on how to reproduce a run, and on its provenance.
+
+    ``facts`` holds the contents of run.json.
+    """
     provenance = {
         name: facts[name] for name in ("started", "finished", "wall_s", "backend", "workers", "commit") if name in facts
     }
@@ -62,9 +65,9 @@ def list_reproduction_steps(facts: Mapping[str, Any], path: str) -> list[tuple[s
     """
     steps = []
     if facts.get("commit"):
-        commit, changed, _ = str(facts["commit"]).partition("-dirty")
+        commit, dirty_suffix, _ = str(facts["commit"]).partition("-dirty")
         description = "The code of bandits that ran"
-        if changed:
+        if dirty_suffix:
             description += ", but for changes that were not committed"
         steps.append((description, f"git checkout {shlex.quote(commit)}"))
     if copies := [_describe_source_copy(source, path) for source in facts.get("sources") or ()]:
@@ -74,15 +77,15 @@ def list_reproduction_steps(facts: Mapping[str, Any], path: str) -> list[tuple[s
     if isinstance(seeds, str):
         description = f"This run pools the seeds {seeds}. Play the declaration below with each of them, and then"
         return [*steps, (description, "bandits merge RUNS --out FOLDER")]
-    tuned = facts.get("tuned")
-    if tuned and "objective" in tuned:
-        return [*steps, ("Repeat the search, with the arguments in the declaration below, over", tuned["objective"])]
+    search = facts.get("tuned")
+    if search and "objective" in search:
+        return [*steps, ("Repeat the search, with the arguments in the declaration below, over", search["objective"])]
 
     pins = [f"--release {release}" for release in list_releases(facts)]
-    if not tuned and len(pins) <= 1 and (command := _build_run_command(facts["experiment"])):
+    if not search and len(pins) <= 1 and (command := _build_run_command(facts["experiment"])):
         steps.append(("The same numbers again", " ".join([command, *pins])))
     plugins = [plugin["path"] for plugin in facts["plugins"]]
-    script = _build_script(plugins, tuned)
+    script = _build_script(plugins, search)
     steps.append(("The same numbers from the declaration below, saved as declaration.json", script))
     steps.append(("Replay a sample and compare every bit", f"bandits verify {shlex.quote(path)}"))
     return steps
@@ -100,11 +103,11 @@ def _build_run_command(declaration: Mapping[str, Any]) -> str | None:
     if (entry := find("experiment", name)) is None:
         return None
 
-    registered = entry.target
+    experiment = entry.target
     try:
-        if registered.as_json().get("kind") != declaration.get("kind"):
+        if experiment.as_json().get("kind") != declaration.get("kind"):
             return None
-        options = registered.options_for(declaration)
+        options = experiment.options_for(declaration)
     except (BanditsError, ValueError):
         return None
     if options is None:
@@ -118,30 +121,30 @@ def _build_run_command(declaration: Mapping[str, Any]) -> str | None:
     return " ".join([f"bandits run {name}", *flags])
 
 
-def _format_space_arguments(tuned: Mapping[str, Any]) -> str:
+def _format_space_arguments(search: Mapping[str, Any]) -> str:
     """Return the further arguments of `tune` for a search over ranges."""
-    if "space" not in tuned:
+    if "space" not in search:
         return ""
-    space = dict(tuned["space"])
+    space = dict(search["space"])
     for name, values in space.items():
         if isinstance(values, dict):  # a range, stored as its low and high end
             space[name] = tuple(values.values())
-    return f", Settings(workers={tuned['width']}), space={space!r}"
+    return f", Settings(workers={search['width']}), space={space!r}"
 
 
-def _build_script(plugins: list[str], tuned: Mapping[str, Any] | None) -> str:
+def _build_script(plugins: list[str], search: Mapping[str, Any] | None) -> str:
     """Return Python code that runs a saved declaration, or repeats the search over that declaration."""
     lines = ["import json", "from pathlib import Path", "from bandits.runs import read_declaration, start"]
-    play = "start(declared, 'again')"
-    if tuned:
-        player = f"agent({tuned['player']['name']!r}, **{tuned['player']['parameters']!r})"
+    call = "start(declared, 'again')"
+    if search:
+        optimiser = f"agent({search['player']['name']!r}, **{search['player']['parameters']!r})"
         lines += ["from bandits import agent", "from bandits.applications.tuning.trials import tune"]
-        metric = dict(tuned.get("objectives", ())) or tuned["metric"]
-        play = f"tune(declared, {metric!r}, {tuned['budget']}, {player}, 'again'{_format_space_arguments(tuned)})"
-        if "space" in tuned:
+        metric = dict(search.get("objectives", ())) or search["metric"]
+        call = f"tune(declared, {metric!r}, {search['budget']}, {optimiser}, 'again'{_format_space_arguments(search)})"
+        if "space" in search:
             lines.append("from bandits.scheduler.settings import Settings")
 
     if plugins:
         lines += ["from bandits import load_plugin", *(f"load_plugin({path!r})" for path in plugins)]
     lines += ["declared = read_declaration(json.loads(Path('declaration.json').read_text()))"]
-    return "\n".join([*lines, "if __name__ == '__main__':", f"    {play}"])
+    return "\n".join([*lines, "if __name__ == '__main__':", f"    {call}"])

@@ -23,7 +23,10 @@ MOST_POINTS = 200  # per curve: as many as a screen shows
 
 
 def select_best_agents(opened: Log, summary: pd.DataFrame) -> Log:
-    """Return the part of a log that figures show: the best agents of each environment, where there are many."""
+    """Return the part of a log that figures show: the best agents of each environment, where there are many.
+
+    ``opened`` is the log of the run.
+    """
     if max(map(len, by_environment(opened.cells).values()), default=0) <= MOST_AGENTS:
         return opened
     column = opened.column()
@@ -33,6 +36,8 @@ def select_best_agents(opened: Log, summary: pd.DataFrame) -> Log:
 
 def chart_data(opened: Log) -> dict[str, Any]:
     """Return the curves of every environment, as data for the report's script.
+
+    ``opened`` is the log of the run.
 
     Returns:
         A dictionary with two lists. ``agents`` has each agent's name, colour and dashes (in line widths), in order.
@@ -50,24 +55,24 @@ def chart_data(opened: Log) -> dict[str, Any]:
     }
 
 
-def _encode_environment(opened: Log, name: str, cells: list[CellInfo], agents: list[str]) -> dict[str, Any]:
+def _encode_environment(log: Log, name: str, cells: list[CellInfo], agents: list[str]) -> dict[str, Any]:
     checkpoints = cells[0].checkpoints
     bound = cells[0].bound
-    column = opened.column()
-    shown = thin_checkpoints(checkpoints.size, MOST_POINTS)
-    t = checkpoints[shown]
-    curves = {agents.index(facts.agent): opened.curve(facts) for facts in cells}
+    column = log.column()
+    indices = thin_checkpoints(checkpoints.size, MOST_POINTS)
+    t = checkpoints[indices]
+    curves = {agents.index(cell.agent): log.curve(cell) for cell in cells}
 
     bounds = all_bounds(cells[0], column)
     lower = [{"name": bound_name(line, k), "value": compact(line.at(t))} for k, line in enumerate(bounds)]
     upper = [
         {
-            "name": label_upper_bound(facts.agent),
+            "name": label_upper_bound(cell.agent),
             "value": compact(constant * np.log(t)),
-            "agent": agents.index(facts.agent),
+            "agent": agents.index(cell.agent),
         }
-        for facts in cells
-        if (constant := facts.upper_bound) is not None
+        for cell in cells
+        if (constant := cell.upper_bound) is not None
     ]
 
     return {
@@ -77,14 +82,14 @@ def _encode_environment(opened: Log, name: str, cells: list[CellInfo], agents: l
         "title": f"Mean {column}",
         "log_t": is_stationary(bound),
         "ratio": cells[0].bound_at(None) > 0 and not cells[0].bound_varies,  # the script assumes an exact bound
-        "curves": [_encode_curve(i, curve, shown) for i, curve in curves.items() if curve.replications],
+        "curves": [_encode_curve(i, curve, indices) for i, curve in curves.items() if curve.replications],
         "bounds": lower + upper,
     }
 
 
-def _encode_curve(agent: int, curve: Curve, shown: IntArray) -> dict[str, Any]:
-    half = curve.half_width[shown]
-    return {"agent": agent, "n": curve.replications, "mean": compact(curve.mean[shown]), "half": compact(half, 3)}
+def _encode_curve(agent: int, curve: Curve, indices: IntArray) -> dict[str, Any]:
+    half = curve.half_width[indices]
+    return {"agent": agent, "n": curve.replications, "mean": compact(curve.mean[indices]), "half": compact(half, 3)}
 
 
 def _encode_style(i: int) -> dict[str, Any]:
@@ -101,5 +106,5 @@ def compact(values: FloatArray | Iterable[float], digits: int = 5) -> list[float
 def _round_value(value: float, digits: int) -> float | int | None:
     if not math.isfinite(value):
         return None
-    short = float(f"{value:.{digits}g}")
-    return int(short) if short.is_integer() else short
+    rounded = float(f"{value:.{digits}g}")
+    return int(rounded) if rounded.is_integer() else rounded

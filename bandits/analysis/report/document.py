@@ -17,7 +17,7 @@ from ...text.html import Html, html, join_html
 from ...text.numbers import number
 from ...text.wording import escape_controls
 
-MOST_FIGURES = 4_000_000  # characters of embedded figures; further figures are only saved in figures/
+MAX_EMBEDDED_SIZE = 4_000_000  # characters of embedded figures; further figures are only saved in figures/
 
 
 def document(title: str, body: Html, data: Mapping[str, Any]) -> Html:
@@ -86,7 +86,7 @@ def header(facts: Mapping[str, Any], outcome: str, size: str, *more: Html) -> Ht
     if outcome:
         winner = html("<p class=winner>{outcome}</p>", outcome=outcome)
     else:
-        winner = ""
+        winner = Html()
 
     return html(
         "<header><h1>{name}</h1>{winner}<p>{summary}</p><p>{size}, seed {seed}; status: {status}{circumstances}, "
@@ -129,12 +129,15 @@ def as_list(lines: Sequence[str]) -> Html:
 
 
 def render_failures(facts: Mapping[str, Any], damaged: Sequence[str]) -> list[Html]:
-    """Return the sections on failed cells and skipped files, which stand before any result."""
+    """Return the sections on failed cells and skipped files, which stand before any result.
+
+    ``facts`` holds the contents of run.json.
+    """
     failures = [f"{failure['label']}: {failure['cause']}" for failure in facts["failures"]]
-    titled = {"Failures": failures, "Skipped, damaged": damaged}
+    lines_by_title = {"Failures": failures, "Skipped, damaged": damaged}
     return [
         html("<section class=failure><h2>{title}</h2>{lines}</section>", title=title, lines=as_list(lines))
-        for title, lines in titled.items()
+        for title, lines in lines_by_title.items()
         if lines
     ]
 
@@ -147,7 +150,7 @@ def render_figures(figures: Mapping[str, str], lacking: Sequence[str]) -> list[H
     for kind, svg in figures.items():
         source = base64.b64encode(svg.encode()).decode()
         embedded_size += len(source)
-        if embedded_size > MOST_FIGURES:
+        if embedded_size > MAX_EMBEDDED_SIZE:
             lines.append(f"The figure of the {kind} is too large for this page: figures/{kind}.svg has it.")
             continue
 

@@ -27,7 +27,7 @@ from .charts import MOST_AGENTS, chart_data
 from .document import as_list, document, header, notes, render_failures, render_figures, section
 from .tables import comparison_matrix, result_table, table
 
-EXPLAINED = (
+TABLE_NOTE = (
     "Intervals are 95 % for the mean over {units} (Student's t), bands in the curves at each round by itself. The "
     "lower bound is asymptotic: at finite T, regret can be lower. “Growth / bound's” is how fast regret grows from "
     "round T/10 to T, per unit of ln t, divided by the growth of the bound. “Probably best” is the probability that "
@@ -49,20 +49,20 @@ def build_page(
     """
     runs = [folder.facts() for folder in opened.folders]
     paths = [folder.place for folder in opened.folders]
-    facts = runs[0]
+    metadata = runs[0]
     if len(runs) > 1:
-        logged = expand_instances(opened.cells)
-        finished = all(opened.curve(cell, "reward").replications == cell.replications for cell in logged)
-        facts = combine_run_metadata(runs, finished=finished)
+        logged_cells = expand_instances(opened.cells)
+        finished = all(opened.curve(cell, "reward").replications == cell.replications for cell in logged_cells)
+        metadata = combine_run_metadata(runs, finished=finished)
 
     data = chart_data(drawn)
     summary = _extend_summary(opened, summary)
     # Best-arm agents have their own table.
-    stopped = summary["cell"].isin([cell.cell for cell in select_best_arm_cells(opened)])
-    results = _render_best_arm_tables(opened) if stopped.any() else []
-    results += _render_environments(opened, data, summary, stopped)
+    stops_early = summary["cell"].isin([cell.key for cell in select_best_arm_cells(opened)])
+    results = _render_best_arm_tables(opened) if stops_early.any() else []
+    results += _render_environments(opened, data, summary, stops_early)
     remarks = [
-        EXPLAINED.format(units=name_units(opened.cells)),
+        TABLE_NOTE.format(units=name_units(opened.cells)),
         *environment_notes(opened.cells),
         *note_zero_regret(summary, opened.cells),
     ]
@@ -70,40 +70,39 @@ def build_page(
         remarks.append(f"Figures show the best {MOST_AGENTS} agents.")
 
     figure_parts = render_figures(figures, lacking)
+    environments = [environment["name"] for environment in data["environments"]]
     body = [
-        _render_header(opened, facts, [environment["name"] for environment in data["environments"]], summary[~stopped]),
-        *render_failures(facts, opened.damaged),  # damaged files are known only after the log has been read
+        _render_header(opened, metadata, environments, summary[~stops_early]),
+        *render_failures(metadata, opened.damaged),  # damaged files are known only after the log has been read
         *describe_runs(opened.folders),
         render_primer(opened),
         *results,
         *notes(remarks),
         *_render_sequential_test(opened),
-        *_render_skipped_pairs(facts),
+        *_render_skipped_pairs(metadata),
     ]
     if figure_parts:
         body.append(section("More figures", *figure_parts))
     if len(runs) == 1:
-        body += render_reproduction(facts, paths[0])
+        body += render_reproduction(metadata, paths[0])
     else:
         body += render_joint_reproduction(paths)
-    return document(facts["experiment"]["name"], join_html(body, "\n"), data)
+    return document(metadata["experiment"]["name"], join_html(body, "\n"), data)
 
 
-def _render_header(
-    opened: Log, facts: Mapping[str, Any], environments: Sequence[str], contenders: pd.DataFrame
-) -> Html:
+def _render_header(log: Log, metadata: Mapping[str, Any], environments: Sequence[str], summary: pd.DataFrame) -> Html:
     """Return the header: the winner among agents that play to the end, the size of the run, and the toolbar."""
-    chances = {
+    probabilities = {
         str(environment): dict(zip(rows["agent"], rows["chance_best_mean"], strict=True))
-        for environment, rows in contenders.dropna(subset="chance_best_mean").groupby("environment", sort=False)
+        for environment, rows in summary.dropna(subset="chance_best_mean").groupby("environment", sort=False)
     }
 
-    logged = expand_instances(opened.cells)
-    replications = max(cell.replications for cell in logged)
-    horizon = max(cell.horizon for cell in logged)
+    logged_cells = expand_instances(log.cells)
+    replications = max(cell.replications for cell in logged_cells)
+    horizon = max(cell.horizon for cell in logged_cells)
     problems = count(len(environments), "environment")
-    if any(cell.instances for cell in opened.cells):
-        problems = f"{count(len(by_environment(logged)), 'instance')} averaged into {problems}"
+    if any(cell.instances for cell in log.cells):
+        problems = f"{count(len(by_environment(logged_cells)), 'instance')} averaged into {problems}"
 
     links = join_html(
         html('<a href="#environment-{k}">{name}</a>', k=k, name=name) for k, name in enumerate(environments)
@@ -112,19 +111,19 @@ def _render_header(
     if len(environments) > 1:
         navigation = html("<nav aria-label=environments>{links}</nav>", links=links)
     top = header(
-        facts,
-        describe_winners(chances, opened.column()),
+        metadata,
+        describe_winners(probabilities, log.column()),
         f"{count(replications, 'replication')} of {count(horizon, 'round')}, "
-        f"{count(len(opened.agent_labels), 'agent')}, {problems}",
+        f"{count(len(log.agent_labels), 'agent')}, {problems}",
         navigation,
         Html("<noscript><p class=warning>The curves need JavaScript; ‘bandits plot’ draws them, too.</p></noscript>"),
     )
     return join_html([top, Html("<div id=tools hidden role=toolbar aria-label='all curves'></div>")], "\n")
 
 
-def _render_skipped_pairs(facts: Mapping[str, Any]) -> list[Html]:
+def _render_skipped_pairs(metadata: Mapping[str, Any]) -> list[Html]:
     """Return the section on pairs that cannot play, grouped by agent and reason."""
-    groups = group_by(facts["left_out"], lambda pair: (pair["agent"], pair["reason"]))
+    groups = group_by(metadata["left_out"], lambda pair: (pair["agent"], pair["reason"]))
     lines = [
         f"{agent} on {', '.join(pair['environment'] for pair in pairs)}: {reason}"
         for (agent, reason), pairs in groups.items()
@@ -134,31 +133,31 @@ def _render_skipped_pairs(facts: Mapping[str, Any]) -> list[Html]:
     return [section("Left out", as_list(lines))]
 
 
-def _render_best_arm_tables(opened: Log) -> list[Html]:
+def _render_best_arm_tables(log: Log) -> list[Html]:
     """Render the samples and errors of best-arm identification, as ``bandits show`` prints them."""
     return [
         section(text.title.replace("   ", ": "), table(text.columns, ((name, cells) for name, *cells in text.rows)))
-        for text in answer_tables(opened.answers())
+        for text in answer_tables(log.answers())
     ]
 
 
 def _render_environments(
-    opened: Log, data: Mapping[str, Any], summary: pd.DataFrame, stopped: pd.Series[bool]
+    log: Log, data: Mapping[str, Any], summary: pd.DataFrame, stops_early: pd.Series[bool]
 ) -> list[Html]:
-    column = opened.column()
-    pairs = group_by(_compare_agents(opened), lambda pair: pair.environment)
-    cells = by_environment(opened.cells)
+    column = log.column()
+    pairs = group_by(_compare_agents(log), lambda pair: pair.environment)
+    cells = by_environment(log.cells)
     parts = []
     for k, environment in enumerate(data["environments"]):
         name = environment["name"]
         in_environment = summary["environment"] == name
-        rows = summary[in_environment & ~stopped]
+        rows = summary[in_environment & ~stops_early]
         if rows.empty:  # all agents of this environment stop early
             rows = summary[in_environment]
 
         first = rows.iloc[0]
-        played = rows[rows["replications"] > 0]
-        order = played.sort_values(column, ascending=column not in LARGER_IS_BETTER)["agent"].tolist()
+        finished_rows = rows[rows["replications"] > 0]
+        order = finished_rows.sort_values(column, ascending=column not in LARGER_IS_BETTER)["agent"].tolist()
         size = f"T = {first.t:,}"
         if instances := max(len(cell.instances) for cell in cells[name]):
             size += f"; mean over {count(instances, 'instance')}, each with the mean of its replications"
@@ -190,30 +189,30 @@ def _render_comparisons(pairs: Sequence[Comparison], order: Sequence[str]) -> Ht
     return html("<h3>Paired comparisons</h3>{matrix}", matrix=comparison_matrix(pairs, order))
 
 
-def _extend_summary(opened: Log, summary: pd.DataFrame) -> pd.DataFrame:
+def _extend_summary(log: Log, summary: pd.DataFrame) -> pd.DataFrame:
     """Add two columns to `Log.summary`: the slope relative to the bound's, and the probability of the best mean."""
-    if opened.column() == "regret":
-        slopes = opened.slope()[["cell", "ratio"]].rename(columns={"ratio": "slope_ratio"})
+    if log.column() == "regret":
+        slopes = log.slope()[["cell", "ratio"]].rename(columns={"ratio": "slope_ratio"})
         summary = summary.merge(slopes, on="cell", how="left")
     else:
         summary = summary.assign(slope_ratio=np.nan)
     try:
-        best = opened.best()[["environment", "agent", "chance_best_mean"]]
+        best = log.best()[["environment", "agent", "chance_best_mean"]]
     except (BadParameter, NotLogged):
         return summary.assign(chance_best_mean=np.nan)
     return summary.merge(best, on=["environment", "agent"], how="left")
 
 
-def _compare_agents(opened: Log) -> list[Comparison]:
+def _compare_agents(log: Log) -> list[Comparison]:
     try:
-        return opened.comparisons(most=MANY_PAIRS)
+        return log.comparisons(most=MANY_PAIRS)
     except (BadParameter, NotLogged):
         return []
 
 
-def _render_sequential_test(opened: Log) -> list[Html]:
+def _render_sequential_test(log: Log) -> list[Html]:
     try:
-        verdicts = opened.verdicts()
+        verdicts = log.verdicts()
     except NotLogged:  # a damaged part was skipped, which the page reports elsewhere
         return []
     if verdicts is None:

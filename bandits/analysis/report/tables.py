@@ -123,9 +123,9 @@ def _render_matrix_rows(pairs: Sequence[Comparison], order: Sequence[str]) -> It
     for k, pair in enumerate(pairs):
         i, j = rank[pair.agent], rank[pair.other]
         kinds = ("better", "worse") if pair.separated else ("open", "open")
-        for at, kind, sign in zip(((i, j), (j, i)), kinds, _get_signs(pair), strict=True):
+        for position, kind, sign in zip(((i, j), (j, i)), kinds, _get_signs(pair), strict=True):
             text = _format_difference(pair, sign)
-            cells[at] = html("<td class={kind} data-pair={k}>{text}</td>", kind=kind, k=k, text=text)
+            cells[position] = html("<td class={kind} data-pair={k}>{text}</td>", kind=kind, k=k, text=text)
 
     for i, agent in enumerate(order):
         row = join_html(cells.get((i, j), Html("<td class=self></td>")) for j in range(len(order)))

@@ -12,33 +12,36 @@ from ..results.trials.claims import choose_representatives, group_by_task
 Text = Sequence[tuple[str, float]]
 
 SHADES = 6  # classes w0 (first) to w5 (last) of page.css
-MOST = 3  # texts of each method
-EXPLAINED = "Texts that each method wrote. Words on a strong ground came first, those on a pale one last:"
+TEXTS_PER_METHOD = 3  # texts of each method
+SHADING_NOTE = "Texts that each method wrote. Words on a strong ground came first, those on a pale one last:"
 
 
 def render_texts(opened: NeuralLog) -> list[Html]:
-    """Render some texts of each method's best variant. Return no section if no trial saved a text."""
+    """Render some texts of each method's best variant. Return no section if no trial saved a text.
+
+    ``opened`` is the log of the run.
+    """
     parts = []
     for variants in group_by_task(opened.variants()):
-        written = [
+        entries = [
             html("<dt>{method}</dt><dd>{texts}</dd>", method=method, texts=join_html(map(_render_text, texts)))
             for method, variant in choose_representatives(opened, variants).items()
             if (texts := _take_first_texts(opened.texts(variant.first)))
         ]
-        if written:
+        if entries:
             parts.append(
-                html("<h3>{task}</h3><dl class=texts>{written}</dl>", task=variants[0].task, written=join_html(written))
+                html("<h3>{task}</h3><dl class=texts>{written}</dl>", task=variants[0].task, written=join_html(entries))
             )
 
     if not parts:
         return []
     legend = join_html(html("<span class=w{shade}>{name}</span>", shade=i, name=i + 1) for i in range(SHADES))
-    explained = html("<p class=note>{line} <span class=legend>{legend}</span></p>", line=EXPLAINED, legend=legend)
-    return [html("<section><h2>Texts</h2>{explained}{parts}</section>", explained=explained, parts=join_html(parts))]
+    note = html("<p class=note>{line} <span class=legend>{legend}</span></p>", line=SHADING_NOTE, legend=legend)
+    return [html("<section><h2>Texts</h2>{explained}{parts}</section>", explained=note, parts=join_html(parts))]
 
 
-def _take_first_texts(saved: Mapping[str, Mapping[int, Text]]) -> list[Text]:
-    return [texts[replication] for texts in saved.values() for replication in sorted(texts)[:MOST]]
+def _take_first_texts(texts_by_name: Mapping[str, Mapping[int, Text]]) -> list[Text]:
+    return [texts[replication] for texts in texts_by_name.values() for replication in sorted(texts)[:TEXTS_PER_METHOD]]
 
 
 def _render_text(text: Text) -> Html:

@@ -37,16 +37,21 @@ FIGURES: Mapping[str, str] = {  # the caption of each kind of figure
     "reference (Holm, 5 %). Grey squares are controls; one far outside stands as an arrow at the edge.",
     "metrics-by-step": "Of many variants, the best are drawn. 'bandits plot RUN --column METRIC' draws all.",
 }
-HOW_SURE = "Intervals are 95 % and of each pair alone. Separated: at 5 %, corrected by Holm for the pairs of a task."
+SIGNIFICANCE_NOTE = (
+    "Intervals are 95 % and of each pair alone. Separated: at 5 %, corrected by Holm for the pairs of a task."
+)
 NO_ANSWER = (
     "This run has no answer. No two trials of a task have a metric of which it is known whether more or less is "
     "better: name it in the class of the trial, in larger_is_better or smaller_is_better."
 )
-OPEN = ("front", "curves", "settings", "quality", "trade-off", "pictures")  # other figures are collapsed
+EXPANDED_FIGURES = ("front", "curves", "settings", "quality", "trade-off", "pictures")  # other figures are collapsed
 
 
 def neural_figures(opened: NeuralLog) -> dict[str, str]:
-    """Return the SVG of each kind of figure that the run holds."""
+    """Return the SVG of each kind of figure that the run holds.
+
+    ``opened`` is the log of the run.
+    """
     from ..plots.files import as_svg
     from ..plots.trials.front import draw_front
     from ..plots.trials.gains import draw_gains
@@ -56,24 +61,24 @@ def neural_figures(opened: NeuralLog) -> dict[str, str]:
     from ..plots.trials.steps import draw_steps
     from ..plots.trials.trade_off import draw_trade_off, find_trade_off_metrics
 
-    first: dict[str, Any] = {"quality": draw_quality}
+    main_figures: dict[str, Any] = {"quality": draw_quality}
     if opened.objectives:
-        first = {"front": draw_front}
+        main_figures = {"front": draw_front}
     elif opened.search:
-        first = {"curves": draw_curves, "settings": draw_settings}
+        main_figures = {"curves": draw_curves, "settings": draw_settings}
     elif find_trade_off_metrics(opened):
-        first = {"trade-off": draw_trade_off}
-    others = {"pictures": draw_pictures, "differences": draw_gains, "metrics-by-step": draw_steps}
+        main_figures = {"trade-off": draw_trade_off}
+    other_figures = {"pictures": draw_pictures, "differences": draw_gains, "metrics-by-step": draw_steps}
 
-    drawn = {}
-    for kind, draw in (first | others).items():
+    svg_by_kind = {}
+    for kind, draw in (main_figures | other_figures).items():
         try:
-            drawn[kind] = as_svg(draw(opened))
+            svg_by_kind[kind] = as_svg(draw(opened))
         except DamagedPart:
             raise
         except NotLogged:
             continue
-    return drawn
+    return svg_by_kind
 
 
 def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, figures: Mapping[str, str]) -> Html:
@@ -88,9 +93,11 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, fi
     comparisons = _compare_variants(opened)
     outcomes = evaluate_claim(opened, comparisons)
     if opened.objectives:
-        top = render_front_result(opened, facts, _describe_size(facts), _render_figure_kinds(figures, OPEN))
+        top = render_front_result(opened, facts, _describe_size(facts), _render_figure_kinds(figures, EXPANDED_FIGURES))
     elif opened.search:
-        top = render_search_result(opened, facts, _describe_size(facts), _render_figure_kinds(figures, OPEN))
+        top = render_search_result(
+            opened, facts, _describe_size(facts), _render_figure_kinds(figures, EXPANDED_FIGURES)
+        )
     else:
         answer = f"{summarise_outcomes(outcomes)}." if outcomes else NO_ANSWER
         top = [
@@ -98,7 +105,7 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, fi
             *render_failures(facts, opened.damaged),
             *describe_runs(opened.folders),
             _render_claim(facts["experiment"].get("claim"), outcomes),
-            *_render_figure_kinds(figures, OPEN),
+            *_render_figure_kinds(figures, EXPANDED_FIGURES),
         ]
 
     title = "All numbers"
@@ -110,7 +117,7 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, fi
         section(
             title,
             *_render_metric_sections(opened, comparisons),
-            *_render_figure_kinds(figures, [kind for kind in FIGURES if kind not in OPEN]),
+            *_render_figure_kinds(figures, [kind for kind in FIGURES if kind not in EXPANDED_FIGURES]),
             *_render_trainings(opened),
         ),
     ]
@@ -126,7 +133,7 @@ def _render_claim(claim: str | None, outcomes: Sequence[Outcome]) -> Html:
     if claim:
         parts.append(html("<p><b>Claim:</b> {claim}</p>", claim=claim))
     if outcomes:
-        parts += notes([HOW_SURE])
+        parts += notes([SIGNIFICANCE_NOTE])
     if len(outcomes) > 1:
         title = "Pair by pair" if is_against_all(outcomes) else "Task by task"
         parts.append(fold(title, as_list([add_prefix(outcome.task, outcome.line) for outcome in outcomes])))
@@ -138,26 +145,26 @@ def _render_figure_kinds(figures: Mapping[str, str], kinds: Sequence[str]) -> li
     parts = []
     for kind in kinds:
         if kind in figures:
-            drawn = join_html(render_figures({kind: figures[kind]}, [FIGURES[kind]]))
-            if kind not in OPEN:
-                drawn = fold(kind.replace("-", " ").capitalize(), drawn)
-            parts.append(drawn)
+            figure = join_html(render_figures({kind: figures[kind]}, [FIGURES[kind]]))
+            if kind not in EXPANDED_FIGURES:
+                figure = fold(kind.replace("-", " ").capitalize(), figure)
+            parts.append(figure)
     return parts
 
 
-def _render_metric_sections(opened: NeuralLog, comparisons: Sequence[Comparison]) -> list[Html]:
+def _render_metric_sections(log: NeuralLog, comparisons: Sequence[Comparison]) -> list[Html]:
     """Render a collapsed section for each metric, headline metrics first, and for the costs; a table per task."""
-    summary = opened.summary()
-    labels, shared = opened.short_labels()
+    summary = log.summary()
+    labels, shared = log.short_labels()
     names = {}
-    for variant in opened.variants():
-        key = variant.first.cell
+    for variant in log.variants():
+        key = variant.first.key
         names[key] = labels[key] if variant.first.plain else variant.label
 
     metrics = summary[~summary["count"].astype(bool)]
-    folds = []
+    sections = []
     constant_metrics = []  # metrics that are equal for all trials of a task
-    for metric in rank_metrics(opened, opened.variants()):
+    for metric in rank_metrics(log, log.variants()):
         metric_rows = metrics[metrics["metric"] == metric]
         if len(metric_rows) > 1 and metric_rows.groupby("task")["mean"].nunique().max() <= 1:
             ends = metric_rows["mean"].min(), metric_rows["mean"].max()
@@ -167,12 +174,12 @@ def _render_metric_sections(opened: NeuralLog, comparisons: Sequence[Comparison]
         for task, rows in metric_rows.groupby("task", sort=False):
             pairs = [pair for pair in comparisons if (pair.column, pair.task) == (metric, task)]
             tables.append(_render_metric_table(str(task), rows, names, pairs))
-        folds.append(fold(metric, *tables))
+        sections.append(fold(metric, *tables))
 
     if constant_metrics:
-        folds += notes([f"The same for every trial of a task: {', '.join(constant_metrics)}."])
+        sections += notes([f"The same for every trial of a task: {', '.join(constant_metrics)}."])
     if costs := _render_cost_tables(summary[summary["count"].astype(bool)]):
-        folds.append(fold("What it cost", *costs))
+        sections.append(fold("What it cost", *costs))
 
     method_note = (
         f"{interval_note(metrics)} Differences are paired. p-values are corrected by Holm over the comparisons of each "
@@ -180,25 +187,25 @@ def _render_metric_sections(opened: NeuralLog, comparisons: Sequence[Comparison]
     )
     if any(pair.pairs for pair in comparisons):
         method_note += f" {CROSSED_NOTE}"
-    return folds + notes([*(f"All of {parameters}" for parameters in shared), method_note])
+    return sections + notes([*(f"All of {parameters}" for parameters in shared), method_note])
 
 
-def _describe_size(facts: Mapping[str, Any]) -> str:
-    trials = count(len(facts["experiment"]["trials"]), "trial")
-    if tuned := facts.get("tuned"):
-        return f"Search by {tuned['player']['name']} for the best {tuned['metric']}, budget {tuned['budget']:,}"
-    return f"{trials}, {count(facts['experiment']['replications'], 'replication')}"
+def _describe_size(metadata: Mapping[str, Any]) -> str:
+    trials = count(len(metadata["experiment"]["trials"]), "trial")
+    if search := metadata.get("tuned"):
+        return f"Search by {search['player']['name']} for the best {search['metric']}, budget {search['budget']:,}"
+    return f"{trials}, {count(metadata['experiment']['replications'], 'replication')}"
 
 
 def _render_metric_table(task: str, rows: pd.DataFrame, names: Mapping[str, str], pairs: Sequence[Comparison]) -> Html:
     """Render a table of one metric for the variants of a task, with differences from the reference, if any."""
     reference = reference_of(pairs)
-    heads = ["trial", "mean", "95 % interval"]
+    headings = ["trial", "mean", "95 % interval"]
     if reference:
-        heads += [f"better than {reference} by", "95 % interval", "p (Holm)"]
+        headings += [f"better than {reference} by", "95 % interval", "p (Holm)"]
     else:
-        heads += ["median", "step"]
-    heads += ["replications", "networks", "s per replication"]
+        headings += ["median", "step"]
+    headings += ["replications", "networks", "s per replication"]
 
     gains = {} if reference is None else gains_over(pairs, reference)
     body = []
@@ -212,7 +219,7 @@ def _render_metric_table(task: str, rows: pd.DataFrame, names: Mapping[str, str]
     return html(
         "<h3>{task}</h3>{table}{pairs}",
         task=task,
-        table=table(heads, body, "results trials"),
+        table=table(headings, body, "results trials"),
         pairs=_render_pairs(pairs),
     )
 
@@ -229,9 +236,9 @@ def _format_gain(gain: Gain | None) -> list[str]:
     return [mean, f"[{low}, {high}]", p]
 
 
-def _compare_variants(opened: NeuralLog) -> list[Comparison]:
+def _compare_variants(log: NeuralLog) -> list[Comparison]:
     try:
-        return opened.comparisons()
+        return log.comparisons()
     except NotLogged:
         return []
 
@@ -256,15 +263,15 @@ def _render_cost_tables(rows: pd.DataFrame) -> list[Html]:
     return parts
 
 
-def _render_trainings(opened: NeuralLog) -> list[Html]:
+def _render_trainings(log: NeuralLog) -> list[Html]:
     """Render a collapsed section on the trained models that trials used, with their measured quality."""
     lines = []
-    for facts in opened.cells:
-        if facts.kind != "training":
+    for cell in log.cells:
+        if cell.kind != "training":
             continue
-        last = opened.rows(facts).to_pandas().groupby("metric")["value"].last()
-        measured = ", ".join(f"{name} {number(value)}" for name, value in last.items())
-        lines.append((facts.trial, f"{measured or 'not trained yet'} ({number(facts.seconds, 3)} s)"))
+        final_values = log.rows(cell).to_pandas().groupby("metric")["value"].last()
+        metrics_text = ", ".join(f"{name} {number(value)}" for name, value in final_values.items())
+        lines.append((cell.trial, f"{metrics_text or 'not trained yet'} ({number(cell.seconds, 3)} s)"))
     if not lines:
         return []
     return [fold("Trained models", facts_table(lines))]

@@ -36,7 +36,10 @@ def write_report(place: str | Path | Sequence[str | Path], *, skip_damaged: bool
 
 
 def write_log_report(opened: Log | NeuralLog, place: str | Path | Sequence[str | Path], *, over: str = "auto") -> str:
-    """Write the report of a log that was opened from ``place``, averaged as by `Log.over`: see `write_report`."""
+    """Write the report of a log that was opened from ``place``, averaged as by `Log.over`: see `write_report`.
+
+    ``opened`` is the log of the run.
+    """
     folder, *others = opened.folders
     if isinstance(opened, NeuralLog):
         if others:
@@ -50,9 +53,9 @@ def write_log_report(opened: Log | NeuralLog, place: str | Path | Sequence[str |
         _check_rounds(opened)
         opened = opened._view(over, None)
         summary = opened.summary(column=opened.column())
-        drawn = select_best_agents(opened, summary)
-        figures, omissions = _draw_static_figures(drawn)
-        page = build_page(opened, summary, drawn, figures, omissions)
+        figure_log = select_best_agents(opened, summary)
+        figures, omissions = _draw_static_figures(figure_log)
+        page = build_page(opened, summary, figure_log, figures, omissions)
 
     subfolder = "together/" if others else ""
     for kind, svg in figures.items():
@@ -61,10 +64,10 @@ def write_log_report(opened: Log | NeuralLog, place: str | Path | Sequence[str |
     return f"{folder.place}/{subfolder}report.html"
 
 
-def _check_rounds(opened: Log) -> None:
+def _check_rounds(log: Log) -> None:
     """Check that all cells of an environment were recorded at the same rounds, since their curves share an axis."""
-    for environment, cells in by_environment(opened.cells).items():
-        runs = {facts.checkpoints.tobytes(): facts.run for facts in cells}
+    for environment, cells in by_environment(log.cells).items():
+        runs = {cell.checkpoints.tobytes(): cell.run for cell in cells}
         if len(runs) > 1:
             raise UsageError(
                 f"{' and '.join(runs.values())} recorded {environment} at different rounds: write a report of each, "
@@ -72,14 +75,14 @@ def _check_rounds(opened: Log) -> None:
             )
 
 
-def _draw_static_figures(opened: Log) -> tuple[dict[str, str], list[str]]:
+def _draw_static_figures(log: Log) -> tuple[dict[str, str], list[str]]:
     """Return the SVG of each non-interactive figure by kind, and a note on each figure that cannot be drawn."""
-    drawn = {}
+    svg_by_kind = {}
     omissions = []
-    single = [facts.environment for facts in opened.cells if not facts.instances]
-    panels = len(by_environment(opened.cells))
+    single_instances = [cell.environment for cell in log.cells if not cell.instances]
+    panels = len(by_environment(log.cells))
 
-    for kind in kinds_for(opened):
+    for kind in kinds_for(log):
         if kind in INTERACTIVE:
             continue
         if panels > MOST_PANELS and kind != "constant":
@@ -88,12 +91,12 @@ def _draw_static_figures(opened: Log) -> tuple[dict[str, str], list[str]]:
             )
             continue
         try:
-            environments = single if kind in SINGLE_INSTANCE_KINDS else None
-            drawn[kind] = as_svg(draw(opened, kind, environments=environments, over="none"))
+            environments = single_instances if kind in SINGLE_INSTANCE_KINDS else None
+            svg_by_kind[kind] = as_svg(draw(log, kind, environments=environments, over="none"))
         except DamagedPart:
             raise
         except RunFolderError:  # nothing is finished: the page says so at each environment
             continue
         except NotLogged as error:
             omissions.append(f"No figure of the {kind}: {error}.")
-    return drawn, omissions
+    return svg_by_kind, omissions

@@ -162,9 +162,9 @@ class CellInfo:
             return self.agent_parameters
         return self.environment_parameters
 
-    def settings_of(self, kind: str, whole: str = "") -> dict[str, Any]:
-        """Return the parameters by path. Nested parameters other than ``whole`` expand to ``of``, ``of.n_arms``."""
-        return _flatten(self.parameters_of(kind), whole)
+    def settings_of(self, kind: str, unexpanded: str = "") -> dict[str, Any]:
+        """Return the parameters by path. Nested parameters except ``unexpanded`` expand to ``of``, ``of.n_arms``."""
+        return _flatten(self.parameters_of(kind), unexpanded)
 
     def list_targets(self, kind: str, path: str) -> set[str]:
         """Return the ways to name a parameter, such as ``of.n_arms``, ``n_arms`` and ``bernoulli.n_arms``."""
@@ -226,13 +226,13 @@ class CellInfo:
         return int(np.searchsorted(self.checkpoints, self.checkpoint(at)))
 
 
-def _flatten(parameters: Mapping[str, Any], whole: str, prefix: str = "") -> dict[str, Any]:
+def _flatten(parameters: Mapping[str, Any], unexpanded: str, prefix: str = "") -> dict[str, Any]:
     flat = {prefix + name: value for name, value in parameters.items()}
     for path, value in list(flat.items()):
-        if isinstance(value, str) and value.endswith(")") and path != whole:
+        if isinstance(value, str) and value.endswith(")") and path != unexpanded:
             with suppress(ValueError):  # the text is not a call
                 flat[path], nested = _read_nested(value)
-                flat |= _flatten(nested, whole, f"{path}.")
+                flat |= _flatten(nested, unexpanded, f"{path}.")
     return flat
 
 
@@ -288,16 +288,16 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
             )
         )
 
-    return _show_versions(_show_versions(cells, "agent"), "environment")
+    return _add_version_parameters(_add_version_parameters(cells, "agent"), "environment")
 
 
-def _show_versions(cells: list[CellInfo], kind: str) -> list[CellInfo]:
+def _add_version_parameters(cells: list[CellInfo], kind: str) -> list[CellInfo]:
     """Add ``version`` to the parameters of each agent or environment run in several versions, all else equal."""
     by_name = group_by(cells, lambda cell: cell.name_of(kind))
-    compared = {name for name, group in by_name.items() if _compares_versions(group, kind)}
+    compared_names = {name for name, group in by_name.items() if _compares_versions(group, kind)}
 
     def add_version(cell: CellInfo) -> CellInfo:
-        if cell.name_of(kind) not in compared:
+        if cell.name_of(kind) not in compared_names:
             return cell
         parameters = {"version": _get_version(cell, kind), **cell.parameters_of(kind)}
         if kind == "agent":
@@ -320,13 +320,13 @@ def _compares_versions(cells: Sequence[CellInfo], kind: str) -> bool:
 
 def seconds_each(timing: Mapping[str, Any], cell: str) -> float:
     """Return the seconds per replication of a cell, from the timing in run.json; NaN if unknown."""
-    spent = timing.get(cell, {})
-    if not spent.get("replications"):
+    cell_timing = timing.get(cell, {})
+    if not cell_timing.get("replications"):
         return float("nan")
-    return float(spent["seconds"] / spent["replications"])
+    return float(cell_timing["seconds"] / cell_timing["replications"])
 
 
-_THEORY = (
+_THEORY_COLUMNS = (
     "bound_name", "bound_constants", "bound_starts", "bound_allocation", "more_bounds", "upper_bound", "fewest_samples",
     "note", "metric", "uniform_regret",
 )  # fmt: skip  # a list of names
@@ -341,7 +341,7 @@ def contradictions(recorded: pa.Table, declared: pa.Table, *, same_code: bool) -
     """
     ignored = set(READINGS)
     if not same_code:
-        ignored |= {*_THEORY, "agent_versions", "environment_versions"}
+        ignored |= {*_THEORY_COLUMNS, "agent_versions", "environment_versions"}
     stored_rows = {row["cell"]: row for row in recorded.to_pylist()}
     lines = {}
     for row in declared.to_pylist():
@@ -386,29 +386,29 @@ def choose(
     Raises:
         BadParameter: No agent or environment has that name.
     """
-    chosen = list(cells)
-    for kind, asked in (("agent", agents), ("environment", environments)):
-        if asked is None:
+    selection = list(cells)
+    for kind, names in (("agent", agents), ("environment", environments)):
+        if names is None:
             continue
-        asked = [asked] if isinstance(asked, str) else asked
-        known: set[str] = set().union(*(facts.list_names(kind) for facts in cells))
-        for name in asked:
-            if name not in known:
-                available = ", ".join(dict.fromkeys(getattr(facts, kind) for facts in cells))
-                remedy = did_you_mean(name, known) or f" There are: {available}."
+        names = [names] if isinstance(names, str) else names
+        known_names: set[str] = set().union(*(cell.list_names(kind) for cell in cells))
+        for name in names:
+            if name not in known_names:
+                available = ", ".join(dict.fromkeys(getattr(cell, kind) for cell in cells))
+                remedy = did_you_mean(name, known_names) or f" There are: {available}."
                 raise BadParameter(f"no {name_kind(cells, kind)} of this run is called '{name}'.{remedy}")
-        chosen = [facts for facts in chosen if facts.list_names(kind) & set(asked)]
-    return chosen
+        selection = [cell for cell in selection if cell.list_names(kind) & set(names)]
+    return selection
 
 
 def by_environment(cells: Sequence[CellInfo]) -> dict[str, list[CellInfo]]:
     """Return the cells of each environment, in order."""
-    return group_by(cells, lambda facts: facts.environment)
+    return group_by(cells, lambda cell: cell.environment)
 
 
 def name_units(cells: Iterable[CellInfo], n: int | None = None) -> str:
     """Name the sampling units of the cells: "replications", or "30 instances". Mixed units get no number."""
-    units = sorted({facts.unit for facts in cells}, reverse=True) or ["replication"]
+    units = sorted({cell.unit for cell in cells}, reverse=True) or ["replication"]
     if n is None or len(units) > 1:
         return " or ".join(f"{unit}s" for unit in units)
     return count(n, units[0])
@@ -416,19 +416,19 @@ def name_units(cells: Iterable[CellInfo], n: int | None = None) -> str:
 
 def name_kind(cells: Iterable[CellInfo], kind: str) -> str:
     """Return "agent" or "environment", or the counterpart in a neural run: "trial" or "metric"."""
-    if any(facts.is_trial for facts in cells):
+    if any(cell.is_trial for cell in cells):
         return {"agent": "trial", "environment": "metric"}[kind]
     return kind
 
 
 def name_quantities(cells: Iterable[CellInfo], column: str) -> str:
     """Name what some cells show, for a caption: "simple regret", or "loss and accuracy"."""
-    return join_first_names(list(dict.fromkeys(facts.name_quantity(column) for facts in cells)), "and")
+    return join_first_names(list(dict.fromkeys(cell.name_quantity(column) for cell in cells)), "and")
 
 
 def name_clock(cells: Iterable[CellInfo], at: int | None) -> str:
     """Return "T =", "t =" or "step": the prefix of a round or step in a caption."""
-    if any(facts.is_trial for facts in cells):
+    if any(cell.is_trial for cell in cells):
         return "step"
     return "T =" if at is None else "t ="
 
@@ -436,11 +436,11 @@ def name_clock(cells: Iterable[CellInfo], at: int | None) -> str:
 def expand_instances(cells: Iterable[CellInfo]) -> list[CellInfo]:
     """Replace each cell that `Log.over` averaged by the cells of its instances, keeping the agent's label."""
     expanded = []
-    for facts in cells:
-        if facts.instances:
-            expanded += expand_instances(replace(instance, agent=facts.agent) for instance in facts.instances.values())
+    for cell in cells:
+        if cell.instances:
+            expanded += expand_instances(replace(instance, agent=cell.agent) for instance in cell.instances.values())
         else:
-            expanded.append(facts)
+            expanded.append(cell)
     return expanded
 
 
@@ -452,9 +452,9 @@ def varied(cells: Sequence[CellInfo], *, nested: bool = False) -> dict[str, list
     """
     values: dict[str, list[Any]] = {}
     for kind in ("environment", "agent"):
-        parameters = [facts.parameters_of(kind) for facts in cells]
+        parameters = [cell.parameters_of(kind) for cell in cells]
         if nested:
-            parameters = [{**facts.settings_of(kind), **facts.parameters_of(kind)} for facts in cells]
+            parameters = [{**cell.settings_of(kind), **cell.parameters_of(kind)} for cell in cells]
         for name in dict.fromkeys(name for settings in parameters for name in settings):
             if len({json.dumps(settings[name]) for settings in parameters if name in settings}) > 1:
                 values[f"{kind}.{name}"] = [settings.get(name) for settings in parameters]

@@ -23,10 +23,10 @@ class Derivation(NamedTuple):
     compute: Callable[[FloatArray], FloatArray]
 
 
-def find_derivation(facts: CellInfo, column: str, stored: Callable[[str], bool]) -> Derivation | None:
+def find_derivation(cell: CellInfo, column: str, is_stored: Callable[[str], bool]) -> Derivation | None:
     """Return the rule that derives a column of a cell, or None if the column is read as stored.
 
-    ``stored(name)`` returns whether the log has a column.
+    ``is_stored(name)`` returns whether the log has a column.
 
     - ``width[2]`` is the value of arm 2 in a per-arm column, such as ``pulls``.
     - ``optimal`` in a multi-agent run is stored as a number of learners, and read as a share of all learners.
@@ -37,27 +37,27 @@ def find_derivation(facts: CellInfo, column: str, stored: Callable[[str], bool])
     A summarised log has the spread of a metric only if the metric is a multiple of the source column; else the spread
     is NaN.
     """
-    spread = next((end for end in ("_sd", "_quantile") if facts.block > 1 and column.endswith(end)), "")
-    metric = column.removesuffix(spread)
-    t = facts.checkpoints
+    spread_suffix = next((suffix for suffix in ("_sd", "_quantile") if cell.block > 1 and column.endswith(suffix)), "")
+    metric = column.removesuffix(spread_suffix)
+    t = cell.checkpoints
 
-    if (entry := re.fullmatch(r"(.+)\[(\d+)\]", metric)) and not stored(metric):
-        if spread:
+    if (entry := re.fullmatch(r"(.+)\[(\d+)\]", metric)) and not is_stored(metric):
+        if spread_suffix:
             return Derivation(entry[1], lambda values: np.full(values.shape[:2], np.nan))
         return Derivation(entry[1], partial(_select_arm, entry[1], int(entry[2])))
-    if metric == "optimal" and (n_learners := facts.n_learners) is not None:
+    if metric == "optimal" and (n_learners := cell.n_learners) is not None:
         return Derivation(column, lambda count: count / n_learners)
 
-    if metric not in DERIVED or stored(column):
+    if metric not in DERIVED or is_stored(column):
         return None
     if metric == "average_reward":
-        return Derivation(f"reward{spread}", lambda total: total / t)
+        return Derivation(f"reward{spread_suffix}", lambda total: total / t)
     if metric == "reward_per_round":
-        rounds = np.nan if spread else np.diff(t, prepend=0)
+        rounds = np.nan if spread_suffix else np.diff(t, prepend=0)
         return Derivation("reward", lambda total: np.diff(total, prepend=0.0) / rounds)
-    if facts.regret_unknown or stored("answer"):
+    if cell.regret_unknown or is_stored("answer"):
         return None
-    return Derivation(f"regret{spread}", lambda total: total / t)
+    return Derivation(f"regret{spread_suffix}", lambda total: total / t)
 
 
 def _select_arm(column: str, arm: int, values: FloatArray) -> FloatArray:

@@ -84,14 +84,14 @@ def families(cells: Sequence[CellInfo], target: str) -> Families:
     points = _build_points(cells, kind, owner, parameter)
     family_values = _collect_family_values(points, kind)
     if max(map(len, family_values.values()), default=0) < 2:
-        only = sorted(set[str]().union(*family_values.values()))
-        raise BadParameter(_explain_not_varied(cells, target, kind, parameter, only))
+        constant_values = sorted(set[str]().union(*family_values.values()))
+        raise BadParameter(_explain_not_varied(cells, target, kind, parameter, constant_values))
 
     if kind == "environment":
         points = _merge_joint_sweeps(points)
-    fixed = {family for family, values in family_values.items() if len(values) < 2}
+    unswept_families = {family for family, values in family_values.items() if len(values) < 2}
     for i, point in enumerate(points):
-        if point.family(kind) in fixed:
+        if point.family(kind) in unswept_families:
             points[i] = Point(*_get_labels(point.facts), None, point.facts)
 
     values = {json.dumps(point.value): point.value for point in points if point.value is not None}
@@ -122,13 +122,13 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
     values, rows = arrange_sweep(log.cells, against)
     column = log.column(column)
 
-    def mean(facts: CellInfo) -> float:
-        _, evidence = log.evidence(facts, column, facts.checkpoint(at))
+    def mean(cell: CellInfo) -> float:
+        _, evidence = log.evidence(cell, column, cell.checkpoint(at))
         if len(evidence):
             return float(evidence.mean())
         return math.nan
 
-    means = [{value: mean(facts) for value, facts in row.items()} for row in rows.values()]
+    means = [{value: mean(cell) for value, cell in row.items()} for row in rows.values()]
     index = pd.MultiIndex.from_tuples(rows, names=[name_kind(log.cells, kind) for kind in ("environment", "agent")])
     return pd.DataFrame(means, index=index, columns=pd.Index(values, name=against))
 
@@ -143,11 +143,13 @@ def arrange_sweep(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], R
     cell_values = {}  # includes agents that were not swept and have a single value
     if sweep.kind == "agent" and against.removeprefix("agent.").removeprefix("trial.") == sweep.parameter:
         cell_values = {
-            point.facts.cell: point.facts.settings_of("agent", sweep.parameter).get(sweep.parameter)
+            point.facts.key: point.facts.settings_of("agent", sweep.parameter).get(sweep.parameter)
             for point in sweep.points
         }
-        known = {json.dumps(value): value for value in (*sweep.values, *cell_values.values()) if value is not None}
-        sweep = replace(sweep, values=list(known.values()))
+        distinct_values = {
+            json.dumps(value): value for value in (*sweep.values, *cell_values.values()) if value is not None
+        }
+        sweep = replace(sweep, values=list(distinct_values.values()))
         if sweep.numeric:
             sweep.values.sort()
 
@@ -158,7 +160,7 @@ def arrange_sweep(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], R
     for point in sweep.points:
         if point.value is None and sweep.kind == "environment":
             continue
-        value = cell_values.get(point.facts.cell, point.value)
+        value = cell_values.get(point.facts.key, point.value)
         columns = names if value is None else [names[sweep.values.index(value)]]
         row = rows.setdefault((point.panel, point.curve), {})
         if row.keys() & set(columns):
@@ -204,8 +206,8 @@ def _list_swept_parameters(cells: Sequence[CellInfo]) -> list[str]:
     return axes
 
 
-def _get_labels(facts: CellInfo) -> tuple[str, str]:
-    return facts.environment, facts.agent
+def _get_labels(cell: CellInfo) -> tuple[str, str]:
+    return cell.environment, cell.agent
 
 
 def _resolve_parameter(cells: Sequence[CellInfo], target: str) -> tuple[str, str, str]:
@@ -214,15 +216,15 @@ def _resolve_parameter(cells: Sequence[CellInfo], target: str) -> tuple[str, str
     Raises:
         BadParameter: No parameter matches the target.
     """
-    candidates = [(kind, facts) for kind in ("environment", "agent") for facts in cells]
-    known = [f"{kind}.{name}" for kind, facts in candidates for name in facts.settings_of(kind)]
-    owned = [f"{facts.name_of(kind)}.{name}" for kind, facts in candidates for name in facts.settings_of(kind)]
+    candidates = [(kind, cell) for kind in ("environment", "agent") for cell in cells]
+    targets_by_kind = [f"{kind}.{name}" for kind, cell in candidates for name in cell.settings_of(kind)]
+    targets_by_name = [f"{cell.name_of(kind)}.{name}" for kind, cell in candidates for name in cell.settings_of(kind)]
 
-    if target not in known and target not in owned:
+    if target not in targets_by_kind and target not in targets_by_name:
         axes = _list_swept_parameters(cells)
         paths = [(kind, path) for kind, _, path in (axis.partition(".") for axis in axes)]
         matches = [axis for axis in paths if axis[1] == target]
-        matches = matches or [axis for axis in paths if any(target in facts.list_targets(*axis) for facts in cells)]
+        matches = matches or [axis for axis in paths if any(target in cell.list_targets(*axis) for cell in cells)]
         if len(matches) == 1:
             return matches[0][0], "", matches[0][1]
         owners = "environment or agent"
@@ -231,13 +233,14 @@ def _resolve_parameter(cells: Sequence[CellInfo], target: str) -> tuple[str, str
             axes = [path for _, path in paths]
         raise BadParameter(
             f"no {owners} of this run has the parameter '{target}'."
-            f"{did_you_mean(target, [*axes, *known, *owned])} Those that vary: {', '.join(axes) or 'none'}."
+            f"{did_you_mean(target, [*axes, *targets_by_kind, *targets_by_name])} "
+            f"Those that vary: {', '.join(axes) or 'none'}."
         )
 
     first, _, parameter = target.partition(".")
-    if target in known:
+    if target in targets_by_kind:
         return first, "", parameter
-    if any(facts.environment_name == first for facts in cells):
+    if any(cell.environment_name == first for cell in cells):
         return "environment", first, parameter
     return "agent", first, parameter
 
@@ -245,31 +248,31 @@ def _resolve_parameter(cells: Sequence[CellInfo], target: str) -> tuple[str, str
 def _build_points(cells: Sequence[CellInfo], kind: str, owner: str, parameter: str) -> list[Point]:
     """Assign each cell a panel, a curve and a value of the parameter."""
     labels: dict[str, str] = {}
-    for name, namesakes in group_by(cells, lambda facts: facts.name_of(kind)).items():
+    for name, same_name_cells in group_by(cells, lambda cell: cell.name_of(kind)).items():
         if owner in ("", name):
-            labels |= _label_families(namesakes, kind, parameter)
+            labels |= _label_families(same_name_cells, kind, parameter)
 
     points = []
-    for facts in cells:
-        if facts.cell in labels:
-            value = facts.settings_of(kind, parameter).get(parameter)
+    for cell in cells:
+        if cell.key in labels:
+            value = cell.settings_of(kind, parameter).get(parameter)
         else:
             value = None
-        panel, curve = _get_labels(facts)
+        panel, curve = _get_labels(cell)
         if value is not None and kind == "environment":
-            panel = labels[facts.cell]
+            panel = labels[cell.key]
         elif value is not None:
-            curve = labels[facts.cell]
-        points.append(Point(panel, curve, value, facts))
+            curve = labels[cell.key]
+        points.append(Point(panel, curve, value, cell))
     return points
 
 
-def _label_families(namesakes: Sequence[CellInfo], kind: str, parameter: str) -> dict[str, str]:
+def _label_families(same_name_cells: Sequence[CellInfo], kind: str, parameter: str) -> dict[str, str]:
     """Label the family of each cell of one registered name: by its title, and by the other parameters that differ.
 
     A parameter that changes in step with the swept parameter, as in a joint sweep, shows all its values.
     """
-    settings = {facts.cell: _list_settings(facts, kind, parameter) for facts in namesakes}
+    settings = {cell.key: _list_settings(cell, kind, parameter) for cell in same_name_cells}
     differences: dict[str, list[str]] = {cell: [] for cell in settings}
     for name in dict.fromkeys(name for names in settings.values() for name in names if name != parameter):
         values = {cell: by_name.get(name) for cell, by_name in settings.items()}
@@ -284,25 +287,23 @@ def _label_families(namesakes: Sequence[CellInfo], kind: str, parameter: str) ->
             if name in settings[cell]:
                 differences[cell].append(f"{name}={text}")
 
-    members = group_by(namesakes, lambda facts: tuple(differences[facts.cell]))
-    name = namesakes[0].name_of(kind)
-    titles = {
-        key: _find_shared_title([getattr(facts, kind) for facts in group], name) for key, group in members.items()
-    }
-    uses = Counter(titles.values())
+    members = group_by(same_name_cells, lambda cell: tuple(differences[cell.key]))
+    name = same_name_cells[0].name_of(kind)
+    titles = {key: _find_shared_title([getattr(cell, kind) for cell in group], name) for key, group in members.items()}
+    title_counts = Counter(titles.values())
     labels = {}
     for key, title in titles.items():
-        is_distinctive = uses[title] == 1 and title != name and len(uses) > 1
+        is_distinctive = title_counts[title] == 1 and title != name and len(title_counts) > 1
         labels[key] = title if is_distinctive else as_call(title, key)
     return {cell: labels[tuple(parts)] for cell, parts in differences.items()}
 
 
-def _list_settings(facts: CellInfo, kind: str, parameter: str) -> dict[str, Any]:
+def _list_settings(cell: CellInfo, kind: str, parameter: str) -> dict[str, Any]:
     """Return every setting that can distinguish cells of one registered name. A trial's last step is implied."""
-    settings = facts.settings_of(kind, parameter)
+    settings = cell.settings_of(kind, parameter)
     seed = "run_seed" if "seed" in settings else "seed"
-    horizon = None if facts.is_trial else facts.horizon
-    return settings | {seed: facts.seed, "T": horizon}
+    horizon = None if cell.is_trial else cell.horizon
+    return settings | {seed: cell.seed, "T": horizon}
 
 
 def _find_shared_title(labels: Sequence[str], name: str) -> str:
@@ -323,9 +324,9 @@ def _explain_not_varied(
     cells: Sequence[CellInfo], target: str, kind: str, parameter: str, values: Sequence[str]
 ) -> str:
     """Return the error message for a parameter that no sweep varied."""
-    elsewhere = [name for name in _list_swept_parameters(cells) if name != f"{kind}.{parameter}"]
-    name = next(facts.name_of(kind) for facts in cells if parameter in facts.settings_of(kind))
-    hint = f"; what varies: {', '.join(elsewhere)}" if elsewhere else ""
+    swept_parameters = [name for name in _list_swept_parameters(cells) if name != f"{kind}.{parameter}"]
+    name = next(cell.name_of(kind) for cell in cells if parameter in cell.settings_of(kind))
+    hint = f"; what varies: {', '.join(swept_parameters)}" if swept_parameters else ""
     if not values:
         problem = "is null throughout"
     elif len(values) == 1:

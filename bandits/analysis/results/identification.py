@@ -21,8 +21,8 @@ def select_best_arm_cells(log: Records, cells: Sequence[CellInfo] | None = None)
     """Return the cells whose agents recommend an arm, among the given cells or all."""
     if cells is None:
         cells = log.cells
-    candidates = (facts for facts in cells if log.logs(facts, "answer"))
-    return [facts for facts in candidates if log.values(facts, "answer", facts.horizon)[0].size]
+    candidates = (cell for cell in cells if log.logs(cell, "answer"))
+    return [cell for cell in candidates if log.values(cell, "answer", cell.horizon)[0].size]
 
 
 def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.DataFrame:
@@ -45,32 +45,32 @@ def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.Data
     import pandas as pd
 
     rows = []
-    averaged = any(facts.instances for facts in log.cells)
-    for facts in select_best_arm_cells(log):
-        t = facts.checkpoint(at)
-        samples = log.margins(facts, "samples", t).estimate_mean(level)
+    averaged = any(cell.instances for cell in log.cells)
+    for cell in select_best_arm_cells(log):
+        t = cell.checkpoint(at)
+        samples = log.margins(cell, "samples", t).estimate_mean(level)
         error_rate = np.nan
-        if log.logs(facts, "wrong"):
-            error_rate = float(log.values(facts, "wrong", t)[1].mean())
-        lower_bound = np.nan if facts.fewest_samples is None else facts.fewest_samples
+        if log.logs(cell, "wrong"):
+            error_rate = float(log.values(cell, "wrong", t)[1].mean())
+        lower_bound = np.nan if cell.fewest_samples is None else cell.fewest_samples
 
         rows.append(
             {
-                "cell": facts.cell,
-                "environment": facts.environment,
-                "agent": facts.agent,
+                "cell": cell.key,
+                "environment": cell.environment,
+                "agent": cell.agent,
                 "t": t,
                 "replications": samples.replications,
                 "samples": float(samples.mean),
                 "low": float(samples.low),
                 "high": float(samples.high),
                 "wrong": error_rate,
-                "undecided": _compute_undecided_share(log, facts, t),
+                "undecided": _compute_undecided_share(log, cell, t),
                 "fewest": lower_bound,
             }
         )
         if averaged:
-            rows[-1]["unit"] = facts.unit
+            rows[-1]["unit"] = cell.unit
 
     if not rows:
         raise NotLogged(
@@ -79,9 +79,9 @@ def answers(log: Records, at: int | None = None, level: float = 0.95) -> pd.Data
     return pd.DataFrame(rows)
 
 
-def _compute_undecided_share(log: Records, facts: CellInfo, t: int) -> float:
+def _compute_undecided_share(log: Records, cell: CellInfo, t: int) -> float:
     """Return the share of replications without a recommendation at round t, averaged over any instances."""
-    recommendations = (log.values(instance, "answer", t)[1] for instance in expand_instances([facts]))
+    recommendations = (log.values(instance, "answer", t)[1] for instance in expand_instances([cell]))
     return float(np.mean([np.mean(answer < 0) for answer in recommendations if answer.size]))
 
 
@@ -90,7 +90,7 @@ def answer_tables(table: pd.DataFrame) -> list[TextTable]:
     tables = []
     for environment, rows in table.groupby("environment", sort=False):
         rows = rows.sort_values("samples")
-        bounds = ["-" if np.isnan(fewest) else number(fewest) for fewest in rows["fewest"]]
+        bounds = ["-" if np.isnan(bound) else number(bound) for bound in rows["fewest"]]
         unit = rows.iloc[0].get("unit", "replication")
         title = f"{environment}   best arm, {int(rows['replications'].max()):,} {unit}s"
         columns = {

@@ -25,8 +25,8 @@ from .grouping import group_by
 Value = TypeVar("Value")
 
 INDEX_NAMES = ("draw", "seed", "instance")  # last words of parameters whose whole numbers select a random instance
-MANY_DRAWS = 5  # fewer tables than this fit on a screen
-MANY_LISTS = 10  # fewer lists of means were usually chosen by hand, not drawn at random
+MIN_FAMILY_DRAWS = 5  # fewer tables than this fit on a screen
+MIN_FAMILY_LISTS = 10  # fewer lists of means were usually chosen by hand, not drawn at random
 
 
 def average_instances(cells: Sequence[CellInfo], parameters: Sequence[str]) -> list[CellInfo] | None:
@@ -41,14 +41,14 @@ def average_instances(cells: Sequence[CellInfo], parameters: Sequence[str]) -> l
         return None
 
     environments = by_environment(cells)
-    family_of = {first.environment: family for family in families for first in family}
-    labels = _label_families(families, taken=environments.keys() - family_of.keys())
+    family_by_environment = {first.environment: family for family in families for first in family}
+    labels = _label_families(families, used_labels=environments.keys() - family_by_environment.keys())
     result = []
     for environment, group in environments.items():
-        if environment not in family_of:
+        if environment not in family_by_environment:
             result += group
         elif environment in labels:  # the first of its family
-            instances = [environments[f.environment] for f in family_of[environment]]
+            instances = [environments[cell.environment] for cell in family_by_environment[environment]]
             result += _average_family(labels[environment], instances)
     return result
 
@@ -65,8 +65,8 @@ def _find_paths(environments: Sequence[CellInfo], target: str) -> set[str]:
     return {
         path
         for path in _list_differing(environments)
-        for named in (path, path.partition(".")[0])
-        if any(target in facts.list_targets("environment", named) for facts in environments)
+        for candidate in (path, path.partition(".")[0])
+        if any(target in cell.list_targets("environment", candidate) for cell in environments)
     }
 
 
@@ -78,26 +78,26 @@ def _list_environments(cells: Sequence[CellInfo]) -> list[CellInfo]:
 def _group_families(environments: Iterable[CellInfo], parameters: Collection[str]) -> list[list[CellInfo]]:
     """Group the environments that differ only in these parameters. A family has at least two environments."""
 
-    def make_key(facts: CellInfo) -> tuple[str, str]:
-        others = {name: value for name, value in facts.settings_of("environment").items() if name not in parameters}
-        return facts.environment_name, json.dumps(others, sort_keys=True)
+    def make_key(cell: CellInfo) -> tuple[str, str]:
+        others = {name: value for name, value in cell.settings_of("environment").items() if name not in parameters}
+        return cell.environment_name, json.dumps(others, sort_keys=True)
 
     return [family for family in group_by(environments, make_key).values() if len(family) > 1]
 
 
 def _list_differing(environments: Sequence[CellInfo]) -> list[str]:
     """Return the names of the parameters in which some environments differ."""
-    parameters = [facts.settings_of("environment") for facts in environments]
+    parameters = [cell.settings_of("environment") for cell in environments]
     names = dict.fromkeys(name for settings in parameters for name in settings)
     return [name for name in names if any(settings.get(name) != parameters[0].get(name) for settings in parameters)]
 
 
 def _find_named_families(cells: Sequence[CellInfo], targets: Sequence[str]) -> list[list[CellInfo]]:
     """Group environments into families over named parameters: ``draw``, ``environment.draw``, and so on."""
-    if any(facts.instances for facts in cells):
+    if any(cell.instances for cell in cells):
         raise BadParameter("this log is averaged already: name all parameters at once, as in over('draw', 'density')")
-    kinds = group_by(_list_environments(cells), lambda facts: facts.environment_name)
-    varying = list(dict.fromkeys(name for namesakes in kinds.values() for name in _list_differing(namesakes)))
+    kinds = group_by(_list_environments(cells), lambda cell: cell.environment_name)
+    varying = list(dict.fromkeys(name for environments in kinds.values() for name in _list_differing(environments)))
     choices = f"Environments differ in: {', '.join(varying) or 'nothing'}."
     if not targets:
         raise BadParameter(f"name the parameter to average over. {choices}")
@@ -105,7 +105,7 @@ def _find_named_families(cells: Sequence[CellInfo], targets: Sequence[str]) -> l
     selected: dict[str, set[str]] = {kind: set() for kind in kinds}
     for target in targets:
         name = str(target).rpartition(".")[2]
-        paths = {kind: _find_paths(namesakes, str(target)) for kind, namesakes in kinds.items()}
+        paths = {kind: _find_paths(environments, str(target)) for kind, environments in kinds.items()}
         if not any(paths.values()):
             raise BadParameter(
                 f"cannot average over '{target}': it is no parameter in which environments of this run differ."
@@ -115,9 +115,9 @@ def _find_named_families(cells: Sequence[CellInfo], targets: Sequence[str]) -> l
 
     families = [
         family
-        for kind, namesakes in kinds.items()
+        for kind, environments in kinds.items()
         if selected[kind]
-        for family in _group_families(namesakes, selected[kind])
+        for family in _group_families(environments, selected[kind])
     ]
     if not families:
         raise BadParameter(
@@ -135,40 +135,40 @@ def _find_named_families(cells: Sequence[CellInfo], targets: Sequence[str]) -> l
 def _detect_families(cells: Sequence[CellInfo]) -> list[list[CellInfo]]:
     """Detect large families, whose instances differ in an index such as ``draw``, or else in lists of one shape."""
     families = []
-    for namesakes in group_by(_list_environments(cells), lambda facts: facts.environment_name).values():
-        differing = _list_differing(namesakes)
-        indices = [name for name in differing if _is_index(name, namesakes)]
+    for environments in group_by(_list_environments(cells), lambda cell: cell.environment_name).values():
+        differing = _list_differing(environments)
+        indices = [name for name in differing if _is_index(name, environments)]
         if indices:
-            families += [family for family in _group_families(namesakes, indices) if len(family) >= MANY_DRAWS]
+            families += [family for family in _group_families(environments, indices) if len(family) >= MIN_FAMILY_DRAWS]
             continue
 
         lists = [
             name
             for name in differing
-            if all(isinstance(f.settings_of("environment").get(name), list) for f in namesakes)
+            if all(isinstance(cell.settings_of("environment").get(name), list) for cell in environments)
         ]
-        for family in _group_families(namesakes, lists):
+        for family in _group_families(environments, lists):
             one_size = all(_have_same_length(name, family) for name in lists)
-            if len(family) >= MANY_LISTS and one_size and not all(_are_collinear(name, family) for name in lists):
+            if len(family) >= MIN_FAMILY_LISTS and one_size and not all(_are_collinear(name, family) for name in lists):
                 families.append(family)
     return [family for family in families if _have_same_rounds(cells, family) and _have_same_agents(cells, family)]
 
 
 def _is_index(name: str, environments: Sequence[CellInfo]) -> bool:
-    values = [facts.settings_of("environment").get(name) for facts in environments]
+    values = [cell.settings_of("environment").get(name) for cell in environments]
     return re.split("[._]", name)[-1] in INDEX_NAMES and len({value for value in values if type(value) is int}) > 1
 
 
 def _have_same_length(name: str, family: Sequence[CellInfo]) -> bool:
     """Return whether a list, or a list of edges, describes problems of one size: a sweep of K is no family."""
-    values = [facts.settings_of("environment")[name] for facts in family]
+    values = [cell.settings_of("environment")[name] for cell in family]
     return name.rpartition(".")[2] == "graph" or len({len(value) for value in values}) == 1
 
 
 def _are_collinear(name: str, family: Sequence[CellInfo]) -> bool:
     """Return whether lists of numbers change in one direction only, as means do in a sweep of the gap."""
     try:
-        points = np.array([facts.settings_of("environment")[name] for facts in family], dtype=np.float64)
+        points = np.array([cell.settings_of("environment")[name] for cell in family], dtype=np.float64)
     except (TypeError, ValueError):  # such as edges between named nodes
         return False
     points = np.where(np.isfinite(points), points, -1.0).reshape(len(family), -1)  # a missing edge has infinite noise
@@ -177,30 +177,30 @@ def _are_collinear(name: str, family: Sequence[CellInfo]) -> bool:
 
 def _have_same_rounds(cells: Sequence[CellInfo], family: Sequence[CellInfo]) -> bool:
     """Return whether each agent was recorded at the same rounds on all instances."""
-    labels = {facts.environment for facts in family}
-    rounds = {(facts.agent, facts.checkpoints.tobytes()) for facts in cells if facts.environment in labels}
+    labels = {cell.environment for cell in family}
+    rounds = {(cell.agent, cell.checkpoints.tobytes()) for cell in cells if cell.environment in labels}
     return len(rounds) == len({agent for agent, _ in rounds})
 
 
 def _have_same_agents(cells: Sequence[CellInfo], family: Sequence[CellInfo]) -> bool:
     """Return whether the same agents play all instances, so that the agents' means are comparable."""
     environments = by_environment(cells)
-    return len({frozenset(facts.agent for facts in environments[first.environment]) for first in family}) == 1
+    return len({frozenset(cell.agent for cell in environments[first.environment]) for first in family}) == 1
 
 
-def _label_families(families: Sequence[Sequence[CellInfo]], taken: Collection[str]) -> dict[str, str]:
+def _label_families(families: Sequence[Sequence[CellInfo]], used_labels: Collection[str]) -> dict[str, str]:
     """Return a unique label for each family, keyed by the label of the family's first instance."""
     labels = [_find_shared_label(family) for family in families]
     distinct: dict[str, str] = {}
     for family, label in zip(families, labels, strict=True):
         first = family[0]
-        if labels.count(label) > 1 or label in taken:
+        if labels.count(label) > 1 or label in used_labels:
             averaged_names = _list_differing(family)
             others = [other[0] for other in families if other[0].environment_name == first.environment_name]
             distinguishing = [name for name in _list_differing(others) if name not in averaged_names]
             settings = [f"{name}={format_value(first.settings_of('environment').get(name))}" for name in distinguishing]
             label = as_call(label.partition("(")[0].strip(), settings)
-        if label in taken or label in distinct.values():
+        if label in used_labels or label in distinct.values():
             label = f"{first.environment} and {len(family) - 1} more"
         distinct[first.environment] = label
     return distinct
@@ -210,12 +210,12 @@ def _find_shared_label(family: Sequence[CellInfo]) -> str:
     """Return the instances' common label without the varying parameters, or else the registered name."""
     differing = _list_differing(family)
     labels = set()
-    for facts in family:
-        if facts.environment.endswith(")"):
-            labels.add(drop_settings(facts.environment, differing))
+    for cell in family:
+        if cell.environment.endswith(")"):
+            labels.add(drop_settings(cell.environment, differing))
         else:
             # "random 7" belongs to the family "random".
-            labels.add(facts.environment.rstrip("0123456789 ") or facts.environment)
+            labels.add(cell.environment.rstrip("0123456789 ") or cell.environment)
     if len(labels) == 1:
         return labels.pop()
     return family[0].environment_name
@@ -223,9 +223,9 @@ def _find_shared_label(family: Sequence[CellInfo]) -> str:
 
 def _average_family(label: str, family: Sequence[Sequence[CellInfo]]) -> list[CellInfo]:
     """Average the instances of a family into one cell for each agent."""
-    firsts = [group[0] for group in family]
-    differing = _list_differing(firsts)
-    indices = [name for name in differing if _is_index(name, firsts)]
+    representatives = [group[0] for group in family]
+    differing = _list_differing(representatives)
+    indices = [name for name in differing if _is_index(name, representatives)]
     draws = group_by(
         family, lambda group: json.dumps([group[0].settings_of("environment").get(name) for name in indices])
     )
@@ -234,20 +234,20 @@ def _average_family(label: str, family: Sequence[Sequence[CellInfo]]) -> list[Ce
 
     by_agent: dict[str, dict[int, CellInfo]] = {}
     for number, group in enumerate(family):
-        for facts in group:
-            by_agent.setdefault(facts.agent, {})[number] = facts
+        for cell in group:
+            by_agent.setdefault(cell.agent, {})[number] = cell
     return [_average_cells(label, instances, differing) for instances in by_agent.values()]
 
 
 def _average_cells(label: str, instances: dict[int, CellInfo], differing: Collection[str]) -> CellInfo:
     cells = list(instances.values())
     first = cells[0]
-    more_bounds = zip(*(facts.more_bounds for facts in cells), strict=False)
-    n_learners = _find_common_value(facts.n_learners for facts in cells)
+    more_bounds = zip(*(cell.more_bounds for cell in cells), strict=False)
+    n_learners = _find_common_value(cell.n_learners for cell in cells)
 
     return replace(
         first,
-        cell=f"{first.cell}+{len(cells) - 1}",
+        cell=f"{first.key}+{len(cells) - 1}",
         environment=label,
         environment_parameters={k: v for k, v in first.settings_of("environment").items() if k not in differing},
         declared_as={kind: name for kind, name in first.declared_as.items() if kind == "agent"},
@@ -257,26 +257,26 @@ def _average_cells(label: str, instances: dict[int, CellInfo], differing: Collec
         learners=1,
         pooled=(),
         shared_seed="instances",  # agents are paired by instance, whatever their noise
-        bound=_average_bounds([facts.bound for facts in cells]),
+        bound=_average_bounds([cell.bound for cell in cells]),
         more_bounds=tuple(bound for bounds in more_bounds if (bound := _average_bounds(bounds)) is not None),
         own_bounds=False,
-        upper_bound=_average_if_known([facts.upper_bound for facts in cells]),
-        fewest_samples=_average_if_known([facts.fewest_samples for facts in cells]),
-        uniform_regret=_find_common_value(facts.uniform_regret for facts in cells),
-        seconds=float(np.mean([facts.seconds for facts in cells])),
+        upper_bound=_average_if_known([cell.upper_bound for cell in cells]),
+        fewest_samples=_average_if_known([cell.fewest_samples for cell in cells]),
+        uniform_regret=_find_common_value(cell.uniform_regret for cell in cells),
+        seconds=float(np.mean([cell.seconds for cell in cells])),
         n_learners=n_learners,
         assignment=first.assignment if n_learners else (),
-        note=_find_common_value(facts.note for facts in cells) or _summarise_notes(cells),
+        note=_find_common_value(cell.note for cell in cells) or _summarise_notes(cells),
     )
 
 
 def _average_bounds(bounds: Sequence[Bound | None]) -> Bound | None:
     """Return the mean of bounds of one kind; None unless every instance has such a bound."""
-    known = [bound for bound in bounds if bound is not None]
-    if len(known) < len(bounds) or len({(bound.name, bound.starts) for bound in known}) > 1:
+    known_bounds = [bound for bound in bounds if bound is not None]
+    if len(known_bounds) < len(bounds) or len({(bound.name, bound.starts) for bound in known_bounds}) > 1:
         return None
-    name = f"mean {known[0].name.removeprefix('mean ')}"
-    return Bound(name, np.mean([bound.constants for bound in known], axis=0), known[0].starts)
+    name = f"mean {known_bounds[0].name.removeprefix('mean ')}"
+    return Bound(name, np.mean([bound.constants for bound in known_bounds], axis=0), known_bounds[0].starts)
 
 
 def _average_if_known(values: Sequence[Any]) -> float | None:
@@ -291,7 +291,8 @@ def _find_common_value(values: Iterable[Value]) -> Value | None:
 
 def _summarise_notes(cells: Sequence[CellInfo]) -> str | None:
     """Summarise the instances' notes by quoting the first, so that averaging hides no warning."""
-    noted = [facts for facts in cells if facts.note]
-    if not noted:
+    cells_with_note = [cell for cell in cells if cell.note]
+    if not cells_with_note:
         return None
-    return f"{len(noted)} of {len(cells)} instances have a note, such as {noted[0].environment}: {noted[0].note}"
+    first = cells_with_note[0]
+    return f"{len(cells_with_note)} of {len(cells)} instances have a note, such as {first.environment}: {first.note}"

@@ -50,8 +50,8 @@ if TYPE_CHECKING:
 
 __all__ = ["Band", "Curve", "Log", "ResultsTable", "band_of", "load", "load_regret"]
 
-MOST_ROWS = 20_000_000  # the largest log that `repr` reads, which takes a second or two
-MOST_TABLES = 6  # shown by `repr`
+MAX_ROWS = 20_000_000  # the largest log that `repr` reads, which takes a second or two
+MAX_TABLES = 6  # shown by `repr`
 
 
 class Log(LogView):
@@ -85,45 +85,46 @@ class Log(LogView):
         return cls(with_mean_bounds(read_facts(cells, {}), reader), reader)
 
     def __repr__(self) -> str:
-        tables, notes = self._glance()
-        return "\n".join([*self._head(), *map(str, tables), *notes])
+        tables, notes = self._build_preview()
+        return "\n".join([*self._format_header(), *map(str, tables), *notes])
 
     def _repr_html_(self) -> str:
         """Return the view for notebooks: the table of mean regret (or reward, if regret is unknown), and its curves."""
-        tables, notes = self._glance()
-        parts = [html("<p>{line}</p>", line=line) for line in self._head()] + [as_html(table) for table in tables]
+        tables, notes = self._build_preview()
+        parts = [html("<p>{line}</p>", line=line) for line in self._format_header()]
+        parts += [as_html(table) for table in tables]
         parts += [html("<p><small>{note}</small></p>", note=note) for note in notes]
         if tables:
             with suppress(BanditsError):  # such as no finished replication: the tables say so
                 figure: Any = self.plot()
-                picture = base64.b64encode(figure._repr_png_()).decode()
-                parts.append(html('<img alt="mean regret" src="data:image/png;base64,{picture}">', picture=picture))
+                image = base64.b64encode(figure._repr_png_()).decode()
+                parts.append(html('<img alt="mean regret" src="data:image/png;base64,{picture}">', picture=image))
         return join_html(parts, "\n")
 
-    def _head(self) -> list[str]:
+    def _format_header(self) -> list[str]:
         paths = ", ".join(folder.place for folder in self.folders) or "memory"
         failed = [f"  failed: {label}, {cause}" for label, cause in self.failures.values()]
         notes = [line for folder in self.folders for line in list_run_notes(folder)]
         return [f"Log of {count(len(self.cells), 'cell')} in {paths}", *failed, *notes]
 
-    def _glance(self) -> tuple[list[TextTable], list[str]]:
+    def _build_preview(self) -> tuple[list[TextTable], list[str]]:
         """Return tables of mean regret and their notes. If the log is slow to read, return only a note."""
-        logged = expand_instances(self.cells)
-        if sum(facts.replications // facts.block * facts.checkpoints.size for facts in logged) > MOST_ROWS:
+        logged_cells = expand_instances(self.cells)
+        if sum(cell.replications // cell.block * cell.checkpoints.size for cell in logged_cells) > MAX_ROWS:
             return [], ["A large log: summary() has the table, and plot() the curves."]
 
         try:
-            shown = self._averaged(["auto"])
-            tables, notes = leading_tables(shown._round_labels(), speed=False)
+            averaged_log = self._average_over(["auto"])
+            tables, notes = leading_tables(averaged_log._round_labels(), speed=False)
         except BanditsError as error:
             return [], [str(error)]
 
         hints = []
-        if shown is not self:
+        if averaged_log is not self:
             hints.append('summary() has each instance, and over("auto").summary() these means.')
-        if len(tables) > MOST_TABLES:
-            hints.append(f"{len(tables) - MOST_TABLES} more environments: see summary().")
-        return tables[:MOST_TABLES], [*hints, *notes]
+        if len(tables) > MAX_TABLES:
+            hints.append(f"{len(tables) - MAX_TABLES} more environments: see summary().")
+        return tables[:MAX_TABLES], [*hints, *notes]
 
     def plot(self, kind: str = "regret", **choices: Any) -> Figure:
         """Draw a figure, which a notebook shows. `bandits.draw` describes the kinds and their options."""
@@ -159,7 +160,7 @@ class Log(LogView):
             >>> log.over("means").summary()[["environment", "agent", "replications", "unit"]].values.tolist()
             [['bernoulli', 'ucb1', 3, 'instance'], ['bernoulli', 'uniform', 3, 'instance']]
         """
-        families = self._averaged(parameters)
+        families = self._average_over(parameters)
         for line in explain_missing_intervals(families.cells):
             warnings.warn(line, stacklevel=2)
         return families
@@ -171,7 +172,7 @@ class Log(LogView):
         """
         import pandas as pd
 
-        labels = {name: [getattr(facts, name) for facts in self.cells] for name in ("cell", "environment", "agent")}
+        labels = {name: [getattr(cell, name) for cell in self.cells] for name in ("cell", "environment", "agent")}
         values = {name: pd.Series(column, dtype=object) for name, column in varied(self.cells, nested=True).items()}
         return pd.DataFrame({**labels, **values})
 
@@ -188,25 +189,25 @@ class Log(LogView):
         """
         import pandas as pd
 
-        wanted = None
+        column_names = None
         if columns is not None:
-            wanted = list(dict.fromkeys(["replication", "t", *columns]))
+            column_names = list(dict.fromkeys(["replication", "t", *columns]))
 
         frames = []
-        for facts in expand_instances(self.cells):
-            for source in facts.sources:
-                for table in self._reader.rows(replace(facts, pooled=(source,)), wanted):
+        for cell in expand_instances(self.cells):
+            for source in cell.sources:
+                for table in self._reader.rows(replace(cell, pooled=(source,)), column_names):
                     if at is not None:
-                        table = table.filter(pc.equal(table["t"], facts.checkpoint(at)))
+                        table = table.filter(pc.equal(table["t"], cell.checkpoint(at)))
                     frame = table.to_pandas()
-                    if facts.pooled:
+                    if cell.pooled:
                         frame = frame.assign(replication=frame["replication"] + source.offset, seed=source.seed)
-                    if facts.assignment and "learner" in frame and "bandit" not in frame:
-                        bandit = frame["learner"].map(dict(enumerate(facts.assignment)))
+                    if cell.assignment and "learner" in frame and "bandit" not in frame:
+                        bandit = frame["learner"].map(dict(enumerate(cell.assignment)))
                         frame.insert(frame.columns.get_loc("learner") + 1, "bandit", bandit)
-                    frame.insert(0, "agent", facts.agent)
-                    frame.insert(0, "environment", facts.environment)
-                    frame.insert(0, "cell", facts.cell)
+                    frame.insert(0, "agent", cell.agent)
+                    frame.insert(0, "environment", cell.environment)
+                    frame.insert(0, "cell", cell.key)
                     frames.append(frame)
 
         if not frames:
@@ -224,8 +225,8 @@ class Log(LogView):
         """
         from pyarrow import dataset, unify_schemas
 
-        wanted = {source.cell for facts in self.cells for source in facts.sources}
-        datasets = [rows for folder in self.folders if (rows := folder.dataset(wanted)) is not None]
+        cell_keys = {source.cell for cell in self.cells for source in cell.sources}
+        datasets = [rows for folder in self.folders if (rows := folder.dataset(cell_keys)) is not None]
         if not datasets:
             raise RunFolderError(self.why_empty())
 
@@ -293,9 +294,9 @@ def load(place: Runs, *, skip_damaged: bool = False) -> Any:
         >>> load(run).summary()["agent"].tolist()
         ['ucb1']
     """
-    opened = load_quietly(place, skip_damaged)
-    warn_of_failures(opened.folders, stacklevel=2)
-    return opened
+    log = load_quietly(place, skip_damaged)
+    warn_of_failures(log.folders, stacklevel=2)
+    return log
 
 
 def load_quietly(place: Runs, skip_damaged: bool) -> Any:
@@ -307,7 +308,7 @@ def load_quietly(place: Runs, skip_damaged: bool) -> Any:
     folders = [RunView(path, beside_others=len(paths) > 1) for path in paths]
     cells = []
     runs = {folder.place: folder.facts() for folder in folders}
-    neural = [facts["experiment"].get("kind") == "neural" for facts in runs.values()]
+    neural = [metadata["experiment"].get("kind") == "neural" for metadata in runs.values()]
     if all(neural):
         from .trial_log import open_log
 
@@ -316,9 +317,9 @@ def load_quietly(place: Runs, skip_damaged: bool) -> Any:
         raise RunFolderError("some of these runs are neural and others are not: open them separately")
 
     for folder in folders:
-        facts = runs[folder.place]
+        metadata = runs[folder.place]
         try:
-            cells += read_facts(folder.cells(), facts["timing"], folder.place, facts["streams"])
+            cells += read_facts(folder.cells(), metadata["timing"], folder.place, metadata["streams"])
         except (KeyError, TypeError, ValueError) as error:
             raise RunFolderError(f"cannot read {folder.place}/cells.parquet: {in_one_line(error)}") from error
     if len(folders) > 1:
@@ -333,32 +334,32 @@ def load_regret(place: Runs, *, skip_damaged: bool = False) -> Log:
     Raises:
         NotLogged: The run is neural, and has no regret.
     """
-    opened = load_quietly(place, skip_damaged)
-    if not isinstance(opened, Log):
+    log = load_quietly(place, skip_damaged)
+    if not isinstance(log, Log):
         raise NotLogged(
-            f"{opened.folders[0].place} is a neural run, which logs metrics but no regret: use 'bandits show', "
+            f"{log.folders[0].place} is a neural run, which logs metrics but no regret: use 'bandits show', "
             "'compare', 'export', 'report' or 'plot'"
         )
-    return opened
+    return log
 
 
-def _expand_run_paths(place: Runs) -> list[str]:
+def _expand_run_paths(location: Runs) -> list[str]:
     """Expand a path, a pattern, a run or a list of these to run folders, each once."""
-    if isinstance(place, HasPlace):
-        return [place.place]
-    if isinstance(place, Records):
-        if not place.folders:
+    if isinstance(location, HasPlace):
+        return [location.place]
+    if isinstance(location, Records):
+        if not location.folders:
             raise RunFolderError("a log in memory has no run folder, so it cannot be opened together with others")
-        return [folder.place for folder in place.folders]
-    if not isinstance(place, str | PathLike):
-        if not isinstance(place, Iterable):
-            raise BadParameter(f"expected a run folder, a finished run or a list of them, got {place!r:.60}")
-        paths = list(dict.fromkeys(str(path) for entry in place for path in _expand_run_paths(entry)))
+        return [folder.place for folder in location.folders]
+    if not isinstance(location, str | PathLike):
+        if not isinstance(location, Iterable):
+            raise BadParameter(f"expected a run folder, a finished run or a list of them, got {location!r:.60}")
+        paths = list(dict.fromkeys(str(path) for entry in location for path in _expand_run_paths(entry)))
         if not paths:
             raise RunFolderError("no run to open: the list is empty")
         return paths
 
-    text = fspath(place)
+    text = fspath(location)
     if "://" in text or not any(c in text for c in "*?["):
         return [text]
     try:

@@ -81,15 +81,15 @@ def comparisons(
     column = log.column(column)
     for environment, cells in by_environment(log.cells).items():
         t = _find_common_round(cells, at)
-        samples = [_read_sample(log, facts, column, t) for facts in _select_comparable(log, cells, column)]
+        samples = [_read_sample(log, cell, column, t) for cell in _select_comparable(log, cells, column)]
         samples = [sample for sample in samples if len(sample.values)]
         finished += len(samples)
-        only = None
+        best_agent = None
         if most is not None and math.comb(len(samples), 2) > most:
-            only = min(samples, key=lambda sample: cost_sign(column) * float(sample.values.mean())).agent
-        horizon = max(facts.horizon for facts in cells)
+            best_agent = min(samples, key=lambda sample: cost_sign(column) * float(sample.values.mean())).agent
+        horizon = max(cell.horizon for cell in cells)
         pairs += compare_samples(
-            environment, samples, t=t, horizon=horizon, column=column, alpha=alpha, level=level, only=only
+            environment, samples, t=t, horizon=horizon, column=column, alpha=alpha, level=level, only=best_agent
         )
 
     if not pairs:
@@ -98,7 +98,7 @@ def comparisons(
             requirement = "two agents"
         else:
             requirement = "two agents with finished replications"
-        if not all(log.logs(facts, column) for facts in log.cells):
+        if not all(log.logs(cell, column) for cell in log.cells):
             requirement = f"two agents whose logs have '{column}'"
         elif not single_agent and select_best_arm_cells(log):
             requirement = "two agents that play to the end; compare those that stop with --column samples"
@@ -123,7 +123,7 @@ def best(log: Records, at: int | None = None, column: str | None = None) -> pd.D
     column = log.column(column)
     sign = cost_sign(column)
     design = {}
-    if log.folder is not None and not any(facts.instances for facts in log.cells):
+    if log.folder is not None and not any(cell.instances for cell in log.cells):
         design = log.folder.facts().get("sequential", {})
     sequential = None
     if column == design.get("column"):
@@ -133,31 +133,32 @@ def best(log: Records, at: int | None = None, column: str | None = None) -> pd.D
         t = _find_common_round(cells, at)
         cells = _select_comparable(log, cells, column)
         # Skip cells without results, such as failed cells.
-        cells = [facts for facts in cells if log.values(facts, column, t)[0].size] or cells
+        cells = [cell for cell in cells if log.values(cell, column, t)[0].size] or cells
         units, values = common_values(log, cells, column, t)
         margins = Margins(values)
-        if len(values) > 1 and all(log.replays_log(facts, column) for facts in cells):
-            margins = Margins.stack([log.margins(facts, column, t) for facts in cells])
-        elif any(facts.shares_noise for facts in cells):
-            margins = Margins.stack([log.margins(facts, column, t, units) for facts in cells])
+        if len(values) > 1 and all(log.replays_log(cell, column) for cell in cells):
+            margins = Margins.stack([log.margins(cell, column, t) for cell in cells])
+        elif any(cell.shares_noise for cell in cells):
+            margins = Margins.stack([log.margins(cell, column, t, units) for cell in cells])
 
         shares = share_best(sign * values)
         chances = chance_of_least_mean(sign * margins.values, margins.fold_noise())
-        if any(facts.block > 1 for facts in cells):
+        if any(cell.block > 1 for cell in cells):
             shares = np.full_like(shares, NAN)  # single replications were not kept
         if np.isfinite(chances).all():
-            likeliest = cells[chances.argmax()].agent
-            p = _compute_p_values(log, environment, cells, column, t, sequential, likeliest)
-            chances = cap_by_p_values(chances, np.array([p.get(frozenset((likeliest, f.agent)), 0.0) for f in cells]))
+            leader = cells[chances.argmax()].agent
+            p = _compute_p_values(log, environment, cells, column, t, sequential, leader)
+            p_against_leader = np.array([p.get(frozenset((leader, cell.agent)), 0.0) for cell in cells])
+            chances = cap_by_p_values(chances, p_against_leader)
 
-        for j, facts in enumerate(cells):
+        for j, cell in enumerate(cells):
             mean = float(values[:, j].mean()) if len(values) else NAN
             rows.append(
                 {
                     "environment": environment,
-                    "agent": facts.agent,
+                    "agent": cell.agent,
                     "t": t,
-                    "replications": facts.block * len(values),
+                    "replications": cell.block * len(values),
                     "mean": mean,
                     "share_best": float(shares[j]),
                     "chance_best_mean": float(chances[j]),
@@ -179,7 +180,7 @@ def _compute_p_values(
     if sequential is not None and t == cells[0].horizon:
         rows = sequential[sequential["environment"] == environment]
         return {frozenset((row.agent, row.other)): row.alpha * row.p / row.threshold for row in rows.itertuples()}
-    samples = [_read_sample(log, facts, column, t) for facts in cells]
+    samples = [_read_sample(log, cell, column, t) for cell in cells]
     pairs = compare_samples(environment, samples, t=t, horizon=t, column=column, alpha=0.05, level=0.95, only=agent)
     return {frozenset((pair.agent, pair.other)): pair.p_holm for pair in pairs}
 
@@ -193,21 +194,21 @@ def verdicts(log: Records) -> pd.DataFrame | None:
         Columns environment, agent, other, state, look, replications, gain, low, high, p, threshold, alpha and
         line: see `bandits.analysis.statistics.sequential.Verdict`.
     """
-    if any(facts.instances for facts in log.cells):  # the sequential test was of single instances
+    if any(cell.instances for cell in log.cells):  # the sequential test was of single instances
         return None
     if log.folder is None or not (design := log.folder.facts().get("sequential")) or not design["looks"]:
         return None
 
     whole_run = Records(read_facts(log.folder.cells(), log.folder.facts()["timing"], log.folder.place), log._reader)
     pairs, differences = pair_differences(whole_run, design["column"], design["looks"][-1])
-    shown = {facts.cell: facts for facts in log.cells}
-    judged = judge(differences, design["looks"], design["alpha"], design["margin"])
+    cells_by_key = {cell.key: cell for cell in log.cells}
+    test_results = judge(differences, design["looks"], design["alpha"], design["margin"])
 
     rows = []
-    for (first, second), verdict in zip(pairs, judged, strict=True):
-        if not {first.cell, second.cell} <= shown.keys():
+    for (first, second), verdict in zip(pairs, test_results, strict=True):
+        if not {first.key, second.key} <= cells_by_key.keys():
             continue
-        first, second = shown[first.cell], shown[second.cell]  # with the labels of this log
+        first, second = cells_by_key[first.key], cells_by_key[second.key]  # with the labels of this log
         gain = verdict.difference
         low, high = verdict.low, verdict.high
         if gain < 0:  # name the better agent first
@@ -243,10 +244,10 @@ def pair_differences(log: Records, column: str, most: int) -> tuple[list[tuple[C
     sign = cost_sign(column)
     for cells in by_environment(log.cells).values():
         cells = _select_comparable(log, cells, column)
-        replications, played = common_values(log, cells, column, cells[0].horizon)
+        replications, final_values = common_values(log, cells, column, cells[0].horizon)
         if (finished := int((replications < most).sum())) < most:
             raise NotLogged(f"{cells[0].environment}: {finished} of {most} replications are finished by all agents")
-        values = sign * played[:most]
+        values = sign * final_values[:most]
         for i, j in combinations(range(len(cells)), 2):
             pairs.append((cells[i], cells[j]))
             differences.append(gaps(values[:, [i]], values[:, [j]]))
@@ -260,12 +261,10 @@ def _select_comparable(log: Records, cells: list[CellInfo], column: str) -> list
     share rewards outside the network, which need no messages.
     """
     if column in SENT:
-        comparable = [
-            facts for facts in cells if explain_uncounted_messages(facts, log.values(facts, column)[1]) is None
-        ]
+        comparable = [cell for cell in cells if explain_uncounted_messages(cell, log.values(cell, column)[1]) is None]
     elif column in ("regret", *REWARDS):
-        stops = {facts.cell for facts in select_best_arm_cells(log, cells)}
-        comparable = [facts for facts in cells if facts.cell not in stops]
+        stopping_keys = {cell.key for cell in select_best_arm_cells(log, cells)}
+        comparable = [cell for cell in cells if cell.key not in stopping_keys]
     else:
         comparable = cells
     return comparable or cells
@@ -277,16 +276,16 @@ def common_values(log: Records, cells: Sequence[CellInfo], column: str, t: int) 
     Raises:
         BadParameter: The cells do not share their noise.
     """
-    if len({facts.noise for facts in cells}) > 1:
+    if len({cell.noise for cell in cells}) > 1:
         raise BadParameter(
             f"agents on {cells[0].environment} were played with different seeds, so their replications are not paired. "
             "Run them with the same seed"
         )
 
     columns = []
-    for facts in cells:
-        read = log.evidence if facts.block > 1 else log.values
-        columns.append(read(facts, column, t))
+    for cell in cells:
+        read = log.evidence if cell.block > 1 else log.values
+        columns.append(read(cell, column, t))
     common = columns[0][0]
     for replications, _ in columns[1:]:
         common = common[find_common_indices(common, replications)[0]]
@@ -300,26 +299,26 @@ def _find_common_round(cells: Sequence[CellInfo], at: int | None) -> int:
     Raises:
         BadParameter: Agents of one environment were played for different horizons, or the round was not recorded.
     """
-    horizons = sorted({facts.horizon for facts in cells})
+    horizons = sorted({cell.horizon for cell in cells})
     if at is None and len(horizons) > 1:
-        shared = set.intersection(*(set(facts.checkpoints.tolist()) for facts in cells))
+        shared = set.intersection(*(set(cell.checkpoints.tolist()) for cell in cells))
         remedy = "they share no checkpoint"
         if shared:
             remedy = f"choose a round to compare at, such as --at {max(shared)}"
         raise BadParameter(f"agents on {cells[0].environment} were played for {horizons} rounds: {remedy}")
-    return max(facts.checkpoint(at) for facts in cells)
+    return max(cell.checkpoint(at) for cell in cells)
 
 
-def _read_sample(log: Records, facts: CellInfo, column: str, t: int) -> Sample:
-    numbers, values = log.evidence(facts, column, t)
-    if facts.block > 1:
-        blocks = f"{count(len(values), 'block')} of {count(facts.block, 'replication')}"
-        return Sample(facts.agent, facts.noise, numbers, values, pairs=blocks)
-    if not log.replays_log(facts, column):
-        if facts.instances:
-            margins = cache(partial(log.margins, facts, column, t))
+def _read_sample(log: Records, cell: CellInfo, column: str, t: int) -> Sample:
+    numbers, values = log.evidence(cell, column, t)
+    if cell.block > 1:
+        blocks = f"{count(len(values), 'block')} of {count(cell.block, 'replication')}"
+        return Sample(cell.agent, cell.noise, numbers, values, pairs=blocks)
+    if not log.replays_log(cell, column):
+        if cell.instances:
+            margins = cache(partial(log.margins, cell, column, t))
         else:
             margins = None
-        return Sample(facts.agent, facts.noise, numbers, values, unit=facts.unit, margins=margins)
-    replays = count(len(log.values(facts, column, t)[0]), "replay")
-    return Sample(facts.agent, facts.noise, numbers, values, pairs=f"{replays} of one log")
+        return Sample(cell.agent, cell.noise, numbers, values, unit=cell.unit, margins=margins)
+    replays = count(len(log.values(cell, column, t)[0]), "replay")
+    return Sample(cell.agent, cell.noise, numbers, values, pairs=f"{replays} of one log")

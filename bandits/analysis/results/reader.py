@@ -21,7 +21,7 @@ from ...simulation.playing.instances import BOUND_COLUMN
 from .cells import CellInfo, expand_instances
 from .derived import Derivation, find_derivation
 
-MOST_CACHED = 2**26  # numbers in memory, 512 MB
+MAX_CACHED = 2**26  # numbers in memory, 512 MB
 
 
 class Reader:
@@ -46,11 +46,11 @@ class Reader:
         self.skip_damaged = skip_damaged
         self.damaged: list[str] = []
         self._tables = tables or {}
-        self._compared = set[tuple[str, str]]()
-        self._has: dict[tuple[str, str], bool] = {}
+        self._checked_runs = set[tuple[str, str]]()
+        self._has_column: dict[tuple[str, str], bool] = {}
         self._cache: dict[Any, tuple[IntArray, Any]] = {}
-        self._room = MOST_CACHED
-        self._latest = np.zeros(0, dtype=np.int64)  # replications that entered the cache last
+        self._cache_space = MAX_CACHED
+        self._last_replications = np.zeros(0, dtype=np.int64)  # replications that entered the cache last
 
     def tables(self, facts: CellInfo, columns: Sequence[str] | None = None) -> Iterator[tuple[IntArray, pa.Table]]:
         """Yield a cell's log in pieces: increasing replication numbers, (r,), and a table of their rows.
@@ -62,7 +62,7 @@ class Reader:
             NotLogged: There is no such column.
             RunFolderError: Two runs have different results for the same replications.
         """
-        return self._pieces(facts, columns, outlines=False)
+        return self._read_pieces(facts, columns, outlines=False)
 
     def arrays(self, facts: CellInfo, column: str) -> Iterator[tuple[IntArray, Any]]:
         """Yield a column piece by piece: replications (r,) and values (r, C), or (r, C, K) for a column of lists.
@@ -70,22 +70,22 @@ class Reader:
         In a multi-agent run, the learners' rows are summed, or averaged if the agent logged the column. The column may
         be a derived metric.
         """
-        source, compute = self._derivation(facts, column) or (column, np.asarray)
+        source, compute = self._find_derivation(facts, column) or (column, np.asarray)
         for replications, table in self.tables(facts, [source]):
             yield replications, compute(_aggregate_learners(facts, table, len(replications)))
 
     def rows(self, facts: CellInfo, columns: Sequence[str] | None = None) -> Iterator[pa.Table]:
         """Yield the rows of `tables`, where ``columns`` may include derived metrics."""
-        derived = {
-            name: rule for name in columns or () if (rule := self._derivation(facts, name)) and rule.source != name
+        derivations = {
+            name: rule for name in columns or () if (rule := self._find_derivation(facts, name)) and rule.source != name
         }
         sources = None
         if columns is not None:
-            source_of = {name: rule.source for name, rule in derived.items()}
+            source_of = {name: rule.source for name, rule in derivations.items()}
             sources = list(dict.fromkeys(source_of.get(name, name) for name in columns))
 
         for replications, table in self.tables(facts, sources):
-            for name, (source, compute) in derived.items():
+            for name, (source, compute) in derivations.items():
                 values = _reshape_by_learner(facts, table.select([source]), len(replications))
                 computed = [compute(values[:, :, learner]) for learner in range(facts.learners)]
                 table = table.append_column(name, [np.stack(computed, axis=2).ravel()])
@@ -96,17 +96,17 @@ class Reader:
     def values(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
         """Return the replications (R,) and a column's values, (R, C) at all checkpoints or (R,) at one round."""
         if facts.instances:
-            numbers, means = self._instance_means(facts, column)
+            numbers, means = self._read_instance_means(facts, column)
             if at is not None:
                 means = means[:, facts.position(at)]
             return numbers, means
         if at is None:
-            return self._values(facts, column, slice(None))
+            return self._read_values(facts, column, slice(None))
         if at == facts.horizon:
             replications, outline = self.outline(facts, column)
             return replications.copy(), outline.last.copy()
         j = facts.position(at)
-        replications, values = self._cached(facts, (column, at), lambda: self._values(facts, column, j))
+        replications, values = self._read_cached(facts, (column, at), lambda: self._read_values(facts, column, j))
         return replications.copy(), values.copy()
 
     def outline(self, facts: CellInfo, column: str) -> tuple[IntArray, Outline]:
@@ -116,8 +116,8 @@ class Reader:
             NotLogged: There is no such column, or it has lists of numbers.
         """
         if not facts.instances:
-            return self._cached(facts, column, lambda: self._outline(facts, column))
-        numbers, means = self._instance_means(facts, column)
+            return self._read_cached(facts, column, lambda: self._read_outline(facts, column))
+        numbers, means = self._read_instance_means(facts, column)
         if not numbers.size:
             return numbers, Outline.joined((), facts.checkpoints.size)
         with np.errstate(invalid="ignore"):
@@ -127,101 +127,104 @@ class Reader:
         """Return whether a cell's log stores or can derive a column; always true for a cell without replications."""
         if facts.instances:
             return all(self.has(instance, column) for instance in facts.instances.values())
-        derived = self._derivation(facts, column)
-        return self._stores(facts, derived.source if derived else column)
+        derivation = self._find_derivation(facts, column)
+        return self._is_stored(facts, derivation.source if derivation else column)
 
     def quantities(self, facts: CellInfo) -> dict[str, int | None]:
         """Map each column that a cell's agent logs to its number of arms, or to None for a scalar column."""
         for instance in expand_instances([facts]):
-            if (schema := self._schema(instance)) is not None:
-                return {field.name: self._arms(instance, field) for field in schema if _is_logged_by_agent(field)}
+            if (schema := self._read_schema(instance)) is not None:
+                return {field.name: self._count_arms(instance, field) for field in schema if _is_logged_by_agent(field)}
         return {}
 
-    def _schema(self, facts: CellInfo) -> pa.Schema | None:
+    def _read_schema(self, cell: CellInfo) -> pa.Schema | None:
         """Return the columns of a cell's first part, without reading any rows; None if no part can be opened."""
-        if (table := self._tables.get(facts.cell)) is not None:
+        if (table := self._tables.get(cell.key)) is not None:
             return table.schema
         for folder in self.folders:
-            if parts := folder.unopened_parts(facts.sources[0].cell):
+            if parts := folder.unopened_parts(cell.sources[0].cell):
                 return folder.schema(parts[0])
         return None
 
-    def _arms(self, facts: CellInfo, field: pa.Field) -> int | None:
+    def _count_arms(self, cell: CellInfo, field: pa.Field) -> int | None:
         """Return the length of the lists in a column; None for a column of numbers."""
         if not pa.types.is_nested(field.type):
             return None
-        return next((len(table.column(0)[0]) for _, table in self.tables(facts, [field.name])), 0)
+        return next((len(table.column(0)[0]) for _, table in self.tables(cell, [field.name])), 0)
 
-    def _instance_means(self, facts: CellInfo, column: str) -> tuple[IntArray, FloatArray]:
+    def _read_instance_means(self, cell: CellInfo, column: str) -> tuple[IntArray, FloatArray]:
         """Return the numbers of the instances with a finished replication, (I,), and the instances' means, (I, C)."""
-        outlines = {number: self.outline(instance, column)[1] for number, instance in facts.instances.items()}
+        outlines = {number: self.outline(instance, column)[1] for number, instance in cell.instances.items()}
         means = {number: outline.mean[:-1] for number, outline in outlines.items() if outline.last.size}
         numbers = np.array(list(means), dtype=np.int64)
-        return numbers, np.array(list(means.values())).reshape(numbers.size, facts.checkpoints.size)
+        return numbers, np.array(list(means.values())).reshape(numbers.size, cell.checkpoints.size)
 
-    def _derivation(self, facts: CellInfo, column: str) -> Derivation | None:
-        return find_derivation(facts, column, partial(self._stores, facts))
+    def _find_derivation(self, cell: CellInfo, column: str) -> Derivation | None:
+        return find_derivation(cell, column, partial(self._is_stored, cell))
 
-    def _stores(self, facts: CellInfo, column: str) -> bool:
-        key = (facts.cell, column)
-        if key not in self._has:
+    def _is_stored(self, cell: CellInfo, column: str) -> bool:
+        key = (cell.key, column)
+        if key not in self._has_column:
             try:
-                if next(self.tables(facts, [column]), None) is None:
+                if next(self.tables(cell, [column]), None) is None:
                     return True
-                self._has[key] = True
+                self._has_column[key] = True
             except NotLogged:
-                self._has[key] = False
-        return self._has[key]
+                self._has_column[key] = False
+        return self._has_column[key]
 
-    def _cached(self, facts: CellInfo, what: Any, read: Callable[[], tuple[IntArray, Any]]) -> tuple[IntArray, Any]:
+    def _read_cached(
+        self, cell: CellInfo, request: Any, read: Callable[[], tuple[IntArray, Any]]
+    ) -> tuple[IntArray, Any]:
         """Read values through a cache, since tables and figures repeat their requests. A new log part forces a read."""
-        parts = (tuple(folder.unopened_parts(source.cell)) for source in facts.sources for folder in self.folders)
-        key = (what, facts.cell, *parts)
+        parts = (tuple(folder.unopened_parts(source.cell)) for source in cell.sources for folder in self.folders)
+        key = (request, cell.key, *parts)
         if key in self._cache:
             return self._cache[key]
 
         replications, values = read()
-        size = replications.size + 2 * facts.checkpoints.size
-        if np.array_equal(replications, self._latest):
-            replications = self._latest  # most cells have the same replications, so one array serves them all
+        size = replications.size + 2 * cell.checkpoints.size
+        if np.array_equal(replications, self._last_replications):
+            # Most cells have the same replications, so one array serves them all.
+            replications = self._last_replications
         else:
             size += replications.size
-        if size <= self._room:
+        if size <= self._cache_space:
             self._cache[key] = (replications, values)
-            self._latest = replications
-            self._room -= size
+            self._last_replications = replications
+            self._cache_space -= size
         return replications, values
 
-    def _values(self, facts: CellInfo, column: str, j: int | slice) -> tuple[IntArray, FloatArray]:
+    def _read_values(self, cell: CellInfo, column: str, j: int | slice) -> tuple[IntArray, FloatArray]:
         """Return the values at the checkpoints with the positions j, in the order of replications."""
         replications = [np.zeros(0, dtype=np.int64)]
-        values = [np.zeros((0, facts.checkpoints.size))[:, j]]
-        for numbers, array in self.arrays(facts, column):
+        values = [np.zeros((0, cell.checkpoints.size))[:, j]]
+        for numbers, array in self.arrays(cell, column):
             replications.append(numbers)
             # Copy, since a view would keep all checkpoints in memory.
             values.append(np.array(_require_scalar_column(array, column)[:, j]))
         return _sort_by_replication(np.concatenate(replications), np.concatenate(values))
 
-    def _outline(self, facts: CellInfo, column: str) -> tuple[IntArray, Outline]:
+    def _read_outline(self, cell: CellInfo, column: str) -> tuple[IntArray, Outline]:
         numbers = [np.zeros(0, dtype=np.int64)]
         outlines = []
-        derived = self._derivation(facts, column)
-        source, compute = derived or (column, np.asarray)
-        for replications, piece in self._pieces(facts, [source], outlines=not derived):
+        derivation = self._find_derivation(cell, column)
+        source, compute = derivation or (column, np.asarray)
+        for replications, piece in self._read_pieces(cell, [source], outlines=not derivation):
             if not isinstance(piece, Outline):
-                values = compute(_aggregate_learners(facts, piece, len(replications)))
+                values = compute(_aggregate_learners(cell, piece, len(replications)))
                 with np.errstate(invalid="ignore"):  # an agent's quantity may be infinite
-                    piece = Outline.of(facts.checkpoints, _require_scalar_column(values, column))
+                    piece = Outline.of(cell.checkpoints, _require_scalar_column(values, column))
             numbers.append(replications)
             outlines.append(piece)
 
         with np.errstate(invalid="ignore"):
-            whole = Outline.joined(outlines, facts.checkpoints.size)
-        replications, last = _sort_by_replication(np.concatenate(numbers), whole.last)
-        return replications, Outline(last, whole.mean, whole.squares)
+            combined = Outline.joined(outlines, cell.checkpoints.size)
+        replications, last = _sort_by_replication(np.concatenate(numbers), combined.last)
+        return replications, Outline(last, combined.mean, combined.squares)
 
-    def _pieces(
-        self, facts: CellInfo, columns: Sequence[str] | None, *, outlines: bool
+    def _read_pieces(
+        self, cell: CellInfo, columns: Sequence[str] | None, *, outlines: bool
     ) -> Iterator[tuple[IntArray, Any]]:
         """Yield the pieces of `tables`; with ``outlines``, a part's stored outline of the column replaces its rows.
 
@@ -229,7 +232,7 @@ class Reader:
         """
         missing_column_error = None
         has_rows = False
-        if (table := self._tables.get(facts.cell)) is not None:
+        if (table := self._tables.get(cell.key)) is not None:
             if missing := [name for name in columns or () if name not in table.column_names]:
                 raise NotLogged(f"the log has no column '{missing[0]}', it has {', '.join(table.column_names)}")
             replications = np.unique(flatten_column(table["replication"])).astype(np.int64)
@@ -237,23 +240,23 @@ class Reader:
                 table = table.select(list(columns))
             yield replications, table
 
-        for source in facts.sources:
+        for source in cell.sources:
             read_spans: list[range] = []
             for folder in self.folders:
-                earlier = read_spans.copy()  # parts of one folder do not overlap
+                earlier_spans = read_spans.copy()  # parts of one folder do not overlap
                 for part in folder.unopened_parts(source.cell):
                     span = range(part.first, part.last + 1)
-                    replications = np.arange(span.start, span.stop, facts.block)
-                    unread = _mask_outside_spans(replications, earlier)
+                    replications = np.arange(span.start, span.stop, cell.block)
+                    unread = _mask_outside_spans(replications, earlier_spans)
                     if not unread.all():
-                        self._check_same(facts, source.cell, folder)
+                        self._check_runs_agree(cell, source.cell, folder)
                     if not unread.any():
                         continue
 
                     outline = None
                     if outlines and columns and unread.all():
                         outline = folder.outline(part, columns[0])
-                    if outline and (outline.last.size, outline.mean.size) == (unread.size, facts.checkpoints.size + 1):
+                    if outline and (outline.last.size, outline.mean.size) == (unread.size, cell.checkpoints.size + 1):
                         yield replications + source.offset, outline
                     else:
                         try:
@@ -273,14 +276,14 @@ class Reader:
         if missing_column_error is not None and not has_rows:
             raise missing_column_error
 
-    def _check_same(self, facts: CellInfo, cell: str, folder: RunFolder) -> None:
+    def _check_runs_agree(self, cell_info: CellInfo, cell: str, folder: RunFolder) -> None:
         """Check that a cell's first part in this folder agrees with the first run that has the cell.
 
         Raises:
             RunFolderError: The code of the agent or environment has changed between the runs.
         """
         first = next(run for run in self.folders if run.unopened_parts(cell))
-        if first is folder or (cell, folder.place) in self._compared:
+        if first is folder or (cell, folder.place) in self._checked_runs:
             return
 
         names = ["replication", "reward"]
@@ -289,10 +292,11 @@ class Reader:
         numbers, rewards = _extract_rewards(tables[1])
         if not np.allclose(first_rewards[np.isin(first_numbers, numbers)], rewards[np.isin(numbers, first_numbers)]):
             raise RunFolderError(
-                f"{facts.agent} on {facts.environment} has different results in {first.place} and {folder.place} for "
-                "the same replications: its code has changed between these runs. Leave out one run, or this agent"
+                f"{cell_info.agent} on {cell_info.environment} has different results in {first.place} and "
+                f"{folder.place} for the same replications: its code has changed between these runs. "
+                "Leave out one run, or this agent"
             )
-        self._compared.add((cell, folder.place))
+        self._checked_runs.add((cell, folder.place))
 
     def _read(self, folder: RunFolder, part: Part, columns: Sequence[str] | None) -> pa.Table | None:
         try:
@@ -323,24 +327,24 @@ def _mask_outside_spans(replications: IntArray, spans: Sequence[range]) -> Any:
     return outside
 
 
-def _reshape_by_learner(facts: CellInfo, table: pa.Table, replications: int) -> Any:
+def _reshape_by_learner(cell: CellInfo, table: pa.Table, replications: int) -> Any:
     """Reshape a one-column table to (r, C, L) for L learners, or to (r, C, L, K) for a column of lists."""
-    rounds = facts.checkpoints.size
-    if table.num_rows != replications * rounds * facts.learners:
-        raise RunFolderError(f"cells.parquet and the log of {facts.agent} do not match: see 'bandits verify'")
+    rounds = cell.checkpoints.size
+    if table.num_rows != replications * rounds * cell.learners:
+        raise RunFolderError(f"cells.parquet and the log of {cell.agent} do not match: see 'bandits verify'")
     values = flatten_column(table.column(0))
     width = []
     if pa.types.is_nested(table.column(0).type):
         width.append(values.size // table.num_rows)
-    return values.reshape(replications, rounds, facts.learners, *width)
+    return values.reshape(replications, rounds, cell.learners, *width)
 
 
-def _aggregate_learners(facts: CellInfo, table: pa.Table, replications: int) -> Any:
+def _aggregate_learners(cell: CellInfo, table: pa.Table, replications: int) -> Any:
     """Aggregate a one-column table over the learners: (r, C), or (r, C, K) for a column of lists."""
-    values = _reshape_by_learner(facts, table, replications)
-    if facts.learners > 1 and _is_mean_of_learners(table.field(0)):
+    values = _reshape_by_learner(cell, table, replications)
+    if cell.learners > 1 and _is_mean_of_learners(table.field(0)):
         return values.mean(axis=2)
-    if facts.learners > 1:
+    if cell.learners > 1:
         return values.sum(axis=2)
     return values[:, :, 0]
 

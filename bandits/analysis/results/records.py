@@ -33,7 +33,7 @@ from .grouping import group_by
 from .one_log import pseudo_values
 from .reader import Reader
 
-OF_MEANS = ("regret", "optimal", "simple_regret")  # columns that need the means of the arms
+COLUMNS_NEEDING_MEANS = ("regret", "optimal", "simple_regret")  # columns that need the means of the arms
 REWARDS = ("reward", "reward_per_round", "average_reward")
 
 
@@ -94,12 +94,12 @@ class Records:
     @property
     def agent_labels(self) -> list[str]:
         """Labels of the agents, in order of declaration."""
-        return list(dict.fromkeys(facts.agent for facts in self.cells))
+        return list(dict.fromkeys(cell.agent for cell in self.cells))
 
     @property
     def colour_order(self) -> list[str]:
         """Labels of all agents of the run, even after `Log.select`. An agent's position determines its colour."""
-        return list(dict.fromkeys(facts.agent for facts in self._whole))
+        return list(dict.fromkeys(cell.agent for cell in self._whole))
 
     @property
     def folders(self) -> list[RunFolder]:
@@ -119,15 +119,19 @@ class Records:
     @property
     def failures(self) -> dict[str, tuple[str, str]]:
         """Label and cause of each cell that failed in the last call of its run, by key."""
-        keys = {source.cell: facts.cell for facts in self.cells for source in facts.sources}
+        keys = {source.cell: cell.key for cell in self.cells for source in cell.sources}
         failures = [failure for folder in self.folders for failure in folder.facts()["failures"]]
-        return {keys[f["cell"]]: (f["label"], f["cause"]) for f in failures if f["cell"] in keys}
+        return {
+            keys[failure["cell"]]: (failure["label"], failure["cause"])
+            for failure in failures
+            if failure["cell"] in keys
+        }
 
     def column(self, asked: str | None = None) -> str:
         """Return the requested column, else the metric that all environments declare, else `total`."""
         if asked:
             return asked
-        metrics = {facts.metric for facts in self.cells}
+        metrics = {cell.metric for cell in self.cells}
         if len(metrics) == 1:
             return metrics.pop() or self.total
         return self.total
@@ -135,13 +139,13 @@ class Records:
     @property
     def total(self) -> str:
         """The cumulative column that all cells have: regret, or reward where some regret is unknown."""
-        if any(facts.regret_unknown for facts in self.cells):
+        if any(cell.regret_unknown for cell in self.cells):
             return "reward"
         return "regret"
 
     def by_metric(self) -> list[Records]:
         """Split the log into parts whose environments declare the same metric."""
-        groups = group_by(self.cells, lambda facts: facts.metric).values()
+        groups = group_by(self.cells, lambda cell: cell.metric).values()
         return [Records(cells, self._reader) for cells in groups] or [self]
 
     def logs(self, facts: CellInfo, column: str) -> bool:
@@ -155,7 +159,9 @@ class Records:
     def logged_by_agent(self, column: str) -> bool:
         """Return whether an agent logged the column. An arm's index, as in ``width[2]``, is ignored."""
         name = column.partition("[")[0]
-        return name not in (*OF_MEANS, *REWARDS) and any(name in self.quantities(facts) for facts in self.cells)
+        if name in (*COLUMNS_NEEDING_MEANS, *REWARDS):
+            return False
+        return any(name in self.quantities(cell) for cell in self.cells)
 
     def values(self, facts: CellInfo, column: str = "regret", at: int | None = None) -> tuple[IntArray, FloatArray]:
         """Return the numbers of the finished replications, (R,), and the values of a column.
@@ -179,19 +185,23 @@ class Records:
             raise NotLogged(f"a summarised log has only the mean of {column}: run with --log full for its spread")
         return numbers, values
 
-    def _read(self, facts: CellInfo, column: str, at: int | None) -> tuple[IntArray, FloatArray]:
+    def _read(self, cell: CellInfo, column: str, at: int | None) -> tuple[IntArray, FloatArray]:
         """Read a column as logged, without substituting quantiles or pseudo-values."""
         _check_quantity(column)
-        if facts.regret_unknown and column in OF_MEANS and (column == "regret" or not self.logs(facts, column)):
+        if (
+            cell.regret_unknown
+            and column in COLUMNS_NEEDING_MEANS
+            and (column == "regret" or not self.logs(cell, column))
+        ):
             raise NotLogged(
-                f"{column} is unknown on {facts.environment}: the log does not have the rewards of the other arms. "
+                f"{column} is unknown on {cell.environment}: the log does not have the rewards of the other arms. "
                 "Look at the reward (--column reward)"
             )
         try:
-            return self._reader.values(facts, column, at)
+            return self._reader.values(cell, column, at)
         except NotLogged as error:
-            self._refuse_unless_others_log(facts, column, error)
-            shape = (0, facts.checkpoints.size) if at is None else (0,)
+            self._refuse_unless_others_log(cell, column, error)
+            shape = (0, cell.checkpoints.size) if at is None else (0,)
             return np.zeros(0, dtype=np.int64), np.zeros(shape)
 
     def evidence(self, facts: CellInfo, column: str, at: int | None = None) -> tuple[IntArray, FloatArray]:
@@ -227,8 +237,8 @@ class Records:
         """Return the `evidence`, optionally for some units only, with the noise that instances share."""
         numbers, values = self.evidence(facts, column, at)
         if units is not None:
-            chosen = find_common_indices(numbers, np.asarray(units))[0]
-            numbers, values = numbers[chosen], values[chosen]
+            indices = find_common_indices(numbers, np.asarray(units))[0]
+            numbers, values = numbers[indices], values[indices]
 
         if not facts.shares_noise:
             return Margins(values)
@@ -241,8 +251,8 @@ class Records:
             for replications, sample in settings:
                 with np.errstate(invalid="ignore"):  # an agent's quantity may be infinite
                     noise = (sample - sample.mean(axis=0)) / (len(sample) * len(settings) * len(numbers))
-                    both = Margins.stack([total, Margins(values[:0], noise, replications, len(sample))])
-                    total = both.apply(lambda terms: terms.sum(axis=-1))
+                    pair = Margins.stack([total, Margins(values[:0], noise, replications, len(sample))])
+                    total = pair.apply(lambda terms: terms.sum(axis=-1))
         return replace(total, values=values)
 
     def replays_log(self, facts: CellInfo, column: str = "reward") -> bool:
@@ -262,12 +272,12 @@ class Records:
                     sd = values.std(axis=0, ddof=1)
             return Curve(facts.checkpoints, interval.mean, interval.high - interval.mean, sd, len(values))
 
-        outline = self._outline(facts, column)
+        outline = self._read_outline(facts, column)
         n = len(outline.last)
         sd = outline.sd[:-1]
         half = half_width(sd, n)
         if facts.block > 1 and n:
-            within_blocks = self._outline(facts, f"{column}_sd")
+            within_blocks = self._read_outline(facts, f"{column}_sd")
             squares = facts.block * (outline.squares + n * within_blocks.mean**2 + within_blocks.squares)
             sd = np.sqrt(squares[:-1] / (n * facts.block - 1))
         return Curve(facts.checkpoints, outline.mean[:-1].copy(), half, sd, n * facts.block)
@@ -276,7 +286,7 @@ class Records:
         """Estimate the mean slope of regret against ln t in the last decades of rounds, over replications or blocks."""
         if decades != 1.0 or facts.regret_unknown or facts.shares_noise:
             return self.margins(facts, "regret").apply(partial(fit_slopes, facts, decades)).estimate_mean(level)
-        outline = self._outline(facts, "regret")
+        outline = self._read_outline(facts, "regret")
         n = len(outline.last)
         mean = outline.mean[-1]
         half = half_width(outline.sd[-1], n, level)
@@ -297,10 +307,10 @@ class Records:
             values = Margins(self.singles(facts, column)[1])
         else:
             values = self.margins(facts, column)
-        played = len(values)
+        n_replications = len(values)
         if self.replays_log(facts, column):  # the rows of `values` are pseudo-values, not replications
-            played = len(self.values(facts, column)[0])
-        return replace(band_of(facts.checkpoints, values, kind, level), replications=facts.block * played)
+            n_replications = len(self.values(facts, column)[0])
+        return replace(band_of(facts.checkpoints, values, kind, level), replications=facts.block * n_replications)
 
     def ratio(self, facts: CellInfo) -> Curve | None:
         """Return mean regret over the lower bound, from round 10 on; None where the bound is unknown or 0.
@@ -309,18 +319,18 @@ class Records:
         bound. For several instances, the interval comes from `ratios`.
         """
         curve = self.curve(facts, "regret")
-        late = curve.t >= min(10, facts.horizon)
-        t = curve.t[late]
+        is_late = curve.t >= min(10, facts.horizon)
+        t = curve.t[is_late]
         bound = np.zeros(1) if facts.bound is None else facts.bound.at(t)
         if not (bound > 0).all():
             return None
 
         if facts.bound_varies and curve.replications:
-            ratios = self.ratio_margins(facts, lambda values: values[:, late])
+            ratios = self.ratio_margins(facts, lambda values: values[:, is_late])
             interval = ratios.estimate_mean()
             sd = Outline.of(t, ratios.values).sd[:-1]
             return Curve(t, interval.mean, interval.high - interval.mean, sd, curve.replications)
-        scaled = (curve.mean[late] / bound, curve.half_width[late] / bound, curve.sd[late] / bound)
+        scaled = (curve.mean[is_late] / bound, curve.half_width[is_late] / bound, curve.sd[is_late] / bound)
         return Curve(t, *scaled, curve.replications)
 
     def bounds(self, facts: CellInfo, numbers: IntArray) -> FloatArray:
@@ -339,8 +349,8 @@ class Records:
     def own_constants(self, facts: CellInfo, numbers: IntArray) -> FloatArray:
         """Return the bound's constant for replications that drew their own instance, (R,); NaN if not logged."""
         # In a run in progress, more replications may have finished since `numbers` was read.
-        logged, values = self.evidence(facts, BOUND_COLUMN, facts.horizon)
-        in_numbers, in_logged = find_common_indices(numbers, logged)
+        logged_numbers, values = self.evidence(facts, BOUND_COLUMN, facts.horizon)
+        in_numbers, in_logged = find_common_indices(numbers, logged_numbers)
         constants = np.full(numbers.size, np.nan)
         constants[in_numbers] = values[in_logged]
         return constants
@@ -366,8 +376,8 @@ class Records:
         if not len(regret):
             return regret
 
-        unit = np.where(bounds.mean(axis=0) > 0, bounds.mean(axis=0), np.nan)
-        return replace(regret.apply(lambda values: values / unit), values=linearised_ratio(regret.values, bounds))
+        mean_bound = np.where(bounds.mean(axis=0) > 0, bounds.mean(axis=0), np.nan)
+        return replace(regret.apply(lambda values: values / mean_bound), values=linearised_ratio(regret.values, bounds))
 
     def pulls(self, facts: CellInfo, at: int | None = None) -> IntArray:
         """Return the pulls of each arm in each replication, (R, K), by default up to the horizon.
@@ -390,23 +400,23 @@ class Records:
             return np.empty((0, 0), dtype=np.int64)
         return np.concatenate(plays)
 
-    def _outline(self, facts: CellInfo, column: str) -> Outline:
+    def _read_outline(self, cell: CellInfo, column: str) -> Outline:
         """Return a column's summary statistics, which are empty if only other cells have the column."""
         try:
-            return self._reader.outline(facts, column)[1]
+            return self._reader.outline(cell, column)[1]
         except NotLogged as error:
-            self._refuse_unless_others_log(facts, column, error)
-            return Outline.joined((), facts.checkpoints.size)
+            self._refuse_unless_others_log(cell, column, error)
+            return Outline.joined((), cell.checkpoints.size)
 
-    def _refuse_unless_others_log(self, facts: CellInfo, column: str, error: NotLogged) -> None:
+    def _refuse_unless_others_log(self, cell: CellInfo, column: str, error: NotLogged) -> None:
         """Raise the error for a missing column, listing the derived metrics, unless only other cells log the column."""
-        if not self._only_others_log(facts, column):
-            derived = ", ".join(name for name in DERIVED if self.logs(facts, name))
+        if not self._only_others_log(cell, column):
+            derived = ", ".join(name for name in DERIVED if self.logs(cell, name))
             raise NotLogged(f"{error}; derived metrics: {derived}") from None
 
-    def _only_others_log(self, facts: CellInfo, column: str) -> bool:
+    def _only_others_log(self, cell: CellInfo, column: str) -> bool:
         """Return whether a cell lacks an agent-specific column that another cell has."""
-        if column in ("regret", "reward") or self.logs(facts, column):
+        if column in ("regret", "reward") or self.logs(cell, column):
             return False
         for other in expand_instances(self.cells):
             with suppress(NotLogged):
@@ -423,22 +433,22 @@ def with_mean_bounds(cells: Sequence[CellInfo], reader: Reader) -> list[CellInfo
     """Set a cell's bound to the mean of its per-replication bounds, if such bounds are logged and finite."""
     log = Records(cells, reader)
     bounded = []
-    for facts in cells:
+    for cell in cells:
         constants = np.zeros(0)
         with suppress(RunFolderError):  # damage is reported when results are read
-            if facts.bound is None and log.logs(facts, BOUND_COLUMN):
-                constants = log.evidence(facts, BOUND_COLUMN, facts.horizon)[1]
-        bound = facts.bound
+            if cell.bound is None and log.logs(cell, BOUND_COLUMN):
+                constants = log.evidence(cell, BOUND_COLUMN, cell.horizon)[1]
+        bound = cell.bound
         if constants.size and np.isfinite(constants).all():
             bound = Bound("mean lower bound", constants.mean(keepdims=True))
-        bounded.append(replace(facts, bound=bound, own_bounds=bool(constants.size)))
+        bounded.append(replace(cell, bound=bound, own_bounds=bool(constants.size)))
     return bounded
 
 
-def fit_slopes(facts: CellInfo, decades: float, values: FloatArray) -> FloatArray:
+def fit_slopes(cell: CellInfo, decades: float, values: FloatArray) -> FloatArray:
     """Return the growth of a cell's values, (R, C), per unit of ln t in the last decades of rounds: (R,)."""
-    late = last_decades(facts.checkpoints, decades)
-    return log_slopes(facts.checkpoints[late], values[:, late])
+    is_late = last_decades(cell.checkpoints, decades)
+    return log_slopes(cell.checkpoints[is_late], values[:, is_late])
 
 
 def _check_quantity(column: str) -> None:

@@ -15,9 +15,9 @@ def relabel_cells(cells: Sequence[CellInfo], labels: Mapping[str, str]) -> list[
     """Return the cells with new labels: see `Log.relabel`."""
     if not isinstance(labels, Mapping) or not all(isinstance(new, str) and new.strip() for new in labels.values()):
         raise BadParameter(f"labels must map names to new labels, such as {{'ucb1': 'UCB'}}, got {labels!r:.60}")
-    known = {name for facts in cells for kind in ("agent", "environment") for name in facts.list_names(kind)}
-    if unknown := [str(name) for name in labels if name not in known]:
-        remedy = did_you_mean(unknown[0], known) or " 'bandits show' lists them."
+    known_names = {name for cell in cells for kind in ("agent", "environment") for name in cell.list_names(kind)}
+    if unknown := [str(name) for name in labels if name not in known_names]:
+        remedy = did_you_mean(unknown[0], known_names) or " 'bandits show' lists them."
         kinds = " or ".join(name_kind(cells, kind) for kind in ("agent", "environment"))
         raise BadParameter(f"no {kinds} of this run is called '{unknown[0]}'.{remedy}")
 
@@ -29,33 +29,35 @@ def relabel_cells(cells: Sequence[CellInfo], labels: Mapping[str, str]) -> list[
 def round_cell_labels(cells: Sequence[CellInfo]) -> list[CellInfo]:
     """Return the cells with the numbers in their labels shortened by `round_labels`."""
     for kind in ("agent", "environment"):
-        cells = _apply_labels(cells, kind, round_labels({getattr(facts, kind) for facts in cells}))
+        cells = _apply_labels(cells, kind, round_labels({getattr(cell, kind) for cell in cells}))
     return list(cells)
 
 
-def _apply_labels(cells: Sequence[CellInfo], kind: str, new: Mapping[str, str]) -> list[CellInfo]:
+def _apply_labels(cells: Sequence[CellInfo], kind: str, new_labels: Mapping[str, str]) -> list[CellInfo]:
     relabelled = []
-    for facts in cells:
-        old = getattr(facts, kind)
-        if new[old] != old:
-            changes: dict[str, Any] = {kind: new[old], "declared_as": {kind: old, **facts.declared_as}}
-            facts = replace(facts, **changes)
-        relabelled.append(facts)
+    for cell in cells:
+        old = getattr(cell, kind)
+        if new_labels[old] != old:
+            changes: dict[str, Any] = {kind: new_labels[old], "declared_as": {kind: old, **cell.declared_as}}
+            cell = replace(cell, **changes)
+        relabelled.append(cell)
     return relabelled
 
 
 def _resolve_labels(cells: Sequence[CellInfo], kind: str, labels: Mapping[str, str]) -> dict[str, str]:
     """Map each current label to its new label. If a name matches several labels, each keeps its parameters."""
-    new = {getattr(facts, kind): getattr(facts, kind) for facts in cells}
+    new_labels = {getattr(cell, kind): getattr(cell, kind) for cell in cells}
     for name, label in labels.items():
-        matches = {getattr(facts, kind) for facts in cells if name in facts.list_names(kind)}
+        matches = {getattr(cell, kind) for cell in cells if name in cell.list_names(kind)}
         for old in matches:
             _, bracket, parameters = old.partition("(")
-            new[old] = label if len(matches) == 1 else label + bracket + parameters
-    new |= {old: labels[old] for old in new if old in labels}
+            new_labels[old] = label if len(matches) == 1 else label + bracket + parameters
+    new_labels |= {old: labels[old] for old in new_labels if old in labels}
 
-    seen: dict[str, str] = {}
-    for old, label in new.items():
-        if seen.setdefault(label, old) != old:
-            raise BadParameter(f"'{seen[label]}' and '{old}' would both be called '{label}': give each its own label")
-    return new
+    old_by_new: dict[str, str] = {}
+    for old, label in new_labels.items():
+        if old_by_new.setdefault(label, old) != old:
+            raise BadParameter(
+                f"'{old_by_new[label]}' and '{old}' would both be called '{label}': give each its own label"
+            )
+    return new_labels

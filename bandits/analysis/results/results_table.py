@@ -66,12 +66,12 @@ class ResultsTable:
         columns = pd.MultiIndex.from_product([self.columns, ["mean", "half_width", "best"]], names=[self.heading, None])
         data = [[value for r in row for value in (r.mean, r.half_width, r.best)] for row in self.rows.values()]
         frame = pd.DataFrame(data, index=index, columns=columns)
-        return frame if self._grouped else frame.droplevel(0)
+        return frame if self._has_groups else frame.droplevel(0)
 
     def to_markdown(self) -> str:
         """Return the table as Markdown, with its caption below."""
         head, body = self._as_text(lambda text: f"**{text}**", markdown_text)
-        return f"{markdown_table(head, body, 1 + self._grouped)}\n{markdown_text(self.caption)}\n"
+        return f"{markdown_table(head, body, 1 + self._has_groups)}\n{markdown_text(self.caption)}\n"
 
     def to_latex(self, *, math: bool = False) -> str:
         r"""Return a ``tabular`` for ``\usepackage{booktabs}`` that fits the text width of the class ``article``.
@@ -91,18 +91,18 @@ class ResultsTable:
 
         decimals = self._decimals
         entries = {key: list(map(_make_latex_entry, row, decimals)) for key, row in self.rows.items()}
-        head = [make_entry(self.kinds[1]), *map(make_entry, self._heads)]
+        head = [make_entry(self.kinds[1]), *map(make_entry, self._headings)]
         groups = [
             latex.Group(make_entry(title), [[make_entry(key[1]), *entries[key]] for key in keys])
             for title, keys in group_by(entries, lambda key: key[0]).items()
         ]
 
-        if not self._grouped and len(latex.choose_layout(head, groups).blocks) > 1:
-            turned_head, *turned = zip(head, *groups[0].rows, strict=True)
-            turned_head = (make_entry(""), *turned_head[1:])
-            turned_groups = [latex.Group(make_entry(""), turned)]
-            if count_lines(turned_head, turned_groups) <= count_lines(head, groups):
-                head, groups = list(turned_head), turned_groups
+        if not self._has_groups and len(latex.choose_layout(head, groups).blocks) > 1:
+            transposed_head, *transposed_rows = zip(head, *groups[0].rows, strict=True)
+            transposed_head = (make_entry(""), *transposed_head[1:])
+            transposed_groups = [latex.Group(make_entry(""), transposed_rows)]
+            if count_lines(transposed_head, transposed_groups) <= count_lines(head, groups):
+                head, groups = list(transposed_head), transposed_groups
 
         comment = f"% {latex.latex_text(self.caption)}\n"
         return latex.NEEDS_BOOKTABS + comment + latex.fitted_tabular(head, groups)
@@ -122,11 +122,11 @@ class ResultsTable:
         )
 
     @property
-    def _grouped(self) -> bool:
+    def _has_groups(self) -> bool:
         return any(group for group, _ in self.rows)
 
     @property
-    def _heads(self) -> list[str]:
+    def _headings(self) -> list[str]:
         """The printed column headings. In a sweep, each has the form "parameter = value"."""
         if self.heading == self.kinds[0]:
             return self.columns
@@ -137,16 +137,16 @@ class ResultsTable:
         """Decimals of each column: as many as its most precise entry needs."""
         return [max(map(_count_decimals, column)) for column in zip(*self.rows.values(), strict=True)]
 
-    def _as_text(self, bold: Callable[[str], str], escaped: Callable[[str], str]) -> tuple[list[str], list[list[str]]]:
+    def _as_text(self, bold: Callable[[str], str], escape: Callable[[str], str]) -> tuple[list[str], list[list[str]]]:
         """Return the heads and the rows, with the best entries in bold, and the labels escaped."""
-        skipped = 0 if self._grouped else 1
+        first_column = 0 if self._has_groups else 1
         decimals = self._decimals
         body = []
         for key, row in self.rows.items():
             texts = [" ± ".join(_format_result(*pair)) or "-" for pair in zip(row, decimals, strict=True)]
             entries = [bold(text) if result.best else text for text, result in zip(texts, row, strict=True)]
-            body.append([*map(escaped, key[skipped:]), *entries])
-        return [escaped(text) for text in (*self.kinds, *self._heads)[skipped:]], body
+            body.append([*map(escape, key[first_column:]), *entries])
+        return [escape(text) for text in (*self.kinds, *self._headings)[first_column:]], body
 
 
 def table(
@@ -188,31 +188,31 @@ def table(
     """
     log = log._round_labels()
     column = log.column(column)
-    estimates = {facts.cell: estimate_column(log, facts, column, facts.checkpoint(at), level) for facts in log.cells}
-    sizes = {facts.cell: facts.block * len(estimates[facts.cell][0]) for facts in log.cells}
+    estimates = {cell.key: estimate_column(log, cell, column, cell.checkpoint(at), level) for cell in log.cells}
+    sizes = {cell.key: cell.block * len(estimates[cell.key][0]) for cell in log.cells}
     means = {cell: float(interval.mean) for cell, (_, interval) in estimates.items()}
     best = _find_best_cells(log, means, column, at, 1 - level)
 
-    heads: list[Any]
+    headings: list[Any]
     if against is None:
-        heads, rows, settings = _arrange_by_environment(log.cells)
+        headings, rows, settings = _arrange_by_environment(log.cells)
     else:
-        heads, rows, settings = _arrange_by_parameter(log.cells, against)
+        headings, rows, settings = _arrange_by_parameter(log.cells, against)
 
-    def make_result(facts: CellInfo | None) -> Result:
-        if facts is None:
+    def make_result(cell: CellInfo | None) -> Result:
+        if cell is None:
             return Result()
-        interval = estimates[facts.cell][1]
-        return Result(means[facts.cell], float(interval.high - interval.low) / 2, facts.cell in best)
+        interval = estimates[cell.key][1]
+        return Result(means[cell.key], float(interval.high - interval.low) / 2, cell.key in best)
 
-    results = {key: [make_result(row.get(head)) for head in heads] for key, row in rows.items()}
-    shown = [facts for row in rows.values() for facts in row.values() if sizes[facts.cell]]
-    if not shown:
+    results = {key: [make_result(row.get(head)) for head in headings] for key, row in rows.items()}
+    table_cells = [cell for row in rows.values() for cell in row.values() if sizes[cell.key]]
+    if not table_cells:
         raise NotLogged(log.why_empty())
 
     kinds = name_kind(log.cells, "environment"), name_kind(log.cells, "agent")
-    caption = _write_caption(shown, sizes, list(map(make_result, shown)), column, at, level)
-    columns = round_labels(map(_format_heading, heads))
+    caption = _write_caption(table_cells, sizes, list(map(make_result, table_cells)), column, at, level)
+    columns = round_labels(map(_format_heading, headings))
     if against is None:
         heading = kinds[0]
     else:
@@ -227,7 +227,7 @@ def _format_heading(value: object) -> str:
 
 
 def _write_caption(
-    shown: Sequence[CellInfo],
+    table_cells: Sequence[CellInfo],
     sizes: Mapping[str, int],
     results: Sequence[Result],
     column: str,
@@ -235,30 +235,30 @@ def _write_caption(
     level: float,
 ) -> list[str]:
     """Return the sentences that say what the numbers and the bold type mean."""
-    rounds = [facts.checkpoint(at) for facts in shown]
-    when = f"{name_clock(shown, at)} {_format_range(rounds)}"
-    if len(set(rounds)) > 1 and shown[0].is_trial:
+    rounds = [cell.checkpoint(at) for cell in table_cells]
+    when = f"{name_clock(table_cells, at)} {_format_range(rounds)}"
+    if len(set(rounds)) > 1 and table_cells[0].is_trial:
         when = "the last step"
-    mean = f"Mean {name_quantities(shown, column)} at {when}"
-    size = _format_range([sizes[facts.cell] for facts in shown])
+    mean = f"Mean {name_quantities(table_cells, column)} at {when}"
+    size = _format_range([sizes[cell.key] for cell in table_cells])
     if size == "1":
-        over = name_units(shown, 1)
+        sample_size = name_units(table_cells, 1)
     else:
-        over = f"{size} {name_units(shown)}"
+        sample_size = f"{size} {name_units(table_cells)}"
     caption = [
-        f"{mean}, ± the half-width of its {100 * level:g} % confidence interval over {over}"
-        f"{_describe_crossed_samples(shown)}."
+        f"{mean}, ± the half-width of its {100 * level:g} % confidence interval over {sample_size}"
+        f"{_describe_crossed_samples(table_cells)}."
     ]
     if all(math.isnan(entry.half_width) for entry in results):
-        caption = [f"{mean} over {over}."]
+        caption = [f"{mean} over {sample_size}."]
 
-    caption += explain_missing_intervals(shown)
-    if shown[0].is_trial and any(math.isnan(entry.mean) for entry in results):
+    caption += explain_missing_intervals(table_cells)
+    if table_cells[0].is_trial and any(math.isnan(entry.mean) for entry in results):
         caption.append("A dash: no result, or NaN in a replication.")
     if any(entry.best for entry in results):
-        paired = all(len({facts.noise for facts in group}) == 1 for group in by_environment(shown).values())
+        paired = all(len({cell.noise for cell in group}) == 1 for group in by_environment(table_cells).values())
         caption.append(
-            f"Bold: the best on each {name_kind(shown, 'environment')}, and those not separated from it "
+            f"Bold: the best on each {name_kind(table_cells, 'environment')}, and those not separated from it "
             f"({'paired ' * paired}t tests, Holm's correction, alpha = {1 - level:.3g})."
         )
     return caption
@@ -266,8 +266,8 @@ def _write_caption(
 
 def _describe_crossed_samples(cells: Sequence[CellInfo]) -> str:
     """Return the caption's clause on the second sample of crossed intervals, or "" if no interval is crossed."""
-    crossed = [facts for facts in cells if facts.shares_noise]
-    if any(facts.is_trial for facts in crossed):
+    crossed = [cell for cell in cells if cell.shares_noise]
+    if any(cell.is_trial for cell in crossed):
         return ", with items and networks as the samples"
     if crossed:
         return " and the replications that they share"
@@ -277,46 +277,48 @@ def _describe_crossed_samples(cells: Sequence[CellInfo]) -> str:
 def _arrange_by_environment(cells: Sequence[CellInfo]) -> tuple[list[str], Rows, list[str]]:
     """Arrange cells with a column per environment. Return short headings, rows, and notes on shared parameters."""
     environments = list(by_environment(cells))
-    heads, shared = shorten_labels(environments)
-    head_of = dict(zip(environments, heads, strict=True))
+    headings, shared = shorten_labels(environments)
+    heading_by_environment = dict(zip(environments, headings, strict=True))
     rows: Rows = {}
-    for facts in cells:
-        rows.setdefault(("", facts.agent), {})[head_of[facts.environment]] = facts
-    return heads, rows, shared
+    for cell in cells:
+        rows.setdefault(("", cell.agent), {})[heading_by_environment[cell.environment]] = cell
+    return headings, rows, shared
 
 
 def _arrange_by_parameter(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], Rows, list[str]]:
     """Arrange cells with a column per parameter value. Return the values, rows, and notes on the environments."""
     values, rows = arrange_sweep(cells, against)
     groups = list(dict.fromkeys(group for group, _ in rows))
-    shown = {facts.environment for row in rows.values() for facts in row.values()}
+    table_environments = {cell.environment for row in rows.values() for cell in row.values()}
     titles, lines = shorten_labels(groups)
     if len(groups) == 1:
         titles = [""]
         lines = [f"{name_kind(cells, 'environment').capitalize()}: {groups[0]}."]
     rows = {(titles[groups.index(group)], agent): row for (group, agent), row in rows.items()}
-    if missing := [name for name in by_environment(cells) if name not in shown]:
+    if missing := [name for name in by_environment(cells) if name not in table_environments]:
         lines.append(f"Not shown, as {against} does not vary: {', '.join(missing)}.")
     return values, rows, lines
 
 
 def _find_best_cells(log: LogView, means: Mapping[str, float], column: str, at: int | None, alpha: float) -> set[str]:
     """Return the keys of each environment's best cell and of the cells that are not significantly worse."""
-    signs = {facts.cell: sign for facts in log.cells if (sign := facts.find_cost_sign(column))}
+    signs = {cell.key: sign for cell in log.cells if (sign := cell.find_cost_sign(column))}
     pairs = log._compare_with_best(at, column, alpha) if signs else []
     environments = by_environment(log.cells)
     best = set()
     for environment, group in group_by(pairs, lambda pair: pair.environment).items():
         compared = {agent for pair in group for agent in (pair.agent, pair.other)}
-        cells = [f for f in environments[environment] if f.agent in compared and math.isfinite(means[f.cell])]
-        if not cells or cells[0].cell not in signs:
+        cells = [
+            cell for cell in environments[environment] if cell.agent in compared and math.isfinite(means[cell.key])
+        ]
+        if not cells or cells[0].key not in signs:
             continue
 
-        leader = min(cells, key=lambda facts: signs[facts.cell] * means[facts.cell]).agent
+        leader = min(cells, key=lambda cell: signs[cell.key] * means[cell.key]).agent
         tested = [pair for pair in group if leader in (pair.agent, pair.other) and not math.isnan(pair.p)]
-        beaten = {pair.other for pair in tested if pair.separated}
-        unbeaten = {agent for pair in tested for agent in (pair.agent, pair.other)} - beaten
-        best |= {facts.cell for facts in cells if facts.agent in unbeaten}
+        worse_agents = {pair.other for pair in tested if pair.separated}
+        best_agents = {agent for pair in tested for agent in (pair.agent, pair.other)} - worse_agents
+        best |= {cell.key for cell in cells if cell.agent in best_agents}
     return best
 
 

@@ -30,23 +30,25 @@ def as_one_run(cells: Iterable[CellInfo], runs: Mapping[str, Mapping[str, Any]] 
         cells: Cells of all runs.
         runs: The contents of run.json, by run folder. If omitted, seeds are not pooled.
     """
-    setups = {run: _make_setup_key(facts) for run, facts in (runs or {}).items() if facts.get("role") != "replaced"}
+    setups = {
+        run: _make_setup_key(metadata) for run, metadata in (runs or {}).items() if metadata.get("role") != "replaced"
+    }
 
-    def setup(facts: CellInfo) -> str:
+    def setup(cell: CellInfo) -> str:
         """Return a key that is equal for cells whose seeds may be pooled.
 
         Replays of a click log are never pooled: each seed has its own halves, and more replays add no data.
         """
-        if facts.regret_unknown:
-            return facts.cell
-        return setups.get(facts.run, facts.run)
+        if cell.regret_unknown:
+            return cell.key
+        return setups.get(cell.run, cell.run)
 
     labelled = _label_environments(join_cells(infer_versions(list(cells), runs or {}), setup))
-    namesakes = group_by(labelled, lambda facts: (facts.environment, facts.agent))
-    return [_label_agent(facts, namesakes[facts.environment, facts.agent]) for facts in labelled]
+    same_name_cells = group_by(labelled, lambda cell: (cell.environment, cell.agent))
+    return [_label_agent(cell, same_name_cells[cell.environment, cell.agent]) for cell in labelled]
 
 
-def join_cells(cells: Iterable[CellInfo], setup: Callable[[CellInfo], str] = lambda facts: "") -> list[CellInfo]:
+def join_cells(cells: Iterable[CellInfo], setup: Callable[[CellInfo], str] = lambda cell: "") -> list[CellInfo]:
     """Join the cells of several runs: drop repeats, and pool cells that differ only in their seed under the first key.
 
     Args:
@@ -57,12 +59,12 @@ def join_cells(cells: Iterable[CellInfo], setup: Callable[[CellInfo], str] = lam
         RunFolderError: Two versions of a parent class have played one cell.
     """
     unique: dict[str, CellInfo] = {}
-    for facts in cells:
-        first = unique.setdefault(facts.cell, facts)
-        _check_parents(first, facts)
-        unique[facts.cell] = replace(first, replications=max(first.replications, facts.replications))
-    environments = group_by(unique.values(), lambda facts: facts.environment_identity).values()
-    pooled = {facts.cell: facts for group in environments for facts in _pool_seeds(group, setup)}
+    for cell in cells:
+        first = unique.setdefault(cell.key, cell)
+        _check_parents(first, cell)
+        unique[cell.key] = replace(first, replications=max(first.replications, cell.replications))
+    environments = group_by(unique.values(), lambda cell: cell.environment_identity).values()
+    pooled = {cell.key: cell for group in environments for cell in _pool_seeds(group, setup)}
     return [pooled[key] for key in unique if key in pooled]
 
 
@@ -85,14 +87,14 @@ def combine_run_metadata(runs: Sequence[Mapping[str, Any]], *, finished: bool) -
         runs: The contents of each run.json.
         finished: Whether the runs together have all replications.
     """
-    seeds = dict.fromkeys(str(facts["experiment"]["seed"]) for facts in runs)
+    seeds = dict.fromkeys(str(metadata["experiment"]["seed"]) for metadata in runs)
     status = "complete" if finished else "incomplete"
     return dict(runs[0]) | {
         "experiment": runs[0]["experiment"] | {"seed": ", ".join(seeds)},
         "status": status,
-        "wall_s": sum(facts.get("wall_s") or 0.0 for facts in runs),
-        "failures": union(facts["failures"] for facts in runs),
-        "left_out": union(facts["left_out"] for facts in runs),
+        "wall_s": sum(metadata.get("wall_s") or 0.0 for metadata in runs),
+        "failures": union(metadata["failures"] for metadata in runs),
+        "left_out": union(metadata["left_out"] for metadata in runs),
     }
 
 
@@ -125,30 +127,30 @@ def _pool_seeds(cells: Sequence[CellInfo], setup: Callable[[CellInfo], str]) -> 
     therefore still mean common random numbers.
     """
 
-    def identity(facts: CellInfo) -> Any:
-        agent = facts.agent_name, json.dumps([facts.agent_parameters, facts.agent_versions], sort_keys=True)
-        return agent, facts.checkpoints.tobytes(), facts.block, facts.streams, setup(facts)
+    def identity(cell: CellInfo) -> Any:
+        agent = cell.agent_name, json.dumps([cell.agent_parameters, cell.agent_versions], sort_keys=True)
+        return agent, cell.checkpoints.tobytes(), cell.block, cell.streams, setup(cell)
 
-    groups = [{facts.seed: facts for facts in group} for group in group_by(cells, identity).values()]
-    merged = any("+" in facts.seed for facts in cells)  # a merged cell may hold the seed of another run
+    groups = [{cell.seed: cell for cell in group} for group in group_by(cells, identity).values()]
+    merged = any("+" in cell.seed for cell in cells)  # a merged cell may hold the seed of another run
     if merged or len(groups) == len(cells) or sum(map(len, groups)) < len(cells):
         return list(cells)
 
-    by_seed = group_by(sorted(cells, key=lambda facts: int(facts.seed)), lambda facts: facts.seed)
-    sizes = [max(facts.replications for facts in group) for group in by_seed.values()]
+    by_seed = group_by(sorted(cells, key=lambda cell: int(cell.seed)), lambda cell: cell.seed)
+    sizes = [max(cell.replications for cell in group) for group in by_seed.values()]
     offsets = dict(zip(by_seed, accumulate(sizes, initial=0), strict=False))
-    shared = next((seed for seed in by_seed if all(seed in group for group in groups)), "")
-    return [_pool_cells(group, offsets, shared) for group in groups]
+    shared_seed = next((seed for seed in by_seed if all(seed in group for group in groups)), "")
+    return [_pool_cells(group, offsets, shared_seed) for group in groups]
 
 
 def _pool_cells(by_seed: Mapping[str, CellInfo], offsets: Mapping[str, int], shared_seed: str) -> CellInfo:
     """Pool cells that differ only in their seed. The result has a bound if all seeds have the same bound."""
     first, *others = cells = list(by_seed.values())
-    sources = tuple(Source(by_seed[seed].cell, seed, offset) for seed, offset in offsets.items() if seed in by_seed)
-    bounds = {None if facts.bound is None else facts.bound.constants.tobytes() for facts in cells}
-    if len(bounds) > 1 or any(facts.fewest_samples != first.fewest_samples for facts in others):
+    sources = tuple(Source(by_seed[seed].key, seed, offset) for seed, offset in offsets.items() if seed in by_seed)
+    bounds = {None if cell.bound is None else cell.bound.constants.tobytes() for cell in cells}
+    if len(bounds) > 1 or any(cell.fewest_samples != first.fewest_samples for cell in others):
         first = replace(first, bound=None, more_bounds=(), fewest_samples=None)
-    if any(facts.upper_bound != first.upper_bound for facts in others):
+    if any(cell.upper_bound != first.upper_bound for cell in others):
         first = replace(first, upper_bound=None)
 
     return replace(
@@ -156,37 +158,37 @@ def _pool_cells(by_seed: Mapping[str, CellInfo], offsets: Mapping[str, int], sha
         seed="+".join(source.seed for source in sources),
         shared_seed=shared_seed,
         pooled=sources,
-        replications=sum(facts.replications for facts in cells),
-        seconds=float(np.mean([facts.seconds for facts in cells])),
+        replications=sum(cell.replications for cell in cells),
+        seconds=float(np.mean([cell.seconds for cell in cells])),
     )
 
 
 def _label_environments(cells: Sequence[CellInfo]) -> list[CellInfo]:
     """Give equal environments the first run's label. If different environments share a label, append the run's name."""
-    firsts = {key: group[0] for key, group in group_by(cells, lambda facts: facts.environment_identity).items()}
-    uses = Counter(facts.environment for facts in firsts.values())
+    representatives = {key: group[0] for key, group in group_by(cells, lambda cell: cell.environment_identity).items()}
+    label_counts = Counter(cell.environment for cell in representatives.values())
     labels = {}
-    for key, facts in firsts.items():
-        labels[key] = facts.environment
-        if uses[facts.environment] > 1:
-            labels[key] += f" ({_get_run_name(facts)})"
-    return [replace(facts, environment=labels[facts.environment_identity]) for facts in cells]
+    for key, cell in representatives.items():
+        labels[key] = cell.environment
+        if label_counts[cell.environment] > 1:
+            labels[key] += f" ({_get_run_name(cell)})"
+    return [replace(cell, environment=labels[cell.environment_identity]) for cell in cells]
 
 
-def _label_agent(facts: CellInfo, namesakes: Sequence[CellInfo]) -> CellInfo:
+def _label_agent(cell: CellInfo, same_name_cells: Sequence[CellInfo]) -> CellInfo:
     """Append the horizon, seed or run to an agent's label, if several cells on one environment share the label."""
-    if len(namesakes) == 1:
-        return facts
+    if len(same_name_cells) == 1:
+        return cell
     tags: list[Callable[[CellInfo], str]] = [
-        lambda f: f"T = {f.horizon:,}",
-        lambda f: f"seed {f.seed}",
+        lambda cell: f"T = {cell.horizon:,}",
+        lambda cell: f"seed {cell.seed}",
         _get_run_name,
-        lambda f: f.run,
-        lambda f: f.cell,
+        lambda cell: cell.run,
+        lambda cell: cell.key,
     ]
-    tag = next(tag for tag in tags if len(set(map(tag, namesakes))) == len(namesakes))
-    return replace(facts, agent=f"{facts.agent} ({tag(facts)})")
+    tag = next(tag for tag in tags if len(set(map(tag, same_name_cells))) == len(same_name_cells))
+    return replace(cell, agent=f"{cell.agent} ({tag(cell)})")
 
 
-def _get_run_name(facts: CellInfo) -> str:
-    return facts.run.rstrip("/").rpartition("/")[2]
+def _get_run_name(cell: CellInfo) -> str:
+    return cell.run.rstrip("/").rpartition("/")[2]

@@ -32,8 +32,8 @@ NAN = float("nan")
 SENT = ("messages", "bits")  # log columns that count only what goes through the network
 
 
-def _get_label_columns(facts: CellInfo) -> dict[str, Any]:
-    return {"cell": facts.cell, "environment": facts.environment, "agent": facts.agent}
+def _get_label_columns(cell: CellInfo) -> dict[str, Any]:
+    return {"cell": cell.key, "environment": cell.environment, "agent": cell.agent}
 
 
 def frame(rows: Sequence[dict[str, Any]], columns: str | Sequence[str]) -> pd.DataFrame:
@@ -86,8 +86,8 @@ def summary(
     rows = summary_rows(log, at, level, method, column=column)
     if rows:
         return frame(rows, list(rows[0]))
-    after = "low high sd median bound bound_name ratio ratio_low ratio_high run_steps_per_s"
-    return frame([], f"cell environment agent t replications {column or log.total} {after}")
+    other_columns = "low high sd median bound bound_name ratio ratio_low ratio_high run_steps_per_s"
+    return frame([], f"cell environment agent t replications {column or log.total} {other_columns}")
 
 
 def summary_rows(
@@ -98,25 +98,25 @@ def summary_rows(
     failures = log.failures
     metrics = []
     if not column:
-        metrics = list(dict.fromkeys(facts.metric for facts in log.cells if facts.metric))
+        metrics = list(dict.fromkeys(cell.metric for cell in log.cells if cell.metric))
     column = column or log.total
-    normalised = column == "regret" and any(facts.uniform_regret for facts in log.cells)
-    has_learners = column == "regret" and any(facts.assignment for facts in log.cells)
-    averaged = any(facts.instances for facts in log.cells)
+    normalised = column == "regret" and any(cell.uniform_regret for cell in log.cells)
+    has_learners = column == "regret" and any(cell.assignment for cell in log.cells)
+    averaged = any(cell.instances for cell in log.cells)
 
-    for facts in log.cells:
-        t = facts.checkpoint(at)
-        values, interval = estimate_column(log, facts, column, t, level, method)
-        lower_bound = facts.bound if column == "regret" else None
-        bound = NAN if lower_bound is None else facts.bound_at(t)
+    for cell in log.cells:
+        t = cell.checkpoint(at)
+        values, interval = estimate_column(log, cell, column, t, level, method)
+        lower_bound = cell.bound if column == "regret" else None
+        bound = NAN if lower_bound is None else cell.bound_at(t)
         median = float(np.median(values)) if len(values) else NAN
-        row = _get_label_columns(facts) | {
+        row = _get_label_columns(cell) | {
             "t": t,
-            "replications": facts.block * len(values),
+            "replications": cell.block * len(values),
             column: float(interval.mean),
             "low": float(interval.low),
             "high": float(interval.high),
-            "sd": _compute_sd(log, facts, column, t, values),
+            "sd": _compute_sd(log, cell, column, t, values),
             "median": median,
         }
 
@@ -124,56 +124,56 @@ def summary_rows(
             if metric == column:
                 continue
             row |= dict.fromkeys((metric, f"{metric}_low", f"{metric}_high"), NAN)
-            if metric == facts.metric:
-                row |= _normalise_interval(estimate_column(log, facts, metric, t, level, method)[1], 1.0, metric)
+            if metric == cell.metric:
+                row |= _normalise_interval(estimate_column(log, cell, metric, t, level, method)[1], 1.0, metric)
         if has_learners:
-            row |= _summarise_worst_learner(log, facts, t, level, method, len(values))
+            row |= _summarise_worst_learner(log, cell, t, level, method, len(values))
         if normalised:
-            row |= _normalise_interval(interval, t * (facts.uniform_regret or NAN), "share_of_uniform")
+            row |= _normalise_interval(interval, t * (cell.uniform_regret or NAN), "share_of_uniform")
 
         row["bound"] = bound
         row["bound_name"] = None if lower_bound is None else lower_bound.name
         row |= _normalise_interval(interval, bound)
-        if lower_bound is not None and facts.bound_varies:
-            row |= _normalise_interval(log.ratio_margins(facts, at=t).estimate_mean(level, method), 1.0)
-        row["run_steps_per_s"] = facts.horizon / facts.seconds
+        if lower_bound is not None and cell.bound_varies:
+            row |= _normalise_interval(log.ratio_margins(cell, at=t).estimate_mean(level, method), 1.0)
+        row["run_steps_per_s"] = cell.horizon / cell.seconds
         if averaged:
-            row["unit"] = facts.unit
+            row["unit"] = cell.unit
         if failures:
-            row["failure"] = failures.get(facts.cell, (None, None))[1]
+            row["failure"] = failures.get(cell.key, (None, None))[1]
         rows.append(row)
     return rows
 
 
 def _summarise_worst_learner(
-    log: Records, facts: CellInfo, t: int, level: float, method: Method, rows: int
+    log: Records, cell: CellInfo, t: int, level: float, method: Method, n_replications: int
 ) -> dict[str, float]:
-    """Return the mean and interval of the worst learner's regret; NaN unless all ``rows`` replications logged it."""
-    if rows and log.logs(facts, "worst_regret"):
-        values, interval = estimate_column(log, facts, "worst_regret", t, level, method)
-        if len(values) == rows:  # replications from an earlier release lack this column
+    """Return the mean and interval of the worst learner's regret; NaN unless all replications logged it."""
+    if n_replications and log.logs(cell, "worst_regret"):
+        values, interval = estimate_column(log, cell, "worst_regret", t, level, method)
+        if len(values) == n_replications:  # replications from an earlier release lack this column
             return _normalise_interval(interval, 1.0, "worst_regret")
     return dict.fromkeys(("worst_regret", "worst_regret_low", "worst_regret_high"), NAN)
 
 
 def estimate_column(
-    log: Records, facts: CellInfo, column: str, t: int, level: float, method: Method = "t"
+    log: Records, cell: CellInfo, column: str, t: int, level: float, method: Method = "t"
 ) -> tuple[FloatArray, Interval]:
     """Return a column's values at round t, and the mean with its interval; NaN if the column does not apply."""
-    values = log.values(facts, column, t)[1]
-    if not (len(values) or log.logs(facts, column)):  # only other cells log the column
-        values = np.full(len(log.values(facts, "reward", t)[0]), NAN)
-    elif column in SENT and explain_uncounted_messages(facts, values) is not None:
+    values = log.values(cell, column, t)[1]
+    if not (len(values) or log.logs(cell, column)):  # only other cells log the column
+        values = np.full(len(log.values(cell, "reward", t)[0]), NAN)
+    elif column in SENT and explain_uncounted_messages(cell, values) is not None:
         values = np.full_like(values, NAN)
     else:
-        return values, log.margins(facts, column, t).estimate_mean(level, method)
+        return values, log.margins(cell, column, t).estimate_mean(level, method)
     return values, mean_interval(values, level, method)
 
 
-def _compute_sd(log: Records, facts: CellInfo, column: str, t: int, values: FloatArray) -> float:
+def _compute_sd(log: Records, cell: CellInfo, column: str, t: int, values: FloatArray) -> float:
     """Return the standard deviation of single replications at one round."""
-    if facts.block > 1 and np.isfinite(values).all():
-        return float(log.curve(facts, column).sd[facts.position(t)])
+    if cell.block > 1 and np.isfinite(values).all():
+        return float(log.curve(cell, column).sd[cell.position(t)])
     if len(values) > 1 and np.isfinite(values).all():
         return float(values.std(ddof=1))
     return NAN
@@ -184,9 +184,9 @@ def bound(log: Records) -> pd.DataFrame:
     import pandas as pd
 
     frames = [
-        pd.DataFrame(_get_label_columns(facts) | {"t": facts.checkpoints, "bound": facts.bound.at(facts.checkpoints)})
-        for facts in log.cells
-        if facts.bound is not None
+        pd.DataFrame(_get_label_columns(cell) | {"t": cell.checkpoints, "bound": cell.bound.at(cell.checkpoints)})
+        for cell in log.cells
+        if cell.bound is not None
     ]
     if not frames:
         return frame([], "cell environment agent t bound")
@@ -211,28 +211,28 @@ def allocation(log: Records, at: int | None = None) -> pd.DataFrame:
     import pandas as pd
 
     frames = []
-    for facts in log.cells:
-        t = facts.checkpoint(at)
-        pulls = log.pulls(facts, t)
+    for cell in log.cells:
+        t = cell.checkpoint(at)
+        pulls = log.pulls(cell, t)
         if not len(pulls):
             continue
 
         plays = mean_interval(pulls.astype(np.float64))
         optimal_plays: FloatArray | float = NAN
-        if facts.bound is not None and facts.bound.allocation is not None:
-            optimal_plays = facts.bound.allocation * np.log(t)
+        if cell.bound is not None and cell.bound.allocation is not None:
+            optimal_plays = cell.bound.allocation * np.log(t)
         arm_columns = {
             "arm": np.arange(pulls.shape[1]),
             "t": t,
-            "replications": facts.block * len(pulls),
+            "replications": cell.block * len(pulls),
             "plays": plays.mean,
             "low": plays.low,
             "high": plays.high,
             "bound": optimal_plays,
         }
-        if names := facts.environment_parameters.get("arm_names"):
+        if names := cell.environment_parameters.get("arm_names"):
             arm_columns["arm_name"] = names
-        frames.append(pd.DataFrame(_get_label_columns(facts) | arm_columns))
+        frames.append(pd.DataFrame(_get_label_columns(cell) | arm_columns))
 
     columns = "cell environment agent arm t replications plays low high bound"
     if not frames:
@@ -261,25 +261,25 @@ def slope(log: Records, decades: float = 1.0, level: float = 0.95) -> pd.DataFra
         raise BadParameter(f"decades must be positive, got {decades}")
 
     rows = []
-    for facts in log.cells:
-        late = last_decades(facts.checkpoints, decades)
-        t = facts.checkpoints[late]
-        interval = log.growth(facts, decades, level)
+    for cell in log.cells:
+        is_late = last_decades(cell.checkpoints, decades)
+        t = cell.checkpoints[is_late]
+        interval = log.growth(cell, decades, level)
         bound = NAN
-        if facts.bound is not None:
-            bound = float(log_slopes(t, facts.bound.at(t)[None, :])[0])
+        if cell.bound is not None:
+            bound = float(log_slopes(t, cell.bound.at(t)[None, :])[0])
         ratio = _normalise_interval(interval, bound)
-        if facts.bound_varies:
-            ratios = log.ratio_margins(facts, partial(fit_slopes, facts, decades))
+        if cell.bound_varies:
+            ratios = log.ratio_margins(cell, partial(fit_slopes, cell, decades))
             ratio = _normalise_interval(ratios.estimate_mean(level), 1.0)
 
         rows.append(
-            _get_label_columns(facts)
+            _get_label_columns(cell)
             | {
                 "first_t": int(t[0]),
                 "last_t": int(t[-1]),
                 "checkpoints": t.size,
-                "replications": facts.block * interval.replications,
+                "replications": cell.block * interval.replications,
                 "slope": float(interval.mean),
                 "low": float(interval.low),
                 "high": float(interval.high),
@@ -317,20 +317,20 @@ def pareto(
     y = log.column(y)
 
     rows: list[dict[str, Any]] = []
-    for facts in log.cells:
-        t = facts.checkpoint(at)
-        row = _get_label_columns(facts) | {"t": t, "replications": 0}
+    for cell in log.cells:
+        t = cell.checkpoint(at)
+        row = _get_label_columns(cell) | {"t": t, "replications": 0}
         for cost in (x, y):
             if cost == "seconds":
-                row |= {cost: facts.seconds, f"{cost}_low": NAN, f"{cost}_high": NAN}
+                row |= {cost: cell.seconds, f"{cost}_low": NAN, f"{cost}_high": NAN}
                 continue
-            values, interval = estimate_column(log, facts, cost, t, level)
+            values, interval = estimate_column(log, cell, cost, t, level)
             row |= {
                 cost: float(interval.mean),
                 f"{cost}_low": float(interval.low),
                 f"{cost}_high": float(interval.high),
             }
-            row["replications"] = facts.block * len(values)
+            row["replications"] = cell.block * len(values)
         rows.append(row)
 
     signs = np.array([cost_sign(x), cost_sign(y)])
@@ -352,14 +352,14 @@ def explain_uncounted_messages(facts: CellInfo, messages: FloatArray) -> str | N
         facts: The cell.
         messages: The logged message counts, of any shape.
     """
-    declared = facts.shares_outside_network
-    if declared is None:
+    shares_outside = facts.shares_outside_network
+    if shares_outside is None:
         try:
-            declared = lookup("agent", facts.agent_name).abilities.shares_outside_network
+            shares_outside = lookup("agent", facts.agent_name).abilities.shares_outside_network
         except UnknownName:
             if messages.any():
                 return None
             return "unknown whether it shares outside the network: load its plug-in"
-    if declared:
+    if shares_outside:
         return "shares outside the network: no messages to count"
     return None

@@ -31,16 +31,16 @@ Summary: TypeAlias = "pd.DataFrame | Sequence[Mapping[str, Any]]"
 def _to_rows(summary: Summary) -> Sequence[Mapping[Any, Any]]:
     if isinstance(summary, Sequence):
         return summary
-    return summary.to_dict("records")
+    return list(summary.to_dict("records"))
 
 
 def tables_and_notes(log: Records, summary: Summary, column: str) -> tuple[list[TextTable], list[str]]:
     """Return the tables of a summary, and their notes. Best-arm agents are listed by samples, not by regret."""
-    stopped = set()
+    stopping_keys = set()
     if column == "regret":
-        stopped = {facts.cell for facts in select_best_arm_cells(log)}
-    rows = [row for row in _to_rows(summary) if row["cell"] not in stopped]
-    best_arm = answer_tables(answers(log)) if stopped else []
+        stopping_keys = {cell.key for cell in select_best_arm_cells(log)}
+    rows = [row for row in _to_rows(summary) if row["cell"] not in stopping_keys]
+    best_arm = answer_tables(answers(log)) if stopping_keys else []
     return [*best_arm, *summary_tables(rows, column)], summary_notes(rows, log.cells)
 
 
@@ -90,8 +90,8 @@ def _build_environment_table(rows: Sequence[Mapping[str, Any]], column: str) -> 
 
     title = f"{best['environment']}   T = {best['t']:,}, {units}"
     columns |= format_worst_learner(rows)
-    if bounded := [row for row in rows if not isnan(row["bound"])]:
-        title += f"; {bounded[0]['bound_name']}: {number(bounded[0]['bound'])}"
+    if rows_with_bound := [row for row in rows if not isnan(row["bound"])]:
+        title += f"; {rows_with_bound[0]['bound_name']}: {number(rows_with_bound[0]['bound'])}"
         columns["ratio to bound"] = [number(row["ratio"], 3) for row in rows]
     columns |= format_share_of_uniform(rows)
     if not all(isnan(row["run_steps_per_s"]) for row in rows):
@@ -133,19 +133,19 @@ def pivot_tables(pivot: pd.DataFrame, what: str) -> list[TextTable]:
 def summary_notes(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
     """Return the notes below a summary: on intervals, environments, and agents without any regret."""
     line = f"Intervals are for the mean over {name_units(cells)} (Student's t)."
-    if any(facts.instances for facts in cells):
+    if any(cell.instances for cell in cells):
         line += " An instance counts once, with the mean of its replications. Shared noise is included."
     if not all(isnan(row["bound"]) for row in _to_rows(summary)):
         line += " The bound is asymptotic: at finite T, regret can be lower."
-        if any(facts.bound_varies for facts in cells):
+        if any(cell.bound_varies for cell in cells):
             line += " Its mean can rest on a few instances with tiny gaps: the figure 'constant' shows each."
     return [line, *environment_notes(cells), *note_zero_regret(summary, cells)]
 
 
 def quantity_notes(log: Records) -> list[str]:
     """Return a line that names the quantities logged by agents, or an empty list."""
-    representatives = {facts.agent_name: facts for facts in log.cells}.values()
-    names = dict.fromkeys(name for facts in representatives for name in log.quantities(facts))
+    representatives = {cell.agent_name: cell for cell in log.cells}.values()
+    names = dict.fromkeys(name for cell in representatives for name in log.quantities(cell))
     if names:
         return [f"Agents also logged: {', '.join(names)}. --column NAME shows or plots one."]
     return []
@@ -156,7 +156,7 @@ def environment_notes(cells: Sequence[CellInfo]) -> list[str]:
 
     A note that applies to only some environments begins with the labels of these environments.
     """
-    notes = {facts.environment: facts.note for facts in cells}
+    notes = {cell.environment: cell.note for cell in cells}
     lines = []
     for note, environments in group_by(notes, notes.get).items():
         if not note:
@@ -168,18 +168,18 @@ def environment_notes(cells: Sequence[CellInfo]) -> list[str]:
 
 def explain_missing_intervals(cells: Sequence[CellInfo]) -> list[str]:
     """Return a line if a mean over instances has no interval, because nothing measures the instances' shared noise."""
-    for facts in expand_instances(facts for facts in cells if facts.instances and facts.shares_noise):
-        if facts.replications < 2 * facts.block:
-            unit = "block" if facts.block > 1 else "replication"
-            remedy = f"Run with --replications {5 * facts.block} or more."
+    for cell in expand_instances(cell for cell in cells if cell.instances and cell.shares_noise):
+        if cell.replications < 2 * cell.block:
+            unit = "block" if cell.block > 1 else "replication"
+            remedy = f"Run with --replications {5 * cell.block} or more."
             return [f"No intervals or tests: the instances share the noise of one {unit}. {remedy}"]
     return []
 
 
 def note_zero_regret(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
     """Return a warning about agents, other than oracles, that had no regret although a suboptimal arm existed."""
-    perfect = {row["cell"] for row in _to_rows(summary) if row.get("regret") == 0 and row["bound"] != 0}
-    agents = dict.fromkeys(facts.agent for facts in cells if facts.cell in perfect and not _is_oracle(facts))
+    zero_regret_keys = {row["cell"] for row in _to_rows(summary) if row.get("regret") == 0 and row["bound"] != 0}
+    agents = dict.fromkeys(cell.agent for cell in cells if cell.key in zero_regret_keys and not _is_oracle(cell))
     line = (
         f"No regret at all: {', '.join(agents)}. This also happens if an agent always plays the same arm, and "
         "that arm is the best. To check, run with --shuffle-arms (in Python: shuffle_arms=True)."
@@ -187,9 +187,9 @@ def note_zero_regret(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
     return [line] if agents else []
 
 
-def _is_oracle(facts: CellInfo) -> bool:
+def _is_oracle(cell: CellInfo) -> bool:
     try:
-        return lookup("agent", facts.agent_name).abilities.is_oracle
+        return lookup("agent", cell.agent_name).abilities.is_oracle
     except UnknownName:  # from a plug-in that is not loaded
         return False
 

@@ -60,45 +60,45 @@ class NeuralLog(TrialRecords):
         Titles are kept. The full labels are returned if there is only one trial, or if short labels would not be
         unique.
         """
-        named = group_by(self.trials, lambda facts: facts.trial_name)
-        short = {}
+        by_name = group_by(self.trials, lambda trial: trial.trial_name)
+        short_labels = {}
         shared = []
-        for name, namesakes in named.items():
-            first = namesakes[0].parameters
-            constant = {key for key in first if all(facts.parameters.get(key) == first[key] for facts in namesakes)}
+        for name, trials in by_name.items():
+            first = trials[0].parameters
+            constant = {key for key in first if all(trial.parameters.get(key) == first[key] for trial in trials)}
             common = format_parameters({key: first[key] for key in first if key in constant})
-            if len(namesakes) > 1 and common:
+            if len(trials) > 1 and common:
                 shared.append(f"{name}: {common}")
 
-            for facts in namesakes:
-                varying = {key: value for key, value in facts.parameters.items() if key not in constant}
+            for trial in trials:
+                varying = {key: value for key, value in trial.parameters.items() if key not in constant}
                 differing = format_parameters(varying)
                 if not differing:
                     short_label = name
-                elif len(named) == 1:
+                elif len(by_name) == 1:
                     short_label = differing
                 else:
                     short_label = f"{name}({differing})"
-                short[facts.cell] = facts.trial if facts.titled else short_label
+                short_labels[trial.key] = trial.trial if trial.titled else short_label
 
-        if len(self.trials) < 2 or len(set(short.values())) < len(self.trials):
-            return {facts.cell: facts.trial for facts in self.trials}, []
-        rounded = round_labels(short.values())
-        return {cell: rounded[label] for cell, label in short.items()}, shared
+        if len(self.trials) < 2 or len(set(short_labels.values())) < len(self.trials):
+            return {trial.key: trial.trial for trial in self.trials}, []
+        rounded = round_labels(short_labels.values())
+        return {cell: rounded[label] for cell, label in short_labels.items()}, shared
 
     def to_pandas(self, metric: str | None = None) -> pd.DataFrame:
         """Return the rows of one metric or of all: columns cell, trial, replication, step, metric, value."""
         import pandas as pd
 
         frames = []
-        for facts in self.trials:
+        for trial in self.trials:
             if metric is None:
-                rows = self.rows(facts)
+                rows = self.rows(trial)
             else:
-                rows = self._filter_rows(facts, metric)
+                rows = self._filter_rows(trial, metric)
             frame = rows.to_pandas()
-            frame.insert(0, "trial", facts.trial)
-            frame.insert(0, "cell", facts.cell)
+            frame.insert(0, "trial", trial.trial)
+            frame.insert(0, "cell", trial.key)
             frames.append(frame)
         return pd.concat(frames, ignore_index=True)
 
@@ -110,21 +110,21 @@ class NeuralLog(TrialRecords):
         """
         if trials is None:
             return self
-        names = {facts.cell: {facts.trial, facts.trial_name} for facts in self.trials}
-        exact = set[str]().union(*names.values())
+        names = {trial.key: {trial.trial, trial.trial_name} for trial in self.trials}
+        exact_names = set[str]().union(*names.values())
         variants = self.variants()
         rows = name_variants(variants)
-        short = round_labels(rows.values())
+        short_labels = round_labels(rows.values())
         for variant in variants:
-            for facts in variant.trials:
-                names[facts.cell] |= {variant.label, short[rows[variant.key]]} - exact
+            for trial in variant.trials:
+                names[trial.key] |= {variant.label, short_labels[rows[variant.key]]} - exact_names
 
-        known = set[str]().union(*names.values())
+        known_names = set[str]().union(*names.values())
         for name in trials:
-            if name not in known:
-                raise BadParameter(f"this run has no trial '{name}'.{did_you_mean(name, known)}")
-        chosen = [f for f in self.cells if f.kind != "trial" or names[f.cell] & set(trials)]
-        return replace(self, cells=chosen)
+            if name not in known_names:
+                raise BadParameter(f"this run has no trial '{name}'.{did_you_mean(name, known_names)}")
+        cells = [trial for trial in self.cells if trial.kind != "trial" or names[trial.key] & set(trials)]
+        return replace(self, cells=cells)
 
     def relabel(self, labels: Mapping[str, str]) -> NeuralLog:
         """Return the log with other labels of trials and metrics in its tables and figures, as `Log.relabel` does."""
@@ -148,7 +148,7 @@ class NeuralLog(TrialRecords):
         ``at`` is a step; by default each replication's last. Controls are never bold.
         """
         results = table(MetricLog(self, choose_metrics(self, column), at), against, at, level=level, label=label)
-        if any(facts.control for facts in self.trials):
+        if any(trial.control for trial in self.trials):
             return replace(results, caption=f"{results.caption} Controls are not ranked.")
         return results
 
@@ -169,16 +169,18 @@ class NeuralLog(TrialRecords):
             BadParameter: There is no such trial, or there are several.
             NotLogged: The trial did not save this tensor.
         """
-        facts = self._trial_named(trial)
-        saved = self.kept(facts)
+        trial_info = self._find_trial(trial)
+        saved = self.kept(trial_info)
         if name not in saved:
-            raise NotLogged(f"{facts.trial} has no tensor '{name}'.{did_you_mean(name, saved)} It has: {sorted(saved)}")
+            raise NotLogged(
+                f"{trial_info.trial} has no tensor '{name}'.{did_you_mean(name, saved)} It has: {sorted(saved)}"
+            )
         return saved[name]
 
     def kept(self, facts: TrialFacts) -> dict[str, dict[int, NDArray[np.float64]]]:
         """Return all tensors that a trial saved, except texts: by name, then by replication."""
         tensors: dict[str, dict[int, NDArray[np.float64]]] = {}
-        for row in self._saved(facts):
+        for row in self._read_saved_rows(facts):
             if row.get("words") is None and row.get("file") is None:
                 tensor = np.array(row["values"], dtype=np.float64).reshape(row["shape"])
                 tensors.setdefault(row["name"], {})[row["replication"]] = tensor
@@ -187,7 +189,7 @@ class NeuralLog(TrialRecords):
     def texts(self, facts: TrialFacts) -> dict[str, dict[int, list[tuple[str, float]]]]:
         """Return all texts that a trial saved, as words with a number each: by name, then by replication."""
         texts: dict[str, dict[int, list[tuple[str, float]]]] = {}
-        for row in self._saved(facts):
+        for row in self._read_saved_rows(facts):
             if row.get("words") is not None:
                 text = list(zip(row["words"], row["values"], strict=True))
                 texts.setdefault(row["name"], {})[row["replication"]] = text
@@ -200,22 +202,23 @@ class NeuralLog(TrialRecords):
             trial: The trial's label, name or key.
             replication: Number of the replication.
         """
-        saved = self._saved(self._trial_named(trial))
+        saved = self._read_saved_rows(self._find_trial(trial))
         return {r["name"]: r["file"] for r in saved if r.get("file") is not None and r["replication"] == replication}
 
-    def _saved(self, facts: TrialFacts) -> Iterator[dict[str, Any]]:
-        for saved in self._folder_of(facts).tensors(facts.cell):
+    def _read_saved_rows(self, trial: TrialFacts) -> Iterator[dict[str, Any]]:
+        for saved in self._find_folder(trial).tensors(trial.key):
             yield from saved.to_pylist()
 
-    def _trial_named(self, trial: str) -> TrialFacts:
-        named = [facts for facts in self.trials if trial in (facts.trial, facts.cell)]
-        named = named or [facts for facts in self.trials if trial == facts.trial_name]
-        if len(named) != 1:
-            known = [facts.trial for facts in self.trials]
+    def _find_trial(self, trial: str) -> TrialFacts:
+        matches = [trial_info for trial_info in self.trials if trial in (trial_info.trial, trial_info.key)]
+        matches = matches or [trial_info for trial_info in self.trials if trial == trial_info.trial_name]
+        if len(matches) != 1:
+            known_names = [trial.trial for trial in self.trials]
             raise BadParameter(
-                f"{len(named)} trials are called '{trial}'.{did_you_mean(trial, known)} There are: {known}"
+                f"{len(matches)} trials are called '{trial}'.{did_you_mean(trial, known_names)} "
+                f"There are: {known_names}"
             )
-        return named[0]
+        return matches[0]
 
     def verdicts(self) -> None:
         """Return None: a neural run has a fixed number of replications."""

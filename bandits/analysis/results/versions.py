@@ -11,14 +11,14 @@ from ...simulation.declaring.releases import find_version, list_versions, versio
 from ...version import RELEASES
 from .cells import CellInfo
 
-_LISTS = ("environments", "agents")
+_SPEC_LISTS = ("environments", "agents")
 
 
 def list_releases(run: Mapping[str, Any]) -> list[str]:
     """Return the releases that a run used: one, or several for a merged run, or none for a neural run."""
-    specs = [spec for name in _LISTS for spec in run["experiment"].get(name, ())]
-    played = [spec.get("release") or get_release(run) for spec in specs]
-    return [release for release in RELEASES if release in played]
+    specs = [spec for name in _SPEC_LISTS for spec in run["experiment"].get(name, ())]
+    used_releases = [spec.get("release") or get_release(run) for spec in specs]
+    return [release for release in RELEASES if release in used_releases]
 
 
 def get_release(run: Mapping[str, Any]) -> str | None:
@@ -34,7 +34,9 @@ def pin_declaration(run: Mapping[str, Any]) -> dict[str, Any]:
             return declaration
         case [release]:
             return {"release": release} | declaration
-    return declaration | {name: [{"release": get_release(run)} | spec for spec in declaration[name]] for name in _LISTS}
+    for name in _SPEC_LISTS:
+        declaration[name] = [{"release": get_release(run)} | spec for spec in declaration[name]]
+    return declaration
 
 
 def infer_versions(cells: Sequence[CellInfo], runs: Mapping[str, Mapping[str, Any]]) -> list[CellInfo]:
@@ -44,9 +46,9 @@ def infer_versions(cells: Sequence[CellInfo], runs: Mapping[str, Mapping[str, An
         cells: Cells of several runs.
         runs: The entries of each run.json, by run folder.
     """
-    releases = {place: get_release(run) for place, run in runs.items()}
-    recorded = [cell for cell in cells if cell.agent_versions]
-    if not recorded and len(set(releases.values())) <= 1:
+    releases = {path: get_release(run) for path, run in runs.items()}
+    versioned_cells = [cell for cell in cells if cell.agent_versions]
+    if not versioned_cells and len(set(releases.values())) <= 1:
         return list(cells)
 
     def fill_versions(cell: CellInfo) -> CellInfo:
@@ -55,15 +57,15 @@ def infer_versions(cells: Sequence[CellInfo], runs: Mapping[str, Mapping[str, An
         release = releases.get(cell.run)
         return replace(
             cell,
-            agent_versions=_infer_cell_versions(cell, "agent", release, recorded),
-            environment_versions=_infer_cell_versions(cell, "environment", release, recorded),
+            agent_versions=_infer_cell_versions(cell, "agent", release, versioned_cells),
+            environment_versions=_infer_cell_versions(cell, "environment", release, versioned_cells),
         )
 
     return [fill_versions(cell) for cell in cells]
 
 
 def _infer_cell_versions(
-    cell: CellInfo, kind: Literal["agent", "environment"], release: str | None, recorded: Sequence[CellInfo]
+    cell: CellInfo, kind: Literal["agent", "environment"], release: str | None, versioned_cells: Sequence[CellInfo]
 ) -> dict[str, int]:
     """Return the versions that the classes of a cell's agent or environment had in a release.
 
@@ -71,14 +73,16 @@ def _infer_cell_versions(
     """
     name = cell.name_of(kind)
     parameters = cell.parameters_of(kind)
-    twins = (other for other in recorded if (other.name_of(kind), other.parameters_of(kind)) == (name, parameters))
+    matches = (
+        other for other in versioned_cells if (other.name_of(kind), other.parameters_of(kind)) == (name, parameters)
+    )
     versions = {}
-    if twin := next(twins, None):
-        versions = dict(twin.versions_of(kind))
+    if same_setup := next(matches, None):
+        versions = dict(same_setup.versions_of(kind))
     elif entry := find(kind, name):
         versions = list_versions(entry, parameters)
 
-    for part in versions:
-        if (entry := find(kind, part)) and entry.built_in and versions_differ(entry, parameters):
-            versions[part] = find_version(entry, release)
+    for class_name in versions:
+        if (entry := find(kind, class_name)) and entry.built_in and versions_differ(entry, parameters):
+            versions[class_name] = find_version(entry, release)
     return versions

@@ -29,20 +29,20 @@ class LogView(Records):
         """
         return self._with_cells(choose(self.cells, agents, environments), self._whole)
 
-    def _with_cells(self, cells: list[CellInfo], whole: list[CellInfo]) -> Self:
+    def _with_cells(self, cells: list[CellInfo], all_cells: list[CellInfo]) -> Self:
         part = copy.copy(self)
         part.cells = cells
-        part._whole = whole
+        part._whole = all_cells
         return part
 
-    def _averaged(self, parameters: Sequence[str]) -> Self:
+    def _average_over(self, parameters: Sequence[str]) -> Self:
         """Average as `Log.over` does, but without the warning. Return ``self`` if there is nothing to average."""
         cells = average_instances(self.cells, parameters)
         if cells is None:
             return self
-        family = {instance.environment: facts.environment for facts in cells for instance in expand_instances([facts])}
-        whole = [replace(facts, environment=family.get(facts.environment, facts.environment)) for facts in self._whole]
-        return self._with_cells(cells, whole)
+        family = {instance.environment: cell.environment for cell in cells for instance in expand_instances([cell])}
+        all_cells = [replace(cell, environment=family.get(cell.environment, cell.environment)) for cell in self._whole]
+        return self._with_cells(cells, all_cells)
 
     def _view(
         self,
@@ -69,13 +69,13 @@ class LogView(Records):
                 log = log.select(None, environments)
             return log
 
-        families = self._averaged(parameters)
+        averaged_log = self._average_over(parameters)
         try:
-            return relabel_and_select(families)
+            return relabel_and_select(averaged_log)
         except BadParameter:
-            if families is self:
+            if averaged_log is self:
                 raise
-            return relabel_and_select(self)._averaged(parameters)
+            return relabel_and_select(self)._average_over(parameters)
 
     def relabel(self, labels: Mapping[str, str]) -> Self:
         """Return the log with other labels in its tables and figures, such as ``{"ucb1": "UCB1"}``.
@@ -93,11 +93,11 @@ class LogView(Records):
         return self._rename(round_cell_labels)
 
     def _rename(self, rename: Callable[[list[CellInfo]], list[CellInfo]]) -> Self:
-        known = {facts.cell: facts for facts in (*self._whole, *self.cells)}
-        renamed = dict(zip(known, rename(list(known.values())), strict=True))
-        if all(renamed[cell] is known[cell] for cell in known):
+        cells_by_key = {cell.key: cell for cell in (*self._whole, *self.cells)}
+        renamed = dict(zip(cells_by_key, rename(list(cells_by_key.values())), strict=True))
+        if all(renamed[cell] is cells_by_key[cell] for cell in cells_by_key):
             return self
-        return self._with_cells([renamed[facts.cell] for facts in self.cells], list(renamed.values()))
+        return self._with_cells([renamed[cell.key] for cell in self.cells], list(renamed.values()))
 
     def _compare_with_best(self, at: int | None, column: str, alpha: float) -> list[Comparison]:
         """Return the comparisons that decide the bold type of `Log.table`."""
@@ -106,5 +106,5 @@ class LogView(Records):
         return []
 
     def _without_bounds(self) -> Self:
-        cells = [replace(facts, bound=None, more_bounds=(), upper_bound=None) for facts in self.cells]
+        cells = [replace(cell, bound=None, more_bounds=(), upper_bound=None) for cell in self.cells]
         return self._with_cells(cells, self._whole)

@@ -53,7 +53,7 @@ SMALLER_IS_BETTER = frozenset(
     {"regret", "simple_regret", "worst_regret", "error", "lowest", "messages", "bits", "samples", "wrong", "unsolved"}
     | {"bad_episodes", "episodes_to_solve"}
 )
-TOGETHER = 10_000  # with more replications, one test at a time is as fast, and needs less memory
+MAX_VECTORISED_REPLICATIONS = 10_000  # with more replications, one test at a time is as fast, and needs less memory
 
 
 @dataclass(frozen=True)
@@ -324,7 +324,7 @@ def _compute_p_values(samples: Sequence[Sample], sign: float) -> FloatArray:
     """Return the p-values of all pairs."""
     if (
         samples
-        and len(samples[0].values) <= TOGETHER
+        and len(samples[0].values) <= MAX_VECTORISED_REPLICATIONS
         and all(_are_directly_paired(sample, samples[0]) for sample in samples)
     ):
         values = sign * np.stack([sample.values for sample in samples])
@@ -359,17 +359,17 @@ def _test_pair(a: Sample, b: Sample, level: float, sign: float) -> _Test:
     return _Test(a.agent, b.agent, crossed or a.noise == b.noise, pairs, result)
 
 
-def _add_shared_noise(result: TestResult, both: Margins, level: float) -> tuple[TestResult, str | None]:
+def _add_shared_noise(result: TestResult, pair: Margins, level: float) -> tuple[TestResult, str | None]:
     """Widen the paired test of two agents' means on instances by the noise that the instances share."""
-    if both.noise is None or math.isnan(result.low):
+    if pair.noise is None or math.isnan(result.low):
         return result, None
 
-    gap = both.apply(lambda values: gaps(values[:, 0], values[:, 1]))
+    gap = pair.apply(lambda values: gaps(values[:, 0], values[:, 1]))
     estimate = gap.estimate_mean(level)
     half = float(estimate.high - estimate.mean)
     p = math.nan
     if not math.isnan(half):
-        if half > ROUNDING * np.abs(both.values).max():
+        if half > ROUNDING * np.abs(pair.values).max():
             p = gap.find_p_value()
         else:
             p = result.p

@@ -14,8 +14,8 @@ def holm(p: FloatArray) -> FloatArray:
     however the tests depend on each other. NaN stays NaN and does not count towards the family.
     """
     adjusted = np.full(p.shape, np.nan)
-    known = np.flatnonzero(~np.isnan(p))
-    order = known[np.argsort(p[known], kind="stable")]
-    steps = np.arange(order.size, 0, -1) * p[order]
-    adjusted[order] = np.minimum(np.maximum.accumulate(steps), 1.0)
+    valid_indices = np.flatnonzero(~np.isnan(p))
+    order = valid_indices[np.argsort(p[valid_indices], kind="stable")]
+    scaled = np.arange(order.size, 0, -1) * p[order]
+    adjusted[order] = np.minimum(np.maximum.accumulate(scaled), 1.0)
     return adjusted

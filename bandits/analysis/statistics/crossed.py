@@ -68,10 +68,10 @@ class Margins:
         return len(self.values)
 
     @classmethod
-    def stack(cls, several: Sequence[Margins]) -> Margins:
+    def stack(cls, parts: Sequence[Margins]) -> Margins:
         """Join the margins of several agents on the same units, along a new last axis."""
-        values = np.stack([margins.values for margins in several], axis=-1)
-        crossed = {k: margins for k, margins in enumerate(several) if margins.noise is not None}
+        values = np.stack([margins.values for margins in parts], axis=-1)
+        crossed = {k: margins for k, margins in enumerate(parts) if margins.noise is not None}
         if not crossed:
             return cls(values)
 
@@ -112,11 +112,11 @@ class Margins:
         from scipy.special import stdtrit
 
         margins = [margin for margin in (self.values, self.fold_noise()) if margin is not None]
-        freedom = np.array([len(margin) - 1 for margin in margins])
-        errors = np.array([margin.std() for margin in margins]) / np.sqrt(freedom)
+        dof = np.array([len(margin) - 1 for margin in margins])
+        errors = np.array([margin.std() for margin in margins]) / np.sqrt(dof)
 
         def overshoot(log_p: float) -> float:
-            return math.hypot(*stdtrit(freedom, math.exp(log_p) / 2) * errors) - abs(float(self.values.mean()))
+            return math.hypot(*stdtrit(dof, math.exp(log_p) / 2) * errors) - abs(float(self.values.mean()))
 
         if overshoot(0.0) >= 0:
             return 1.0
@@ -193,18 +193,18 @@ def crossed_mean(
     from scipy.special import stdtr, stdtrit
 
     # Welch-Satterthwaite degrees of freedom
-    spread = item_variance**2 / (n_items - 1)
+    denominator = item_variance**2 / (n_items - 1)
     if n_networks > 1:
-        spread += network_variance**2 / (n_networks - 1)
-    freedom = variance**2 / spread
+        denominator += network_variance**2 / (n_networks - 1)
+    dof = variance**2 / denominator
     error = math.sqrt(variance)
-    half = float(stdtrit(freedom, (1 + level) / 2)) * error
+    half = float(stdtrit(dof, (1 + level) / 2)) * error
 
     below, above = _bootstrap_quantiles(residuals, counts, level, seed, resamples)
     if above == below:  # nothing but equal means in the middle of the bootstrap samples
         below, above = -half, half
     stretch = 2 * half / (above - below)
-    p = float(2 * stdtr(freedom, -abs(mean) / error))
+    p = float(2 * stdtr(dof, -abs(mean) / error))
     return CrossedMean(mean, mean + stretch * below, mean + stretch * above, p, sd, n_items, n_networks, n)
 
 
@@ -213,10 +213,10 @@ def _tabulate_values(values: FloatArray, items: IntArray, networks: IntArray) ->
     rows, row = np.unique(items, return_inverse=True)
     columns, column = np.unique(networks, return_inverse=True)
     shape = (len(rows), len(columns))
-    at = row * len(columns) + column
+    flat_index = row * len(columns) + column
     size = shape[0] * shape[1]
-    sums = np.bincount(at, weights=values.astype(np.float64), minlength=size).astype(np.float64)
-    counts = np.bincount(at, minlength=size).astype(np.float64)
+    sums = np.bincount(flat_index, weights=values.astype(np.float64), minlength=size).astype(np.float64)
+    counts = np.bincount(flat_index, minlength=size).astype(np.float64)
     return sums.reshape(shape), counts.reshape(shape)
 
 
@@ -237,8 +237,8 @@ def _bootstrap_quantiles(
     network_draws = _draw_counts(n_networks, resamples, seed + 1)
     total = ((item_draws @ counts) * network_draws).sum(axis=1)
     shift = ((item_draws @ residuals) * network_draws).sum(axis=1)
-    drawn = total > 0  # if cells are missing, a bootstrap sample may contain no values
-    below, above = np.quantile(shift[drawn] / total[drawn], [(1 - level) / 2, (1 + level) / 2], method="weibull")
+    nonempty = total > 0  # if cells are missing, a bootstrap sample may contain no values
+    below, above = np.quantile(shift[nonempty] / total[nonempty], [(1 - level) / 2, (1 + level) / 2], method="weibull")
     return float(below), float(above)
 
 

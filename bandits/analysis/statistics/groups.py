@@ -31,7 +31,7 @@ from ...errors import BadParameter
 from ...numerics.arrays import FloatArray
 from .intervals import check_level, half_width
 
-LEAST_EXPECTED = 1  # expected successes and failures per group for the score to be about normal
+MIN_EXPECTED = 1  # expected successes and failures per group for the score to be about normal
 
 
 @dataclass(frozen=True)
@@ -141,9 +141,9 @@ def difference(first: Group, second: Group, level: float = 0.95, groups: int = 2
                 p = min(2 / float(comb(first.n + second.n, first.n)), 1.0)
             return Difference(gap, gap, gap, p)
         denominator = sum(part**2 / (group.n - 1) for part, group in zip(variances, (first, second), strict=True))
-        freedom = error**4 / denominator  # Welch-Satterthwaite
-        half = -float(stdtrit(freedom, tail)) * error
-        p = 2 * float(stdtr(freedom, -abs(gap) / error))
+        dof = error**4 / denominator  # Welch-Satterthwaite
+        half = -float(stdtrit(dof, tail)) * error
+        p = 2 * float(stdtr(dof, -abs(gap) / error))
         low = gap - half
         high = gap + half
 
@@ -161,13 +161,13 @@ def difference(first: Group, second: Group, level: float = 0.95, groups: int = 2
 
 def _compute_exact_p(first: Group, second: Group) -> float:
     """Return Fisher's exact p-value if a group expects less than one success or failure, else 0."""
-    yes = [round(group.n * group.mean) for group in (first, second)]
-    no = [first.n - yes[0], second.n - yes[1]]
-    if min(first.n, second.n) * min(sum(yes), sum(no)) >= LEAST_EXPECTED * (first.n + second.n):
+    successes = [round(group.n * group.mean) for group in (first, second)]
+    failures = [first.n - successes[0], second.n - successes[1]]
+    if min(first.n, second.n) * min(sum(successes), sum(failures)) >= MIN_EXPECTED * (first.n + second.n):
         return 0.0
     from scipy.stats import fisher_exact
 
-    return float(fisher_exact([yes, no]).pvalue)
+    return float(fisher_exact([successes, failures]).pvalue)
 
 
 @cache
@@ -184,9 +184,9 @@ def tail_of_each(level: float, groups: int) -> float:
 def _compute_score(first: Group, second: Group, gap: float) -> float:
     """Return the score statistic for a true difference ``gap``, at the constrained maximum-likelihood rates."""
     n = first.n + second.n
-    yes = first.n * first.mean + second.n * second.mean
-    a = ((second.n + 2 * first.n) * gap - n - yes) / (3 * n)
-    b = ((first.n * gap - n - 2 * first.n * first.mean) * gap + yes) / (3 * n)
+    successes = first.n * first.mean + second.n * second.mean
+    a = ((second.n + 2 * first.n) * gap - n - successes) / (3 * n)
+    b = ((first.n * gap - n - 2 * first.n * first.mean) * gap + successes) / (3 * n)
     c = first.n * first.mean * gap * (1 - gap) / n
     q = a**3 - 1.5 * a * b + c / 2
     root = math.copysign(math.sqrt(max(a * a - b, 0.0)), q)

@@ -46,9 +46,10 @@ class Holdout:
 
     def ask(self, training: ArrayLike, test: ArrayLike) -> FloatArray:
         """Return the training values where the test values agree, and noisy test values elsewhere. Any shape works."""
-        known = np.asarray(training, dtype=np.float64)
-        hidden = np.asarray(test, dtype=np.float64)
-        threshold_noise, reply_noise = self._noise * self._draw.standard_normal((2, *np.broadcast(known, hidden).shape))
-        agrees = np.abs(known - hidden) < self._threshold + threshold_noise
-        reply: FloatArray = np.where(agrees, known, hidden + reply_noise)
+        train_value = np.asarray(training, dtype=np.float64)
+        test_value = np.asarray(test, dtype=np.float64)
+        shape = np.broadcast(train_value, test_value).shape
+        threshold_noise, reply_noise = self._noise * self._draw.standard_normal((2, *shape))
+        agrees = np.abs(train_value - test_value) < self._threshold + threshold_noise
+        reply: FloatArray = np.where(agrees, train_value, test_value + reply_noise)
         return reply

@@ -119,18 +119,18 @@ def half_width(sd: FloatArray, n: int, level: float = 0.95, method: Literal["t",
     return half
 
 
-def linearised_ratio(above: FloatArray, below: FloatArray) -> FloatArray:
+def linearised_ratio(numerator: FloatArray, denominator: FloatArray) -> FloatArray:
     """Linearise the ratio of the means of paired values, (R,) or (R, C) each, by the delta method.
 
     The mean of the returned values equals the ratio, and has the ratio's standard error. Values are NaN where the mean
-    of ``below`` is not positive.
+    of ``denominator`` is not positive.
     """
-    if not len(above):
-        return above
-    mean_below = below.mean(axis=0)
-    mean_below = np.where(mean_below > 0, mean_below, np.nan)
-    ratio = above.mean(axis=0) / mean_below
-    linearised: FloatArray = ratio + (above - ratio * below) / mean_below
+    if not len(numerator):
+        return numerator
+    mean_denominator = denominator.mean(axis=0)
+    mean_denominator = np.where(mean_denominator > 0, mean_denominator, np.nan)
+    ratio = numerator.mean(axis=0) / mean_denominator
+    linearised: FloatArray = ratio + (numerator - ratio * denominator) / mean_denominator
     return linearised
 
 
@@ -167,8 +167,8 @@ def bootstrap_counts(n: int, resamples: int, seed: int) -> Iterator[FloatArray]:
     size = max(1, _CHUNK // n)
     for start in range(0, resamples, size):
         rows = min(size, resamples - start)
-        drawn = rng.integers(n, size=(rows, n)) + n * np.arange(rows)[:, None]
-        yield np.bincount(drawn.ravel(), minlength=rows * n).reshape(rows, n).astype(np.float64)
+        indices = rng.integers(n, size=(rows, n)) + n * np.arange(rows)[:, None]
+        yield np.bincount(indices.ravel(), minlength=rows * n).reshape(rows, n).astype(np.float64)
 
 
 def quantiles(values: FloatArray, at: tuple[float, ...] = (0.05, 0.5, 0.95)) -> FloatArray:
@@ -215,8 +215,8 @@ def share_best(values: FloatArray) -> FloatArray:
     if len(values) == 0 or not np.isfinite(values).all():
         return np.full(values.shape[1], np.nan)
     values = np.asfortranarray(values)  # numpy is slow along rows of a few agents
-    least = values == values.min(axis=1, keepdims=True)
-    share: FloatArray = (least / least.sum(axis=1, keepdims=True)).mean(axis=0)
+    is_least = values == values.min(axis=1, keepdims=True)
+    share: FloatArray = (is_least / is_least.sum(axis=1, keepdims=True)).mean(axis=0)
     return share
 
 
@@ -232,15 +232,16 @@ def chance_of_least_mean(values: FloatArray, noise: FloatArray | None = None) ->
         return np.full(values.shape[1], np.nan)
 
     rng = np.random.default_rng(0)
-    drawn = values.mean(axis=0) - values.mean(axis=0).min()
+    sampled_means = values.mean(axis=0) - values.mean(axis=0).min()
     for margin in margins:
         n = len(margin)
         spread = np.linalg.qr(margin - margin.mean(axis=0)).R / math.sqrt(n * (n - 1))  # a root of the covariance
         tails = np.sqrt((n - 1) / rng.chisquare(n - 1, size=(DRAWS, 1)))
-        drawn = drawn + tails * (rng.standard_normal((DRAWS, len(spread))) @ spread)
+        sampled_means = sampled_means + tails * (rng.standard_normal((DRAWS, len(spread))) @ spread)
 
-    least = drawn <= drawn.min(axis=1, keepdims=True) + 1e-9 * np.abs(values).max()  # equal agents, but for rounding
-    chance: FloatArray = (least / least.sum(axis=1, keepdims=True)).mean(axis=0)
+    tolerance = 1e-9 * np.abs(values).max()  # means that differ only by rounding are tied
+    is_least = sampled_means <= sampled_means.min(axis=1, keepdims=True) + tolerance
+    chance: FloatArray = (is_least / is_least.sum(axis=1, keepdims=True)).mean(axis=0)
     return chance
 
 
@@ -256,25 +257,25 @@ def cap_by_p_values(chances: FloatArray, p: FloatArray) -> FloatArray:
     """
     leader = int(chances.argmax())
     others = np.where(np.arange(len(p)) == leader, -1.0, p)
-    rival = int(others.argmax())
-    cap = 1.0 - min(others[rival], 1.0) / 2
-    if not others[rival] <= 0.05:  # more than 90 % is reserved for an agent that is separated from all others
+    runner_up = int(others.argmax())
+    cap = 1.0 - min(others[runner_up], 1.0) / 2
+    if not others[runner_up] <= 0.05:  # more than 90 % is reserved for an agent that is separated from all others
         cap = min(cap, 0.9)
 
     excess = chances[leader] - cap
-    moved = np.zeros(len(p))
-    moved[[leader, rival]] = -excess, excess
-    return chances + moved if excess > 0 else chances
+    transfer = np.zeros(len(p))
+    transfer[[leader, runner_up]] = -excess, excess
+    return chances + transfer if excess > 0 else chances
 
 
 def pareto_mask(points: FloatArray) -> BoolArray:
     """Return the mask of Pareto-efficient points (N, D): no other is as low in all costs and lower in one."""
-    unbeaten: BoolArray = np.asarray(~np.isnan(points).any(axis=1))
+    is_efficient: BoolArray = np.asarray(~np.isnan(points).any(axis=1))
     # Each point sorts before all points that it dominates, so only efficient points need to be compared.
     for i in np.lexsort(points.T):
-        if unbeaten[i]:
-            unbeaten &= ~(np.all(points[i] <= points, axis=1) & np.any(points[i] < points, axis=1))
-    return unbeaten
+        if is_efficient[i]:
+            is_efficient &= ~(np.all(points[i] <= points, axis=1) & np.any(points[i] < points, axis=1))
+    return is_efficient
 
 
 def check_level(level: float, name: str = "level") -> float:

@@ -8,18 +8,18 @@ from ...numerics.arrays import FloatArray
 
 
 def ridge_regression(
-    x: FloatArray, reward: FloatArray, weight: FloatArray, centre: FloatArray, pull: float | FloatArray
+    x: FloatArray, reward: FloatArray, weight: FloatArray, centre: FloatArray, penalty: float | FloatArray
 ) -> FloatArray:
     """Minimise the weighted squared errors plus ``penalty |theta - centre|^2``.
 
     x has the shape (n, d), and the penalty is a number or has the shape (d,).
     """
-    gram = (x * weight[:, None]).T @ x + pull * np.eye(len(centre))
+    gram = (x * weight[:, None]).T @ x + penalty * np.eye(len(centre))
     return np.asarray(centre + np.linalg.solve(gram, x.T @ (weight * (reward - x @ centre))))
 
 
 def logistic_regression(
-    x: FloatArray, reward: FloatArray, weight: FloatArray, centre: FloatArray, pull: float | FloatArray
+    x: FloatArray, reward: FloatArray, weight: FloatArray, centre: FloatArray, penalty: float | FloatArray
 ) -> FloatArray:
     """Maximise the weighted log-likelihood minus ``penalty / 2 |theta - centre|^2`` by Newton's method.
 
@@ -32,8 +32,8 @@ def logistic_regression(
 
     for _ in range(50):
         rate = logistic(x @ theta)
-        gradient = x.T @ (weight * (reward - rate)) - pull * (theta - centre)
-        curvature = (x * (weight * rate * (1 - rate))[:, None]).T @ x + pull * np.eye(len(theta))
+        gradient = x.T @ (weight * (reward - rate)) - penalty * (theta - centre)
+        curvature = (x * (weight * rate * (1 - rate))[:, None]).T @ x + penalty * np.eye(len(theta))
         step = np.linalg.solve(curvature, gradient)
         theta += step / max(1.0, float(np.abs(step).max()))  # at most 1 in any direction
         if np.abs(step).max() < 1e-8:

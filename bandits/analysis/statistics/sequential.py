@@ -110,32 +110,32 @@ def judge(differences: FloatArray, looks: Sequence[int], alpha: float = 0.05, ma
         raise BadParameter(f"margin must not be negative, got {margin}")
 
     m = differences.shape[1]
-    spent = alpha / 2 if margin > 0 else alpha
-    settled: dict[int, Verdict] = {}
-    latest: dict[int, Verdict] = {}
-    separated = 0
+    total_alpha = alpha / 2 if margin > 0 else alpha
+    decided: dict[int, Verdict] = {}
+    undecided: dict[int, Verdict] = {}
+    n_separated = 0
     for k, n in enumerate(looks, start=1):
-        level = spent * look_share(k)
+        level = total_alpha * look_share(k)
         tests = np.column_stack(t_tests(differences[:n], level / m)).tolist()  # for each pair: mean, low, high, p
         p = [row[-1] for row in tests]
 
-        still_open = [j for j in sorted(range(m), key=p.__getitem__) if j not in settled]
-        while still_open and p[still_open[0]] <= level / (m - separated):
+        still_open = [j for j in sorted(range(m), key=p.__getitem__) if j not in decided]
+        while still_open and p[still_open[0]] <= level / (m - n_separated):
             j = still_open.pop(0)
-            settled[j] = _make_verdict("separated", k, n, tests[j], level / (m - separated))
-            separated += 1
+            decided[j] = _make_verdict("separated", k, n, tests[j], level / (m - n_separated))
+            n_separated += 1
 
-        threshold = level / max(m - separated, 1)
+        threshold = level / max(m - n_separated, 1)
         for j in still_open:
             _, low, high, _ = tests[j]
             if margin > 0 and -margin <= low and high <= margin:
-                settled[j] = _make_verdict("equivalent", k, n, tests[j], threshold)
+                decided[j] = _make_verdict("equivalent", k, n, tests[j], threshold)
             elif n == looks[-1]:
                 state: State = "open" if differences[:n, j].any() else "same"
-                latest[j] = _make_verdict(state, k, n, tests[j], threshold)
-        if len(settled) == m:
+                undecided[j] = _make_verdict(state, k, n, tests[j], threshold)
+        if len(decided) == m:
             break
-    verdicts = latest | settled
+    verdicts = undecided | decided
     return [verdicts[j] for j in range(m)]
 
 

@@ -9,7 +9,7 @@ import numpy as np
 
 from ...numerics.arrays import FloatArray, IntArray
 
-MOST_REPLICATIONS = 10**12  # more than this is called infinite
+MAX_REPLICATIONS = 10**12  # more than this is called infinite
 ROUNDING = 1e-11  # relative difference of two sums of the same numbers in another order
 
 
@@ -94,9 +94,9 @@ def cochran(values: FloatArray) -> float:
     A rule of thumb of Cochran (Sampling Techniques, 1977), quoted from memory. A few values that are far from all
     others make a distribution skewed, such as those of an agent that rarely finds the best arm.
     """
-    spread = values - values.mean()
-    squares = spread**2  # spread**3 would take many times as long
-    return float(25.0 * (squares * spread).mean() ** 2 / squares.mean() ** 3)
+    deviations = values - values.mean()
+    squares = deviations**2  # deviations**3 would take many times as long
+    return float(25.0 * (squares * deviations).mean() ** 2 / squares.mean() ** 3)
 
 
 def t_tests(differences: FloatArray, alpha: float) -> tuple[FloatArray, FloatArray, FloatArray, FloatArray]:
@@ -172,6 +172,6 @@ def replications_needed(effect_size: float, alpha: float, power: float) -> float
     z_a = -float(ndtri(alpha / 2))
     z_b = float(ndtri(power))
     needed = math.ceil(((z_a + z_b) / effect_size) ** 2 + z_a**2 / 2)
-    if needed <= MOST_REPLICATIONS:
+    if needed <= MAX_REPLICATIONS:
         return float(max(2, needed))
     return math.inf

@@ -184,7 +184,7 @@ def test_a_log_shows_its_table_and_in_a_notebook_its_curves(log):
 
 
 def test_a_large_log_is_not_read_for_a_glance(log, monkeypatch):
-    monkeypatch.setattr(log_module, "MOST_ROWS", 10)
+    monkeypatch.setattr(log_module, "MAX_ROWS", 10)
     monkeypatch.setattr(Log, "summary", None)
     assert "A large log" in repr(log)
     assert "<img" not in log._repr_html_()

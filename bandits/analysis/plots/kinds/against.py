@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 
 MOST_PANELS = 16
-DECADES = 1.5  # values that span at least this many decades get a logarithmic axis
+LOG_SCALE_DECADES = 1.5  # values that span at least this many decades get a logarithmic axis
 
 
 def draw_against(
@@ -61,7 +61,7 @@ def draw_against(
     that was not swept is a horizontal line. "auto" chooses logarithmic axes for positive values that span 1.5 decades.
 
     The parameter is ``environment.gap`` or ``agent.c``, or ``gaussian.gap`` or ``ucb1.c`` for a single name. `draw`
-    explains the other choices.
+    explains the other choices. ``opened`` is the log of the run.
 
     Raises:
         BadParameter: The parameter is unknown or constant, other swept parameters would need too many panels, the
@@ -72,48 +72,50 @@ def draw_against(
     resolve_log_axes(log, "")
     check_band(band)
 
-    chosen = opened.select(agents, environments)
-    column = "regret" if ratio else chosen.column(column)
-    sweep = families(chosen.cells, parameter)
+    selection = opened.select(agents, environments)
+    column = "regret" if ratio else selection.column(column)
+    sweep = families(selection.cells, parameter)
     points = [point for point in sweep.points if sweep.kind == "agent" or point.value is not None]
-    fixed = [point for point in sweep.points if sweep.kind == "environment" and point.value is None]
-    missing = {point.facts.environment: f"{sweep.parameter} does not vary" for point in fixed}
+    unswept_points = [point for point in sweep.points if sweep.kind == "environment" and point.value is None]
+    missing = {point.facts.environment: f"{sweep.parameter} does not vary" for point in unswept_points}
     if ratio:
-        refused = {
+        without_ratio = {
             point.facts.environment: reason for point in points if (reason := explain_missing_ratio(point.facts))
         }
-        missing |= refused
-        points = [point for point in points if point.facts.environment not in refused]
+        missing |= without_ratio
+        points = [point for point in points if point.facts.environment not in without_ratio]
         if not points:
             raise NotLogged(f"there is no ratio to draw without a positive lower bound: {format_omissions(missing)}")
 
-    values = {point.facts.cell: read_band_values(chosen, point.facts, band, column, at) for point in points}
+    values = {point.facts.key: read_band_values(selection, point.facts, band, column, at) for point in points}
     require_replications(any(map(len, values.values())))
     if ratio:
         values = {
-            point.facts.cell: read_band_ratios(chosen, point.facts, band, point.facts.checkpoint(at))
+            point.facts.key: read_band_ratios(selection, point.facts, band, point.facts.checkpoint(at))
             for point in points
         }
 
-    panels = list(dict.fromkeys(p.panel for p in points))
+    panels = list(dict.fromkeys(point.panel for point in points))
     if len(panels) > MOST_PANELS:
         raise BadParameter(
             f"other parameters vary beside {parameter} and would make {len(panels)} panels, more than {MOST_PANELS}: "
             "choose environments with --environment, or average over instances with --over"
         )
 
-    order = chosen.colour_order
+    order = selection.colour_order
     curves: dict[str, int] = {}
     for point in points:  # a curve over several agents has the colour of the first agent
         curves.setdefault(point.curve, order.index(point.facts.agent))
-    bounds = [bound_name(b, k, "T") for p in points for k, b in enumerate(all_bounds(p.facts, column))]
-    bounds += [label_upper_bound(p.curve) for p in points if column == "regret" and p.facts.upper_bound is not None]
+    bounds = [bound_name(bound, k, "T") for point in points for k, bound in enumerate(all_bounds(point.facts, column))]
+    bounds += [
+        label_upper_bound(point.curve) for point in points if column == "regret" and point.facts.upper_bound is not None
+    ]
 
-    cells = [point.facts for point in points if len(values[point.facts.cell])]
+    cells = [point.facts for point in points if len(values[point.facts.key])]
     is_neural = cells[0].is_trial
-    when = format_round(cells, at)
-    if not when:
-        when = " at the last step" if is_neural else " at the horizon"
+    round_text = format_round(cells, at)
+    if not round_text:
+        round_text = " at the last step" if is_neural else " at the horizon"
     subject = name_quantities(cells, column)
     if ratio:
         bounds = [UNIT_RATIO_LABEL]
@@ -123,29 +125,29 @@ def draw_against(
         x_label += f" of {sweep.owner or f'the {sweep.kind}'}"
 
     grid = Grid.of(panels, [*curves, *bounds])
-    drawn = {}
+    panel_plots = {}
     for name, panel in grid.panels.items():
-        panel_points = [point for point in points if point.panel == name and len(values[point.facts.cell])]
-        drawn[name] = _Panel(panel, sweep, panel_points, values, ratio, at, column)
-        drawn[name].draw(curves, band)
+        panel_points = [point for point in points if point.panel == name and len(values[point.facts.key])]
+        panel_plots[name] = _Panel(panel, sweep, panel_points, values, ratio, at, column)
+        panel_plots[name].draw(curves, band)
 
-    auto = ""
+    default_log_axes = ""
     if sweep.numeric and _needs_log_scale(np.array(sweep.values, dtype=np.float64)):
-        auto += "x"
-    if any(_needs_log_scale(panel.heights()) for panel in drawn.values()):
-        auto += "y"
-    log_x, log_y = resolve_log_axes(log, auto)
+        default_log_axes += "x"
+    if any(_needs_log_scale(panel.collect_heights()) for panel in panel_plots.values()):
+        default_log_axes += "y"
+    log_x, log_y = resolve_log_axes(log, default_log_axes)
     for name, panel in grid.panels.items():
-        drawn[name].scale(log_x, log_y)
+        panel_plots[name].scale_axes(log_x, log_y)
         quantity = name_quantities((point.facts for point in points if point.panel == name), column)
         y_label = "regret / bound" if ratio else quantity
-        panel.set_ylabel(plain_text(y_label + when))
+        panel.set_ylabel(plain_text(y_label + round_text))
         panel.set_xlabel(x_label)
         if name != quantity and (len(panels) > 1 or sweep.kind == "agent" or name != sweep.owner):
             grid.head(name)
 
-    title = f"{subject}{when} against {sweep.parameter}"
-    sizes = [len(values[facts.cell]) * facts.block for facts in cells]
+    title = f"{subject}{round_text} against {sweep.parameter}"
+    sizes = [len(values[cell.key]) * cell.block for cell in cells]
     title = format_band_title(title, band, max(sizes), "bars", cells, min(sizes))
     return grid.finish(title, environment_notes(cells), missing)
 
@@ -161,9 +163,9 @@ class _Panel:
         values: The values of each cell, (R,), by cell key.
         ratio, at, column: As for `draw_against`.
         curves: The y values of each curve drawn so far.
-        theory: Maximum of each lower bound.
-        levels: All y values of the lower bounds.
-        upper: Maximum of each agent's upper bound.
+        lower_maxima: Maximum of each lower bound.
+        lower_values: All y values of the lower bounds.
+        upper_maxima: Maximum of each agent's upper bound.
     """
 
     panel: Axes
@@ -174,9 +176,9 @@ class _Panel:
     at: int | None
     column: str
     curves: dict[str, FloatArray] = field(default_factory=dict)
-    theory: dict[str, float] = field(default_factory=dict)
-    levels: list[float] = field(default_factory=list)
-    upper: dict[str, float] = field(default_factory=dict)
+    lower_maxima: dict[str, float] = field(default_factory=dict)
+    lower_values: list[float] = field(default_factory=list)
+    upper_maxima: dict[str, float] = field(default_factory=dict)
 
     def x(self, point: Point) -> float:
         """Return the x coordinate of a point: the parameter's value, or the position of a non-numeric value."""
@@ -187,37 +189,37 @@ class _Panel:
     def draw(self, curves: dict[str, int], band: str) -> None:
         """Draw curves, level lines and bounds."""
         for name, i in curves.items():
-            if curve_points := [p for p in self.points if p.curve == name]:
+            if curve_points := [point for point in self.points if point.curve == name]:
                 self.curves[name] = np.sort(self._draw_curve(i, name, curve_points, band))
                 self._draw_upper_bound(i, name, curve_points)
         if self.ratio:
             self.panel.axhline(1.0, **bound_line(UNIT_RATIO_LABEL))
-            self.theory = {UNIT_RATIO_LABEL: 1.0}
+            self.lower_maxima = {UNIT_RATIO_LABEL: 1.0}
         else:
-            self.theory = self._draw_lower_bounds()
+            self.lower_maxima = self._draw_lower_bounds()
 
-    def heights(self) -> FloatArray:
+    def collect_heights(self) -> FloatArray:
         """Return the y values of all curves, and the positive y values of the bounds."""
-        theory = [value for value in [*self.theory.values(), *self.levels] if value > 0]
-        return np.concatenate([*self.curves.values(), np.array(theory, dtype=np.float64)])
+        lower_bounds = [value for value in [*self.lower_maxima.values(), *self.lower_values] if value > 0]
+        return np.concatenate([*self.curves.values(), np.array(lower_bounds, dtype=np.float64)])
 
-    def scale(self, log_x: bool, log_y: bool) -> None:
+    def scale_axes(self, log_x: bool, log_y: bool) -> None:
         """Set the scales and limits of both axes."""
-        if log_y and self.curves and self.heights().max() > 0:
+        if log_y and self.curves and self.collect_heights().max() > 0:
             self.panel.set_yscale("log", nonpositive="mask")
             format_log_ticks(self.panel.yaxis, *self.panel.get_ylim())
         elif self.curves and self.column == "regret":
-            least = 1.2 if self.ratio else 0.0
-            limit_height(self.panel, self.curves, self.theory, least=least, upper=self.upper)
+            min_top = 1.2 if self.ratio else 0.0
+            limit_height(self.panel, self.curves, self.lower_maxima, least=min_top, upper=self.upper_maxima)
         self._set_x_axis(log_x)
 
     def _draw_curve(self, i: int, name: str, curve_points: list[Point], band: str) -> FloatArray:
         """Draw the i-th curve with error bars, and return its y values. An unswept agent is a horizontal line."""
         if curve_points[0].value is None:
-            return np.array([draw_level(self.panel, self.values[curve_points[0].facts.cell], band, i, name)])
+            return np.array([draw_level(self.panel, self.values[curve_points[0].facts.key], band, i, name)])
 
         curve_points = sorted(curve_points, key=self.x)
-        summaries = [summarise_values(self.values[point.facts.cell], band) for point in curve_points]
+        summaries = [summarise_values(self.values[point.facts.key], band) for point in curve_points]
         bars = np.array(summaries, dtype=np.float64)
         centres: FloatArray = bars[:, 0]
         error = None
@@ -225,7 +227,8 @@ class _Panel:
             error = np.abs(bars[:, 1:].T - centres)
         options: dict[str, Any] = {"capsize": 2, "elinewidth": 1.0, "markersize": 4, "linewidth": get_style().line}
         options |= marker(i) | line_style(i)
-        self.panel.errorbar([self.x(p) for p in curve_points], centres, yerr=error, label=plain_text(name), **options)
+        x = [self.x(point) for point in curve_points]
+        self.panel.errorbar(x, centres, yerr=error, label=plain_text(name), **options)
         return centres
 
     def _draw_upper_bound(self, i: int, name: str, curve_points: list[Point]) -> None:
@@ -233,32 +236,35 @@ class _Panel:
         if self.ratio or self.column != "regret" or curve_points[0].value is None:
             return
         curve_points = sorted(curve_points, key=self.x)
-        constants = np.array([p.facts.upper_bound for p in curve_points], dtype=np.float64)  # None becomes NaN
+        constants = np.array([point.facts.upper_bound for point in curve_points], dtype=np.float64)  # None becomes NaN
         if not np.isnan(constants).all():
-            heights = constants * np.log([p.facts.checkpoint(self.at) for p in curve_points])
-            self.panel.plot([self.x(p) for p in curve_points], heights, marker="_", **style_upper_bound(name, i))
-            self.upper[f"upper bound of {name}"] = float(np.nanmax(heights))
+            heights = constants * np.log([point.facts.checkpoint(self.at) for point in curve_points])
+            x = [self.x(point) for point in curve_points]
+            self.panel.plot(x, heights, marker="_", **style_upper_bound(name, i))
+            self.upper_maxima[f"upper bound of {name}"] = float(np.nanmax(heights))
 
     def _draw_lower_bounds(self) -> dict[str, float]:
         """Draw every lower bound, and return the maximum of each by name."""
-        theory: dict[str, float] = {}
+        lower_bounds: dict[str, float] = {}
         for k in count():
-            known = [(p, bounds[k]) for p in self.points if len(bounds := all_bounds(p.facts, self.column)) > k]
-            if not known:
+            point_bounds = [
+                (point, bounds[k]) for point in self.points if len(bounds := all_bounds(point.facts, self.column)) > k
+            ]
+            if not point_bounds:
                 break
             level = {}
-            for point, bound in known:
+            for point, bound in point_bounds:
                 position = None if point.value is None else self.x(point)
                 level[position] = point.facts.bound_at(self.at, bound)
-            options = bound_line(bound_name(known[0][1], k, "T"), k)
+            options = bound_line(bound_name(point_bounds[0][1], k, "T"), k)
             if self.sweep.kind == "agent":
                 self.panel.axhline(max(level.values()), **options)
             else:
-                at = sorted(x for x in level if x is not None)
-                self.panel.plot(at, [level[x] for x in at], **options)
-            theory[known[0][1].name] = max(level.values())
-            self.levels += level.values()
-        return theory
+                positions = sorted(x for x in level if x is not None)
+                self.panel.plot(positions, [level[x] for x in positions], **options)
+            lower_bounds[point_bounds[0][1].name] = max(level.values())
+            self.lower_values += level.values()
+        return lower_bounds
 
     def _set_x_axis(self, log_x: bool) -> None:
         """Scale the x axis, and put ticks at the parameter's values if there is room."""
@@ -269,17 +275,17 @@ class _Panel:
             panel.set_xticks(range(len(values)), [plain_text(text) for text in format_values(values)])
             return
 
-        at = np.array(values, dtype=np.float64)
-        if log_x and (at <= 0).any():
+        ticks = np.array(values, dtype=np.float64)
+        if log_x and (ticks <= 0).any():
             raise BadParameter(f"log x needs positive values, but {self.sweep.parameter} has one that is 0 or less")
         if log_x:
             panel.set_xscale("log")
-        positions = np.log(at) if log_x else at
+        positions = np.log(ticks) if log_x else ticks
         if np.diff(positions).min() >= 0.09 * (positions[-1] - positions[0]):
-            panel.set_xticks(at, [f"{float(text):,.12g}" for text in format_values(values)])
+            panel.set_xticks(ticks, [f"{float(text):,.12g}" for text in format_values(values)])
             panel.set_xticks([], minor=True)
 
 
 def _needs_log_scale(values: FloatArray) -> bool:
     """Return whether the values are positive, and span so many decades that a linear axis would hide the smallest."""
-    return bool(values.size and values.min() > 0 and values.max() >= 10**DECADES * values.min())
+    return bool(values.size and values.min() > 0 and values.max() >= 10**LOG_SCALE_DECADES * values.min())

@@ -23,12 +23,12 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 
-BOUND = "bound (asymptotic), c ln T"
+BOUND_LABEL = "bound (asymptotic), c ln T"
 _NAME_WIDTH = 9  # letters in a line below a group of bars
-MOST_ARMS = 10  # with more arms, the minor arms are pooled
-_BAR = 0.05  # inches
-_WIDTH = 16.0  # inches
-_HEIGHT = 2.9  # inches
+MAX_ARMS = 10  # with more arms, the minor arms are pooled
+_MIN_BAR_WIDTH = 0.05  # inches
+_MAX_FIGURE_WIDTH = 16.0  # inches
+_PANEL_HEIGHT = 2.9  # inches
 
 
 @dataclass(frozen=True)
@@ -52,7 +52,7 @@ def draw_allocation(
 
     If there are many arms, the arms with the largest allocation have their own bars, and the rest are pooled.
 
-    See `draw` for the options.
+    See `draw` for the options. ``opened`` is the log of the run.
 
     Raises:
         BadParameter: The round was not recorded, ``band`` is wrong, or there is no such agent or environment.
@@ -60,59 +60,61 @@ def draw_allocation(
         RunFolderError: No replication is finished yet.
     """
     check_band(band)
-    chosen = opened.select(agents, environments)
-    cells = chosen.cells
-    if band in QUANTILE_BANDS and any(facts.block > 1 for facts in cells):
+    selection = opened.select(agents, environments)
+    cells = selection.cells
+    if band in QUANTILE_BANDS and any(cell.block > 1 for cell in cells):
         raise BadParameter("a summarised log has no plays of single replications: choose band t")
 
-    pulls = {facts.cell: opened.pulls(facts, at) for facts in cells}
+    pulls = {cell.key: opened.pulls(cell, at) for cell in cells}
     require_replications(any(map(len, pulls.values())))
-    groups = {facts.environment: _group_arms(facts, at) for facts in cells}
-    missing = {facts.environment: explain_missing_allocation(facts) for facts in cells if not groups[facts.environment]}
-    shown = [name for name, arms in groups.items() if arms]
-    if not shown:
+    groups = {cell.environment: _group_arms(cell, at) for cell in cells}
+    missing = {cell.environment: explain_missing_allocation(cell) for cell in cells if not groups[cell.environment]}
+    panel_names = [name for name, arms in groups.items() if arms]
+    if not panel_names:
         raise NotLogged(f"there is no allocation to compare with: {format_omissions(missing)}")
 
-    labels = chosen.agent_labels
-    bars = len(labels) + 1
-    min_width = max(3.6, 0.8 + max(len(groups[name]) for name in shown) * max((bars + 2) * _BAR, 0.5))
-    columns = max(1, min(int(_WIDTH / min_width), len(shown), 4))
-    panel_width = max(min_width, min(5.6, _WIDTH / columns))
-    grid = Grid.of(shown, [BOUND, *labels], columns, (panel_width, _HEIGHT))
+    labels = selection.agent_labels
+    bars_per_group = len(labels) + 1
+    max_groups = max(len(groups[name]) for name in panel_names)
+    group_width = max((bars_per_group + 2) * _MIN_BAR_WIDTH, 0.5)
+    min_width = max(3.6, 0.8 + max_groups * group_width)
+    columns = max(1, min(int(_MAX_FIGURE_WIDTH / min_width), len(panel_names), 4))
+    panel_width = max(min_width, min(5.6, _MAX_FIGURE_WIDTH / columns))
+    grid = Grid.of(panel_names, [BOUND_LABEL, *labels], columns, (panel_width, _PANEL_HEIGHT))
 
     for environment, panel in grid.panels.items():
-        panel_cells = [facts for facts in cells if facts.environment == environment and len(pulls[facts.cell])]
-        played = {facts.agent: pulls[facts.cell] for facts in panel_cells}
-        _draw_panel(panel, groups[environment], played, labels, chosen.colour_order, band)
+        panel_cells = [cell for cell in cells if cell.environment == environment and len(pulls[cell.key])]
+        agent_pulls = {cell.agent: pulls[cell.key] for cell in panel_cells}
+        _draw_panel(panel, groups[environment], agent_pulls, labels, selection.colour_order, band)
         grid.head(environment)
 
-    what = f"plays of suboptimal arms{format_round(cells, at, 'by')}"
-    title = format_band_title(what, band, max(len(pulls[facts.cell]) * facts.block for facts in cells), "whiskers")
+    quantity = f"plays of suboptimal arms{format_round(cells, at, 'by')}"
+    title = format_band_title(quantity, band, max(len(pulls[cell.key]) * cell.block for cell in cells), "whiskers")
     return grid.finish(title, missing=missing)
 
 
-def _group_arms(facts: CellInfo, at: int | None) -> list[_Group]:
+def _group_arms(cell: CellInfo, at: int | None) -> list[_Group]:
     """Return a group for each suboptimal arm, in order. If there are many, pool the minor arms in a last group."""
-    if facts.bound is None or facts.bound.allocation is None:
+    if cell.bound is None or cell.bound.allocation is None:
         return []
 
-    optimal = facts.bound.allocation * np.log(facts.checkpoint(at))
+    optimal = cell.bound.allocation * np.log(cell.checkpoint(at))
     arms = np.flatnonzero(~np.isnan(optimal))
-    separate = arms
-    if arms.size > MOST_ARMS:
-        major = arms[np.argsort(-optimal[arms], kind="stable")][: MOST_ARMS - 1]
-        separate = np.sort(major[optimal[major] > 0])
+    single_arms = arms
+    if arms.size > MAX_ARMS:
+        major = arms[np.argsort(-optimal[arms], kind="stable")][: MAX_ARMS - 1]
+        single_arms = np.sort(major[optimal[major] > 0])
 
-    groups = [_Group(_label_arm(facts, arm), np.array([arm]), float(optimal[arm])) for arm in separate.tolist()]
-    rest = np.setdiff1d(arms, separate)
-    if rest.size:
-        groups.append(_Group(f"{rest.size} others,\ntogether", rest, float(optimal[rest].sum())))
+    groups = [_Group(_label_arm(cell, arm), np.array([arm]), float(optimal[arm])) for arm in single_arms.tolist()]
+    pooled_arms = np.setdiff1d(arms, single_arms)
+    if pooled_arms.size:
+        groups.append(_Group(f"{pooled_arms.size} others,\ntogether", pooled_arms, float(optimal[pooled_arms].sum())))
     return groups
 
 
-def _label_arm(facts: CellInfo, arm: int) -> str:
+def _label_arm(cell: CellInfo, arm: int) -> str:
     """Return the name of an arm's node in the user's graph, or else the arm's number."""
-    names = facts.environment_parameters.get("arm_names")
+    names = cell.environment_parameters.get("arm_names")
     if not names:
         return f"arm {arm}"
     if names[arm].isdecimal():
@@ -120,11 +122,11 @@ def _label_arm(facts: CellInfo, arm: int) -> str:
     return plain_text(textwrap.fill(names[arm], _NAME_WIDTH, max_lines=3, placeholder="..."))
 
 
-def explain_missing_allocation(facts: CellInfo) -> str:
+def explain_missing_allocation(cell: CellInfo) -> str:
     """Return the reason why an environment has no allocation to compare with."""
-    if facts.bound is None:
+    if cell.bound is None:
         return "no bound is known"
-    if facts.bound.allocation is None:
+    if cell.bound.allocation is None:
         return "the plays that its bound asks for are not known, or were not stored by an older version"
     return "every arm is optimal"
 
@@ -137,7 +139,7 @@ def _draw_panel(
     width = 1.0 / (len(labels) + 3)
     left = centres - 0.5 + 1.5 * width
     optimal = np.array([group.optimal_plays for group in groups])
-    panel.bar(left, optimal, width, color="black", label=plain_text(BOUND))
+    panel.bar(left, optimal, width, color="black", label=plain_text(BOUND_LABEL))
     panel.hlines(
         optimal, left + 0.5 * width, centres + 0.5 - width, color="black", linewidth=0.8, linestyle=(0, (2, 2))
     )
@@ -145,10 +147,10 @@ def _draw_panel(
     agent_positions: list[FloatArray] = []
     agent_means: list[FloatArray] = []
     agent_errors: list[FloatArray] = []
-    for agent, played in pulls.items():
+    for agent, agent_pulls in pulls.items():
         i = colours.index(agent)
         agent_positions.append(left + width * (1 + labels.index(agent)))
-        middle, low, high = summarise_values(_group_plays(played, groups).astype(np.float64), band)
+        middle, low, high = summarise_values(_group_plays(agent_pulls, groups).astype(np.float64), band)
         agent_means.append(middle)
         agent_errors.append(np.stack([middle - low, high - middle]))
         panel.bar(
@@ -192,9 +194,10 @@ def _group_plays(pulls: IntArray, groups: list[_Group]) -> IntArray:
 def _choose_axis_top(optimal: FloatArray, mean: FloatArray, half: FloatArray) -> float:
     """Choose a y limit above all bars except outliers. The bars of the bound can be outliers, too."""
     threshold = max(4.0 * float(np.median(mean)), min(3.0 * float(optimal.max()), float(mean.max())))
-    inside = float(mean[mean <= threshold].max(initial=0.0))
+    tallest_bar = float(mean[mean <= threshold].max(initial=0.0))
     whiskers = float((mean + np.nan_to_num(half))[mean <= threshold].max(initial=0.0))
-    height = max(inside, min(whiskers, 1.3 * inside), float(optimal[optimal <= 2.0 * inside].max(initial=0.0)))
+    tallest_bound = float(optimal[optimal <= 2.0 * tallest_bar].max(initial=0.0))
+    height = max(tallest_bar, min(whiskers, 1.3 * tallest_bar), tallest_bound)
     return 1.08 * height or 1.08 * float(optimal.max()) or 1.0
 
 

@@ -13,29 +13,29 @@ from ..panels import Grid, axis_name, require_replications, resolve_log_axes, se
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-MOST_ARMS = 32  # more curves in a panel cannot be told apart
+MAX_ARMS = 32  # more curves in a panel cannot be told apart
 
 
-def count_logged_arms(opened: LogView, column: str) -> dict[str, int]:
+def count_logged_arms(run_log: LogView, column: str) -> dict[str, int]:
     """Return the number of arms, by cell key, for the cells whose agent logs this column per arm."""
     if column in ("regret", "reward"):
         return {}
-    return {facts.cell: n_arms for facts in opened.cells if (n_arms := opened.quantities(facts).get(column))}
+    return {cell.key: n_arms for cell in run_log.cells if (n_arms := run_log.quantities(cell).get(column))}
 
 
-def draw_arms(opened: LogView, column: str, log: str, band: str) -> Figure:
+def draw_arms(run_log: LogView, column: str, log: str, band: str) -> Figure:
     """Draw the mean of a per-arm column over time: a panel for each cell with the column, and a curve for each arm."""
     log_t, log_y = resolve_log_axes(log, "")
-    n_arms = count_logged_arms(opened, column)
-    cells = [facts for facts in opened.cells if facts.cell in n_arms]
-    if any(facts.instances for facts in cells):
+    n_arms = count_logged_arms(run_log, column)
+    cells = [cell for cell in run_log.cells if cell.key in n_arms]
+    if any(cell.instances for cell in cells):
         raise NotLogged("the arms of different instances have no common mean: choose one with --environment")
 
     noun, plural = ("arm", "arms")
-    if any(n_arms[facts.cell] != facts.n_arms for facts in cells):  # a vector of another length, such as an estimate
+    if any(n_arms[cell.key] != cell.n_arms for cell in cells):  # a vector of another length, such as an estimate
         noun, plural = ("entry", "entries")
     max_arms = max(n_arms.values())
-    if max_arms > MOST_ARMS:
+    if max_arms > MAX_ARMS:
         raise BadParameter(
             f"{column} has {max_arms} {plural}, too many for a figure: choose one, such as '{column}[0]'"
         )
@@ -43,23 +43,23 @@ def draw_arms(opened: LogView, column: str, log: str, band: str) -> Figure:
     names = [f"{noun} {arm}" for arm in range(max_arms)]
     environments = list(by_environment(cells))
     if len(environments) > 1:
-        titles = [f"{facts.agent} on {facts.environment}" for facts in cells]
+        titles = [f"{cell.agent} on {cell.environment}" for cell in cells]
         notes = []
     else:
-        titles = [facts.agent for facts in cells]
+        titles = [cell.agent for cell in cells]
         notes = environments
     grid = Grid.of(titles, names)
 
     replications = 0
-    for facts, title in zip(cells, titles, strict=True):
+    for cell, title in zip(cells, titles, strict=True):
         panel = grid.panels[title]
-        bands = {names[arm]: compute_band(opened, facts, band, f"{column}[{arm}]") for arm in range(n_arms[facts.cell])}
+        bands = {names[arm]: compute_band(run_log, cell, band, f"{column}[{arm}]") for arm in range(n_arms[cell.key])}
         draw_bands(panel, bands, names)
         replications = max(replications, bands[names[0]].replications)
-        set_time_axis(panel, facts.checkpoints, log_t)
-        panel.set(ylabel=axis_name(column, facts, by_agent=True), yscale="log" if log_y else "linear")
+        set_time_axis(panel, cell.checkpoints, log_t)
+        panel.set(ylabel=axis_name(column, cell, by_agent=True), yscale="log" if log_y else "linear")
         grid.head(title)
 
     require_replications(replications)
-    what = f"{column.replace('_', ' ')} of each {noun}"
-    return grid.finish(format_band_title(what, band, replications), notes)
+    quantity = f"{column.replace('_', ' ')} of each {noun}"
+    return grid.finish(format_band_title(quantity, band, replications), notes)

@@ -13,7 +13,7 @@ from ....numerics.arrays import FloatArray
 from ....text.wording import count
 from ...results.cells import CellInfo, expand_instances
 from ...results.grouping import group_by
-from ...results.instances import MANY_DRAWS
+from ...results.instances import MIN_FAMILY_DRAWS
 from ...results.log import Log
 from ..panels import Grid, format_log_ticks, format_round, require_replications, resolve_log_axes, set_symlog_scale
 from ..style import get_style, line_style, marker, plain_text
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 DIAGONAL = "lower bound (asymptotic)"
-WIDE = 10.0  # the axes are logarithmic if max / min reaches this ratio
-MOST_VECTOR_POINTS = 5_000  # more points are rasterised in SVG and PDF
+LOG_SCALE_RATIO = 10.0  # the axes are logarithmic if max / min reaches this ratio
+MAX_VECTOR_POINTS = 5_000  # more points are rasterised in SVG and PDF
 
 
 def draw_constant(
@@ -42,6 +42,7 @@ def draw_constant(
     diagonal where gaps are too small to matter yet. An instance is an environment, with the mean of its replications,
     or a replication that has drawn its own problem. With ``log="auto"`` the axes are logarithmic if the values span a
     factor of ten; an axis that must show 0 is linear near 0. See `draw` for the options.
+    ``opened`` is the log of the run.
 
     Raises:
         BadParameter: The round was not recorded or is the first, or ``log`` is wrong.
@@ -49,92 +50,92 @@ def draw_constant(
         RunFolderError: No replication is finished yet.
     """
     resolve_log_axes(log, "")
-    chosen = opened.select(agents, environments)
-    panel_names = {
-        instance.cell: _name_panel(facts) for facts in chosen.cells for instance in expand_instances([facts])
-    }
-    instances = expand_instances(chosen.cells)
-    cells = [facts for facts in instances if facts.own_bounds or is_stationary(facts.bound)]
+    selection = opened.select(agents, environments)
+    panel_names = {instance.key: _name_panel(cell) for cell in selection.cells for instance in expand_instances([cell])}
+    instances = expand_instances(selection.cells)
+    cells = [cell for cell in instances if cell.own_bounds or is_stationary(cell.bound)]
     if not cells:
         raise NotLogged("there is no constant to draw against: no environment of this run has a lower bound C ln T")
 
-    points = {facts.cell: _compute_points(chosen, facts, at) for facts in cells}
-    require_replications(any(cloud.size for cloud in points.values()))
-    groups = group_by((facts for facts in cells if points[facts.cell].size), lambda facts: panel_names[facts.cell])
+    points = {cell.key: _compute_points(selection, cell, at) for cell in cells}
+    require_replications(any(xy.size for xy in points.values()))
+    groups = group_by((cell for cell in cells if points[cell.key].size), lambda cell: panel_names[cell.key])
     all_points = np.concatenate(list(points.values()), axis=1)
     default_log_axes = "xy" if _needs_log_scale(all_points) else ""
     log_x, log_y = resolve_log_axes(log, default_log_axes)
 
-    grid = Grid.of(list(groups), [*chosen.agent_labels, DIAGONAL])
+    grid = Grid.of(list(groups), [*selection.agent_labels, DIAGONAL])
     for name, panel in grid.panels.items():
-        by_agent = group_by(groups[name], lambda facts: facts.agent)
-        clouds = {
-            agent: np.hstack([points[facts.cell] for facts in agent_cells]) for agent, agent_cells in by_agent.items()
+        by_agent = group_by(groups[name], lambda cell: cell.agent)
+        points_by_agent = {
+            agent: np.hstack([points[cell.key] for cell in agent_cells]) for agent, agent_cells in by_agent.items()
         }
-        _draw_panel(panel, clouds, chosen.colour_order, log_x, log_y)
+        _draw_panel(panel, points_by_agent, selection.colour_order, log_x, log_y)
         grid.head(name)
 
-    unknown = {facts.environment for facts in instances} - {facts.environment for facts in cells}
+    without_bound = {cell.environment for cell in instances} - {cell.environment for cell in cells}
     notes = []
-    if unknown:
-        notes.append(f"Not shown: {count(len(unknown), 'environment')} without such a bound")
+    if without_bound:
+        notes.append(f"Not shown: {count(len(without_bound), 'environment')} without such a bound")
     title = f"Regret / ln T{format_round(cells, at)} against the constant of the lower bound; a point for each instance"
     return grid.finish(title, notes)
 
 
-def has_many_bounds(opened: Log) -> bool:
+def has_many_bounds(run_log: Log) -> bool:
     """Return whether a log has enough instances with a bound C ln T for a scatter plot to show a trend."""
-    cells = expand_instances(opened.cells)
-    if any(facts.own_bounds and facts.block == 1 for facts in cells):
+    cells = expand_instances(run_log.cells)
+    if any(cell.own_bounds and cell.block == 1 for cell in cells):
         return True
-    return len({facts.environment for facts in cells if is_stationary(facts.bound)}) >= MANY_DRAWS
+    return len({cell.environment for cell in cells if is_stationary(cell.bound)}) >= MIN_FAMILY_DRAWS
 
 
-def _name_panel(facts: CellInfo) -> str:
+def _name_panel(cell: CellInfo) -> str:
     """Return the name of a cell's panel: the family of instances, or else the environment's registered name."""
-    if facts.instances or facts.own_bounds:
-        return facts.environment
-    return facts.environment_name
+    if cell.instances or cell.own_bounds:
+        return cell.environment
+    return cell.environment_name
 
 
-def _compute_points(opened: Log, facts: CellInfo, at: int | None) -> FloatArray:
+def _compute_points(run_log: Log, cell: CellInfo, at: int | None) -> FloatArray:
     """Return the constant, and regret / ln T, of each finished instance of a cell whose constant is known: (2, I)."""
-    t = facts.checkpoint(at)
+    t = cell.checkpoint(at)
     if t < 2:
         raise BadParameter("regret / ln T needs a round after the first: choose a later one")
 
-    numbers, total = opened.evidence(facts, "regret", t)
+    numbers, total = run_log.evidence(cell, "regret", t)
     regret = total / math.log(t)
-    if not facts.own_bounds:
-        assert facts.bound is not None
+    if not cell.own_bounds:
+        assert cell.bound is not None
         if regret.size:
-            return np.array([[facts.bound.constant], [regret.mean()]])
+            return np.array([[cell.bound.constant], [regret.mean()]])
         return np.zeros((2, 0))
-    if facts.block > 1:
+    if cell.block > 1:
         raise NotLogged("a summarised log has no single instances: run with --log full")
-    constants = opened.own_constants(facts, numbers)
+    constants = run_log.own_constants(cell, numbers)
     return np.stack([constants, regret])[:, np.isfinite(constants)]
 
 
 def _needs_log_scale(points: FloatArray) -> bool:
     positive = points[points > 0]
-    return bool(positive.size and positive.max() >= WIDE * positive.min())
+    return bool(positive.size and positive.max() >= LOG_SCALE_RATIO * positive.min())
 
 
-def _draw_panel(panel: Axes, clouds: dict[str, FloatArray], labels: list[str], log_x: bool, log_y: bool) -> None:
-    x, y = np.hstack(list(clouds.values()))
+def _draw_panel(
+    panel: Axes, points_by_agent: dict[str, FloatArray], labels: list[str], log_x: bool, log_y: bool
+) -> None:
+    x, y = np.hstack(list(points_by_agent.values()))
     options: dict[str, Any] = {
         "linestyle": "none",
         "markeredgewidth": 0,
         "alpha": 0.75,
-        "rasterized": x.size > MOST_VECTOR_POINTS,
+        "rasterized": x.size > MAX_VECTOR_POINTS,
     }
     relative_size = 3.2 if x.size <= 400 else 2.2
     options["markersize"] = get_style().line * relative_size
-    for agent, cloud in clouds.items():
+    for agent, xy in points_by_agent.items():
         i = labels.index(agent)
         shape = marker(i)["marker"]
-        panel.plot(*cloud, color=line_style(i)["color"], marker=shape, label=plain_text(agent), **options)
+        panel.plot(*xy, color=line_style(i)["color"], marker=shape, label=plain_text(agent), **options)
 
     _scale_axis(panel, "x", x, log_x)
     _scale_axis(panel, "y", y, log_y)

@@ -38,7 +38,7 @@ def draw_cost(
 ) -> Figure:
     """Draw the mean cost of the first t rounds, with 95 % intervals. Reference methods are black.
 
-    See `draw` for the options; "auto" makes both axes logarithmic.
+    See `draw` for the options; "auto" makes both axes logarithmic. ``opened`` is the log of the run.
 
     Raises:
         BadParameter: ``log`` or ``band`` is wrong, or there is no such agent or environment.
@@ -48,33 +48,33 @@ def draw_cost(
     log_t, log_y = resolve_log_axes(log, "xy")
     check_band(band)
 
-    chosen = opened.select(agents, environments)
-    bands = {facts.cell: compute_band(opened, facts, band, "reward") for facts in chosen.cells}
-    cells = [facts for facts in chosen.cells if bands[facts.cell].replications]
+    selection = opened.select(agents, environments)
+    bands = {cell.key: compute_band(opened, cell, band, "reward") for cell in selection.cells}
+    cells = [cell for cell in selection.cells if bands[cell.key].replications]
     require_replications(cells)
-    cells = [facts for facts in cells if any(opened.logs(facts, column) for column in COMPARATORS)]
+    cells = [cell for cell in cells if any(opened.logs(cell, column) for column in COMPARATORS)]
     if not cells:
         raise NotLogged("this run has no costs to draw: kind 'cost' needs an environment that tunes a solver")
 
-    labels = chosen.colour_order
-    names = [*chosen.agent_labels, *(name for name, _ in COMPARATORS.values())]
+    labels = selection.colour_order
+    names = [*selection.agent_labels, *(name for name, _ in COMPARATORS.values())]
     groups = by_environment(cells)
     grid = Grid.of(list(groups), names)
     for environment, panel_cells in groups.items():
         panel = grid.panels[environment]
-        costs = {facts.agent: _average_over_rounds(bands[facts.cell], -1.0) for facts in panel_cells}
-        middles = list(draw_bands(panel, costs, labels).values())
+        costs = {cell.agent: _average_over_rounds(bands[cell.key], -1.0) for cell in panel_cells}
+        centre_lines = list(draw_bands(panel, costs, labels).values())
         for column, (name, dashes) in COMPARATORS.items():
             if opened.logs(panel_cells[0], column):
                 cost = _average_over_rounds(compute_band(opened, panel_cells[0], band, column), 1.0)
-                middles.append(cost.middle)
+                centre_lines.append(cost.middle)
                 options: dict[str, Any] = {"color": "black", "linestyle": dashes, "linewidth": 1.6}
                 panel.plot(cost.t, cost.middle, label=plain_text(name), **options)
         panel.set(xlabel="round t", ylabel=f"{BANDS[band][0].lower()} cost of the first t rounds")
-        _scale_axes(panel, np.concatenate(middles), log_t, log_y)
+        _scale_axes(panel, np.concatenate(centre_lines), log_t, log_y)
         grid.head(environment)
 
-    replications = max(bands[facts.cell].replications for facts in cells)
+    replications = max(bands[cell.key].replications for cell in cells)
     return grid.finish(format_band_title("cost of the first t rounds", band, replications, cells=cells))
 
 
@@ -83,14 +83,14 @@ def _average_over_rounds(band: Band, sign: float) -> Band:
     return scale_band(band, sign / band.t)
 
 
-def _scale_axes(panel: Axes, middles: FloatArray, log_t: bool, log_y: bool) -> None:
+def _scale_axes(panel: Axes, centre_lines: FloatArray, log_t: bool, log_y: bool) -> None:
     """Scale the axes and label them with plain numbers. Limits follow the curves, since bands can reach below 0."""
     panel.set_xscale("log" if log_t else "linear")
     if log_y:
         panel.set_yscale("log")
-        panel.set_ylim(0.7 * middles.min(), 1.4 * middles.max())
+        panel.set_ylim(0.7 * centre_lines.min(), 1.4 * centre_lines.max())
     else:
-        panel.set_ylim(0.0, 1.08 * middles.max())
+        panel.set_ylim(0.0, 1.08 * centre_lines.max())
     for axis in (panel.xaxis, panel.yaxis):
         axis.set_major_formatter("{x:,g}")
     if log_y:

@@ -46,6 +46,7 @@ def draw_difference(
 
     By default the reference is the agent with the best final mean on each environment. A named reference need
     not be among ``agents``. See `draw` for the options; ``log`` is "auto", "x" or "none".
+    ``opened`` is the log of the run.
 
     Raises:
         BadParameter: There is no such agent or the name is ambiguous, agents do not share their noise, or ``log`` or
@@ -57,19 +58,20 @@ def draw_difference(
     check_band(band)
     all_agents = opened.select(None, environments)
     column = all_agents.column(column)
-    shown = {facts.cell for facts in all_agents.select(agents).cells}
+    selected_keys = {cell.key for cell in all_agents.select(agents).cells}
 
     references: dict[str, CellInfo] = {}
     bands: dict[str, dict[str, Band]] = {}  # by environment and agent
     missing = {}
     for environment, cells in by_environment(all_agents.cells).items():
-        other = _choose_reference(opened, cells, reference, shown, column)
-        if other is None:
+        reference_cell = _choose_reference(opened, cells, reference, selected_keys, column)
+        if reference_cell is None:
             missing[environment] = f"{reference} did not play"
-        elif rest := [facts for facts in cells if facts.cell in shown and facts.cell != other.cell]:
-            references[environment] = other
+        elif compared_cells := [cell for cell in cells if cell.key in selected_keys and cell.key != reference_cell.key]:
+            references[environment] = reference_cell
             bands[environment] = {
-                facts.agent: _compute_difference_band(opened, facts, other, band, column) for facts in rest
+                cell.agent: _compute_difference_band(opened, cell, reference_cell, band, column)
+                for cell in compared_cells
             }
     if not bands:
         raise NotLogged("there is no difference to draw: no environment has two of the agents")
@@ -93,20 +95,22 @@ def draw_difference(
 
 
 def _choose_reference(
-    opened: Log, cells: list[CellInfo], name: str | None, shown: set[str], column: str
+    run_log: Log, cells: list[CellInfo], name: str | None, selected_keys: set[str], column: str
 ) -> CellInfo | None:
     """Return the reference agent's cell on one environment, or None if that agent did not play there."""
     if name is None:
         sign = cost_sign(column)
-        means = {f.cell: sign * float(opened.curve(f, column).mean[-1]) for f in cells if f.cell in shown}
-        known = [facts for facts in cells if not np.isnan(means.get(facts.cell, np.nan))]
-        return min(known, key=lambda facts: means[facts.cell], default=None) or cells[0]
+        means = {
+            cell.key: sign * float(run_log.curve(cell, column).mean[-1]) for cell in cells if cell.key in selected_keys
+        }
+        finished_cells = [cell for cell in cells if not np.isnan(means.get(cell.key, np.nan))]
+        return min(finished_cells, key=lambda cell: means[cell.key], default=None) or cells[0]
 
-    choose(opened.cells, [name])  # raises for an unknown name, and lists the known names
-    named = [facts for facts in cells if facts.agent == name] or _find_cells(cells, name)
-    if len(named) > 1:
-        raise BadParameter(f"reference {name} is ambiguous: choose one of {', '.join(facts.agent for facts in named)}")
-    return named[0] if named else None
+    choose(run_log.cells, [name])  # raises for an unknown name, and lists the known names
+    matches = [cell for cell in cells if cell.agent == name] or _find_cells(cells, name)
+    if len(matches) > 1:
+        raise BadParameter(f"reference {name} is ambiguous: choose one of {', '.join(cell.agent for cell in matches)}")
+    return matches[0] if matches else None
 
 
 def _find_cells(cells: list[CellInfo], name: str) -> list[CellInfo]:
@@ -116,56 +120,58 @@ def _find_cells(cells: list[CellInfo], name: str) -> list[CellInfo]:
         return []
 
 
-def _compute_difference_band(opened: Log, facts: CellInfo, other: CellInfo, kind: str, column: str) -> Band:
+def _compute_difference_band(run_log: Log, cell: CellInfo, reference_cell: CellInfo, kind: str, column: str) -> Band:
     """Compute the band of paired differences, on the replications and rounds that both cells have."""
-    if facts.noise != other.noise:
+    if cell.noise != reference_cell.noise:
         raise BadParameter(
-            f"{facts.agent} and {other.agent} were played with different seeds, so their replications are not paired. "
-            "Run both with the same seed"
+            f"{cell.agent} and {reference_cell.agent} were played with different seeds, so their replications are not "
+            "paired. Run both with the same seed"
         )
-    if facts.block > 1 and kind in QUANTILE_BANDS:
+    if cell.block > 1 and kind in QUANTILE_BANDS:
         raise BadParameter("a summarised log has no differences of single replications: choose band t")
-    one_log = opened.replays_log(facts, column) and opened.replays_log(other, column)
+    one_log = run_log.replays_log(cell, column) and run_log.replays_log(reference_cell, column)
     if one_log and kind == "median":
         raise BadParameter(
-            f"the median has no interval on {facts.environment}, where all replications replay one log: choose band t "
+            f"the median has no interval on {cell.environment}, where all replications replay one log: choose band t "
             "or quantiles"
         )
 
-    read = opened.values if kind == "quantiles" else opened.evidence
-    replications, values = read(facts, column)
-    other_replications, other_values = read(other, column)
+    read = run_log.values if kind == "quantiles" else run_log.evidence
+    replications, values = read(cell, column)
+    other_replications, other_values = read(reference_cell, column)
     common, i, j = np.intersect1d(replications, other_replications, assume_unique=True, return_indices=True)
-    t, k, m = np.intersect1d(facts.checkpoints, other.checkpoints, assume_unique=True, return_indices=True)
+    t, k, m = np.intersect1d(cell.checkpoints, reference_cell.checkpoints, assume_unique=True, return_indices=True)
     sides = [Margins(other_values[j]), Margins(values[i])]
-    if facts.shares_noise:
-        sides = [opened.margins(side, column, units=common) for side in (other, facts)]
-    both = Margins.stack([sides[0].apply(lambda curves: curves[:, m]), sides[1].apply(lambda curves: curves[:, k])])
+    if cell.shares_noise:
+        sides = [run_log.margins(side, column, units=common) for side in (reference_cell, cell)]
+    pair = Margins.stack([sides[0].apply(lambda curves: curves[:, m]), sides[1].apply(lambda curves: curves[:, k])])
 
-    differences = both.apply(lambda curves: gaps(curves[..., 0], curves[..., 1]))
+    differences = pair.apply(lambda curves: gaps(curves[..., 0], curves[..., 1]))
     interval_kind = "t" if kind == "none" else kind
     band = band_of(t, differences, interval_kind)  # type: ignore[arg-type]  # a kind with an interval
-    played = len(differences)
+    n_replications = len(differences)
     if one_log:  # the rows of `differences` are pseudo-values, not replications
-        played = min(len(opened.values(side, column, side.horizon)[0]) for side in (facts, other))
+        n_replications = min(len(run_log.values(side, column, side.horizon)[0]) for side in (cell, reference_cell))
     if kind == "none":
         band = replace(band, low=np.full(t.size, np.nan), high=np.full(t.size, np.nan))
-    return replace(band, replications=played * facts.block)
+    return replace(band, replications=n_replications * cell.block)
 
 
-def _draw_panel(panel: Axes, other: CellInfo, bands: dict[str, Band], labels: list[str], log: str, column: str) -> None:
+def _draw_panel(
+    panel: Axes, reference_cell: CellInfo, bands: dict[str, Band], labels: list[str], log: str, column: str
+) -> None:
     panel.axhline(0.0, color="black", linewidth=0.9)
-    shown = draw_bands(panel, bands, labels)
-    default_log_axes = "x" if is_stationary(other.bound) else ""
+    centre_lines = draw_bands(panel, bands, labels)
+    default_log_axes = "x" if is_stationary(reference_cell.bound) else ""
     log_t, _ = resolve_log_axes(log, default_log_axes)
-    set_time_axis(panel, other.checkpoints, log_t)
-    quantity = wrap_text(f"{column.replace('_', ' ')} minus that of {other.agent}", 40)
+    set_time_axis(panel, reference_cell.checkpoints, log_t)
+    quantity = wrap_text(f"{column.replace('_', ' ')} minus that of {reference_cell.agent}", 40)
     panel.set_ylabel(f"{quantity}\n{_DIRECTION_LABELS[column in LARGER_IS_BETTER]}")
 
-    lows = (bands[agent].low for agent in shown)
-    ends = [np.where(np.isfinite(low), low, middle) for low, middle in zip(lows, shown.values(), strict=True)]
+    lows = (bands[agent].low for agent in centre_lines)
+    ends = [np.where(np.isfinite(low), low, middle) for low, middle in zip(lows, centre_lines.values(), strict=True)]
     # Keep 0 in view. An agent with too few replications has no band, and contributes its central line.
-    least = min([0.0, *(float(np.nanmin(end)) for end in ends)])
-    if not any(np.nan_to_num(middle).any() for middle in shown.values()):
-        least = -1.0  # if all differences are 0, centre the lines so that the frame does not hide them
-    limit_height(panel, shown, least=-least, lowest=1.08 * least, wide=0.6)
+    bottom = min([0.0, *(float(np.nanmin(end)) for end in ends)])
+    if not any(np.nan_to_num(middle).any() for middle in centre_lines.values()):
+        bottom = -1.0  # if all differences are 0, centre the lines so that the frame does not hide them
+    limit_height(panel, centre_lines, least=-bottom, lowest=1.08 * bottom, wide=0.6)

@@ -32,15 +32,15 @@ if TYPE_CHECKING:
 
 
 BINS = {1: 120, 2: 120, 3: 60}  # histogram bins along the axis, by the number of panel columns
-WIDE = 10.0  # the axis is logarithmic if a panel's medians differ by this factor
-_BAND = {
+LOG_SCALE_RATIO = 10.0  # the axis is logarithmic if a panel's medians differ by this factor
+_MEAN_LABELS = {
     "t": "mean with 95 % interval",
     "normal": "mean with normal 95 % interval",
     "bootstrap": "mean with 95 % bootstrap-t interval",
     "none": "mean",
 }
-_MARKS = ["all replications", "middle 90 %", "middle 50 %", "median"]
-_INK = "0.25"
+_QUANTILE_LABELS = ["all replications", "middle 90 %", "middle 50 %", "median"]
+_DARK_GREY = "0.25"
 
 
 def draw_distribution(
@@ -59,7 +59,7 @@ def draw_distribution(
     regrets are positive and medians differ by a factor of ten.
 
     See `draw` for the options; ``log`` is "auto", "x" or "none", ``band`` an interval of the mean or "none".
-    Bounds are drawn only if ``column`` is regret.
+    Bounds are drawn only if ``column`` is regret. ``opened`` is the log of the run.
 
     Raises:
         BadParameter: The round was not recorded, or ``log`` or ``band`` is wrong or has no meaning here.
@@ -67,58 +67,56 @@ def draw_distribution(
     """
     resolve_log_axes(log, "", {"y": "its rows are agents"})
     check_band(band)
-    if band not in _BAND:
+    if band not in _MEAN_LABELS:
         raise BadParameter(
             f"band {band} does not apply, as this figure always shows the median and quantiles: choose from "
-            f"{', '.join(_BAND)}"
+            f"{', '.join(_MEAN_LABELS)}"
         )
 
-    chosen = opened.select(agents, environments)
-    cells = chosen.cells
-    column = chosen.column(column)
-    values = {facts.cell: opened.singles(facts, column, facts.checkpoint(at))[1] for facts in cells}
-    cells = [facts for facts in cells if len(values[facts.cell])]
+    selection = opened.select(agents, environments)
+    cells = selection.cells
+    column = selection.column(column)
+    values = {cell.key: opened.singles(cell, column, cell.checkpoint(at))[1] for cell in cells}
+    cells = [cell for cell in cells if len(values[cell.key])]
     require_replications(cells)
-    means = {f.cell: summarise_values(opened.margins(f, column, f.checkpoint(at)), band) for f in cells}
+    means = {cell.key: summarise_values(opened.margins(cell, column, cell.checkpoint(at)), band) for cell in cells}
 
-    labels = chosen.colour_order
+    labels = selection.colour_order
     groups = by_environment(cells)
     rows = max(map(len, groups.values()))
-    bounds = [bound_name(bound, t="T") for facts in cells for bound in all_bounds(facts, column)[:1]]
+    bounds = [bound_name(bound, t="T") for cell in cells for bound in all_bounds(cell, column)[:1]]
     columns = min(default_columns(len(groups)), 3)
     size = ({1: 7.2, 2: 6.2, 3: 5.2}[columns], 0.9 + 0.36 * rows)
-    grid = Grid.of(list(groups), [*_MARKS, _BAND[band], *bounds], columns, size)
+    grid = Grid.of(list(groups), [*_QUANTILE_LABELS, _MEAN_LABELS[band], *bounds], columns, size)
     default_log_axes = "x" if _needs_log_scale(cells, values) else ""
     log_x, _ = resolve_log_axes(log, default_log_axes)
-    if log_x and (nonpositive := [facts.agent for facts in cells if values[facts.cell].min() <= 0]):
+    if log_x and (nonpositive := [cell.agent for cell in cells if values[cell.key].min() <= 0]):
         raise BadParameter(
             f"log x: {nonpositive[0]} has replications without positive {column}; choose others with --agents"
         )
 
     sign = cost_sign(column)
-    by_agent = chosen.logged_by_agent(column)
+    by_agent = selection.logged_by_agent(column)
     for environment, panel in grid.panels.items():
-        panel_cells = sorted(groups[environment], key=lambda facts: sign * float(values[facts.cell].mean()))
+        panel_cells = sorted(groups[environment], key=lambda cell: sign * float(values[cell.key].mean()))
         _draw_panel(panel, panel_cells, values, means, labels, log_x, band, at, BINS[columns], column)
         panel.set_xlabel(axis_name(column, panel_cells[0], by_agent=by_agent))
         grid.head(environment, format_constants(all_bounds(panel_cells[0], column)[:1]), 0.65)
 
-    sample_size = max(len(values[facts.cell]) * facts.block for facts in cells)
-    what = column.replace("_", " ").capitalize() + format_round(cells, at)
+    sample_size = max(len(values[cell.key]) * cell.block for cell in cells)
+    quantity = column.replace("_", " ").capitalize() + format_round(cells, at)
     replications = name_units(cells, sample_size)
     if sample_size > 1:
         replications = f"each of {replications}"
-    return grid.finish(f"{what} of {replications}", environment_notes(cells))
+    return grid.finish(f"{quantity} of {replications}", environment_notes(cells))
 
 
 def _needs_log_scale(cells: list[CellInfo], values: dict[str, FloatArray]) -> bool:
-    """Return whether all values are positive, and the medians on some environment differ by a factor of `WIDE`."""
-    if any(values[facts.cell].min() <= 0 for facts in cells):
+    """Return whether all values are positive, and some panel's medians differ by `LOG_SCALE_RATIO`."""
+    if any(values[cell.key].min() <= 0 for cell in cells):
         return False
-    medians = (
-        [np.median(values[facts.cell]) for facts in panel_cells] for panel_cells in by_environment(cells).values()
-    )
-    return any(max(panel_medians) >= WIDE * min(panel_medians) for panel_medians in medians)
+    medians = ([np.median(values[cell.key]) for cell in panel_cells] for panel_cells in by_environment(cells).values())
+    return any(max(panel_medians) >= LOG_SCALE_RATIO * min(panel_medians) for panel_medians in medians)
 
 
 def _draw_panel(
@@ -133,18 +131,18 @@ def _draw_panel(
     bins: int,
     column: str,
 ) -> None:
-    all_values = np.concatenate([values[facts.cell] for facts in cells])
-    for row, facts in enumerate(cells):
-        colour = line_style(labels.index(facts.agent))["color"]
-        _draw_row(panel, row, values[facts.cell], means[facts.cell], colour, band)
+    all_values = np.concatenate([values[cell.key] for cell in cells])
+    for row, cell in enumerate(cells):
+        colour = line_style(labels.index(cell.agent))["color"]
+        _draw_row(panel, row, values[cell.key], means[cell.key], colour, band)
 
-    ends = np.array([float(end) for facts in cells for end in means[facts.cell][1:]])
+    ends = np.array([float(end) for cell in cells for end in means[cell.key][1:]])
     drawable = np.isfinite(ends) & ((ends > 0) | (not log_x))
     low, high = _choose_limits(np.append(all_values, ends[drawable]), log_x)
-    spaced: Any = np.geomspace if log_x else np.linspace
-    edges = spaced(low, high, bins + 1)
-    for row, facts in enumerate(cells):
-        _draw_histogram(panel, row, values[facts.cell], edges, line_style(labels.index(facts.agent))["color"])
+    make_edges: Any = np.geomspace if log_x else np.linspace
+    edges = make_edges(low, high, bins + 1)
+    for row, cell in enumerate(cells):
+        _draw_histogram(panel, row, values[cell.key], edges, line_style(labels.index(cell.agent))["color"])
 
     for bound in all_bounds(cells[0], column)[:1]:
         level = cells[0].bound_at(at, bound)
@@ -156,7 +154,7 @@ def _draw_panel(
         format_log_ticks(panel.xaxis, low, high)
     panel.set_xlim(low, high)
     panel.set_ylim(len(cells) - 0.6, -0.62)
-    panel.set_yticks(range(len(cells)), [wrap_text(facts.agent, 34) for facts in cells])
+    panel.set_yticks(range(len(cells)), [wrap_text(cell.agent, 34) for cell in cells])
     panel.tick_params(axis="y", length=0)
     panel.grid(axis="y", visible=False)
     panel.spines["left"].set_visible(False)
@@ -179,28 +177,28 @@ def _draw_row(
 ) -> None:
     """Draw quantile ranges as lines of three widths, the median as a tick, and the mean with its interval below."""
     ends = np.quantile(values, (0.0, 0.05, 0.25, 0.5, 0.75, 0.95, 1.0))
-    thick = get_style().line / 1.6
-    first = row == 0  # only the first row adds legend entries
-    median_label = _MARKS[3] if first else None
-    mean_label = _BAND[band] if first else None
-    for name, i, width in zip(_MARKS, (0, 1, 2), (0.7, 2.0, 5.5), strict=False):
+    scale = get_style().line / 1.6
+    is_first_row = row == 0  # only the first row adds legend entries
+    median_label = _QUANTILE_LABELS[3] if is_first_row else None
+    mean_label = _MEAN_LABELS[band] if is_first_row else None
+    for name, i, width in zip(_QUANTILE_LABELS, (0, 1, 2), (0.7, 2.0, 5.5), strict=False):
         panel.plot(
-            [ends[i], ends[-1 - i]], [row + 0.1] * 2, color=colour, linewidth=width * thick, solid_capstyle="butt"
+            [ends[i], ends[-1 - i]], [row + 0.1] * 2, color=colour, linewidth=width * scale, solid_capstyle="butt"
         )
-        if first:
-            panel.plot([], [], color=_INK, linewidth=width * thick, label=name)
+        if is_first_row:
+            panel.plot([], [], color=_DARK_GREY, linewidth=width * scale, label=name)
 
-    tick: dict[str, Any] = {"linestyle": "none", "marker": "|", "markersize": 9 * thick, "markeredgewidth": 1.6 * thick}
+    tick: dict[str, Any] = {"linestyle": "none", "marker": "|", "markersize": 9 * scale, "markeredgewidth": 1.6 * scale}
     panel.plot([ends[3]], [row + 0.1], color="black", label=median_label, **tick)
 
     mean, low, high = map(float, interval)
     error = None if np.isnan(low) else [[mean - low], [high - mean]]
     options: dict[str, Any] = {
         "fmt": "D",
-        "color": _INK,
-        "markersize": 3.4 * thick,
+        "color": _DARK_GREY,
+        "markersize": 3.4 * scale,
         "markerfacecolor": "white",
-        "capsize": 2 * thick,
+        "capsize": 2 * scale,
     }
     panel.errorbar([mean], [row + 0.3], xerr=error, elinewidth=1.0, markeredgewidth=0.9, label=mean_label, **options)
 

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 
-_MOST_TICKS = 32  # learners, or bandits, that are named on the axis
+_MAX_TICKS = 32  # learners, or bandits, that are named on the axis
 
 
 def draw_learners(
@@ -36,7 +36,7 @@ def draw_learners(
     """Draw each learner's mean regret at one round, with its interval. Learners of one bandit stand together.
 
     The figure shows which learners bear the group's regret: learners whose sticky arms are nearly optimal, or who wait
-    long for the best arm. See `draw` for the options.
+    long for the best arm. See `draw` for the options. ``opened`` is the log of the run.
 
     Raises:
         BadParameter: The round was not recorded, or ``log`` or ``band`` is wrong.
@@ -46,22 +46,22 @@ def draw_learners(
     _, log_y = resolve_log_axes(log, "", {"x": "it lists the learners"})
     check_band(band)
 
-    chosen = opened.select(agents, environments)
-    cells = _select_per_learner_cells(chosen, "learners")
-    values = {facts.cell: _read_learner_regret(chosen, facts, at) for facts in cells}
+    selection = opened.select(agents, environments)
+    cells = _select_per_learner_cells(selection, "learners")
+    values = {cell.key: _read_learner_regret(selection, cell, at) for cell in cells}
     replications = max(map(len, values.values()))
     require_replications(replications)
 
-    labels = chosen.colour_order
+    labels = selection.colour_order
     groups = by_environment(cells)
-    grid = Grid.of(list(groups), chosen.agent_labels)
+    grid = Grid.of(list(groups), selection.agent_labels)
     for environment, group in groups.items():
         panel = grid.panels[environment]
         x = _set_learner_axis(panel, group[0])
-        for k, facts in enumerate(group):
-            if len(values[facts.cell]):
+        for k, cell in enumerate(group):
+            if len(values[cell.key]):
                 shift = 0.6 * ((k + 0.5) / len(group) - 0.5)
-                _draw_points(panel, x + shift, values[facts.cell], band, labels.index(facts.agent), facts.agent)
+                _draw_points(panel, x + shift, values[cell.key], band, labels.index(cell.agent), cell.agent)
         panel.set(ylabel="regret of the learner", yscale="log" if log_y else "linear")
         if not log_y:
             panel.set_ylim(bottom=0)
@@ -80,6 +80,7 @@ def draw_learner_curves(
     """Draw each learner's mean regret over the rounds: a panel for each cell, and a colour for each bandit.
 
     Panels of one environment have the same scale. Malicious learners are left out. See `draw` for the options.
+    ``opened`` is the log of the run.
 
     Raises:
         BadParameter: ``log`` is wrong.
@@ -87,20 +88,20 @@ def draw_learner_curves(
         RunFolderError: No replication is finished yet.
     """
     log_t, log_y = resolve_log_axes(log, "")
-    chosen = opened.select(agents, environments)
-    cells = _select_per_learner_cells(chosen, "learner_curves")
-    regret = {facts.cell: _read_learner_curves(chosen, facts) for facts in cells}
-    cells = [facts for facts in cells if len(regret[facts.cell])]
+    selection = opened.select(agents, environments)
+    cells = _select_per_learner_cells(selection, "learner_curves")
+    regret = {cell.key: _read_learner_curves(selection, cell) for cell in cells}
+    cells = [cell for cell in cells if len(regret[cell.key])]
     require_replications(cells)
 
     groups = by_environment(cells)
     if len(groups) == 1:
-        titles = {facts.cell: facts.agent for facts in cells}
+        titles = {cell.key: cell.agent for cell in cells}
         notes = list(groups)
     else:
-        titles = {facts.cell: f"{facts.agent} on {facts.environment}" for facts in cells}
+        titles = {cell.key: f"{cell.agent} on {cell.environment}" for cell in cells}
         notes = []
-    n_bandits = 1 + max(max(facts.assignment, default=0) for facts in cells)
+    n_bandits = 1 + max(max(cell.assignment, default=0) for cell in cells)
     names = [f"bandit {m}" for m in range(n_bandits)]
     # No legend for a single bandit, or for more bandits than the palette has colours.
     if not 1 < n_bandits <= len(get_style().colours):
@@ -108,12 +109,12 @@ def draw_learner_curves(
 
     grid = Grid.of(list(titles.values()), names)
     for group in groups.values():
-        panels = [grid.panels[titles[facts.cell]] for facts in group]
-        for facts, panel in zip(group, panels, strict=True):
-            _draw_curves(panel, facts, regret[facts.cell].mean(axis=0))
-            set_time_axis(panel, facts.checkpoints, log_t)
+        panels = [grid.panels[titles[cell.key]] for cell in group]
+        for cell, panel in zip(group, panels, strict=True):
+            _draw_curves(panel, cell, regret[cell.key].mean(axis=0))
+            set_time_axis(panel, cell.checkpoints, log_t)
             panel.set(ylabel="regret of a learner", yscale="log" if log_y else "linear")
-            grid.head(titles[facts.cell])
+            grid.head(titles[cell.key])
         limits = np.array([panel.get_ylim() for panel in panels])
         bottom = limits.min() if log_y else 0
         for panel in panels:
@@ -123,10 +124,10 @@ def draw_learner_curves(
     return grid.finish(f"Mean cumulative regret of each learner, over {count(replications, 'replication')}", notes)
 
 
-def _select_per_learner_cells(chosen: Log, kind: str) -> list[CellInfo]:
+def _select_per_learner_cells(selection: Log, kind: str) -> list[CellInfo]:
     """Return the cells that have a row for each learner."""
-    cells = [facts for facts in chosen.cells if facts.learners > 1]
-    if not cells and any(facts.learners > 1 for facts in expand_instances(chosen.cells)):
+    cells = [cell for cell in selection.cells if cell.learners > 1]
+    if not cells and any(cell.learners > 1 for cell in expand_instances(selection.cells)):
         raise NotLogged("the learners of different instances have no common mean: choose one with --environment")
     if not cells:
         raise NotLogged(
@@ -136,40 +137,40 @@ def _select_per_learner_cells(chosen: Log, kind: str) -> list[CellInfo]:
     return cells
 
 
-def _read_learner_curves(chosen: Log, facts: CellInfo) -> FloatArray:
+def _read_learner_curves(selection: Log, cell: CellInfo) -> FloatArray:
     """Return the regret of a cell at all checkpoints, (R, C, N)."""
-    rows = chosen.select([facts.agent], [facts.environment]).to_pandas(columns=["regret"])
-    regret = np.asarray(rows["regret"][rows["cell"] == facts.cell], dtype=np.float64)
-    return regret.reshape(-1, facts.checkpoints.size, facts.learners)
+    rows = selection.select([cell.agent], [cell.environment]).to_pandas(columns=["regret"])
+    regret = np.asarray(rows["regret"][rows["cell"] == cell.key], dtype=np.float64)
+    return regret.reshape(-1, cell.checkpoints.size, cell.learners)
 
 
-def _draw_curves(panel: Axes, facts: CellInfo, regret: FloatArray) -> None:
+def _draw_curves(panel: Axes, cell: CellInfo, regret: FloatArray) -> None:
     """Draw the mean regret (C, N) of the honest learners."""
-    malicious = facts.environment_parameters.get("malicious", ())
-    for learner, bandit in enumerate(facts.assignment or (0,) * facts.learners):
+    malicious = cell.environment_parameters.get("malicious", ())
+    for learner, bandit in enumerate(cell.assignment or (0,) * cell.learners):
         if learner not in malicious:
             options = line_style(bandit) | {"linewidth": 0.9, "alpha": 0.8}
-            panel.plot(facts.checkpoints, regret[:, learner], label=f"bandit {bandit}", **options)
+            panel.plot(cell.checkpoints, regret[:, learner], label=f"bandit {bandit}", **options)
 
 
-def _read_learner_regret(chosen: Log, facts: CellInfo, at: int | None) -> FloatArray:
+def _read_learner_regret(selection: Log, cell: CellInfo, at: int | None) -> FloatArray:
     """Return the regret of a cell at the round, (R, N)."""
-    rows = chosen.select([facts.agent], [facts.environment]).to_pandas(at=at or facts.horizon, columns=["regret"])
-    return np.asarray(rows["regret"][rows["cell"] == facts.cell], dtype=np.float64).reshape(-1, facts.learners)
+    rows = selection.select([cell.agent], [cell.environment]).to_pandas(at=at or cell.horizon, columns=["regret"])
+    return np.asarray(rows["regret"][rows["cell"] == cell.key], dtype=np.float64).reshape(-1, cell.learners)
 
 
-def _set_learner_axis(panel: Axes, facts: CellInfo) -> FloatArray:
+def _set_learner_axis(panel: Axes, cell: CellInfo) -> FloatArray:
     """Label the x axis with learners and bandits, and return the x coordinate of each learner, (N,)."""
-    bandit = np.array(facts.assignment or (0,) * facts.learners)
+    bandit = np.array(cell.assignment or (0,) * cell.learners)
     x = np.argsort(np.argsort(bandit, kind="stable")).astype(np.float64)
 
-    named = np.argsort(x)[:: -(-x.size // _MOST_TICKS)]
-    learner_names = facts.environment_parameters.get("learner_names")
+    tick_indices = np.argsort(x)[:: -(-x.size // _MAX_TICKS)]
+    learner_names = cell.environment_parameters.get("learner_names")
     if learner_names:
-        ticks = [plain_text(learner_names[i]) for i in named]
-        panel.set_xticks(x[named], ticks, fontsize=get_style().sizes["small"], rotation=90)
+        ticks = [plain_text(learner_names[i]) for i in tick_indices]
+        panel.set_xticks(x[tick_indices], ticks, fontsize=get_style().sizes["small"], rotation=90)
     else:
-        panel.set_xticks(x[named], named.tolist(), fontsize=get_style().sizes["small"])
+        panel.set_xticks(x[tick_indices], tick_indices.tolist(), fontsize=get_style().sizes["small"])
     panel.set(xlim=(-0.5, x.size - 0.5), xlabel="learner")
     panel.grid(axis="x", visible=False)
 
@@ -177,14 +178,14 @@ def _set_learner_axis(panel: Axes, facts: CellInfo) -> FloatArray:
     if bandits.size > 1:
         for m in bandits[1::2]:
             panel.axvspan(x[bandit == m].min() - 0.5, x[bandit == m].max() + 0.5, color="black", alpha=0.05, lw=0)
-        named = bandits[:: -(-bandits.size // _MOST_TICKS)]
+        tick_indices = bandits[:: -(-bandits.size // _MAX_TICKS)]
         top_axis = panel.secondary_xaxis("top")
         if bandits.size <= 6:
-            names = [f"bandit {m}" for m in named]
+            names = [f"bandit {m}" for m in tick_indices]
         else:  # no room for the word at every tick
-            names = [str(m) for m in named]
+            names = [str(m) for m in tick_indices]
             top_axis.set_xlabel("bandit")
-        top_axis.set_xticks([x[bandit == m].mean() for m in named], names, fontsize=get_style().sizes["note"])
+        top_axis.set_xticks([x[bandit == m].mean() for m in tick_indices], names, fontsize=get_style().sizes["note"])
         top_axis.tick_params(length=0)
         top_axis.spines["top"].set_visible(False)
     return x

@@ -40,7 +40,7 @@ def draw_messages(
     if an agent sends none. An agent with ``shares_outside_network = True`` is a horizontal line, because its
     messages are not counted. So is an agent without messages from an old run whose plug-in is not loaded.
 
-    See `draw` for the options.
+    See `draw` for the options. ``opened`` is the log of the run.
 
     Raises:
         BadParameter: The round was not recorded, or ``log`` or ``band`` is wrong.
@@ -61,14 +61,14 @@ def draw_bits(
 ) -> Figure:
     """Draw mean group regret against the mean number of bits sent, to compare messages of different sizes.
 
-    See `draw_messages` for the rest.
+    See `draw_messages` for the rest. ``opened`` is the log of the run.
     """
     return _draw_communication("bits", opened, agents, environments, log, band, at)
 
 
 def _draw_communication(
     cost: str,
-    opened: Log,
+    run_log: Log,
     agents: Sequence[str] | None,
     environments: Sequence[str] | None,
     log: str,
@@ -78,31 +78,31 @@ def _draw_communication(
     """Draw group regret against a log column that counts communication."""
     log_x, log_y = resolve_log_axes(log, "x")
     check_band(band)
-    chosen = opened.select(agents, environments)
-    cells = [facts for facts in chosen.cells if facts.n_learners is not None]
-    cells = [facts for facts in cells if opened.logs(facts, cost)]
+    selection = run_log.select(agents, environments)
+    cells = [cell for cell in selection.cells if cell.n_learners is not None]
+    cells = [cell for cell in cells if run_log.logs(cell, cost)]
     if not cells:
         raise NotLogged(f"this run has no {cost} to draw: kind '{cost}' needs a multi-agent environment")
 
-    messages = {facts.cell: opened.evidence(facts, cost, facts.checkpoint(at))[1] for facts in cells}
-    regret = {facts.cell: read_band_values(opened, facts, band, "regret", at) for facts in cells}
-    uncounted = {facts.cell: explain_uncounted_messages(facts, messages[facts.cell]) for facts in cells}
-    cells = [facts for facts in cells if len(regret[facts.cell])]
+    messages = {cell.key: run_log.evidence(cell, cost, cell.checkpoint(at))[1] for cell in cells}
+    regret = {cell.key: read_band_values(run_log, cell, band, "regret", at) for cell in cells}
+    uncounted_reasons = {cell.key: explain_uncounted_messages(cell, messages[cell.key]) for cell in cells}
+    cells = [cell for cell in cells if len(regret[cell.key])]
     require_replications(cells)
-    sent = {facts.cell: float(messages[facts.cell].mean()) for facts in cells if not uncounted[facts.cell]}
+    mean_costs = {cell.key: float(messages[cell.key].mean()) for cell in cells if not uncounted_reasons[cell.key]}
 
-    series = {name: _group_into_series(group, uncounted) for name, group in by_environment(cells).items()}
+    series = {name: _group_into_series(group, uncounted_reasons) for name, group in by_environment(cells).items()}
     grid = Grid.of(list(series), [entry.label for group in series.values() for entry in group])
     colours: dict[str, int] = {}  # a sweep has the colour of its first agent
     for environment, panel in grid.panels.items():
         for entry in series[environment]:
             first = entry.cells[0]
-            i = colours.setdefault(entry.label, chosen.colour_order.index(first.agent))
-            if uncounted[first.cell]:
-                draw_level(panel, regret[first.cell], band, i, entry.label)
+            i = colours.setdefault(entry.label, selection.colour_order.index(first.agent))
+            if uncounted_reasons[first.key]:
+                draw_level(panel, regret[first.key], band, i, entry.label)
             else:
-                _draw_series(panel, i, entry, sent, regret, band)
-        _scale_cost_axis(panel, list(sent.values()), log_x)
+                _draw_series(panel, i, entry, mean_costs, regret, band)
+        _scale_cost_axis(panel, list(mean_costs.values()), log_x)
         panel.set_yscale("log" if log_y else "linear")
         if not log_y:
             panel.set_ylim(0, 1.04 * panel.get_ylim()[1])
@@ -110,10 +110,11 @@ def _draw_communication(
         panel.set_ylabel("regret of all learners")
         grid.head(environment)
 
-    replications = max(len(regret[facts.cell]) * facts.block for facts in cells)
+    replications = max(len(regret[cell.key]) * cell.block for cell in cells)
     notes = []
     if not get_style().titled:
-        notes = list(dict.fromkeys(f"{f.agent} is a line ({uncounted[f.cell]})" for f in cells if uncounted[f.cell]))
+        line_cells = [cell for cell in cells if uncounted_reasons[cell.key]]
+        notes = list(dict.fromkeys(f"{cell.agent} is a line ({uncounted_reasons[cell.key]})" for cell in line_cells))
     title = format_band_title(f"regret{format_round(cells, at)} against {cost}", band, replications, "bars", cells)
     return grid.finish(title, notes)
 
@@ -126,28 +127,28 @@ class _Series(NamedTuple):
     values: Sequence[float] = ()
 
 
-def _group_into_series(cells: Sequence[CellInfo], uncounted: Mapping[str, str | None]) -> list[_Series]:
+def _group_into_series(cells: Sequence[CellInfo], uncounted_reasons: Mapping[str, str | None]) -> list[_Series]:
     """Return the legend entries of one environment."""
     series = []
-    by_agent = group_by(cells, lambda f: (f.agent.partition("(")[0].strip(), f.agent_name))
+    by_agent = group_by(cells, lambda cell: (cell.agent.partition("(")[0].strip(), cell.agent_name))
     for (title, _), agent_cells in by_agent.items():
         parameter = _find_swept_parameter(agent_cells)
-        if parameter is None or any(uncounted[facts.cell] for facts in agent_cells):
-            for facts in agent_cells:
-                reason = uncounted[facts.cell]
-                label = facts.agent
+        if parameter is None or any(uncounted_reasons[cell.key] for cell in agent_cells):
+            for cell in agent_cells:
+                reason = uncounted_reasons[cell.key]
+                label = cell.agent
                 if reason and get_style().titled:  # in print, the caption gives the reason
                     label += f" ({reason})"
-                series.append(_Series(label, [facts]))
+                series.append(_Series(label, [cell]))
             continue
 
-        others = [name.removeprefix("agent.") for name in varied(agent_cells) if name != f"agent.{parameter}"]
-        curves = group_by(agent_cells, partial(_format_settings, others))
+        other_parameters = [name.removeprefix("agent.") for name in varied(agent_cells) if name != f"agent.{parameter}"]
+        curves = group_by(agent_cells, partial(_format_settings, other_parameters))
         if len(curves) == len(agent_cells):  # a joint sweep: the other parameters change with the swept parameter
             curves = {(): agent_cells}
         for settings, group in curves.items():
-            group.sort(key=lambda facts: facts.agent_parameters[parameter])
-            values = [facts.agent_parameters[parameter] for facts in group]
+            group.sort(key=lambda cell: cell.agent_parameters[parameter])
+            values = [cell.agent_parameters[parameter] for cell in group]
             span = f"{values[0]:g}"
             if len(group) > 1:
                 span += f" to {values[-1]:g}"
@@ -155,8 +156,8 @@ def _group_into_series(cells: Sequence[CellInfo], uncounted: Mapping[str, str | 
     return series
 
 
-def _format_settings(names: Sequence[str], facts: CellInfo) -> tuple[str, ...]:
-    return tuple(f"{name}={format_value(facts.agent_parameters.get(name))}" for name in names)
+def _format_settings(names: Sequence[str], cell: CellInfo) -> tuple[str, ...]:
+    return tuple(f"{name}={format_value(cell.agent_parameters.get(name))}" for name in names)
 
 
 def _find_swept_parameter(agent_cells: Sequence[CellInfo]) -> str | None:
@@ -170,11 +171,11 @@ def _find_swept_parameter(agent_cells: Sequence[CellInfo]) -> str | None:
 
 
 def _draw_series(
-    panel: Axes, i: int, series: _Series, sent: Mapping[str, float], regret: Mapping[str, Margins], band: str
+    panel: Axes, i: int, series: _Series, mean_costs: Mapping[str, float], regret: Mapping[str, Margins], band: str
 ) -> None:
     """Draw one agent as a point with an error bar, or a sweep as a curve with the parameter's value at both ends."""
-    x = [sent[facts.cell] for facts in series.cells]
-    summaries = [summarise_values(regret[facts.cell], band) for facts in series.cells]
+    x = [mean_costs[cell.key] for cell in series.cells]
+    summaries = [summarise_values(regret[cell.key], band) for cell in series.cells]
     middle, low, high = np.array(summaries, dtype=np.float64).T
     if np.isnan(low).all():
         error = None
@@ -189,16 +190,16 @@ def _draw_series(
     panel.errorbar(x, middle, yerr=error, label=plain_text(series.label), **options)
 
 
-def _scale_cost_axis(panel: Axes, sent: Sequence[float], logarithmic: bool) -> None:
+def _scale_cost_axis(panel: Axes, mean_costs: Sequence[float], logarithmic: bool) -> None:
     """Scale the cost axis. A logarithmic axis with a 0 is linear up to the decade of the least positive cost."""
-    largest = max([1.0, *sent])
+    largest = max([1.0, *mean_costs])
     if not logarithmic:
         panel.set_xlim(-0.04 * largest, 1.06 * largest)
         return
 
-    smallest = min((value for value in sent if value > 0), default=1.0)
+    smallest = min((value for value in mean_costs if value > 0), default=1.0)
     margin = 1.3 * (largest / smallest) ** 0.04
-    if sent and min(sent) > 0:
+    if mean_costs and min(mean_costs) > 0:
         panel.set_xscale("log")
         panel.set_xlim(smallest / margin, largest * margin)
         return

@@ -45,7 +45,7 @@ def draw_ratio(
     For an optimal agent the ratio tends to 1, but slowly: for a long time the ratio can stay above or below 1.
 
     With ``against``, the ratio at one round is drawn against a parameter instead: see `draw_against`. `draw` explains
-    the choices.
+    the choices. ``opened`` is the log of the run.
 
     Raises:
         BadParameter: ``log`` or ``band`` is wrong, or the run has no such agent, environment or parameter.
@@ -61,26 +61,26 @@ def draw_ratio(
     log_t, log_y = resolve_log_axes(log, "x")
     check_band(band)
 
-    chosen = opened.select(agents, environments)
-    cells = chosen.cells
+    selection = opened.select(agents, environments)
+    cells = selection.cells
     bands: dict[str, Band] = {}
     missing: dict[str, str] = {}
-    for facts in cells:
-        if reason := explain_missing_ratio(facts):
-            missing[facts.environment] = reason
-        elif (curve := _compute_ratio_band(opened, facts, band)).replications:
-            bands[facts.cell] = curve
+    for cell in cells:
+        if reason := explain_missing_ratio(cell):
+            missing[cell.environment] = reason
+        elif (curve := _compute_ratio_band(opened, cell, band)).replications:
+            bands[cell.key] = curve
     if missing and not bands:
         raise NotLogged(f"there is no ratio to draw without a positive lower bound: {format_omissions(missing)}")
     require_replications(bands)
 
-    drawn = [facts for facts in cells if facts.cell in bands]
-    labels = chosen.colour_order
-    groups = by_environment(drawn)
-    grid = Grid.of(list(groups), [*chosen.agent_labels, UNIT_RATIO_LABEL])
+    drawn_cells = [cell for cell in cells if cell.key in bands]
+    labels = selection.colour_order
+    groups = by_environment(drawn_cells)
+    grid = Grid.of(list(groups), [*selection.agent_labels, UNIT_RATIO_LABEL])
     for environment, panel_cells in groups.items():
         panel = grid.panels[environment]
-        _draw_panel(panel, {facts.agent: bands[facts.cell] for facts in panel_cells}, labels, log_t, log_y)
+        _draw_panel(panel, {cell.agent: bands[cell.key] for cell in panel_cells}, labels, log_t, log_y)
         bound = panel_cells[0].bound
         assert bound is not None
         remark = ""
@@ -90,30 +90,32 @@ def draw_ratio(
         grid.head(environment, remark)
 
     replications = max(curve.replications for curve in bands.values())
-    title = format_band_title("regret over the asymptotic lower bound", band, replications, cells=drawn)
+    title = format_band_title("regret over the asymptotic lower bound", band, replications, cells=drawn_cells)
     return grid.finish(title, missing=missing)
 
 
-def _compute_ratio_band(opened: Log, facts: CellInfo, kind: str) -> Band:
+def _compute_ratio_band(run_log: Log, cell: CellInfo, kind: str) -> Band:
     """Divide regret by the bound, from round 10 on: earlier, ln t is so small that the ratio says nothing."""
-    late = facts.checkpoints >= min(10, facts.horizon)
-    assert facts.bound is not None
-    if facts.bound_varies:
-        values = read_band_ratios(opened, facts, kind).apply(lambda ratio: ratio[:, late])
-        return Band(facts.checkpoints[late], *summarise_values(values, kind), "t", 0.95, len(values) * facts.block)
+    is_late = cell.checkpoints >= min(10, cell.horizon)
+    assert cell.bound is not None
+    if cell.bound_varies:
+        values = read_band_ratios(run_log, cell, kind).apply(lambda ratio: ratio[:, is_late])
+        return Band(cell.checkpoints[is_late], *summarise_values(values, kind), "t", 0.95, len(values) * cell.block)
 
-    band = compute_band(opened, facts, kind, "regret")
-    cut = replace(band, t=band.t[late], middle=band.middle[late], low=band.low[late], high=band.high[late])
+    band = compute_band(run_log, cell, kind, "regret")
+    late_band = replace(
+        band, t=band.t[is_late], middle=band.middle[is_late], low=band.low[is_late], high=band.high[is_late]
+    )
     with np.errstate(divide="ignore", invalid="ignore"):
-        return scale_band(cut, 1.0 / facts.bound.at(cut.t))
+        return scale_band(late_band, 1.0 / cell.bound.at(late_band.t))
 
 
 def _draw_panel(panel: Axes, bands: dict[str, Band], labels: list[str], log_t: bool, log_y: bool) -> None:
-    shown = draw_bands(panel, bands, labels)
+    centre_lines = draw_bands(panel, bands, labels)
     panel.axhline(1.0, **bound_line(UNIT_RATIO_LABEL))
     set_time_axis(panel, max((band.t for band in bands.values()), key=lambda rounds: rounds[-1]), log_t)
     panel.set_ylabel("regret / bound")
     if log_y:
         panel.set_yscale("log")
     else:
-        limit_height(panel, shown, least=1.2)
+        limit_height(panel, centre_lines, least=1.2)

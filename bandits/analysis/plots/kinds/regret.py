@@ -51,7 +51,7 @@ def draw_regret(
 
     With ``against``, regret at one round is drawn against a parameter instead: see `draw_against`. The default column
     comes from `Log.column`. Bounds are drawn only for regret. A column that is logged per arm has a curve for each arm.
-    See `draw` for the options.
+    See `draw` for the options. ``opened`` is the log of the run.
 
     Raises:
         BadParameter: ``log`` or ``band`` is wrong, or the run has no such agent, environment or parameter.
@@ -66,22 +66,22 @@ def draw_regret(
     resolve_log_axes(log, "")
     check_band(band)
 
-    chosen = opened.select(agents, environments)
-    cells = chosen.cells
-    column = chosen.column(column)
-    if count_logged_arms(chosen, column):
-        return draw_arms(chosen, column, log, band)
+    selection = opened.select(agents, environments)
+    cells = selection.cells
+    column = selection.column(column)
+    if count_logged_arms(selection, column):
+        return draw_arms(selection, column, log, band)
 
-    bands = {facts.cell: compute_band(opened, facts, band, column) for facts in cells}
+    bands = {cell.key: compute_band(opened, cell, band, column) for cell in cells}
     sizes = [curve.replications for curve in bands.values() if curve.replications]
     require_replications(sizes)
-    labels = chosen.colour_order
-    bounds = [bound_name(bound, k) for facts in cells for k, bound in enumerate(all_bounds(facts, column))]
-    bounds += [label_upper_bound(facts.agent) for facts in _select_upper_bounded(cells, column)]
-    by_agent = chosen.logged_by_agent(column)
+    labels = selection.colour_order
+    bounds = [bound_name(bound, k) for cell in cells for k, bound in enumerate(all_bounds(cell, column))]
+    bounds += [label_upper_bound(cell.agent) for cell in _select_upper_bounded(cells, column)]
+    by_agent = selection.logged_by_agent(column)
 
     groups = by_environment(cells)
-    grid = Grid.of(list(groups), [*chosen.agent_labels, *bounds])
+    grid = Grid.of(list(groups), [*selection.agent_labels, *bounds])
     for environment, panel_cells in groups.items():
         panel = grid.panels[environment]
         panel.set_ylabel(axis_name(column, panel_cells[0], by_agent=by_agent))
@@ -98,13 +98,13 @@ def draw_regret(
 
 def _select_upper_bounded(cells: Sequence[CellInfo], column: str) -> list[CellInfo]:
     """Return the cells whose agents have an upper bound on this column."""
-    return [facts for facts in cells if column == "regret" and facts.upper_bound is not None]
+    return [cell for cell in cells if column == "regret" and cell.upper_bound is not None]
 
 
 def _draw_panel(
     panel: Axes, cells: Sequence[CellInfo], bands: dict[str, Band], labels: list[str], log: str, column: str
 ) -> None:
-    shown = draw_bands(panel, {facts.agent: bands[facts.cell] for facts in cells}, labels)
+    centre_lines = draw_bands(panel, {cell.agent: bands[cell.key] for cell in cells}, labels)
 
     t = cells[0].checkpoints
     lower_bounds = {}
@@ -114,10 +114,10 @@ def _draw_panel(
         panel.plot(t, bound.at(t), marker=mark, **bound_line(bound_name(bound, k), k))
 
     upper_bounds = {}
-    for facts in _select_upper_bounded(cells, column):
-        height = np.multiply(facts.upper_bound or 0.0, np.log(facts.checkpoints))
-        upper_bounds[f"upper bound of {facts.agent}"] = float(height[-1])
-        panel.plot(facts.checkpoints, height, **style_upper_bound(facts.agent, labels.index(facts.agent)))
+    for cell in _select_upper_bounded(cells, column):
+        height = np.multiply(cell.upper_bound or 0.0, np.log(cell.checkpoints))
+        upper_bounds[f"upper bound of {cell.agent}"] = float(height[-1])
+        panel.plot(cell.checkpoints, height, **style_upper_bound(cell.agent, labels.index(cell.agent)))
 
     if column == "optimal":
         bottom = None if "y" in log else 0
@@ -125,14 +125,14 @@ def _draw_panel(
         panel.yaxis.set_major_formatter(lambda share, _: f"{100 * share:g}")
     grows_like_log = column == "regret" and is_stationary(cells[0].bound)
     log_t, log_y = resolve_log_axes(log, "x" if grows_like_log else "")
-    rounds = np.unique(np.concatenate([bands[facts.cell].t for facts in cells]))
+    rounds = np.unique(np.concatenate([bands[cell.key].t for cell in cells]))
     if log_t:
         rounds = rounds[rounds > 0]
     set_time_axis(panel, rounds, log_t)
-    if log_y and any((middle > 0).any() for middle in shown.values()):
+    if log_y and any((middle > 0).any() for middle in centre_lines.values()):
         panel.set_yscale("log", nonpositive="mask")
-    elif shown and column == "regret":
-        limit_height(panel, shown, lower_bounds, upper=upper_bounds)
+    elif centre_lines and column == "regret":
+        limit_height(panel, centre_lines, lower_bounds, upper=upper_bounds)
     if cells[0].is_trial:
         panel.set_xlabel("step")
-        clip_to_unit_interval(panel, (value for middle in shown.values() for value in middle))
+        clip_to_unit_interval(panel, (value for middle in centre_lines.values() for value in middle))

@@ -25,7 +25,7 @@ def draw_spreading(
 ) -> Figure:
     """Draw the share of learners whose active set holds the best arm of their bandit, over the rounds.
 
-    See `draw` for the options; the time axis is logarithmic unless ``log`` is "none".
+    See `draw` for the options; the time axis is logarithmic unless ``log`` is "none". ``opened`` is the log of the run.
 
     Raises:
         BadParameter: ``log`` or ``band`` is wrong, or there is no such agent or environment.
@@ -35,20 +35,20 @@ def draw_spreading(
     log_t, _ = resolve_log_axes(log, "x", {"y": "shares begin at 0"})
     check_band(band)
 
-    chosen = opened.select(agents, environments)
-    cells = [facts for facts in chosen.cells if facts.n_learners is not None]
+    selection = opened.select(agents, environments)
+    cells = [cell for cell in selection.cells if cell.n_learners is not None]
     if not cells:
         raise NotLogged("this run has a single learner: kind 'spreading' needs a multi-agent environment")
-    cells = [facts for facts in cells if opened.logs(facts, "holders")]
-    bands = {facts.cell: compute_band(opened, facts, band, "holders") for facts in cells}
-    cells = [facts for facts in cells if bands[facts.cell].replications]
+    cells = [cell for cell in cells if opened.logs(cell, "holders")]
+    bands = {cell.key: compute_band(opened, cell, band, "holders") for cell in cells}
+    cells = [cell for cell in cells if bands[cell.key].replications]
     require_replications(cells)
 
-    labels = chosen.colour_order
-    grid = Grid.of(list(by_environment(cells)), chosen.agent_labels)
+    labels = selection.colour_order
+    grid = Grid.of(list(by_environment(cells)), selection.agent_labels)
     for environment, panel_cells in by_environment(cells).items():
         panel = grid.panels[environment]
-        shares = {facts.agent: scale_band(bands[facts.cell], 1 / (facts.n_learners or 1)) for facts in panel_cells}
+        shares = {cell.agent: scale_band(bands[cell.key], 1 / (cell.n_learners or 1)) for cell in panel_cells}
         draw_bands(panel, shares, labels)
         set_time_axis(panel, panel_cells[-1].checkpoints, log_t)
         panel.set(ylim=(0, 1.03), ylabel="share that holds the best arm")

@@ -17,35 +17,35 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
-_FRONT = "#D55E00"
+_FRONT_COLOUR = "#D55E00"
 _GREY = "#8C8C8C"
 _MAX_COLUMNS = 3  # panels beside each other
 _LOG_SCALE_RATIO = 10  # a minimised metric has a logarithmic axis if max / min reaches this ratio
-_MOST_NUMBERS = 20  # on a longer front the trial numbers would cover each other
+_MAX_NUMBERED_TRIALS = 20  # on a longer front the trial numbers would cover each other
 
 
-def draw_front(opened: NeuralLog) -> Figure:
+def draw_front(log: NeuralLog) -> Figure:
     """Draw the finished trials of a search, and number the trials on the Pareto front.
 
     Raises:
         NotLogged: No trial has finished.
     """
-    from ..figure import Figure as Drawing
+    from ..figure import Figure as StyledFigure
 
-    trials = [trial for trial in score_trials(opened) if trial.state == "finished"]
+    trials = [trial for trial in score_trials(log) if trial.state == "finished"]
     if not trials:
         raise NotLogged("no trial of the search has a value: there is nothing to draw")
 
-    goals = opened.objectives
+    goals = log.objectives
     pairs = list(combinations(goals, 2))
     columns = min(len(pairs), _MAX_COLUMNS)
     rows = math.ceil(len(pairs) / columns)
     height = 4.2 if len(pairs) == 1 else 2.8 * rows + 0.5
-    figure = Drawing(figsize=(8.7, height), layout="constrained")
+    figure = StyledFigure(figsize=(8.7, height), layout="constrained")
     axes = figure.subplots(rows, columns, squeeze=False).flatten()
 
     for axis, (y, x) in zip(axes, pairs, strict=False):
-        _draw_pair(axis, trials, x, y, joined=len(goals) == 2)
+        _draw_pair(axis, trials, x, y, staircase=len(goals) == 2)
         for side, metric in (("x", x), ("y", y)):
             values = [trial.values[metric] for trial in trials]
             is_wide = goals[metric] == "min" and min(values) > 0 and max(values) >= _LOG_SCALE_RATIO * min(values)
@@ -62,8 +62,8 @@ def draw_front(opened: NeuralLog) -> Figure:
     return figure
 
 
-def _draw_pair(axis: Axes, trials: Sequence[Scored], x: str, y: str, *, joined: bool) -> None:
-    """Draw one panel. With ``joined``, a staircase bounds the region that the front dominates."""
+def _draw_pair(axis: Axes, trials: Sequence[Scored], x: str, y: str, *, staircase: bool) -> None:
+    """Draw one panel. With ``staircase``, a staircase bounds the region that the front dominates."""
     front = [trial for trial in trials if trial.front]
     others = [trial for trial in trials if not trial.front]
 
@@ -74,10 +74,10 @@ def _draw_pair(axis: Axes, trials: Sequence[Scored], x: str, y: str, *, joined: 
         axis.plot(*zip(*map(point, others), strict=True), "o", color=_GREY, markersize=4, label="other trials")
     if front:
         line: dict[str, Any] = {"linestyle": ""}
-        if joined:
+        if staircase:
             line = {"linestyle": "-", "drawstyle": "steps-pre"}
-        axis.plot(*zip(*map(point, front), strict=True), marker="o", color=_FRONT, label="Pareto front", **line)
-    if len(front) <= _MOST_NUMBERS:
-        for at, tied in group_by(front, point).items():
-            numbers = ", ".join(str(trial.front) for trial in tied)
-            axis.annotate(numbers, at, xytext=(4, 4), textcoords="offset points", fontsize=8, color=_FRONT)
+        axis.plot(*zip(*map(point, front), strict=True), marker="o", color=_FRONT_COLOUR, label="Pareto front", **line)
+    if len(front) <= _MAX_NUMBERED_TRIALS:
+        for position, tied_trials in group_by(front, point).items():
+            numbers = ", ".join(str(trial.front) for trial in tied_trials)
+            axis.annotate(numbers, position, xytext=(4, 4), textcoords="offset points", fontsize=8, color=_FRONT_COLOUR)

@@ -19,11 +19,11 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 
-_ROW = 0.24  # height of a variant's row, in inches
-_LINE = 0.11  # height of each further line of a label, in inches
-_LETTERS = 44  # characters per line of a label
-_LABELS = 2.6  # width of the labels, in inches
-_PANEL = 2.4  # width of a panel, in inches
+_ROW_HEIGHT = 0.24  # height of a variant's row, in inches
+_LINE_HEIGHT = 0.11  # height of each further line of a label, in inches
+_LABEL_CHARACTERS = 44  # characters per line of a label
+_LABEL_WIDTH = 2.6  # width of the labels, in inches
+_PANEL_WIDTH = 2.4  # width of a panel, in inches
 _MAX_COLUMNS = 4
 _OUTLIER_FACTOR = 6  # a gain above this multiple of the median absolute gain is drawn at the edge
 
@@ -35,11 +35,12 @@ def draw_gains(opened: NeuralLog) -> Figure:
 
     Each task has a panel for each metric with a known direction. Controls are grey squares. An outlier is an arrow at
     the edge, with its value. Hollow dots do not differ significantly from the reference (5 %, Holm's correction).
+    ``opened`` is the log of the run.
 
     Raises:
         NotLogged: The run has no reference.
     """
-    from ..figure import Figure as Drawing
+    from ..figure import Figure as StyledFigure
 
     tasks = _collect_panels(opened)
     if not tasks:
@@ -47,25 +48,29 @@ def draw_gains(opened: NeuralLog) -> Figure:
 
     max_panels = max(map(len, tasks.values()))
     columns = math.ceil(max_panels / math.ceil(max_panels / _MAX_COLUMNS))
-    width = _LABELS + _PANEL * columns
-    lines = []
+    width = _LABEL_WIDTH + _PANEL_WIDTH * columns
+    figure_rows = []
     for task, panels in tasks.items():
         title = wrap_text(_format_title(task, panels), int(12 * width))
         for i in range(0, len(panels), columns):
-            lines.append((task, panels[i : i + columns], title))
+            figure_rows.append((task, panels[i : i + columns], title))
             title = ""  # only the first row of a task has a title
 
     variants = {
         task: [variant for variant in opened.variants() if variant.task == task and _is_drawn(variant, tasks[task])]
         for task in tasks
     }
-    labels = {task: [wrap_text(variant.label, _LETTERS) for variant in variants[task]] for task in tasks}
-    row_heights = {task: _ROW + _LINE * max(label.count("\n") for label in labels[task]) for task in tasks}
-    heights = [row_heights[task] * len(labels[task]) + 0.7 + 0.2 * len(title.splitlines()) for task, _, title in lines]
+    labels = {task: [wrap_text(variant.label, _LABEL_CHARACTERS) for variant in variants[task]] for task in tasks}
+    row_heights = {
+        task: _ROW_HEIGHT + _LINE_HEIGHT * max(label.count("\n") for label in labels[task]) for task in tasks
+    }
+    heights = [
+        row_heights[task] * len(labels[task]) + 0.7 + 0.2 * len(title.splitlines()) for task, _, title in figure_rows
+    ]
 
-    figure = Drawing(figsize=(width, sum(heights)), layout="constrained")
-    subfigures: Any = figure.subfigures(len(lines), 1, height_ratios=heights, squeeze=False)[:, 0]
-    for subfigure, (task, panels, title) in zip(subfigures, lines, strict=True):
+    figure = StyledFigure(figsize=(width, sum(heights)), layout="constrained")
+    subfigures: Any = figure.subfigures(len(figure_rows), 1, height_ratios=heights, squeeze=False)[:, 0]
+    for subfigure, (task, panels, title) in zip(subfigures, figure_rows, strict=True):
         if title:
             subfigure.suptitle(title, fontsize=9)
         axes = subfigure.subplots(1, columns, sharey=True, squeeze=False)[0]
@@ -100,9 +105,9 @@ def _is_drawn(variant: Variant, panels: Sequence[Panel]) -> bool:
     return any(variant.label in gains for _, _, gains in panels)
 
 
-def _collect_panels(opened: NeuralLog) -> dict[str, list[Panel]]:
+def _collect_panels(log: NeuralLog) -> dict[str, list[Panel]]:
     """Return the panels of each task: one for each metric that has a direction."""
-    groups = group_by(opened.comparisons(), lambda pair: (pair.task, pair.column))
+    groups = group_by(log.comparisons(), lambda pair: (pair.task, pair.column))
     tasks: dict[str, list[Panel]] = {}
     for (task, metric), pairs in groups.items():
         reference = reference_of(pairs)
@@ -124,8 +129,8 @@ def _draw_panel(axis: Axes, rows: Sequence[tuple[int, Gain, bool]]) -> None:
             else:
                 edge, side, arrow, shift = left, "left", "<", 8
             axis.plot([edge], [y], marker=arrow, **style, clip_on=False)
-            beside: dict[str, Any] = {"xytext": (shift, 0), "textcoords": "offset points"}
-            axis.annotate(f"{gain.mean:+.3g}", (edge, y), **beside, ha=side, va="center", fontsize=7, **style)
+            placement: dict[str, Any] = {"xytext": (shift, 0), "textcoords": "offset points"}
+            axis.annotate(f"{gain.mean:+.3g}", (edge, y), **placement, ha=side, va="center", fontsize=7, **style)
             continue
 
         if not math.isnan(gain.low):

@@ -22,8 +22,8 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 
-_LETTERS = 13  # characters per inch in the heading
-_LINE = 0.17  # inches
+_CHARACTERS_PER_INCH = 13  # characters per inch in the heading
+_LINE_HEIGHT = 0.17  # inches
 
 
 def draw_overview(opened: NeuralLog, claim: str = "") -> Figure:
@@ -36,7 +36,7 @@ def draw_overview(opened: NeuralLog, claim: str = "") -> Figure:
     Raises:
         NotLogged: The run compares nothing.
     """
-    from ..figure import Figure as Drawing
+    from ..figure import Figure as StyledFigure
 
     if opened.search:
         if opened.objectives:
@@ -56,13 +56,13 @@ def draw_overview(opened: NeuralLog, claim: str = "") -> Figure:
     width = max(figure.get_figwidth() for figure in drafts)
     statements = {"Claim": claim, "This run": summarise_outcomes(evaluate_claim(opened, opened.comparisons()))}
     text = "\n".join(
-        textwrap.fill(f"{name}: {line}", int(_LETTERS * width)) for name, line in statements.items() if line
+        textwrap.fill(f"{name}: {line}", int(_CHARACTERS_PER_INCH * width)) for name, line in statements.items() if line
     )
-    heights = [_LINE * (text.count("\n") + 2), *(figure.get_figheight() for figure in drafts)]
+    heights = [_LINE_HEIGHT * (text.count("\n") + 2), *(figure.get_figheight() for figure in drafts)]
 
-    figure = Drawing(figsize=(width, sum(heights)), layout="constrained")
-    head, *below = cast(Any, figure.subfigures(len(heights), 1, height_ratios=heights))
-    head.text(0.01, 0.5, plain_text(text), va="center", fontsize=9)
-    for draw, subfigure in zip(parts, below, strict=True):
+    figure = StyledFigure(figsize=(width, sum(heights)), layout="constrained")
+    heading, *subfigures = cast(Any, figure.subfigures(len(heights), 1, height_ratios=heights))
+    heading.text(0.01, 0.5, plain_text(text), va="center", fontsize=9)
+    for draw, subfigure in zip(parts, subfigures, strict=True):
         draw(opened, subfigure)
     return figure

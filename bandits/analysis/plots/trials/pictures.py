@@ -11,7 +11,7 @@ from numpy.typing import NDArray
 from ....errors import NotLogged
 from ...results.trial_log import NeuralLog
 from ...results.trials.claims import choose_representatives, group_by_task
-from ...results.trials.images import Kept, find_white_levels, standardise_images
+from ...results.trials.images import TensorByReplication, find_white_levels, standardise_images
 from ...results.trials.variants import Variant
 from ..style import wrap_text
 
@@ -20,15 +20,15 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 
-Row = tuple[str, Sequence[int], Mapping[str, Kept]]  # task, replications, and the columns of the task
+Row = tuple[str, Sequence[int], Mapping[str, TensorByReplication]]  # task, replications, and the columns of the task
 
-LAST = "truth"  # a tensor of this name stands in the last column
-MOST_ROWS = 8
-MOST_COLUMNS = 14
-PHOTOGRAPH = 64  # pixels on a side from which an image is drawn larger
-_SHARP = 128  # smaller images are enlarged by repeating pixels, since some SVG viewers would blur them
+GROUND_TRUTH = "truth"  # a tensor of this name stands in the last column
+MAX_ROWS = 8
+MAX_COLUMNS = 14
+LARGE_IMAGE_PIXELS = 64  # pixels on a side from which an image is drawn larger
+_MIN_PIXELS = 128  # smaller images are enlarged by repeating pixels, since some SVG viewers would blur them
 _GAP = 0.04  # margin around each image, as a fraction of a grid cell
-_APART = 0.25  # space between replications in a row, in grid cells
+_REPLICATION_GAP = 0.25  # space between replications in a row, in grid cells
 DASHES = {"solid": "-", "dashed": "--", "dotted": ":", "dash-dotted": "-."}
 
 
@@ -47,53 +47,57 @@ def draw_pictures(opened: NeuralLog, inside: Any = None, *, each: int | None = N
     Raises:
         NotLogged: No trial saved a tensor.
     """
-    from ..figure import Figure as Drawing
+    from ..figure import Figure as StyledFigure
 
     tasks = {task: columns for task, columns in collect_tensors_by_task(opened).items() if columns}
     if not tasks:
         raise NotLogged("no trial kept a tensor")
 
-    rows_per_task = each or max(1, MOST_ROWS // len(tasks))
+    rows_per_task = each or max(1, MAX_ROWS // len(tasks))
     rows = _lay_out_rows(tasks, rows_per_task, 1)
-    names = _order_columns(rows)[:MOST_COLUMNS]
-    drawn = [tensor for _, (r,), tensors in rows for tensor in _list_tensors(tensors, r)]
-    images = [image for tensor in drawn if (image := _to_image(tensor)) is not None]
-    cell_height = 2.0 if any(len(image) >= PHOTOGRAPH for image in images) else 1.0
-    cell_width = cell_height if len(images) == len(drawn) else 1.5 * cell_height
+    names = _order_columns(rows)[:MAX_COLUMNS]
+    all_tensors = [tensor for _, (r,), tensors in rows for tensor in _list_tensors(tensors, r)]
+    images = [image for tensor in all_tensors if (image := _to_image(tensor)) is not None]
+    cell_height = 2.0 if any(len(image) >= LARGE_IMAGE_PIXELS for image in images) else 1.0
+    cell_width = cell_height if len(images) == len(all_tensors) else 1.5 * cell_height
     if each is None:
-        replications_per_row = max(1, int(MOST_COLUMNS / cell_width / len(names)))
+        replications_per_row = max(1, int(MAX_COLUMNS / cell_width / len(names)))
         rows = _lay_out_rows(tasks, rows_per_task, replications_per_row)
     blocks = max(len(replications) for _, replications, _ in rows)
-    lefts = np.add.outer(np.arange(blocks) * (len(names) + _APART), np.arange(len(names)))  # (blocks, columns)
+    block_lefts = np.arange(blocks) * (len(names) + _REPLICATION_GAP)
+    lefts = np.add.outer(block_lefts, np.arange(len(names)))  # left edges, (blocks, columns)
     width = lefts.max() + 1
     size = (cell_width * width + 1.3, cell_height * len(rows) + 0.5)
 
-    figure: Figure = inside or Drawing(figsize=size, layout="constrained")
+    figure: Figure = inside or StyledFigure(figsize=size, layout="constrained")
     axis = figure.subplots()  # a single Axes for all images: each Axes costs a tenth of a second
-    for line, (_, replications, columns) in enumerate(rows):
+    for row, (_, replications, columns) in enumerate(rows):
         for replication, block in zip(replications, lefts, strict=False):
             for left, name in zip(block, names, strict=True):
                 if (tensor := columns.get(name, {}).get(replication)) is not None:
-                    _draw_tensor(axis, tensor, left, line, cell_height / cell_width)
+                    _draw_tensor(axis, tensor, left, row, cell_height / cell_width)
 
     axis.set(xlim=(0, width), ylim=(len(rows), 0), aspect=cell_height / cell_width, frame_on=False)
     # If the grid were centred, the layout would overestimate the room for labels and cut them off.
     axis.set_anchor("NW")
     axis.set_xticks(lefts.ravel() + 0.5, [wrap_text(name, int(16 * cell_width)) for name in names] * blocks)
-    axis.set_yticks(np.arange(len(rows)) + 0.5, [_label_row(task, shown) for task, shown, _ in rows])
+    axis.set_yticks(np.arange(len(rows)) + 0.5, [_label_row(task, numbers) for task, numbers, _ in rows])
     axis.tick_params(length=0, labelsize=7, labeltop=True, labelbottom=False)
     axis.grid(visible=False)
-    figure.supxlabel("; ".join([*_describe_dashes(drawn), *_describe_omissions(tasks, rows, names)]), fontsize=7)
+    figure.supxlabel("; ".join([*_describe_dashes(all_tensors), *_describe_omissions(tasks, rows, names)]), fontsize=7)
     return figure
 
 
-def _lay_out_rows(tasks: Mapping[str, Mapping[str, Kept]], each: int, blocks: int) -> list[Row]:
+def _lay_out_rows(
+    tasks: Mapping[str, Mapping[str, TensorByReplication]], rows_per_task: int, replications_per_row: int
+) -> list[Row]:
     """Distribute the first replications of each task over rows."""
     rows: list[Row] = []
     for task, columns in tasks.items():
-        shown = sorted({r for kept in columns.values() for r in kept})[: each * blocks]
-        rows += [(task, shown[first::each], columns) for first in range(min(each, len(shown)))]
-    return rows[:MOST_ROWS]
+        numbers = sorted({r for by_replication in columns.values() for r in by_replication})
+        numbers = numbers[: rows_per_task * replications_per_row]
+        rows += [(task, numbers[first::rows_per_task], columns) for first in range(min(rows_per_task, len(numbers)))]
+    return rows[:MAX_ROWS]
 
 
 def _label_row(task: str, replications: Sequence[int]) -> str:
@@ -108,17 +112,18 @@ def _describe_omissions(tasks: Mapping[str, Any], rows: Sequence[Row], names: Se
     """Return notes on the images that do not fit into the figure."""
     all_names = {name for _, _, columns in rows for name in columns}
     counts = {"tasks": (len({task for task, _, _ in rows}), len(tasks)), "columns": (len(names), len(all_names))}
-    return [f"{n} of {most} {what}: the run folder has them all" for what, (n, most) in counts.items() if n < most]
+    return [f"{n} of {total} {noun}: the run folder has them all" for noun, (n, total) in counts.items() if n < total]
 
 
-def collect_tensors_by_task(opened: NeuralLog) -> dict[str, dict[str, Kept]]:
+def collect_tensors_by_task(opened: NeuralLog) -> dict[str, dict[str, TensorByReplication]]:
     """Return the grid's tensors, indexed by task, column name and replication.
 
     Columns that equal the first column in every task are merged into one, as when a control returns the measurement.
+    ``opened`` is the log of the run.
     """
-    white = find_white_levels(map(opened.kept, opened.trials))
+    white_levels = find_white_levels(map(opened.kept, opened.trials))
     tasks = {
-        variants[0].task: _build_columns(opened, choose_representatives(opened, variants), white)
+        variants[0].task: _build_columns(opened, choose_representatives(opened, variants), white_levels)
         for variants in group_by_task(opened.variants())
     }
     grids = list(tasks.values())
@@ -126,42 +131,50 @@ def collect_tensors_by_task(opened: NeuralLog) -> dict[str, dict[str, Kept]]:
         return tasks
 
     first, *others = grids[0]
-    same = [
-        n
-        for n in others
-        if n != LAST and all({first, n} <= g.keys() and _find_shared_tensors([g[first], g[n]]) for g in grids)
+    duplicates = [
+        name
+        for name in others
+        if name != GROUND_TRUTH
+        and all({first, name} <= grid.keys() and _find_shared_tensors([grid[first], grid[name]]) for grid in grids)
     ]
-    titles = {first: " = ".join([first, *same])}
-    return {task: {titles.get(n, n): kept for n, kept in grid.items() if n not in same} for task, grid in tasks.items()}
+    titles = {first: " = ".join([first, *duplicates])}
+    return {
+        task: {titles.get(name, name): tensors for name, tensors in grid.items() if name not in duplicates}
+        for task, grid in tasks.items()
+    }
 
 
-def _build_columns(opened: NeuralLog, methods: Mapping[str, Variant], white: Mapping[str, float]) -> dict[str, Kept]:
+def _build_columns(
+    log: NeuralLog, methods: Mapping[str, Variant], white_levels: Mapping[str, float]
+) -> dict[str, TensorByReplication]:
     """Return a task's columns: the tensors that all methods share, each method's own tensors, and the ground truth."""
-    kept = {method: standardise_images(opened.kept(variant.first), white) for method, variant in methods.items()}
-    names = list(dict.fromkeys(name for tensors in kept.values() for name in tensors))
+    by_method = {
+        method: standardise_images(log.kept(variant.first), white_levels) for method, variant in methods.items()
+    }
+    names = list(dict.fromkeys(name for tensors in by_method.values() for name in tensors))
     shared = {
         name: tensors
         for name in names
-        if (tensors := _find_shared_tensors([saved[name] for saved in kept.values() if name in saved]))
+        if (tensors := _find_shared_tensors([saved[name] for saved in by_method.values() if name in saved]))
     }
 
     unshared = [name for name in names if name not in shared]
-    columns: dict[str, Kept] = {name: shared[name] for name in shared if name != LAST}
-    for method, method_tensors in kept.items():
+    columns: dict[str, TensorByReplication] = {name: shared[name] for name in shared if name != GROUND_TRUTH}
+    for method, method_tensors in by_method.items():
         for name in unshared:
             if name in method_tensors:
                 heading = method if len(unshared) == 1 else f"{name}: {method}"
                 columns[heading] = method_tensors[name]
-    return columns | {name: shared[name] for name in shared if name == LAST}
+    return columns | {name: shared[name] for name in shared if name == GROUND_TRUTH}
 
 
-def _find_shared_tensors(tensors: Sequence[Kept]) -> Kept | None:
+def _find_shared_tensors(tensors: Sequence[TensorByReplication]) -> TensorByReplication | None:
     """Return the tensors if there are several methods and all saved the same tensors; otherwise None."""
     first = tensors[0]
-    same = all(
+    all_equal = all(
         other.keys() == first.keys() and all(np.array_equal(other[r], first[r]) for r in first) for other in tensors[1:]
     )
-    return first if same and len(tensors) > 1 else None
+    return first if all_equal and len(tensors) > 1 else None
 
 
 def _order_columns(rows: Sequence[Row]) -> list[str]:
@@ -170,25 +183,25 @@ def _order_columns(rows: Sequence[Row]) -> list[str]:
     for _, _, columns in rows:
         for position, name in enumerate(columns):
             positions[name] = min(position, positions.get(name, position))
-    return sorted(positions, key=lambda name: (name == LAST, positions[name]))
+    return sorted(positions, key=lambda name: (name == GROUND_TRUTH, positions[name]))
 
 
-def _list_tensors(columns: Mapping[str, Kept], replication: int) -> list[NDArray[np.float64]]:
-    return [kept[replication] for kept in columns.values() if replication in kept]
+def _list_tensors(columns: Mapping[str, TensorByReplication], replication: int) -> list[NDArray[np.float64]]:
+    return [by_replication[replication] for by_replication in columns.values() if replication in by_replication]
 
 
-def _draw_tensor(axis: Axes, tensor: NDArray[np.float64], column: float, line: int, narrow: float) -> None:
+def _draw_tensor(axis: Axes, tensor: NDArray[np.float64], column: float, row: int, aspect: float) -> None:
     """Draw a tensor into the grid cell at (column, row), whose height is ``aspect`` times its width."""
     left = column + _GAP
     right = column + 1 - _GAP
-    top = line + _GAP
-    bottom = line + 1 - _GAP
+    top = row + _GAP
+    bottom = row + 1 - _GAP
     if (image := _to_image(tensor)) is not None:
-        wide = narrow * image.shape[1] / image.shape[0]  # width in cells, at the full height of a cell
-        x = (right - left) / 2 * min(wide, 1.0)
-        y = (bottom - top) / 2 / max(wide, 1.0)
-        extent = (column + 0.5 - x, column + 0.5 + x, line + 0.5 + y, line + 0.5 - y)
-        zoom = -(-_SHARP // max(image.shape[:2]))
+        image_width = aspect * image.shape[1] / image.shape[0]  # width in cells, at the full height of a cell
+        x = (right - left) / 2 * min(image_width, 1.0)
+        y = (bottom - top) / 2 / max(image_width, 1.0)
+        extent = (column + 0.5 - x, column + 0.5 + x, row + 0.5 + y, row + 0.5 - y)
+        zoom = -(-_MIN_PIXELS // max(image.shape[:2]))
         image = image.repeat(zoom, 0).repeat(zoom, 1)
         axis.imshow(image, cmap="gray", vmin=0.0, vmax=1.0, extent=extent, interpolation="none")
         return
@@ -196,10 +209,10 @@ def _draw_tensor(axis: Axes, tensor: NDArray[np.float64], column: float, line: i
     finite = np.isfinite(tensor)
     if not finite.any():
         return
-    least, most = tensor[finite].min(), tensor[finite].max()
+    low, high = tensor[finite].min(), tensor[finite].max()
     share = np.where(finite, 0.5, np.nan)  # a constant series lies in the middle
-    if most > least:
-        share = np.where(finite, tensor - least, np.nan) / (most - least)
+    if high > low:
+        share = np.where(finite, tensor - low, np.nan) / (high - low)
 
     steps = len(tensor) if tensor.ndim else 1
     series = (bottom - (bottom - top) * share).reshape(steps, -1)
@@ -212,10 +225,10 @@ def _draw_tensor(axis: Axes, tensor: NDArray[np.float64], column: float, line: i
 
 def _describe_dashes(tensors: Sequence[NDArray[np.float64]]) -> list[str]:
     """Return a legend in words for panels with a few lines: "lines in order: solid, dashed"."""
-    most = max((tensor.shape[1] for tensor in tensors if tensor.ndim == 2), default=1)
-    if not 1 < most <= len(DASHES):
+    n_lines = max((tensor.shape[1] for tensor in tensors if tensor.ndim == 2), default=1)
+    if not 1 < n_lines <= len(DASHES):
         return []
-    return [f"lines in order: {', '.join(list(DASHES)[:most])}"]
+    return [f"lines in order: {', '.join(list(DASHES)[:n_lines])}"]
 
 
 def _to_image(tensor: NDArray[np.float64]) -> NDArray[np.float64] | None:

@@ -24,12 +24,12 @@ if TYPE_CHECKING:
 
 
 _GREY = "#7F7F7F"
-_APART = 0.012  # horizontal offset between methods, as a fraction of the width
+_METHOD_OFFSET = 0.012  # horizontal offset between methods, as a fraction of the width
 _ROUNDING = 1e-9  # values below this fraction of the largest value count as zero
-_LETTERS = 13  # characters per inch in the legend
-_HANDLE = 7  # width of a legend handle, in characters
-_LINE = 0.18  # height of a legend line, in inches
-_RANGE = 20  # the quality axis is logarithmic if max / min exceeds this ratio
+_CHARACTERS_PER_INCH = 13  # characters per inch in the legend
+_HANDLE_WIDTH = 7  # width of a legend handle, in characters
+_LINE_HEIGHT = 0.18  # height of a legend line, in inches
+_LOG_SCALE_RATIO = 20  # the quality axis is logarithmic if max / min exceeds this ratio
 
 
 @dataclass(frozen=True)
@@ -68,7 +68,7 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
     Raises:
         NotLogged: No metric has a known direction.
     """
-    from ..figure import Figure as Drawing
+    from ..figure import Figure as StyledFigure
 
     panels = _collect_panels(opened)
     if not panels:
@@ -79,25 +79,25 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
     methods = list(dict.fromkeys(point.method for panel in panels for point in panel.points))
     if len(panels) <= 4:
         columns = min(len(panels), 2)
-        panel_width, panel_height, letters = 4.6, 3.1, 60
+        panel_width, panel_height, title_width = 4.6, 3.1, 60
     else:
         columns = 4
-        panel_width, panel_height, letters = 3.2, 2.4, 40
+        panel_width, panel_height, title_width = 3.2, 2.4, 40
     rows = -(-len(panels) // columns)
     size = (panel_width * columns, panel_height * rows + 0.5)
 
-    names = [wrap_text(method, int(_LETTERS * size[0])) for method in methods]
+    names = [wrap_text(method, int(_CHARACTERS_PER_INCH * size[0])) for method in methods]
     longest = max((len(line) for name in names for line in name.splitlines()), default=1)
-    legend_columns = max(1, min(6, int(_LETTERS * size[0] / (longest + _HANDLE))))
+    legend_columns = max(1, min(6, int(_CHARACTERS_PER_INCH * size[0] / (longest + _HANDLE_WIDTH))))
     lines = -(-len(names) // legend_columns) * max((name.count("\n") + 1 for name in names), default=1)
-    size = size[0], size[1] + _LINE * max(0, lines - 2)
+    size = size[0], size[1] + _LINE_HEIGHT * max(0, lines - 2)
 
-    figure: Figure = inside or Drawing(figsize=size, layout="constrained")
+    figure: Figure = inside or StyledFigure(figsize=size, layout="constrained")
     axes = figure.subplots(rows, columns, squeeze=False).flatten()
     for axis, (title, metric, cost, points) in zip(axes, panels, strict=False):
         costs = _draw_panel(axis, points, methods)
         better = points[0].better
-        axis.set_title(wrap_text(title, letters), fontsize=8)
+        axis.set_title(wrap_text(title, title_width), fontsize=8)
         axis.set_ylabel(plain_text(f"{metric} ({better} is better)"), fontsize=8)
         x_label = f"{cost} = {count_text(costs[0])}" if len(costs) == 1 else cost
         axis.set_xlabel(plain_text(x_label), fontsize=8)
@@ -110,48 +110,54 @@ def draw_quality(opened: NeuralLog, inside: Any = None) -> Figure:
     return figure
 
 
-def _collect_panels(opened: NeuralLog) -> list[Panel]:
+def _collect_panels(log: NeuralLog) -> list[Panel]:
     """Return the panels of all tasks that have a metric with a direction."""
     panels = []
-    task_groups = group_by(group_by_task(opened.variants()), lambda variants: _make_key_without_budget(variants[0]))
+    task_groups = group_by(group_by_task(log.variants()), lambda variants: _make_key_without_budget(variants[0]))
     for tasks in task_groups.values():
         variants = [variant for task in tasks for variant in task]
-        if (primary := find_primary_metric(opened, variants)) is None:
+        if (primary := find_primary_metric(log, variants)) is None:
             continue
         first = variants[0]
         title = first.task
         metrics = dict([primary])
         if budget := _find_budget_parameter(first):
             title = ", ".join(part for part in title.split(", ") if not part.startswith(f"{budget}="))
-            metrics |= {name: way for name in first.first.headline if (way := direction(name, variants))}
-        panels += [_build_panel(opened, variants, title, metric, better) for metric, better in metrics.items()]
+            metrics |= {
+                name: metric_direction
+                for name in first.first.headline
+                if (metric_direction := direction(name, variants))
+            }
+        panels += [_build_panel(log, variants, title, metric, better) for metric, better in metrics.items()]
     return [panel for panel in panels if panel.points]
 
 
 def _find_budget_parameter(variant: Variant) -> str:
     """Return the task parameter that sets the variant's first count; empty if there is none."""
-    facts = variant.first
-    return next((name for name in facts.counts[:1] if name in facts.task), "")
+    trial = variant.first
+    return next((name for name in trial.counts[:1] if name in trial.task), "")
 
 
 def _make_key_without_budget(variant: Variant) -> str:
     """Return a key that is equal for tasks that differ in nothing but their budget."""
-    facts = variant.first
-    return replace(facts, parameters=facts.parameters | {_find_budget_parameter(variant): None}).asked
+    trial = variant.first
+    return replace(trial, parameters=trial.parameters | {_find_budget_parameter(variant): None}).asked
 
 
-def _build_panel(opened: NeuralLog, variants: Sequence[Variant], title: str, metric: str, better: str) -> Panel:
+def _build_panel(log: NeuralLog, variants: Sequence[Variant], title: str, metric: str, better: str) -> Panel:
     """Return the panel of the variants that have logged the metric."""
     cost = next((variant.first.counts[0] for variant in variants if variant.first.counts), "")
     points = []
     for variant in variants:
-        logged = opened.metrics(variant.first)
+        logged = log.metrics(variant.first)
         if metric in logged:
-            row = opened.variant_values(variant, metric).summary(0.95, "t")
-            work = 0.0
+            row = log.variant_values(variant, metric).summary(0.95, "t")
+            mean_cost = 0.0
             if cost in logged:
-                work = float(opened.variant_values(variant, cost).values.mean())
-            points.append(Point(variant, get_method_name(variant), work, row["mean"], row["low"], row["high"], better))
+                mean_cost = float(log.variant_values(variant, cost).values.mean())
+            points.append(
+                Point(variant, get_method_name(variant), mean_cost, row["mean"], row["low"], row["high"], better)
+            )
     return Panel(title, metric, cost, points)
 
 
@@ -162,37 +168,38 @@ def _draw_panel(axis: Axes, points: Sequence[Point], methods: Sequence[str]) -> 
     """
     has_costs = any(point.cost for point in points)
     negligible = _ROUNDING * max(abs(point.mean) for point in points)
-    contenders = [
+    marked_points = [
         p for p in points if not p.variant.first.control and (p.cost or not has_costs) and abs(p.mean) >= negligible
     ]
-    contenders = contenders or list(points)
-    levels = [point for point in points if point not in contenders]
+    marked_points = marked_points or list(points)
+    line_points = [point for point in points if point not in marked_points]
 
-    costs = sorted({point.cost for point in contenders if point.cost})
+    costs = sorted({point.cost for point in marked_points if point.cost})
     costs_differ = len(costs) > 1
     spread = max(costs[-1] / costs[0], 1.5) if costs else 1.0
     for i, method in enumerate(methods):
-        method_points = [point for point in contenders if point.method == method]
-        offset = spread ** (_APART * (i - (len(methods) - 1) / 2))  # so that methods of one cost can be told apart
+        method_points = [point for point in marked_points if point.method == method]
+        # Shift the methods sideways, so that points of equal cost do not overlap.
+        offset = spread ** (_METHOD_OFFSET * (i - (len(methods) - 1) / 2))
         x = [point.cost * offset for point in method_points]
         if not costs_differ:  # all cost the same, so they stand side by side
-            x = [contenders.index(point) for point in method_points]
+            x = [marked_points.index(point) for point in method_points]
         if method_points:
             style = {"color": line_style(i)["color"], "markersize": 5, **marker(i)}
             _draw_method(axis, x, method_points, style, joined=costs_differ)
 
-    _scale_y_axis(axis, [point.mean for point in contenders or points])
-    _draw_levels(axis, levels)
+    _scale_y_axis(axis, [point.mean for point in marked_points or points])
+    _draw_levels(axis, line_points)
     clip_to_unit_interval(axis, (point.mean for point in points))
-    if levels and not costs_differ:
-        axis.set_xlim(-0.5, 1.15 * len(contenders) - 0.6)  # room for the labels of the horizontal lines
+    if line_points and not costs_differ:
+        axis.set_xlim(-0.5, 1.15 * len(marked_points) - 0.6)  # room for the labels of the horizontal lines
 
     axis.set_xticks([])
     if costs_differ:
         axis.set_xscale("log")
         axis.set_xticks([], minor=True)
-        shown = [cost for k, cost in enumerate(costs) if not k or cost > spread**0.12 * costs[k - 1]]
-        axis.set_xticks(shown, [count_text(cost) for cost in shown])
+        ticks = [cost for k, cost in enumerate(costs) if not k or cost > spread**0.12 * costs[k - 1]]
+        axis.set_xticks(ticks, [count_text(cost) for cost in ticks])
     axis.grid(axis="y", linewidth=0.3)
     axis.tick_params(labelsize=7)
     return costs
@@ -204,18 +211,18 @@ def _draw_method(
     """Draw the variants of one method with intervals. With ``joined``, link the best at each cost and fade the rest."""
     better = max if points[0].better == "larger" else min
     best = [better((p for p in points if p.cost == cost), key=lambda p: p.mean) for cost in {p.cost for p in points}]
-    for at, point in zip(x, points, strict=True):
+    for position, point in zip(x, points, strict=True):
         ends = np.nan_to_num([[point.mean - point.low], [point.high - point.mean]]).clip(0)
         alpha = 0.3 if joined and point not in best else 1
-        axis.errorbar([at], [point.mean], ends, elinewidth=1, alpha=alpha, **style)
-    line = sorted((at, point.mean) for at, point in zip(x, points, strict=True) if joined and point in best)
+        axis.errorbar([position], [point.mean], ends, elinewidth=1, alpha=alpha, **style)
+    line = sorted((position, point.mean) for position, point in zip(x, points, strict=True) if joined and point in best)
     label = plain_text(points[0].method)
     axis.plot(*zip(*(line or [(x[0], points[0].mean)]), strict=True), linewidth=1, label=label, **style)
 
 
 def _scale_y_axis(axis: Axes, values: Sequence[float]) -> None:
     """Fix the y limits, and use a logarithmic scale if the values differ by orders of magnitude."""
-    if min(values) > 0 and max(values) > _RANGE * min(values):
+    if min(values) > 0 and max(values) > _LOG_SCALE_RATIO * min(values):
         axis.set_yscale("log")
     low, high = axis.get_ylim()
     if axis.get_yscale() == "linear":
@@ -229,9 +236,9 @@ def _draw_levels(axis: Axes, points: Sequence[Point]) -> None:
     below: list[str] = []
     for point in points:
         low, high = axis.get_ylim()
-        reach = high - low if axis.get_yscale() == "linear" else 0.0
-        if low - reach <= point.mean <= high + reach:
-            axis.set_ylim(min(low, point.mean - 0.05 * reach), max(high, point.mean + 0.15 * reach))
+        span = high - low if axis.get_yscale() == "linear" else 0.0
+        if low - span <= point.mean <= high + span:
+            axis.set_ylim(min(low, point.mean - 0.05 * span), max(high, point.mean + 0.15 * span))
             axis.axhline(point.mean, color=_GREY, linewidth=1, linestyle=":")
             _annotate_edge(axis, point.method, point.mean, ("axes fraction", "data"), "bottom")
         else:

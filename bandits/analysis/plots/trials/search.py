@@ -11,7 +11,7 @@ import pyarrow.compute as pc
 
 from ....errors import NotLogged
 from ...results.trial_log import NeuralLog
-from ...results.trials.search import Ranked, larger_is_better, rank_trials
+from ...results.trials.search import RankedTrial, larger_is_better, rank_trials
 from ..style import plain_text, wrap_text
 from .axes import clip_to_unit_interval
 
@@ -28,18 +28,18 @@ _MAX_COLUMNS = 3  # panels beside each other
 _LOG_SCALE_RATIO = 10  # an axis is logarithmic if max / min reaches this ratio
 
 
-def draw_curves(opened: NeuralLog) -> Figure:
+def draw_curves(log: NeuralLog) -> Figure:
     """Draw the mean of the search's metric against the step: a line for each trial, with a marker at the end.
 
     Raises:
         NotLogged: The metric was logged at one step only.
     """
-    from ..figure import Figure as Drawing
+    from ..figure import Figure as StyledFigure
 
-    metric = opened.search["metric"]
+    metric = log.search["metric"]
     curves = []
-    for trial in _list_drawable_trials(opened):
-        rows = opened.rows(trial.facts)
+    for trial in _list_drawable_trials(log):
+        rows = log.rows(trial.info)
         rows = rows.filter(pc.equal(rows["metric"], metric)).to_pandas()
         # Replications may log at different steps.
         by_replication = rows.pivot(index="step", columns="replication", values="value")
@@ -47,33 +47,33 @@ def draw_curves(opened: NeuralLog) -> Figure:
     if all(len(means) < 2 for _, means in curves):
         raise NotLogged(f"{metric} was logged at one step only: there is no curve to draw")
 
-    figure = Drawing(figsize=(8.7, 3.8), layout="constrained")
+    figure = StyledFigure(figsize=(8.7, 3.8), layout="constrained")
     axis = figure.subplots()
-    for rung in opened.search.get("rungs", ()):
+    for rung in log.search.get("rungs", ()):
         axis.axvline(rung, color="black", linewidth=0.6, linestyle=":", label="rung")
     for trial, means in curves:
         axis.plot(means.index, means.to_numpy(), markevery=[-1], **_choose_style(trial))
     axis.set_xlabel("step")
-    _finish_figure(figure, [axis], opened, np.concatenate([means.to_numpy() for _, means in curves]).tolist())
+    _finish_figure(figure, [axis], log, np.concatenate([means.to_numpy() for _, means in curves]).tolist())
     return figure
 
 
-def draw_settings(opened: NeuralLog) -> Figure:
+def draw_settings(log: NeuralLog) -> Figure:
     """Draw the last value of the search's metric in each trial, against each hyperparameter.
 
     Raises:
         NotLogged: No trial has a value.
     """
-    from ..figure import Figure as Drawing
+    from ..figure import Figure as StyledFigure
 
-    trials = _list_drawable_trials(opened)
+    trials = _list_drawable_trials(log)
     names = list(dict.fromkeys(name for trial in trials for name in trial.settings))
     if not names:
         raise NotLogged("no trial of the search has a value: there is nothing to draw")
 
     columns = min(len(names), _MAX_COLUMNS)
     rows = math.ceil(len(names) / columns)
-    figure = Drawing(figsize=(8.7, 2.8 * rows + 0.5), layout="constrained")
+    figure = StyledFigure(figsize=(8.7, 2.8 * rows + 0.5), layout="constrained")
     axes = figure.subplots(rows, columns, sharey=True, squeeze=False).flatten()
     for axis, name in zip(axes, names, strict=False):
         with_setting = [trial for trial in trials if name in trial.settings]
@@ -85,15 +85,15 @@ def draw_settings(opened: NeuralLog) -> Figure:
 
     for axis in axes[len(names) :]:
         axis.set_axis_off()
-    _finish_figure(figure, axes, opened, [trial.mean for trial in trials])
+    _finish_figure(figure, axes, log, [trial.mean for trial in trials])
     return figure
 
 
-def _list_drawable_trials(opened: NeuralLog) -> list[Ranked]:
-    return [trial for trial in rank_trials(opened) if trial.state in _STYLES]
+def _list_drawable_trials(log: NeuralLog) -> list[RankedTrial]:
+    return [trial for trial in rank_trials(log) if trial.state in _STYLES]
 
 
-def _choose_style(trial: Ranked) -> dict[str, Any]:
+def _choose_style(trial: RankedTrial) -> dict[str, Any]:
     kind = "best" if trial.is_best else trial.state
     return _STYLES[kind] | {"label": kind}
 
@@ -108,23 +108,23 @@ def _place_values(axis: Axes, values: Sequence[Any]) -> Sequence[float]:
         return values
 
     names = sorted(set(map(str, values)))
-    slanted: dict[str, Any] = {}
+    rotation: dict[str, Any] = {}
     if len("".join(names)) > 24:
-        slanted = {"rotation": 30, "ha": "right"}
-    axis.set_xticks(range(len(names)), [wrap_text(name, 24) for name in names], fontsize=8, **slanted)
+        rotation = {"rotation": 30, "ha": "right"}
+    axis.set_xticks(range(len(names)), [wrap_text(name, 24) for name in names], fontsize=8, **rotation)
     axis.set_xlim(-0.5, len(names) - 0.5)
     return [names.index(str(value)) for value in values]
 
 
-def _finish_figure(figure: Figure, axes: Any, opened: NeuralLog, values: list[float]) -> None:
+def _finish_figure(figure: Figure, axes: Any, log: NeuralLog, values: list[float]) -> None:
     """Scale and name the y axis, and add one legend of the kinds of trials."""
-    larger = larger_is_better(opened)
+    larger = larger_is_better(log)
     finite = [value for value in values if math.isfinite(value)]
     if not larger and min(finite) > 0 and max(finite) >= _LOG_SCALE_RATIO * min(finite):
         axes[0].set_yscale("log")
     clip_to_unit_interval(axes[0], finite)
     better = "larger" if larger else "smaller"
-    axes[0].set_ylabel(plain_text(f"{opened.search['metric']} ({better} is better)"))
+    axes[0].set_ylabel(plain_text(f"{log.search['metric']} ({better} is better)"))
     for axis in axes:
         axis.grid(axis="y", linewidth=0.3)
     handles = {label: line for axis in axes for line, label in zip(*axis.get_legend_handles_labels(), strict=True)}

@@ -14,16 +14,18 @@ from ..kinds.regret import draw_regret
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-MOST_CURVES = 12  # per panel
+MAX_CURVES = 12  # per panel
 
 
 def draw_steps(opened: NeuralLog) -> Figure:
     """Draw each metric that was logged at several steps, for the best variants of each task.
 
+    ``opened`` is the log of the run.
+
     Raises:
         NotLogged: Every metric was logged once.
     """
     tasks = group_by_task(opened.variants())
-    best = [variant for task in tasks for variant in sort_best_first(opened, task)[:MOST_CURVES]]
+    best = [variant for task in tasks for variant in sort_best_first(opened, task)[:MAX_CURVES]]
     log = MetricLog(opened, list_curves(opened))._round_labels().select([variant.first.trial for variant in best])
     return draw_regret(log, environments=list(by_environment(log.cells))[:MOST_PANELS])

@@ -15,35 +15,35 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 
-def find_trade_off_metrics(opened: NeuralLog) -> list[str]:
+def find_trade_off_metrics(log: NeuralLog) -> list[str]:
     """Return the two headline metrics of a run with one task, if both decide the claim; else an empty list."""
-    variants = opened.variants()
-    claimed = [facts for facts in opened.trials if facts.claimed and facts.reference]
-    if not claimed or len(group_by_task(variants)) > 1:
+    variants = log.variants()
+    claimed_trials = [trial for trial in log.trials if trial.claimed and trial.reference]
+    if not claimed_trials or len(group_by_task(variants)) > 1:
         return []
-    metrics = [metric for metric in claimed[0].headline if direction(metric, variants)]
-    if len(metrics) == 2 and set(metrics) <= set(opened.metrics(claimed[0])):
+    metrics = [metric for metric in claimed_trials[0].headline if direction(metric, variants)]
+    if len(metrics) == 2 and set(metrics) <= set(log.metrics(claimed_trials[0])):
         return metrics
     return []
 
 
-def draw_trade_off(opened: NeuralLog, inside: Any = None) -> Figure:
+def draw_trade_off(log: NeuralLog, subfigure: Any = None) -> Figure:
     """Draw the second metric from `find_trade_off_metrics` against the first, with 95 % intervals in both.
 
     Args:
-        opened: Log of the run.
-        inside: A subfigure to draw in; by default a new figure.
+        log: Log of the run.
+        subfigure: A subfigure to draw in; by default a new figure.
     """
-    from ..figure import Figure as Drawing
+    from ..figure import Figure as StyledFigure
 
-    metrics = find_trade_off_metrics(opened)
-    variants = opened.variants()
-    figure: Figure = inside or Drawing(figsize=(7.4, 3.8), layout="constrained")
+    metrics = find_trade_off_metrics(log)
+    variants = log.variants()
+    figure: Figure = subfigure or StyledFigure(figsize=(7.4, 3.8), layout="constrained")
     axis = figure.subplots()
     for i, variant in enumerate(variants):
-        if not set(metrics) <= set(opened.metrics(variant.first)):
+        if not set(metrics) <= set(log.metrics(variant.first)):
             continue
-        x, y = (opened.variant_values(variant, metric).summary(0.95, "t") for metric in metrics)
+        x, y = (log.variant_values(variant, metric).summary(0.95, "t") for metric in metrics)
         bars = {"xerr": _compute_error_bars(x), "yerr": _compute_error_bars(y), "elinewidth": 1, "linestyle": ""}
         label = plain_text(get_method_name(variant))
         axis.errorbar(x["mean"], y["mean"], color=line_style(i)["color"], label=label, **marker(i), **bars)

@@ -16,8 +16,8 @@ from .records import TrialRecords
 from .summaries import direction, find_primary_metric
 from .variants import Variant, format_parameters
 
-_IN_WORDS = 3  # up to this many tasks, a sentence spells out every outcome
-_IN_NUMBERS = 6  # up to this many tasks, a sentence lists the differences
+_MAX_TASKS_IN_WORDS = 3  # up to this many tasks, a sentence spells out every outcome
+_MAX_TASKS_IN_NUMBERS = 6  # up to this many tasks, a sentence lists the differences
 _RELATIONS = ("better than", "not separated from", "worse than", "not comparable with")
 
 
@@ -77,7 +77,7 @@ def _shorten_names(variant: Variant, other: Variant) -> tuple[str, str]:
         format_parameters({name: value for name, value in x.own.items() if value != y.own.get(name)})
         for x, y in ((a, b), (b, a))
     ]
-    methods = [str(facts.parameters.get("method") or "") for facts in (a, b)]
+    methods = [str(trial.parameters.get("method") or "") for trial in (a, b)]
     titled = a.titled or b.titled or variant.relabelled or other.relabelled
     if titled:
         candidates = [[variant.title, other.title]]
@@ -94,7 +94,7 @@ def sort_best_first(log: TrialRecords, variants: Sequence[Variant]) -> list[Vari
     """Sort a task's variants by the mean of the primary metric. Keep the order if no metric has a direction."""
     if (primary := find_primary_metric(log, variants)) is None:
         front = log.search.get("front", ())  # in a multi-objective search, the Pareto front comes first
-        return sorted(variants, key=lambda variant: variant.first.cell not in front)
+        return sorted(variants, key=lambda variant: variant.first.key not in front)
     metric, better = primary
 
     def rank(variant: Variant) -> float:
@@ -122,7 +122,7 @@ def evaluate_claim(log: TrialRecords, comparisons: Sequence[Comparison]) -> list
     outcomes = []
     for variants in group_by_task(log.variants()):
         claimed = [
-            variant for variant in variants if any(facts.claimed and facts.reference for facts in variant.trials)
+            variant for variant in variants if any(trial.claimed and trial.reference for trial in variant.trials)
         ]
         if claimed:
             outcomes += _compare_against_all(claimed[0], variants, comparisons)
@@ -132,41 +132,47 @@ def evaluate_claim(log: TrialRecords, comparisons: Sequence[Comparison]) -> list
 
 
 def _compare_against_all(
-    about: Variant, variants: Sequence[Variant], comparisons: Sequence[Comparison]
+    subject: Variant, variants: Sequence[Variant], comparisons: Sequence[Comparison]
 ) -> list[Outcome]:
     return [
-        Outcome(about.task, metric, about.label, other.label, gain, _shorten_names(about, other))
-        for metric in about.first.headline
+        Outcome(subject.task, metric, subject.label, other.label, gain, _shorten_names(subject, other))
+        for metric in subject.first.headline
         for other in variants
-        if direction(metric, variants) and (gain := _find_gain(about, other, metric, comparisons))
+        if direction(metric, variants) and (gain := _find_gain(subject, other, metric, comparisons))
     ]
 
 
-def _find_gain(about: Variant, other: Variant, metric: str, comparisons: Sequence[Comparison]) -> Gain | None:
+def _find_gain(subject: Variant, other: Variant, metric: str, comparisons: Sequence[Comparison]) -> Gain | None:
     """Return how much better one variant is than another; None if they were not compared."""
-    labels = {about.label, other.label}
-    pair = [p for p in comparisons if (p.column, p.task) == (metric, about.task) and {p.agent, p.other} == labels]
-    return gains_over(pair, other.label).get(about.label)
+    labels = {subject.label, other.label}
+    pair = [p for p in comparisons if (p.column, p.task) == (metric, subject.task) and {p.agent, p.other} == labels]
+    return gains_over(pair, other.label).get(subject.label)
 
 
 def _evaluate_task(log: TrialRecords, variants: Sequence[Variant], comparisons: Sequence[Comparison]) -> Outcome | None:
     ordered = sort_best_first(log, variants)
-    contenders = [variant for variant in ordered if not variant.first.control]
-    tuned = [variant for variant in ordered if any(facts.cell == log.search.get("best") for facts in variant.trials)]
-    claimed = [variant for variant in contenders if any(facts.claimed for facts in variant.trials)]
-    references = [variant for variant in variants if any(facts.reference for facts in variant.trials)]
-    about = next((variant for variant in tuned or claimed or contenders if variant not in references), None)
-    rivals = [variant for variant in references or contenders if variant is not about]
+    candidates = [variant for variant in ordered if not variant.first.control]
+    search_winners = [
+        variant for variant in ordered if any(trial.key == log.search.get("best") for trial in variant.trials)
+    ]
+    claimed = [variant for variant in candidates if any(trial.claimed for trial in variant.trials)]
+    references = [variant for variant in variants if any(trial.reference for trial in variant.trials)]
+    subject = next((variant for variant in search_winners or claimed or candidates if variant not in references), None)
+    alternatives = [variant for variant in references or candidates if variant is not subject]
     primary = find_primary_metric(log, variants)
-    if primary is None or about is None or not rivals:
+    if primary is None or subject is None or not alternatives:
         return None
 
-    other = min(rivals, key=lambda variant: get_method_name(variant) == get_method_name(about))  # another method first
+    # Prefer a variant of another method.
+    other = min(alternatives, key=lambda variant: get_method_name(variant) == get_method_name(subject))
     metric = primary[0]
-    if (gain := _find_gain(about, other, metric, comparisons)) is None:
+    if (gain := _find_gain(subject, other, metric, comparisons)) is None:
         return None
-    ahead = tuple(get_method_name(variant) for variant in ordered[: ordered.index(about)] if variant.first.control)
-    return Outcome(about.task, metric, about.label, other.label, gain, _shorten_names(about, other), ahead)
+    better_controls = tuple(
+        get_method_name(variant) for variant in ordered[: ordered.index(subject)] if variant.first.control
+    )
+    names = _shorten_names(subject, other)
+    return Outcome(subject.task, metric, subject.label, other.label, gain, names, better_controls)
 
 
 def summarise_outcomes(outcomes: Sequence[Outcome]) -> str:
@@ -177,18 +183,18 @@ def summarise_outcomes(outcomes: Sequence[Outcome]) -> str:
             tasks = group_by(metric_outcomes, lambda outcome: outcome.task).values()
             # Tasks with the same outcomes share a sentence.
             for sentence, group in group_by(tasks, _describe_against_all).items():
-                where = join_names([task[0].task for task in group], "and")
-                subject = f"{metric} with {where}" if where else metric
+                task_names = join_names([task[0].task for task in group], "and")
+                subject = f"{metric} with {task_names}" if task_names else metric
                 sentences.append(f"In {subject}, {sentence}")
         return ". ".join(sentences)
 
     controls = Counter(name for outcome in outcomes for name in outcome.ahead)
     if not controls:
         return _describe_outcomes(outcomes)
-    ahead = list(controls)
+    better_controls = list(controls)
     if len(outcomes) > 1:
-        ahead = [f"{name} on {count(tasks, 'task')}" for name, tasks in controls.items()]
-    return f"{_describe_outcomes(outcomes)}. Controls that do better: {', '.join(ahead)}"
+        better_controls = [f"{name} on {count(tasks, 'task')}" for name, tasks in controls.items()]
+    return f"{_describe_outcomes(outcomes)}. Controls that do better: {', '.join(better_controls)}"
 
 
 def is_against_all(outcomes: Sequence[Outcome]) -> bool:
@@ -205,8 +211,8 @@ def _describe_against_all(outcomes: Sequence[Outcome]) -> str:
         if relation in by_relation
     ]
     names = {outcome.methods[0] for outcome in outcomes}
-    about = names.pop() if len(names) == 1 else outcomes[0].about
-    return f"{about} is {'; '.join(parts)}"
+    subject = names.pop() if len(names) == 1 else outcomes[0].about
+    return f"{subject} is {'; '.join(parts)}"
 
 
 def _name_relation(gain: Gain) -> str:
@@ -220,25 +226,24 @@ def _name_relation(gain: Gain) -> str:
 
 def _describe_outcomes(outcomes: Sequence[Outcome]) -> str:
     """Describe each outcome in full if there are few tasks; otherwise count wins and losses."""
-    if len(outcomes) <= _IN_WORDS:
+    if len(outcomes) <= _MAX_TASKS_IN_WORDS:
         return "; ".join(add_prefix(outcome.task, outcome.line) for outcome in outcomes)
 
     better = sum(outcome.gain.separated and outcome.gain.mean > 0 for outcome in outcomes)
     worse = sum(outcome.gain.separated and outcome.gain.mean < 0 for outcome in outcomes)
     names = {outcome.methods for outcome in outcomes}
-    about, other = "the best method", "the one that it is compared with"
+    subject, other = "the best method", "the one that it is compared with"
     if len(names) == 1:
-        about, other = names.pop()
+        subject, other = names.pop()
     tasks = count(len(outcomes), "task")
-    rest = len(outcomes) - better - worse
+    undecided = len(outcomes) - better - worse
     if better + worse:
-        sentence = (
-            f"{about} is better than {other} on {better} of {tasks}, worse on {worse}, and not separated on {rest}"
-        )
+        sentence = f"{subject} is better than {other} on {better} of {tasks}, worse on {worse}, "
+        sentence += f"and not separated on {undecided}"
     else:
-        sentence = f"{about} and {other} are not separated on any of {tasks}"
+        sentence = f"{subject} and {other} are not separated on any of {tasks}"
 
-    if len(outcomes) > _IN_NUMBERS or len({outcome.metric for outcome in outcomes}) > 1:
+    if len(outcomes) > _MAX_TASKS_IN_NUMBERS or len({outcome.metric for outcome in outcomes}) > 1:
         return sentence
     gains = ", ".join(f"{gain_text(asdict(outcome.gain))} ({outcome.task.rpartition('=')[2]})" for outcome in outcomes)
     return f"{sentence}; {outcomes[0].metric} gained: {gains}"

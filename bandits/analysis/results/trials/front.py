@@ -23,14 +23,14 @@ class Scored:
     """A trial of a multi-objective search.
 
     Attributes:
-        facts: The trial.
+        info: The trial's metadata.
         settings: The parameters in which the trials of the search differ.
         state: How the trial ended.
         values: The last value of each objective; NaN where there is none.
         front: The trial's number on the Pareto front, from 1; None off the front, or before the search ends.
     """
 
-    facts: TrialFacts
+    info: TrialFacts
     settings: dict[str, Any]
     state: State
     values: dict[str, float]
@@ -38,8 +38,8 @@ class Scored:
 
     def as_row(self) -> dict[str, Any]:
         """Return the trial as a row of plain data."""
-        fields = {name: value for name, value in vars(self).items() if name != "facts"}
-        return {"cell": self.facts.cell, "trial": self.facts.trial, **fields}
+        fields = {name: value for name, value in vars(self).items() if name != "info"}
+        return {"cell": self.info.key, "trial": self.info.trial, **fields}
 
 
 def score_trials(log: TrialRecords) -> list[Scored]:
@@ -49,18 +49,20 @@ def score_trials(log: TrialRecords) -> list[Scored]:
     numbers = {cell: n for n, cell in enumerate(log.search.get("front", ()), 1)}
 
     trials = []
-    for facts in log.trials:
-        logged = [metric for metric in log.objectives if metric in log.metrics(facts)]
+    for trial_info in log.trials:
+        logged_metrics = [metric for metric in log.objectives if metric in log.metrics(trial_info)]
         values = dict.fromkeys(log.objectives, math.nan)
-        values |= {metric: float(log.values(facts, metric)[2].mean()) for metric in logged}
+        values |= {metric: float(log.values(trial_info, metric)[2].mean()) for metric in logged_metrics}
         state: State = "finished"
-        if facts.cell in failed:
+        if trial_info.key in failed:
             state = "failed"
-        elif not logged:
+        elif not logged_metrics:
             state = "not run"
         elif not all(map(math.isfinite, values.values())):
             state = "diverged"
-        trials.append(Scored(facts, select_settings(log, facts, names), state, values, numbers.get(facts.cell)))
+        trials.append(
+            Scored(trial_info, select_settings(log, trial_info, names), state, values, numbers.get(trial_info.key))
+        )
     return sorted(trials, key=lambda trial: (trial.front or math.inf, STATES.index(trial.state)))
 
 
@@ -74,7 +76,7 @@ def describe_front(log: TrialRecords, trials: list[Scored]) -> list[str]:
 
 
 def front_table(log: TrialRecords, trials: list[Scored]) -> tuple[list[str], list[list[str]]]:
-    """Return the heads and rows of a table of trials, with a column for each setting and each objective."""
+    """Return the headings and rows of a table of trials, with a column for each setting and each objective."""
     names = list(dict.fromkeys(name for trial in trials for name in trial.settings))
     columns = [[str(trial.front or "-") for trial in trials]]
     columns += [[str(trial.settings.get(name, "")) for trial in trials] for name in names]
@@ -98,22 +100,22 @@ def _format_column(values: list[float]) -> list[str]:
 
 def front_note(front: list[Scored]) -> str:
     """Return a warning of selection bias, with `bandits run` options for an unbiased evaluation of the front."""
-    by_name = group_by(front, lambda trial: trial.facts.trial_name)
+    by_name = group_by(front, lambda trial: trial.info.trial_name)
     if "trial" in front[0].settings:
-        words = ["--agents", ",".join(by_name)]
+        arguments = ["--agents", ",".join(by_name)]
     else:
-        words = []
+        arguments = []
     for name, trials in by_name.items():
-        keys = [key for key in trials[0].settings if key in trials[0].facts.parameters]
-        rows = [[trial.facts.parameters[key] for key in keys] for trial in trials]
+        keys = [key for key in trials[0].settings if key in trials[0].info.parameters]
+        rows = [[trial.info.parameters[key] for key in keys] for trial in trials]
         if keys:
             values = rows if len(keys) > 1 else [value for (value,) in rows]
             targets = ",".join(f"{name}.{key}" for key in keys)
-            words += ["--sweep", f"{targets}={json.dumps(values, separators=(',', ':'))}"]
-    words += ["--seed", str(int(front[0].facts.seed) ^ 1)]  # any other seed
+            arguments += ["--sweep", f"{targets}={json.dumps(values, separators=(',', ':'))}"]
+    arguments += ["--seed", str(int(front[0].info.seed) ^ 1)]  # any other seed
 
     return (
         "The front was selected on one replication of each trial: noisy values look too good on it, and a dominated "
         "trial may be as good. To judge it on new seeds, give 'bandits run' the experiment with any --model and --set "
-        f"of the search, and {shlex.join(words)}"
+        f"of the search, and {shlex.join(arguments)}"
     )

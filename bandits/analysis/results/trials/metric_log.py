@@ -99,15 +99,15 @@ class MetricLog(LogView):
             check_metric(metric, list_metrics(trials, *variants))
             for task in (task for task in group_by_task(variants) if metric in list_metrics(trials, *task)):
                 cells = [
-                    self._describe(variant, names[variant.key], metric, direction(metric, task)) for variant in task
+                    self._build_cell(variant, names[variant.key], metric, direction(metric, task)) for variant in task
                 ]
-                self._cells |= {cell.cell: cell for cell in cells}
+                self._cells |= {cell.key: cell for cell in cells}
 
         super().__init__(list(self._cells.values()), Reader(trials.folders))
         if not any(map(self._find_values, self.cells)):
             raise NotLogged(self.why_empty() if at is None else f"nothing was logged at step {at}")
 
-    def _describe(self, variant: Variant, name: str, metric: str, better: str | None) -> MetricCell:
+    def _build_cell(self, variant: Variant, name: str, metric: str, better: str | None) -> MetricCell:
         first = variant.first
         steps = self._trials.list_steps(variant, metric)
         if self._at is not None or not steps.size:
@@ -138,28 +138,28 @@ class MetricLog(LogView):
     def find_titles(self, labels: Mapping[str, str]) -> dict[str, str]:
         """Return the labels that `relabel` would change, in the form of `TrialRecords.titles`."""
         titles = {}
-        before = self._round_labels()
-        for old, new in zip(before.cells, before.relabel(labels).cells, strict=True):
+        original = self._round_labels()
+        for old, new in zip(original.cells, original.relabel(labels).cells, strict=True):
             if new.agent != old.agent or new.agent in labels.values():
-                titles[self._cells[old.cell].variant.key] = new.agent
+                titles[self._cells[old.key].variant.key] = new.agent
             if new.environment != old.environment:
                 titles[old.declared_as["environment"]] = new.environment
         return titles
 
-    def _find_values(self, facts: CellInfo) -> Values | None:
+    def _find_values(self, cell: CellInfo) -> Values | None:
         try:
-            return self._trials.variant_values(self._cells[facts.cell].variant, facts.environment_name, self._at)
+            return self._trials.variant_values(self._cells[cell.key].variant, cell.environment_name, self._at)
         except NotLogged:
             return None
 
-    def _read(self, facts: CellInfo, column: str, at: int | None) -> tuple[IntArray, FloatArray]:
-        if (logged := self._find_values(facts)) is None:
+    def _read(self, cell: CellInfo, column: str, at: int | None) -> tuple[IntArray, FloatArray]:
+        if (metric_values := self._find_values(cell)) is None:
             shape = (0, 1) if at is None else (0,)
             return np.zeros(0, dtype=np.int64), np.zeros(shape)
         if at is not None:
-            return logged.replications, logged.values
-        variant = self._cells[facts.cell].variant
-        return logged.replications, self._trials.read_curves(variant, facts.environment_name, facts.checkpoints)
+            return metric_values.replications, metric_values.values
+        variant = self._cells[cell.key].variant
+        return metric_values.replications, self._trials.read_curves(variant, cell.environment_name, cell.checkpoints)
 
     def margins(
         self, facts: CellInfo, column: str, at: int | None = None, units: Sequence[int] | IntArray | None = None
@@ -174,26 +174,28 @@ class MetricLog(LogView):
         """Compare the variants of each metric and task, except controls and diverged variants."""
         pairs = []
         for environment, cells in by_environment(self.cells).items():
-            finite = [
-                facts for facts in cells if (logged := self._find_values(facts)) and np.isfinite(logged.values).all()
+            finite_cells = [
+                cell
+                for cell in cells
+                if (metric_values := self._find_values(cell)) and np.isfinite(metric_values.values).all()
             ]
-            variants = [replace(self._cells[facts.cell].variant, label=facts.agent) for facts in finite]
-            if rivals := [variant for variant in variants if not variant.first.control]:
+            variants = [replace(self._cells[cell.key].variant, label=cell.agent) for cell in finite_cells]
+            if candidates := [variant for variant in variants if not variant.first.control]:
                 metric = cells[0].environment_name
-                comparisons = compare_variants(self._trials, rivals, metric, at, None, alpha, 1 - alpha)
+                comparisons = compare_variants(self._trials, candidates, metric, at, None, alpha, 1 - alpha)
                 pairs += [replace(pair, environment=environment) for pair in comparisons]
         return pairs
 
 
-def choose_metrics(trials: TrialRecords, asked: str | None, *, curves: bool = False) -> list[str]:
-    """Return the comma-separated ``asked``; by default the headline, else metrics with a direction, else all.
+def choose_metrics(trials: TrialRecords, names: str | None, *, curves: bool = False) -> list[str]:
+    """Return the comma-separated ``names``; by default the headline, else metrics with a direction, else all.
 
     Raises:
         NotLogged: ``curves`` is true, but every metric was logged at one step.
     """
     variants = trials.variants()
-    if asked:
-        return split_names([asked], list_metrics(trials, *variants))
+    if names:
+        return split_names([names], list_metrics(trials, *variants))
 
     metrics = rank_metrics(trials, variants)
     if curves and metrics:

@@ -61,27 +61,27 @@ class TrialRecords:
     @property
     def trials(self) -> list[TrialFacts]:
         """Cells that are trials."""
-        return [facts for facts in self.cells if facts.kind == "trial"]
+        return [trial for trial in self.cells if trial.kind == "trial"]
 
     def rows(self, facts: TrialFacts) -> pa.Table:
         """Return the log rows of a cell: replication, step, metric, value."""
-        key = facts.run, facts.cell
+        key = facts.run, facts.key
         if key not in self._read:
-            self._read[key] = self._rows(facts)
+            self._read[key] = self._read_rows(facts)
         return self._read[key]
 
     def is_stopped(self, facts: TrialFacts) -> bool:
         """Return whether a search has stopped a trial before its end."""
         self.rows(facts)
-        return (facts.run, facts.cell) in self._stopped
+        return (facts.run, facts.key) in self._stopped
 
-    def _folder_of(self, facts: TrialFacts) -> RunFolder:
-        return next(folder for folder in self.folders if folder.place == facts.run)
+    def _find_folder(self, trial: TrialFacts) -> RunFolder:
+        return next(folder for folder in self.folders if folder.place == trial.run)
 
-    def _rows(self, facts: TrialFacts) -> pa.Table:
-        folder = self._folder_of(facts)
+    def _read_rows(self, trial: TrialFacts) -> pa.Table:
+        folder = self._find_folder(trial)
         tables = []
-        for part in folder.unopened_parts(facts.cell):
+        for part in folder.unopened_parts(trial.key):
             try:
                 table = folder.read_part(part)
             except DamagedPart as error:
@@ -90,7 +90,7 @@ class TrialRecords:
                 self.damaged.append(f"{folder.place}/{error.path}")
                 continue
             if "stopped" in read_table_metadata(table):
-                self._stopped.add((facts.run, facts.cell))
+                self._stopped.add((trial.run, trial.key))
             tables.append(table.replace_schema_metadata(None))
 
         if not tables:
@@ -109,8 +109,10 @@ class TrialRecords:
         """
         rows = self._filter_rows(facts, metric)
         if not rows.num_rows:
-            known = self.metrics(facts)
-            raise NotLogged(f"{facts.trial} has no metric '{metric}'.{did_you_mean(metric, known)} It has: {known}")
+            known_metrics = self.metrics(facts)
+            raise NotLogged(
+                f"{facts.trial} has no metric '{metric}'.{did_you_mean(metric, known_metrics)} It has: {known_metrics}"
+            )
         if at is not None:
             rows = rows.filter(pc.equal(rows["step"], at))
             if not rows.num_rows:
@@ -135,17 +137,20 @@ class TrialRecords:
 
         A trial that a search has stopped has no final value, and is included only if it reached the step ``at``.
         """
-        searched = {folder.place for folder in self.folders if "space" in folder.facts().get("tuned", {})}
+        search_runs = {folder.place for folder in self.folders if "space" in folder.facts().get("tuned", {})}
 
-        def is_included(facts: TrialFacts) -> bool:
-            if facts.run not in searched or not self.is_stopped(facts):
+        def is_included(trial: TrialFacts) -> bool:
+            if trial.run not in search_runs or not self.is_stopped(trial):
                 return True
-            return at is not None and pc.max(self.rows(facts)["step"]).as_py() >= at
+            return at is not None and pc.max(self.rows(trial)["step"]).as_py() >= at
 
-        variants = group_variants([facts for facts in self.trials if is_included(facts)])
+        variants = group_variants([trial for trial in self.trials if is_included(trial)])
         if self.rounded:
-            short = round_labels(text for variant in variants for text in (variant.label, variant.task))
-            variants = [replace(variant, label=short[variant.label], task=short[variant.task]) for variant in variants]
+            short_labels = round_labels(text for variant in variants for text in (variant.label, variant.task))
+            variants = [
+                replace(variant, label=short_labels[variant.label], task=short_labels[variant.task])
+                for variant in variants
+            ]
         for i, variant in enumerate(variants):
             if variant.key in self.titles:
                 variants[i] = replace(variant, label=self.titles[variant.key], relabelled=True)
@@ -153,22 +158,22 @@ class TrialRecords:
 
     def list_steps(self, variant: Variant, metric: str) -> IntArray:
         """Return the steps at which any replication of a variant has logged a metric, increasing."""
-        steps = [self._filter_rows(facts, metric)["step"].to_numpy() for facts in variant.trials]
+        steps = [self._filter_rows(trial, metric)["step"].to_numpy() for trial in variant.trials]
         return np.unique(np.concatenate(steps)).astype(np.int64)
 
     def read_curves(self, variant: Variant, metric: str, steps: IntArray) -> FloatArray:
         """Return each replication's metric at some steps, (N, S): linear between logged steps, and NaN outside."""
         curves = []
-        for facts in variant.trials:
-            rows = self._filter_rows(facts, metric).to_pandas().sort_values("step")
+        for trial in variant.trials:
+            rows = self._filter_rows(trial, metric).to_pandas().sort_values("step")
             curves += [
                 np.interp(steps, curve["step"], curve["value"], np.nan, np.nan)
                 for _, curve in rows.groupby("replication")
             ]
         return np.array(curves)
 
-    def _filter_rows(self, facts: TrialFacts, metric: str) -> pa.Table:
-        rows = self.rows(facts)
+    def _filter_rows(self, trial: TrialFacts, metric: str) -> pa.Table:
+        rows = self.rows(trial)
         return rows.filter(pc.equal(rows["metric"], metric))
 
     def variant_values(self, variant: Variant, metric: str, at: int | None = None) -> Values:
@@ -177,8 +182,8 @@ class TrialRecords:
         Raises:
             NotLogged: No trial of the variant has the metric, or not at that step.
         """
-        trials = [facts for facts in variant.trials if metric in self.metrics(facts)] or [variant.first]
-        steps, numbers, trial_values = zip(*(self.values(facts, metric, at) for facts in trials), strict=True)
+        trials = [trial for trial in variant.trials if metric in self.metrics(trial)] or [variant.first]
+        steps, numbers, trial_values = zip(*(self.values(trial, metric, at) for trial in trials), strict=True)
         step = max(steps)
         replications = np.concatenate(numbers)
         values = np.concatenate(trial_values)
@@ -191,8 +196,8 @@ class TrialRecords:
             items = replications
         if not (variant.first.pooled or variant.first.networks):
             return Values(step, replications, values, items)
-        network_keys = sorted({facts.network for facts in self.trials})
-        networks = np.repeat([network_keys.index(facts.network) for facts in trials], list(map(len, numbers)))
+        network_keys = sorted({trial.network for trial in self.trials})
+        networks = np.repeat([network_keys.index(trial.network) for trial in trials], list(map(len, numbers)))
         if variant.first.networks:
             networks = networks * variant.first.networks + replications % variant.first.networks
         return Values(step, replications, values, items, networks)

@@ -23,11 +23,11 @@ STATES: tuple[State, ...] = ("finished", "stopped", "diverged", "failed", "not r
 
 
 @dataclass(frozen=True)
-class Ranked:
+class RankedTrial:
     """A trial of a search.
 
     Attributes:
-        facts: The trial.
+        info: The trial's metadata.
         settings: The parameters in which the trials of the search differ.
         state: How the trial ended.
         step: The last step at which the trial logged the search's metric, or 0.
@@ -36,7 +36,7 @@ class Ranked:
         is_best: Whether the search recommends this trial.
     """
 
-    facts: TrialFacts
+    info: TrialFacts
     settings: dict[str, Any]
     state: State
     step: int
@@ -49,70 +49,70 @@ class Ranked:
     @property
     def label(self) -> str:
         """The trial's hyperparameters, in one line."""
-        return ", ".join(f"{name}={value}" for name, value in self.settings.items()) or self.facts.trial
+        return ", ".join(f"{name}={value}" for name, value in self.settings.items()) or self.info.trial
 
     def as_row(self) -> dict[str, Any]:
         """Return the trial as a row of plain data."""
-        fields = {name: value for name, value in vars(self).items() if name != "facts"}
-        return {"cell": self.facts.cell, "trial": self.facts.trial, **fields}
+        fields = {name: value for name, value in vars(self).items() if name != "info"}
+        return {"cell": self.info.key, "trial": self.info.trial, **fields}
 
 
 def larger_is_better(log: TrialRecords) -> bool:
     """Return whether the search has maximised its metric."""
-    larger = {name for facts in log.trials for name in facts.larger_is_better}
-    smaller = {name for facts in log.trials for name in facts.smaller_is_better}
+    larger = {name for trial in log.trials for name in trial.larger_is_better}
+    smaller = {name for trial in log.trials for name in trial.smaller_is_better}
     return metric_goal(log.search["metric"], larger, smaller) == "max"
 
 
-def rank_trials(log: TrialRecords) -> list[Ranked]:
+def rank_trials(log: TrialRecords) -> list[RankedTrial]:
     """Rank the trials of a search: the winner, finished trials by their means, then the others by their last step."""
     failed = failed_cells(log)
     names = varied_parameters(log)
     sign = -1.0 if larger_is_better(log) else 1.0
-    trials = [_summarise_trial(log, facts, names, facts.cell in failed) for facts in log.trials]
+    trials = [_summarise_trial(log, trial, names, trial.key in failed) for trial in log.trials]
 
-    def order(trial: Ranked) -> tuple[Any, ...]:
+    def order(trial: RankedTrial) -> tuple[Any, ...]:
         cost = sign * trial.mean if math.isfinite(trial.mean) else math.inf
-        reached = 0 if trial.state == "finished" else trial.step
-        return not trial.is_best, STATES.index(trial.state), -reached, cost
+        last_step = 0 if trial.state == "finished" else trial.step
+        return not trial.is_best, STATES.index(trial.state), -last_step, cost
 
     return sorted(trials, key=order)
 
 
 def failed_cells(log: TrialRecords) -> set[str]:
     """Return the keys of the failed cells. When tuning a function or command, all evaluations must have failed."""
-    tried = log.search.get("failed", ())
-    lost = {facts.cell for facts in log.trials if facts.cell in tried and not log.metrics(facts)}
-    return lost | {failure["cell"] for folder in log.folders for failure in folder.facts()["failures"]}
+    with_failures = log.search.get("failed", ())
+    without_results = {trial.key for trial in log.trials if trial.key in with_failures and not log.metrics(trial)}
+    return without_results | {failure["cell"] for folder in log.folders for failure in folder.facts()["failures"]}
 
 
 def varied_parameters(log: TrialRecords) -> list[str]:
     """Return the parameters that were swept or whose values differ between trials. A missing value is no difference."""
     swept = [part.strip().partition(".")[2] for target in log.search.get("space", ()) for part in target.split(",")]
     first: dict[str, Any] = {}
-    parameters = (item for facts in log.trials for item in facts.parameters.items())
+    parameters = (item for trial in log.trials for item in trial.parameters.items())
     differing = {name for name, value in parameters if first.setdefault(name, value) != value}
     return list(dict.fromkeys([*swept, *(name for name in first if name in differing)]))
 
 
-def select_settings(log: TrialRecords, facts: TrialFacts, names: list[str]) -> dict[str, Any]:
+def select_settings(log: TrialRecords, trial: TrialFacts, names: list[str]) -> dict[str, Any]:
     """Return a trial's values of the named parameters, preceded by the trial's name if the search has several names."""
-    several = len({other.trial_name for other in log.trials}) > 1
-    settings = {"trial": facts.trial_name} if several else {}
-    return settings | {name: facts.parameters[name] for name in names if name in facts.parameters}
+    several_names = len({other.trial_name for other in log.trials}) > 1
+    settings = {"trial": trial.trial_name} if several_names else {}
+    return settings | {name: trial.parameters[name] for name in names if name in trial.parameters}
 
 
-def _summarise_trial(log: TrialRecords, facts: TrialFacts, names: list[str], has_failed: bool) -> Ranked:
-    settings = select_settings(log, facts, names)
+def _summarise_trial(log: TrialRecords, trial: TrialFacts, names: list[str], has_failed: bool) -> RankedTrial:
+    settings = select_settings(log, trial, names)
     metric = log.search["metric"]
-    is_best = facts.cell == log.search.get("best")
+    is_best = trial.key == log.search.get("best")
     state: State
-    if metric not in log.metrics(facts):
+    if metric not in log.metrics(trial):
         state = "failed" if has_failed else "not run"
-        return Ranked(facts, settings, state, 0, 0, math.nan, math.nan, math.nan, False)
+        return RankedTrial(trial, settings, state, 0, 0, math.nan, math.nan, math.nan, False)
 
-    step, _, values = log.values(facts, metric)
-    state = "stopped" if log.is_stopped(facts) else "finished"
+    step, _, values = log.values(trial, metric)
+    state = "stopped" if log.is_stopped(trial) else "finished"
     if np.isfinite(values).all():
         estimate = mean_interval(values)
         ends = float(estimate.mean), float(estimate.low), float(estimate.high)
@@ -121,10 +121,10 @@ def _summarise_trial(log: TrialRecords, facts: TrialFacts, names: list[str], has
         ends = (math.nan, math.nan, math.nan)
     if has_failed:
         state = "failed"
-    return Ranked(facts, settings, state, step, len(values), *ends, is_best)
+    return RankedTrial(trial, settings, state, step, len(values), *ends, is_best)
 
 
-def describe_winner(log: TrialRecords, trials: list[Ranked]) -> list[str]:
+def describe_winner(log: TrialRecords, trials: list[RankedTrial]) -> list[str]:
     """Return lines with the winner's hyperparameters and value, and the cost of the search."""
     metric = log.search["metric"]
     states = Counter(trial.state for trial in trials)
@@ -150,27 +150,27 @@ def describe_winner(log: TrialRecords, trials: list[Ranked]) -> list[str]:
     return [f"Best settings: {best.label}", f"{metric} {value} at step {best.step:,}. {tally}"]
 
 
-def selection_note(best: Ranked) -> str:
+def selection_note(best: RankedTrial) -> str:
     """Return a warning of selection bias, with `bandits run` options for an unbiased evaluation of the winner."""
-    name = best.facts.trial_name
-    parameters = best.facts.parameters
-    words = ["--agents", name] if "trial" in best.settings else []
+    name = best.info.trial_name
+    parameters = best.info.parameters
+    arguments = ["--agents", name] if "trial" in best.settings else []
     for key in best.settings:
         if key in parameters:
             if isinstance(parameters[key], str):
-                typed = parameters[key]
+                value_text = parameters[key]
             else:
-                typed = json.dumps(parameters[key])
-            words += ["--set", f"{name}.{key}={typed}"]
-    words += ["--seed", str(int(best.facts.seed) ^ 1)]  # any other seed
+                value_text = json.dumps(parameters[key])
+            arguments += ["--set", f"{name}.{key}={value_text}"]
+    arguments += ["--seed", str(int(best.info.seed) ^ 1)]  # any other seed
     return (
         "The best of many values is too optimistic. To judge it on new seeds, give 'bandits run' the experiment with "
-        f"any --model and --set of the search, and {shlex.join(words)}"
+        f"any --model and --set of the search, and {shlex.join(arguments)}"
     )
 
 
-def ranking_table(log: TrialRecords, trials: list[Ranked]) -> tuple[list[str], list[list[str]]]:
-    """Return the heads and rows of a table of trials, with a column for each setting."""
+def ranking_table(log: TrialRecords, trials: list[RankedTrial]) -> tuple[list[str], list[list[str]]]:
+    """Return the headings and rows of a table of trials, with a column for each setting."""
     names = list(dict.fromkeys(name for trial in trials for name in trial.settings))
     columns = {log.search["metric"]: [number(trial.mean) for trial in trials]}
     if any(trial.replications > 1 for trial in trials):

@@ -55,7 +55,7 @@ def summary(
     rows = []
     missing_error = None
     variants = log.variants(at)
-    counts = _find_cost_metrics(log, variants)
+    cost_metrics = _find_cost_metrics(log, variants)
     check_metric(metric, list_metrics(log, *variants))
 
     for variant in variants:
@@ -68,14 +68,14 @@ def summary(
                 missing_error = error
                 continue
             row = {
-                "cell": variant.first.cell,
+                "cell": variant.first.key,
                 "trial": variant.label,
                 "task": variant.task,
                 "metric": name,
                 "step": values.step,
             }
             row |= values.summary(level, method)
-            rows.append(row | {"count": name in counts, "seconds": variant.seconds})
+            rows.append(row | {"count": name in cost_metrics, "seconds": variant.seconds})
 
     if missing_error is not None and not rows:
         raise NotLogged(f"nothing was logged at step {at}") from missing_error
@@ -133,25 +133,29 @@ def comparisons(
 ) -> list[Comparison]:
     """Return the comparisons of `compare` as objects."""
     variants = log.variants(at)
-    logged = [_find_metrics_at(log, variant, at) or list_metrics(log, variant) for variant in variants]
-    counts = _find_cost_metrics(log, variants)
-    all_metrics = [*rank_metrics(log, variants), *sorted(counts)]
+    variant_metrics = [_find_metrics_at(log, variant, at) or list_metrics(log, variant) for variant in variants]
+    cost_metrics = _find_cost_metrics(log, variants)
+    all_metrics = [*rank_metrics(log, variants), *sorted(cost_metrics)]
     check_metric(metric, all_metrics)
-    if metric in counts:
+    if metric in cost_metrics:
         raise BadParameter(f"'{metric}' measures work, so it is not compared: 'bandits show' prints it")
 
-    chosen = find_references(variants, against)
+    references = find_references(variants, against)
     pairs: list[Comparison] = []
     if metric is None:
-        metrics = [name for name in all_metrics if name not in counts]
+        metrics = [name for name in all_metrics if name not in cost_metrics]
     else:
         metrics = [metric]
-    for compared in metrics:
+    for metric_name in metrics:
         for task in dict.fromkeys(variant.first.asked for variant in variants):
-            members = [i for i, variant in enumerate(variants) if variant.first.asked == task and compared in logged[i]]
-            reference = next((variants[i].label for i in members if i in chosen), None)
-            if len(members) > 1 and not (chosen and reference is None):
-                pairs += compare_variants(log, [variants[i] for i in members], compared, at, reference, alpha, level)
+            members = [
+                i
+                for i, variant in enumerate(variants)
+                if variant.first.asked == task and metric_name in variant_metrics[i]
+            ]
+            reference = next((variants[i].label for i in members if i in references), None)
+            if len(members) > 1 and not (references and reference is None):
+                pairs += compare_variants(log, [variants[i] for i in members], metric_name, at, reference, alpha, level)
     if not pairs:
         raise NotLogged("nothing to compare: no metric was logged by two trials of one task")
     return pairs
@@ -169,15 +173,15 @@ def compare_variants(
     """Compare the variants of one task by one metric."""
     values = [log.variant_values(variant, metric, at) for variant in variants]
     better = direction(metric, variants)
-    last = max(logged.step for logged in values)
+    last = max(sample.step for sample in values)
     task = variants[0].task
     title = f"{metric}, {task}" if task else metric
-    same_step = len({logged.step for logged in values}) == 1
+    same_step = len({sample.step for sample in values}) == 1
     when = f"step {last}" if same_step else "the last step"
 
     pairs = compare_samples(
         title,
-        [logged.sample(variant.label, variant.first.seed) for variant, logged in zip(variants, values, strict=True)],
+        [sample.sample(variant.label, variant.first.seed) for variant, sample in zip(variants, values, strict=True)],
         t=last,
         horizon=last,
         column=metric,
@@ -224,7 +228,7 @@ def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None 
 
     table = summary(log, at, metric=metric)
     group_keys = {
-        variant.first.cell: str([variant.first.asked, *(flatten_parameters(variant).get(name) for name in by)])
+        variant.first.key: str([variant.first.asked, *(flatten_parameters(variant).get(name) for name in by)])
         for variant in variants
     }
     worst = -np.inf if better == "larger" else np.inf
@@ -237,10 +241,10 @@ def best(log: TrialRecords, metric: str, by: Sequence[str] = (), at: int | None 
 def rank_metrics(log: TrialRecords, variants: Sequence[Variant]) -> list[str]:
     """Return the logged metrics by importance: the search's objectives, the headline, then metrics with a direction."""
     headline = [name for variant in variants for name in variant.first.headline]
-    judged = [
+    with_direction = [
         name for variant in variants for name in (*variant.first.larger_is_better, *variant.first.smaller_is_better)
     ]
-    by_importance = dict.fromkeys((*_list_objectives(log), *headline, *_WELL_KNOWN, *judged))
+    by_importance = dict.fromkeys((*_list_objectives(log), *headline, *_WELL_KNOWN, *with_direction))
     order = {name: i for i, name in enumerate(by_importance)}
     logged = set(list_metrics(log, *variants))
     return sorted(logged - _find_cost_metrics(log, variants), key=lambda name: (order.get(name, len(order)), name))
@@ -284,7 +288,7 @@ def _find_cost_metrics(log: TrialRecords, variants: Sequence[Variant]) -> set[st
 
 def list_metrics(log: TrialRecords, *variants: Variant) -> list[str]:
     """Return the metrics that any of the variants has logged."""
-    return sorted({metric for variant in variants for facts in variant.trials for metric in log.metrics(facts)})
+    return sorted({metric for variant in variants for trial in variant.trials for metric in log.metrics(trial)})
 
 
 def _find_metrics_at(log: TrialRecords, variant: Variant, at: int | None) -> set[str]:
@@ -295,7 +299,9 @@ def _find_metrics_at(log: TrialRecords, variant: Variant, at: int | None) -> set
     return {metric for rows in tables for metric in rows.filter(pc.equal(rows["step"], at))["metric"].to_pylist()}
 
 
-def check_metric(metric: str | None, every: Sequence[str]) -> None:
+def check_metric(metric: str | None, known_metrics: Sequence[str]) -> None:
     """Reject a metric that no trial logged."""
-    if metric is not None and metric not in every:
-        raise NotLogged(f"no trial has the metric '{metric}'.{did_you_mean(metric, every)} There are: {list(every)}")
+    if metric is not None and metric not in known_metrics:
+        raise NotLogged(
+            f"no trial has the metric '{metric}'.{did_you_mean(metric, known_metrics)} There are: {list(known_metrics)}"
+        )

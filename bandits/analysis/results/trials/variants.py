@@ -187,7 +187,7 @@ class Variant:
     @property
     def key(self) -> str:
         """A key that no other variant of any run has."""
-        return f"{self.first.run} {self.first.cell}"
+        return f"{self.first.run} {self.first.key}"
 
     @property
     def title(self) -> str:
@@ -202,45 +202,45 @@ class Variant:
     @property
     def seconds(self) -> float:
         """Worker seconds per replication of one trial."""
-        return float(np.mean([facts.seconds for facts in self.trials]))
+        return float(np.mean([trial.seconds for trial in self.trials]))
 
 
 def group_variants(trials: Sequence[TrialFacts]) -> list[Variant]:
     """Group trials into variants, in order of declaration."""
-    groups = group_by(trials, lambda facts: _make_variant_key(facts, trials))
+    groups = group_by(trials, lambda trial: _make_variant_key(trial, trials))
     labels = _label_variants([group[0] for group in groups.values()])
     return [Variant(tuple(group), *names) for group, names in zip(groups.values(), labels, strict=True)]
 
 
-def _make_variant_key(facts: TrialFacts, trials: Sequence[TrialFacts]) -> tuple[str, ...]:
+def _make_variant_key(trial: TrialFacts, trials: Sequence[TrialFacts]) -> tuple[str, ...]:
     """Return the key of a trial's variant. A repeated trial, or a trial that pools nothing, is its own variant."""
-    if not facts.pooled:
-        return (facts.run, facts.cell)
-    earlier = sum(other.cell == facts.cell for other in trials[: trials.index(facts)])
-    return (facts.trial_name, facts.seed, facts.asked, _to_json(facts.own), str(earlier))
+    if not trial.pooled:
+        return (trial.run, trial.key)
+    n_repeats = sum(other.key == trial.key for other in trials[: trials.index(trial)])
+    return (trial.trial_name, trial.seed, trial.asked, _to_json(trial.own), str(n_repeats))
 
 
-def _label_variants(heads: Sequence[TrialFacts]) -> list[tuple[str, str]]:
+def _label_variants(first_trials: Sequence[TrialFacts]) -> list[tuple[str, str]]:
     """Return the label and task of each variant, given one trial of each. Both name the parameters that vary."""
     labels = []
-    by_name = group_by(heads, lambda facts: facts.trial_name)
+    by_name = group_by(first_trials, lambda trial: trial.trial_name)
     differing = {name: _find_differing(group) for name, group in by_name.items()}
-    several = len({facts.trial_name for facts in heads if facts.task}) > 1
-    for facts in heads:
-        varying = (differing[facts.trial_name] & facts.parameters.keys()) - set(facts.pooled)
-        task_label = format_parameters({name: facts.parameters[name] for name in facts.task if name in varying})
-        variant_label = format_parameters({name: value for name, value in facts.own.items() if name in varying})
-        task = [facts.trial_name, task_label] if several else [task_label]
-        if not facts.task:
+    several_names = len({trial.trial_name for trial in first_trials if trial.task}) > 1
+    for trial in first_trials:
+        varying = (differing[trial.trial_name] & trial.parameters.keys()) - set(trial.pooled)
+        task_label = format_parameters({name: trial.parameters[name] for name in trial.task if name in varying})
+        variant_label = format_parameters({name: value for name, value in trial.own.items() if name in varying})
+        task = [trial.trial_name, task_label] if several_names else [task_label]
+        if not trial.task:
             task = []
-        label = variant_label or facts.trial_name
-        if facts.plain or facts.titled:
-            label = facts.trial
+        label = variant_label or trial.trial_name
+        if trial.plain or trial.titled:
+            label = trial.trial
         labels.append((label, ", ".join(filter(None, task))))
 
     if len(set(labels)) == len(labels):
         return labels
-    return [(f"{facts.trial} of {facts.run}", task) for facts, (_, task) in zip(heads, labels, strict=True)]
+    return [(f"{trial.trial} of {trial.run}", task) for trial, (_, task) in zip(first_trials, labels, strict=True)]
 
 
 def name_variants(variants: Sequence[Variant]) -> dict[str, str]:
@@ -264,8 +264,8 @@ def name_variants(variants: Sequence[Variant]) -> dict[str, str]:
 
 def _find_differing(group: Sequence[TrialFacts]) -> set[str]:
     """Return the parameters that have several values."""
-    known = {name for facts in group for name in facts.parameters}
-    return {name for name in known if len({_to_json(facts.parameters.get(name)) for facts in group}) > 1}
+    names = {name for trial in group for name in trial.parameters}
+    return {name for name in names if len({_to_json(trial.parameters.get(name)) for trial in group}) > 1}
 
 
 def find_references(variants: Sequence[Variant], against: str | None) -> set[int]:
@@ -282,22 +282,23 @@ def find_references(variants: Sequence[Variant], against: str | None) -> set[int
     if against == "all":
         return set()
     if against is None:
-        return {i for i, variant in enumerate(variants) if any(facts.reference for facts in variant.trials)}
+        return {i for i, variant in enumerate(variants) if any(trial.reference for trial in variant.trials)}
 
-    chosen = set()
+    references = set()
     for members in group_by(range(len(variants)), lambda i: variants[i].first.asked).values():
-        named = [i for i in members if variants[i].label == against]
-        if not named:
-            named = [i for i in members if against in variants[i].label]
-        if len(named) != 1:
-            known = [variants[i].label for i in members]
+        matches = [i for i in members if variants[i].label == against]
+        if not matches:
+            matches = [i for i in members if against in variants[i].label]
+        if len(matches) != 1:
+            names = [variants[i].label for i in members]
             task = variants[members[0]].task
             where = f" where {task}" if task else ""
             raise BadParameter(
-                f"{len(named)} variants are called '{against}'{where}.{did_you_mean(against, known)} There are: {known}"
+                f"{len(matches)} variants are called '{against}'{where}.{did_you_mean(against, names)} "
+                f"There are: {names}"
             )
-        chosen.add(named[0])
-    return chosen
+        references.add(matches[0])
+    return references
 
 
 def flatten_parameters(variant: Variant) -> dict[str, Any]:
