@@ -18,7 +18,9 @@ _NUGGET = 1e-8  # added to the diagonal, so that the factorisation works for arm
 
 def positions_in_a_row(n_arms: int) -> FloatArray:
     """Place arms at equal distances from 0 to 1: (K, 1)."""
-    return np.linspace(0.0, 1.0, n_arms)[:, None] if n_arms > 1 else np.zeros((1, 1))
+    if n_arms > 1:
+        return np.linspace(0.0, 1.0, n_arms)[:, None]
+    return np.zeros((1, 1))
 
 
 def root_of_correlations(positions: FloatArray, length: float) -> FloatArray:
@@ -49,10 +51,10 @@ def _factorise(positions: FloatArray, root: FloatArray) -> None:
             for k in range(positions.shape[1]):
                 square += (positions[i, k] - positions[j, k]) * (positions[i, k] - positions[j, k])
             r = np.sqrt(5.0 * square)
-            rest = (1.0 + r + r * r / 3.0) * exp(-r) + (_NUGGET if i == j else 0.0)
+            residual = (1.0 + r + r * r / 3.0) * exp(-r) + (_NUGGET if i == j else 0.0)
             for k in range(j):
-                rest -= root[i, k] * root[j, k]
-            root[i, j] = np.sqrt(rest if rest > _NUGGET else _NUGGET) if i == j else rest / root[j, j]
+                residual -= root[i, k] * root[j, k]
+            root[i, j] = np.sqrt(residual if residual > _NUGGET else _NUGGET) if i == j else residual / root[j, j]
 
 
 @kernel

@@ -38,7 +38,8 @@ def solve_simplex(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tup
 def solve_highs(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple[FloatArray, FloatArray] | None:
     """Solve the covering LP of `solve_simplex` with HiGHS.
 
-    HiGHS drops entries below 1e-9 and tolerates absolute errors, so rows are scaled to entries, then to needs, of 1.
+    HiGHS drops entries below 1e-9 and has absolute tolerances. So the first attempt scales each row to a largest entry
+    of 1, and the second attempt to a right-hand side of 1.
     """
     from scipy.optimize import linprog
 
@@ -53,7 +54,9 @@ def solve_highs(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> tuple
             c = np.maximum(result.x, 0.0) * unit
             y = np.maximum(-result.ineqlin.marginals, 0.0)
             with np.errstate(divide="ignore", invalid="ignore"):
-                c, y = c / min(1.0, (scaled @ c / demand).min()), y / max(1.0, (y @ scaled).max())  # make both feasible
+                # Rescale the primal and the dual solution to be feasible.
+                c = c / min(1.0, (scaled @ c / demand).min())
+                y = y / max(1.0, (y @ scaled).max())
             if abs(c.sum() - y @ demand) <= _TOLERANCE * c.sum() < math.inf:
                 return c / cost, y / scale
     return None
@@ -102,28 +105,29 @@ def solve_rationally(matrix: FloatArray, need: FloatArray, cost: FloatArray) -> 
     programs.
     """
     m, n = matrix.shape
-    exact = np.vectorize(Fraction, otypes=[object])
-    tableau = exact(matrix)
-    lower = exact(np.append(np.zeros(n), need))
-    rates = exact(np.append(cost, np.zeros(m)))
+    to_fractions = np.vectorize(Fraction, otypes=[object])
+    tableau = to_fractions(matrix)
+    lower = to_fractions(np.append(np.zeros(n), need))
+    rates = to_fractions(np.append(cost, np.zeros(m)))
     basic = np.arange(n, n + m)
     nonbasic = np.arange(n)
 
     while True:
         x = tableau @ lower[nonbasic]
         d = rates[nonbasic] + rates[basic] @ tableau
-        short = np.flatnonzero(x < lower[basic])
-        if not short.size:
+        violated = np.flatnonzero(x < lower[basic])
+        if not violated.size:
             break
 
-        p = short[basic[short].argmin()]
+        p = violated[basic[violated].argmin()]
         q = min(np.flatnonzero(tableau[p] > 0), key=lambda j: (d[j] / tableau[p, j], nonbasic[j]))
         row = -tableau[p] / tableau[p, q]
         column = tableau[:, q].copy()
         row[q] = 1 / tableau[p, q]
         tableau[:, q] = 0
         tableau += np.outer(column, row)
-        tableau[p], basic[p], nonbasic[q] = row, nonbasic[q], basic[p]
+        tableau[p] = row
+        basic[p], nonbasic[q] = nonbasic[q], basic[p]
 
     values, prices = np.zeros((2, n + m))
     values[basic] = x

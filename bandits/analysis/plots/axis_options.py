@@ -33,7 +33,7 @@ class AxisOptions:
     shared: str
 
     @classmethod
-    def checked(
+    def from_arguments(
         cls, xlabel: str | None, ylabel: str | None, xlim: Limits | None, ylim: Limits | None, share: str | None
     ) -> AxisOptions:
         """Check the arguments of `draw`, before anything is drawn."""
@@ -50,7 +50,7 @@ class AxisOptions:
         """Whether the user's options determine the range of the y axis."""
         return self.limits["y"] is not None or "y" in self.shared
 
-    def in_per_cent(self) -> AxisOptions:
+    def convert_per_cent(self) -> AxisOptions:
         """Convert the y limits from per cent to fractions, for an axis that displays fractions as per cent."""
         ends = self.limits["y"]
         if ends is None:
@@ -78,10 +78,10 @@ class AxisOptions:
 def _are_limits(ends: object) -> bool:
     if not isinstance(ends, tuple | list) or len(ends) != 2:
         return False
-    given = [end for end in ends if end is not None]
-    if not all(isinstance(end, Real) and math.isfinite(end) for end in given):
+    numbers = [end for end in ends if end is not None]
+    if not all(isinstance(end, Real) and math.isfinite(end) for end in numbers):
         return False
-    return len(given) < 2 or bool(given[0] < given[1])
+    return len(numbers) < 2 or bool(numbers[0] < numbers[1])
 
 
 def _get_axis(panel: Axes, name: str) -> Any:
@@ -91,7 +91,8 @@ def _get_axis(panel: Axes, name: str) -> Any:
 def _set_limits(panel: Axes, name: str, ends: Limits) -> None:
     axis = _get_axis(panel, name)
     view = sorted(axis.get_view_interval())
-    low, high = (default if end is None else end for end, default in zip(ends, view, strict=True))
+    low = view[0] if ends[0] is None else ends[0]
+    high = view[1] if ends[1] is None else ends[1]
     if axis.get_scale() == "log" and min(low, high) <= 0:
         raise BadParameter(
             f"{name}lim must be positive on a logarithmic axis, got {min(low, high):g}: raise it, or choose linear "
@@ -99,7 +100,9 @@ def _set_limits(panel: Axes, name: str, ends: Limits) -> None:
         )
     if low >= high:
         raise BadParameter(f"{name}lim leaves nothing to show, from {low:g} to {high:g}: give both ends")
-    panel.set(**{f"{name}lim": (high, low) if axis.get_inverted() else (low, high)})
+    if axis.get_inverted():
+        low, high = high, low
+    panel.set(**{f"{name}lim": (low, high)})
 
 
 def _share_axis(panels: Sequence[Any], name: str) -> None:
@@ -121,7 +124,10 @@ def _hide_inner_labels(panels: Sequence[Any], name: str) -> None:
 
     columns = panels[0].get_gridspec().ncols
     for k, (panel, axis) in enumerate(zip(panels, axes, strict=True)):
-        at_edge = k + columns >= len(panels) if name == "x" else k % columns == 0
+        if name == "x":
+            at_edge = k + columns >= len(panels)
+        else:
+            at_edge = k % columns == 0
         if not at_edge:
             axis.set_label_text("")
             panel.tick_params(axis=name, which="both", labelbottom=False, labelleft=False)

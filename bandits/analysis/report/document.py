@@ -17,7 +17,7 @@ from ...text.html import Html, html, join_html
 from ...text.numbers import number
 from ...text.wording import escape_controls
 
-MOST_FIGURES = 4_000_000  # characters of embedded figures; further figures are only saved in figures/
+MAX_EMBEDDED_SIZE = 4_000_000  # characters of embedded figures; further figures are only saved in figures/
 
 
 def document(title: str, body: Html, data: Mapping[str, Any]) -> Html:
@@ -54,7 +54,9 @@ def _escape_controls(data: Any) -> Any:
         return {name: _escape_controls(value) for name, value in data.items()}
     if isinstance(data, list):
         return [_escape_controls(value) for value in data]
-    return escape_controls(data) if isinstance(data, str) else data
+    if isinstance(data, str):
+        return escape_controls(data)
+    return data
 
 
 def _read_asset(name: str) -> Html:
@@ -81,7 +83,10 @@ def header(facts: Mapping[str, Any], outcome: str, size: str, *more: Html) -> Ht
         circumstances += f" in {number(facts['wall_s'], 3)} s"
     if facts.get("devices"):
         circumstances += f" on {'; '.join(facts['devices'])}"
-    winner = html("<p class=winner>{outcome}</p>", outcome=outcome) if outcome else ""
+    if outcome:
+        winner = html("<p class=winner>{outcome}</p>", outcome=outcome)
+    else:
+        winner = Html()
 
     return html(
         "<header><h1>{name}</h1>{winner}<p>{summary}</p><p>{size}, seed {seed}; status: {status}{circumstances}, "
@@ -124,25 +129,28 @@ def as_list(lines: Sequence[str]) -> Html:
 
 
 def render_failures(facts: Mapping[str, Any], damaged: Sequence[str]) -> list[Html]:
-    """Return the sections on failed cells and skipped files, which stand before any result."""
+    """Return the sections on failed cells and skipped files, which stand before any result.
+
+    ``facts`` holds the contents of run.json.
+    """
     failures = [f"{failure['label']}: {failure['cause']}" for failure in facts["failures"]]
-    titled = {"Failures": failures, "Skipped, damaged": damaged}
+    lines_by_title = {"Failures": failures, "Skipped, damaged": damaged}
     return [
         html("<section class=failure><h2>{title}</h2>{lines}</section>", title=title, lines=as_list(lines))
-        for title, lines in titled.items()
+        for title, lines in lines_by_title.items()
         if lines
     ]
 
 
 def render_figures(figures: Mapping[str, str], lacking: Sequence[str]) -> list[Html]:
-    """Embed SVG figures as images, which isolates their scripts and styles, and add notes below."""
+    """Embed SVG figures as images, which isolates their scripts and styles. ``lacking`` holds notes to print below."""
     parts = []
     lines = list(lacking)
     embedded_size = 0
     for kind, svg in figures.items():
         source = base64.b64encode(svg.encode()).decode()
         embedded_size += len(source)
-        if embedded_size > MOST_FIGURES:
+        if embedded_size > MAX_EMBEDDED_SIZE:
             lines.append(f"The figure of the {kind} is too large for this page: figures/{kind}.svg has it.")
             continue
 

@@ -9,7 +9,7 @@ import numpy as np
 
 from ...numerics.arrays import FloatArray, IntArray
 
-MOST_REPLICATIONS = 10**12  # more than this is called infinite
+MAX_REPLICATIONS = 10**12  # more than this is called infinite
 ROUNDING = 1e-11  # relative difference of two sums of the same numbers in another order
 
 
@@ -63,17 +63,21 @@ def paired_test(first: FloatArray, second: FloatArray, level: float = 0.95) -> T
         return _make_untested_result(math.nan, n)
     gap = gaps(first, second)
     if n < 2:
-        return _make_untested_result(float(gap.mean()) if n else math.nan, n)
+        difference = float(gap.mean()) if n else math.nan
+        return _make_untested_result(difference, n)
     difference, low, high, p = (float(column[0]) for column in t_tests(gap[:, None], 1 - level))
     sd = float(gap.std(ddof=1)) if low < high else 0.0
-    return TestResult(difference, low, high, effect_size(difference, sd), p, sd, n, cochran(gap) if sd else 0.0)
+    min_pairs = cochran(gap) if sd else 0.0
+    return TestResult(difference, low, high, effect_size(difference, sd), p, sd, n, min_pairs)
 
 
 def effect_size(difference: float, sd: float) -> float:
     """Return Cohen's d: a mean difference in standard deviations. Without any spread d is 0 or infinite."""
     if sd:
         return difference / sd
-    return math.copysign(math.inf, difference) if difference else 0.0
+    if difference:
+        return math.copysign(math.inf, difference)
+    return 0.0
 
 
 def paired_p_values(first: FloatArray, others: FloatArray) -> FloatArray:
@@ -90,9 +94,9 @@ def cochran(values: FloatArray) -> float:
     A rule of thumb of Cochran (Sampling Techniques, 1977), quoted from memory. A few values that are far from all
     others make a distribution skewed, such as those of an agent that rarely finds the best arm.
     """
-    spread = values - values.mean()
-    squares = spread**2  # spread**3 would take many times as long
-    return float(25.0 * (squares * spread).mean() ** 2 / squares.mean() ** 3)
+    deviations = values - values.mean()
+    squares = deviations**2  # deviations**3 would take many times as long
+    return float(25.0 * (squares * deviations).mean() ** 2 / squares.mean() ** 3)
 
 
 def t_tests(differences: FloatArray, alpha: float) -> tuple[FloatArray, FloatArray, FloatArray, FloatArray]:
@@ -168,6 +172,6 @@ def replications_needed(effect_size: float, alpha: float, power: float) -> float
     z_a = -float(ndtri(alpha / 2))
     z_b = float(ndtri(power))
     needed = math.ceil(((z_a + z_b) / effect_size) ** 2 + z_a**2 / 2)
-    if needed <= MOST_REPLICATIONS:
+    if needed <= MAX_REPLICATIONS:
         return float(max(2, needed))
     return math.inf
