@@ -126,7 +126,8 @@ def draw(
     """
     if isinstance(opened, NeuralLog) and kind != "regret":
         raise NotLogged(
-            f"a neural run has no figure of kind '{kind}': leave it out, or use --kind overview or pictures"
+            f"a neural run has no figure of kind '{kind}': leave the kind out. "
+            "The command 'bandits plot' also has --kind overview or pictures"
         )
     if kind not in KINDS:
         raise BadParameter(
