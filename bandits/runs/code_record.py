@@ -58,8 +58,11 @@ class PresentCode:
 
     def describe_definitions(self, cells: Sequence[AnyCell]) -> list[dict[str, Any]]:
         """Return the entries ``user_code`` of run.json for cells that this code plays."""
+        if not self.states:
+            return []
+
         keys = defaultdict(list)
-        for cell in cells if self.states else ():
+        for cell in cells:
             for name in find_cell_definitions(cell):
                 keys[name].append(cell.key)
         return [
@@ -74,9 +77,11 @@ class PresentCode:
             if keys[kind, name]
         ]
 
-    def describe_sources(self, place: str | Path, known: Sequence[Mapping[str, Any]] = ()) -> list[dict[str, Any]]:
-        """Return the entry ``sources`` of run.json. If all files are ``known``, the existing copies are reused."""
-        copies = {(entry["path"], entry["sha256"]): entry["copy"] for entry in known if _is_copy(entry["copy"])}
+    def describe_sources(
+        self, run_path: str | Path, recorded: Sequence[Mapping[str, Any]] = ()
+    ) -> list[dict[str, Any]]:
+        """Return the entry ``sources`` of run.json. Copies are reused if ``recorded`` lists all files."""
+        copies = {(entry["path"], entry["sha256"]): entry["copy"] for entry in recorded if _is_copy(entry["copy"])}
         files = [(_get_path(source), source.sha256) for source in self.sources]
         if not set(files) <= copies.keys():
             copies = dict(zip(files, _name_copies(self.sources), strict=True))
@@ -85,7 +90,7 @@ class PresentCode:
         return [
             {
                 "path": path,
-                "from_run": _make_relative_to_run(path, place),
+                "from_run": _make_relative_to_run(path, run_path),
                 "sha256": sha256,
                 "copy": copies[path, sha256],
                 "commit": commits.get(source.folder),
@@ -93,51 +98,53 @@ class PresentCode:
             for source, (path, sha256) in zip(self.sources, files, strict=True)
         ]
 
-    def write_copies(self, folder: RunFolder, facts: Mapping[str, Any]) -> None:
+    def write_copies(self, folder: RunFolder, metadata: Mapping[str, Any]) -> None:
         """Write the source copies that run.json lists, except for copies of earlier code."""
         texts = {source.sha256: source.text for source in self.sources}
-        for entry in facts.get("sources", ()):
+        for entry in metadata.get("sources", ()):
             if entry["sha256"] in texts and _is_copy(entry["copy"]):
                 folder.write(entry["copy"], texts[entry["sha256"]])
 
-    def add_to(self, facts: dict[str, Any], folder: RunFolder, cells: Sequence[AnyCell]) -> None:
+    def add_to(self, metadata: dict[str, Any], folder: RunFolder, cells: Sequence[AnyCell]) -> None:
         """Record that this code resumes some cells of a run. Earlier code stays on record for the cells that it played.
 
         A run from a release without code records gets no record: the code of its finished replications is unknown.
         """
-        if "sources" not in facts:
+        if "sources" not in metadata:
             return
 
-        logged = {key for key in folder.logged_cells() if folder.listed(key)}
+        logged_keys = {key for key in folder.logged_cells() if folder.listed(key)}
         merged: dict[Any, dict[str, Any]] = {}
-        earlier = [entry | {"cells": sorted(logged.intersection(entry["cells"]))} for entry in facts["user_code"]]
+        earlier = [
+            entry | {"cells": sorted(logged_keys.intersection(entry["cells"]))} for entry in metadata["user_code"]
+        ]
         for entry in [*earlier, *self.describe_definitions(cells)]:
             if entry["cells"]:
-                merged_entry = merged.setdefault(
-                    (entry["kind"], entry["name"], entry["fingerprint"], *entry["sources"]), entry
-                )
+                identity = (entry["kind"], entry["name"], entry["fingerprint"], *entry["sources"])
+                merged_entry = merged.setdefault(identity, entry)
                 merged_entry["cells"] = sorted({*merged_entry["cells"], *entry["cells"]})
 
-        unused = _collect_hashes(facts["user_code"]) - _collect_hashes(merged.values())
-        sources = [source for source in facts["sources"] if logged and source["sha256"] not in unused]
-        sources += self.describe_sources(folder.place, facts["sources"])
-        facts["sources"] = list({(source["path"], source["sha256"]): source for source in sources}.values())
-        facts["user_code"] = list(merged.values())
-        self.write_copies(folder, facts)
+        unused_hashes = _collect_hashes(metadata["user_code"]) - _collect_hashes(merged.values())
+        sources = [source for source in metadata["sources"] if logged_keys and source["sha256"] not in unused_hashes]
+        sources += self.describe_sources(folder.place, metadata["sources"])
+        metadata["sources"] = list({(source["path"], source["sha256"]): source for source in sources}.values())
+        metadata["user_code"] = list(merged.values())
+        self.write_copies(folder, metadata)
 
 
 class StoredCode:
     """The record of a run, for comparing with the present code.
 
     Args:
-        facts: The entries of run.json.
+        metadata: The entries of run.json.
     """
 
-    def __init__(self, facts: Mapping[str, Any]) -> None:
+    def __init__(self, metadata: Mapping[str, Any]) -> None:
         self._entries: dict[tuple[str, str, str], list[Mapping[str, Any]]] = defaultdict(list)
-        self._is_search = "tuned" in facts  # a search adds cells as it goes, so each entry applies to all cells
-        for entry in facts.get("user_code", ()):
-            for key in [""] if self._is_search else entry["cells"]:
+        self._is_search = "tuned" in metadata  # a search adds cells as it goes, so each entry applies to all cells
+        for entry in metadata.get("user_code", ()):
+            cell_keys = [""] if self._is_search else entry["cells"]
+            for key in cell_keys:
                 self._entries[key, entry["kind"], entry["name"]].append(entry)
 
     def find_change(self, cell: AnyCell, present: PresentCode, *, resuming: bool = False) -> str | None:
@@ -148,7 +155,8 @@ class StoredCode:
         specs = list_cell_specs(cell)
         registered = [(entry.kind, entry.name) for spec in specs for entry in spec.entries]
         for kind, name in dict.fromkeys([*registered, *find_cell_definitions(cell)]):
-            entries = self._entries.get(("" if self._is_search else cell.key, kind, name), [])
+            cell_key = "" if self._is_search else cell.key
+            entries = self._entries.get((cell_key, kind, name), [])
             state = present.states.get((kind, name))
             if state is None:
                 if entries:
@@ -180,12 +188,12 @@ def _get_path(source: Source) -> str | None:
     return None if source.folder == NOTEBOOK else source.path
 
 
-def _make_relative_to_run(path: str | None, place: str | Path) -> str | None:
+def _make_relative_to_run(path: str | None, run_path: str | Path) -> str | None:
     """Return the path of a file as seen from a local run folder."""
-    if path is None or "://" in str(place):
+    if path is None or "://" in str(run_path):
         return None
     with suppress(ValueError):  # on another drive
-        return Path(os.path.relpath(path, Path(place).resolve())).as_posix()
+        return Path(os.path.relpath(path, Path(run_path).resolve())).as_posix()
     return None
 
 

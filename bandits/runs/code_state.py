@@ -63,8 +63,10 @@ def find_diverged_modules(experiment: Declaration, call_isolated: IsolatedCall) 
     that were set from outside the module.
     """
     definitions = find_definitions(list_declared_specs(experiment)).values()
-    used = {module for definition in definitions for module in fingerprint(definition.target).modules}
-    modules = [source.module for source in read_loaded_modules() if source.module in used] if used else []
+    used_modules = {module for definition in definitions for module in fingerprint(definition.target).modules}
+    modules = []
+    if used_modules:
+        modules = [source.module for source in read_loaded_modules() if source.module in used_modules]
     if not modules:
         return []
 
@@ -128,7 +130,9 @@ def read_sources(file: Path) -> Sequence[Source]:
 
 def _read_notebook_cell(file: str) -> Source | None:
     """Return the text of a notebook's cell, which Python keeps for tracebacks; None for a file on disk."""
-    text = "" if Path(file).is_file() else "".join(linecache.getlines(file))
+    text = ""
+    if not Path(file).is_file():
+        text = "".join(linecache.getlines(file))
     if not text:
         return None
     return Source(NOTEBOOK, f"notebook_cell_{hashlib.sha256(text.encode()).hexdigest()[:8]}.py", text.encode())

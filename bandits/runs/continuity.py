@@ -67,20 +67,20 @@ def split_resumable_cells(folder: RunFolder, facts: Mapping[str, Any], plan: Exp
 
     rows = {row["cell"]: row for row in recorded.to_pylist()}
     reasons = {(pair.environment, pair.agent): pair.reason for pair in plan.left_out}
-    first = describe_first_version(facts)
+    first_version = describe_first_version(facts)
     default_reason = (
-        f"it has changed since {first}, which started the run: resume with that version, or start a new run"
+        f"it has changed since {first_version}, which started the run: resume with that version, or start a new run"
     )
-    others = {}
+    changed_cells = {}
     for key, row in rows.items():
         if key not in planned_keys and row.get("kind") != "training":
             names = [row[kind] for kind in ("agent", "trial", "environment") if kind in row]
-            others[key] = " on ".join(names), reasons.get((row.get("environment", ""), names[0]), default_reason)
+            changed_cells[key] = " on ".join(names), reasons.get((row.get("environment", ""), names[0]), default_reason)
 
     unchanged = plan.table.filter(pa.array([key in rows for key in plan.table["cell"].to_pylist()], pa.bool_()))
     changed_rows = recorded.filter(pa.array([key not in planned_keys for key in rows], pa.bool_()))
     table = pa.concat_tables([unchanged, changed_rows], promote_options="default")
-    return CellSplit([cell for cell in plan.cells if cell.key in rows], others, table, described=True)
+    return CellSplit([cell for cell in plan.cells if cell.key in rows], changed_cells, table, described=True)
 
 
 def find_irreproducible_cells(
@@ -109,25 +109,27 @@ def find_irreproducible_cells(
     """
     check = StalenessCheck(folder, facts, code or PresentCode.of(read_declaration(facts["experiment"]), apart), apart)
     parts = {job.key: folder.parts(job.key) for job in jobs}
-    begun = [job for job in jobs if parts[job.key] and missing_ranges(job.replications, parts[job.key])]
+    partial_jobs = [job for job in jobs if parts[job.key] and missing_ranges(job.replications, parts[job.key])]
 
-    remedy = f"run the study again with --out {folder.place}" if can_be_updated(facts) else "start a new run"
+    remedy = "start a new run"
+    if can_be_updated(facts):
+        remedy = f"run the study again with --out {folder.place}"
     if facts["versions"].get("bandits") != __version__:
         remedy = f"resume it with {describe_first_version(facts)}, or {remedy}"
     return {
         job.key: (job.label, f"it does not reproduce its finished replications ({reason}): {remedy}")
-        for job, reason in check.find_discontinued(begun, progress)
+        for job, reason in check.find_discontinued(partial_jobs, progress)
     }
 
 
 def check_search_resumable(
-    folder: RunFolder, facts: Mapping[str, Any], jobs: Sequence[Job], settings: Settings, progress: Progress
+    folder: RunFolder, metadata: Mapping[str, Any], jobs: Sequence[Job], settings: Settings, progress: Progress
 ) -> None:
     """Refuse to resume a search whose new trials would not be comparable with its finished trials.
 
     Args:
         folder: The run folder.
-        facts: The entries of run.json.
+        metadata: The entries of run.json.
         jobs: A sample of the finished jobs, replayed under the same conditions as in `find_irreproducible_cells`.
         settings: The time limit of a replay.
         progress: Gets a message before a replay.
@@ -139,8 +141,8 @@ def check_search_resumable(
     reason = change.reason if change and change.is_new_data else None
     if reason is None:
         with IsolatedCall.of(settings, progress) as call_isolated:
-            code = PresentCode.of(read_declaration(facts["experiment"]), call_isolated)
-            check = StalenessCheck(folder, facts, code, call_isolated)
+            code = PresentCode.of(read_declaration(metadata["experiment"]), call_isolated)
+            check = StalenessCheck(folder, metadata, code, call_isolated)
             reason = next((why for _, why in check.find_discontinued(jobs, progress)), None)
     if reason is not None:
         raise RunFolderError(

@@ -24,8 +24,8 @@ from ..simulation.cell import Cell
 from ..text.wording import file_size
 from .declarations import plan_experiment
 
-MOST_MEASURED = 100  # cells; in a larger run, a sample of each agent and environment is measured
-PATIENCE_S = 30.0  # time for measuring all cells; one cell gets at most a second
+MAX_MEASURED_CELLS = 100  # cells; in a larger run, a sample of each agent and environment is measured
+MEASURING_BUDGET_S = 30.0  # time for measuring all cells; one cell gets at most a second
 START_S = 1.0  # to load the program and its compiled code
 TORCH_S = 3.0  # additional start-up time of a neural run
 CELL_S = 0.003  # to plan a cell, and to write its file
@@ -85,39 +85,45 @@ def predict(
 
     settings = settings or Settings()
     progress = progress or SilentProgress()
-    neural = experiment.horizon is None
-    measure = measure_trials if neural else _measure_simulations
+    is_neural = experiment.horizon is None
+    measure = measure_trials if is_neural else _measure_simulations
 
     with IsolatedCall.of(settings, progress) as call_isolated:
         jobs = experiment.jobs(plan_experiment(experiment, call_isolated).cells, settings, batch)
         jobs = [job for job in jobs if missing is None or missing[job.key]]
         estimates, measured = measure(jobs, call_isolated, progress)
-    estimates = _measure_short_kinds_once(jobs, estimates)
+    estimates = _drop_repeated_profiling(jobs, estimates)
 
     work = [(job, settings.share_of(job.cell), estimates[i]) for i, job in enumerate(jobs)]
     if missing is not None:
-        work = [(job, share[-missing[job.key] :], estimate) for job, share, estimate in work]
-    seconds = sum(CELL_S + estimate.once + len(share) * estimate.seconds for _, share, estimate in work)
+        work = [(job, replications[-missing[job.key] :], estimate) for job, replications, estimate in work]
+    seconds = sum(CELL_S + estimate.once + len(replications) * estimate.seconds for _, replications, estimate in work)
 
-    serial = choose_backend(settings, seconds) == "serial"
+    is_serial = choose_backend(settings, seconds) == "serial"
     gpus = len(set(list_gpu_slots(max(job.gpus for job in jobs))))  # processes that share a GPU take turns
-    workers = 1 if serial else min(settings.worker_count, gpus or settings.worker_count)
-    tasks, longest = _predict_tasks(work, seconds, workers)
+    workers = 1
+    if not is_serial:
+        workers = min(settings.worker_count, gpus or settings.worker_count)
+    tasks, longest_task_s = _predict_tasks(work, seconds, workers)
     warm_ups = [estimate.warm_up for estimate in measured]  # in each process that plays the environment or trial
-    seconds += sum(warm_ups) * min(workers, math.ceil(tasks / len(getattr(experiment, "environments", jobs[:1]))))
-    longest += max(warm_ups)
+    n_environments = len(getattr(experiment, "environments", jobs[:1]))
+    seconds += sum(warm_ups) * min(workers, math.ceil(tasks / n_environments))
+    longest_task_s += max(warm_ups)
 
-    start = START_S + TORCH_S if neural else START_S
-    playing_s = seconds if serial else _predict_wall_time(seconds, longest, workers)
+    start_up_s = START_S + TORCH_S if is_neural else START_S
+    playing_s = seconds
+    if not is_serial:
+        playing_s = _predict_wall_time(seconds, longest_task_s, workers)
     return Costs(
         cells=len(jobs),
         measured=len(measured),
-        replications=sum(len(share) for _, share, _ in work),
-        core_seconds=start + seconds,
-        wall_s=start + playing_s,
+        replications=sum(len(replications) for _, replications, _ in work),
+        core_seconds=start_up_s + seconds,
+        wall_s=start_up_s + playing_s,
         workers=workers,
         tasks=tasks,
-        log_bytes=tasks * FILE_BYTES + round(sum(len(share) * estimate.size for _, share, estimate in work)),
+        log_bytes=tasks * FILE_BYTES
+        + round(sum(len(replications) * estimate.size for _, replications, estimate in work)),
     )
 
 
@@ -126,21 +132,21 @@ def _measure_simulations(
 ) -> tuple[list[Estimate], list[Estimate]]:
     """Time some rounds of simulations. Return an estimate for each job, and the estimates that were measured."""
     groups = group_by(range(len(jobs)), lambda i: (jobs[i].cell.agent.name, jobs[i].cell.environment.name))
-    chosen = _choose_cells_to_measure(groups, len(jobs))
-    patience = min(1.0, PATIENCE_S / len(chosen))
+    sampled_indices = _choose_cells_to_measure(groups, len(jobs))
+    seconds_per_cell = min(1.0, MEASURING_BUDGET_S / len(sampled_indices))
 
     estimates = dict[int, Estimate]()
-    for i in chosen:
-        estimates[i] = call_isolated(f"measuring {jobs[i].label}", jobs[i].estimate, patience)
-        progress.say(f"[{len(estimates)}/{len(chosen)}] measured {jobs[i].label}")
+    for i in sampled_indices:
+        estimates[i] = call_isolated(f"measuring {jobs[i].label}", jobs[i].estimate, seconds_per_cell)
+        progress.say(f"[{len(estimates)}/{len(sampled_indices)}] measured {jobs[i].label}")
 
     for group in groups.values():
         group_mean = _average_estimates([estimates[i] for i in group if i in estimates])
         estimates |= {i: group_mean for i in group if i not in estimates}
-    return [estimates[i] for i in range(len(jobs))], [estimates[i] for i in chosen]
+    return [estimates[i] for i in range(len(jobs))], [estimates[i] for i in sampled_indices]
 
 
-def _measure_short_kinds_once(jobs: Sequence[Job], estimates: Sequence[Estimate]) -> list[Estimate]:
+def _drop_repeated_profiling(jobs: Sequence[Job], estimates: Sequence[Estimate]) -> list[Estimate]:
     """Drop the profiling time of each job that follows a short job of the same kind, as `TaskQueue` does."""
     short_kinds: set[str] = set()
     adjusted = []
@@ -159,37 +165,37 @@ def _predict_tasks(work: Sequence[tuple[Job, range, Estimate]], remaining_s: flo
         remaining_s: Core seconds of all the work.
         workers: Processes that play.
     """
-    tasks, longest = 0, 0.0
-    for job, share, estimate in work:
-        seconds = len(share) * estimate.seconds
+    tasks, longest_task_s = 0, 0.0
+    for job, replications, estimate in work:
+        seconds = len(replications) * estimate.seconds
         if not estimate.measured:  # the run has only a guess, until it has timed a first batch
             tasks += 1
-            longest = max(longest, len(share[: estimate.grain]) * estimate.seconds)
-            share = share[estimate.grain :]
+            longest_task_s = max(longest_task_s, len(replications[: estimate.grain]) * estimate.seconds)
+            replications = replications[estimate.grain :]
 
         target = choose_task_seconds(remaining_s - seconds / 2, workers)
-        if share:
-            for task in split_into_tasks(job, share.start, len(share), estimate, target):
+        if replications:
+            for task in split_into_tasks(job, replications.start, len(replications), estimate, target):
                 tasks += 1
-                longest = max(longest, estimate.once + task.count * estimate.seconds)
+                longest_task_s = max(longest_task_s, estimate.once + task.count * estimate.seconds)
         remaining_s -= estimate.once + seconds
-    return tasks, longest
+    return tasks, longest_task_s
 
 
-def _predict_wall_time(seconds: float, longest: float, workers: int) -> float:
+def _predict_wall_time(seconds: float, longest_task_s: float, workers: int) -> float:
     """Predict the wall time on several cores, given that the longest task cannot be split.
 
     The lower bound is the larger of an even share of the work and the longest task. The upper bound is reached if the
     longest task starts last. The bounds differ by less than a factor of 2, so their geometric mean is right within a
     factor of 1.42.
     """
-    return math.sqrt(max(seconds / workers, longest) * ((seconds - longest) / workers + longest))
+    return math.sqrt(max(seconds / workers, longest_task_s) * ((seconds - longest_task_s) / workers + longest_task_s))
 
 
 def _choose_cells_to_measure(groups: Mapping[Any, Sequence[int]], cells: int) -> list[int]:
     """Return the indices of the cells to measure: all cells, or an evenly spaced sample of each group."""
-    per_group = cells if cells <= MOST_MEASURED else max(1, MOST_MEASURED // len(groups))
-    return [i for group in groups.values() for i in group[:: -(-len(group) // per_group)]]
+    per_group = cells if cells <= MAX_MEASURED_CELLS else max(1, MAX_MEASURED_CELLS // len(groups))
+    return [i for group in groups.values() for i in group[:: math.ceil(len(group) / per_group)]]
 
 
 def _average_estimates(estimates: Sequence[Estimate]) -> Estimate:
@@ -217,14 +223,14 @@ def check_room(cells: Sequence[object], settings: Settings, out: str | Path | No
     simulations = [cell for cell in cells if isinstance(cell, Cell)]  # neural runs log little
     rows = sum(len(settings.share_of(cell)) // cell.block * len(cell.checkpoints) for cell in simulations)
     path = Path(out or "results").absolute()
-    nearest = next((folder for folder in (path, *path.parents) if folder.is_dir()), None)
-    if nearest is None:
+    parent = next((folder for folder in (path, *path.parents) if folder.is_dir()), None)
+    if parent is None:
         return
 
-    free = shutil.disk_usage(nearest).free
+    free = shutil.disk_usage(parent).free
     if rows * ROW_BYTES < 2 * free:
         return
     raise UsageError(
-        f"the log would take about {file_size(rows * ROW_BYTES)}, and {nearest} has room for {file_size(free)}: use "
+        f"the log would take about {file_size(rows * ROW_BYTES)}, and {parent} has room for {file_size(free)}: use "
         "--log summary, or record fewer rounds with --checkpoints (in Python: experiment.summarised(), checkpoints=20)"
     )

@@ -63,10 +63,12 @@ def plan_experiment(
         cells, left_out, description = apart(activity, _plan_in_worker, experiment, lenient, workers)
     except PlayError:
         agents = getattr(experiment, "agents", ())
-        broken = [spec.full_label for spec in agents if _crashes_worker(experiment.replace(agents=[spec]), apart)]
-        if len(broken) == len(agents):  # then the environment is to blame, or nothing is left to play
+        crashing_agents = [
+            spec.full_label for spec in agents if _crashes_worker(experiment.replace(agents=[spec]), apart)
+        ]
+        if len(crashing_agents) == len(agents):  # then the environment is to blame, or nothing is left to play
             raise
-        cells, left_out, description = apart(activity, _plan_in_worker, experiment, lenient, workers, broken)
+        cells, left_out, description = apart(activity, _plan_in_worker, experiment, lenient, workers, crashing_agents)
     return ExperimentPlan(cells, left_out, pa.Table.from_pylist(*description))  # in the driver: imports pandas
 
 
@@ -122,36 +124,40 @@ def reopen(place: str | Path, progress: Progress | None = None) -> tuple[RunFold
         PluginError: A plug-in file is missing, or this user has never run that file.
     """
     folder = RunFolder.open(place)
-    facts = folder.facts()
-    for line in load_recorded_plugins(facts, folder.place):
+    metadata = folder.facts()
+    for line in load_recorded_plugins(metadata, folder.place):
         if progress is not None:
             progress.say(line)
 
     try:
-        _add_defaults(facts["experiment"], folder)
-        release = facts["versions"].get("bandits", __version__)
-        experiment = _restore_versions(read_declaration(facts["experiment"]), folder, release)
+        _add_defaults(metadata["experiment"], folder)
+        release = metadata["versions"].get("bandits", __version__)
+        experiment = _restore_versions(read_declaration(metadata["experiment"]), folder, release)
     except (KeyError, TypeError, AttributeError) as error:
         raise RunFolderError(f"{place}/run.json has no valid experiment declaration: {in_one_line(error)}") from error
     except BadParameter as error:
-        latest = (facts.get("resumed") or [{}])[-1].get("version") or facts["versions"].get("bandits")
-        if latest == __version__:
+        last_version = (metadata.get("resumed") or [{}])[-1].get("version") or metadata["versions"].get("bandits")
+        if last_version == __version__:
             raise
         raise RunFolderError(
-            f"{place} was last written by bandits {latest}, and this is {__version__}: {error}. Use that version"
+            f"{place} was last written by bandits {last_version}, and this is {__version__}: {error}. Use that version"
         ) from error
 
-    current = experiment.stream_version
-    if facts.get("streams") != current:
+    stream_version = experiment.stream_version
+    if metadata.get("streams") != stream_version:
         raise RunFolderError(
-            f"{place} was written with random streams of version {facts.get('streams')}, and bandits {__version__} has "
-            f"version {current}: use {describe_first_version(facts)}"
+            f"{place} was written with random streams of version {metadata.get('streams')}, "
+            f"and bandits {__version__} has version {stream_version}: use {describe_first_version(metadata)}"
         )
-    return folder, facts, experiment
+    return folder, metadata, experiment
 
 
 def describe_first_version(facts: Mapping[str, Any]) -> str:
-    """Name the version that started a run, with the commit if the version number equals the present number."""
+    """Name the version that started a run, with the commit if the version number equals the present number.
+
+    Args:
+        facts: The entries of run.json.
+    """
     version = facts["versions"].get("bandits", "of the time")
     if version == __version__ and facts.get("commit"):
         return f"bandits {version}, commit {facts['commit']}"
@@ -164,7 +170,7 @@ def _restore_versions(experiment: Any, folder: RunFolder, release: str) -> Decla
         kind: [_list_candidate_versions(spec, release) for spec in getattr(experiment, kind, ())]
         for kind in ("environments", "agents")
     }
-    pairs = [pair for pair in product(*kinds.values()) if max(map(len, pair)) > 1]
+    pairs = [pair for pair in product(*kinds.values()) if max(map(len, pair)) > 1]  # several candidates
     if not pairs:
         return cast(Declaration, experiment)
 
@@ -175,11 +181,11 @@ def _restore_versions(experiment: Any, folder: RunFolder, release: str) -> Decla
     except RunFolderError:
         keys = folder.logged_cells()
 
-    shared = experiment.seed, experiment.recorded_rounds, experiment.replications, experiment.extras
+    cell_fields = experiment.seed, experiment.recorded_rounds, experiment.replications, experiment.extras
     for environments, agents in pairs:
         for environment, agent in product(environments, agents):
             with suppress(UsageError):  # planning will report the error
-                if Cell(environment, agent, *shared, experiment.shuffle_arms, experiment.block).key in keys:
+                if Cell(environment, agent, *cell_fields, experiment.shuffle_arms, experiment.block).key in keys:
                     environments[:], agents[:] = [environment], [agent]
                     break
 
@@ -212,12 +218,12 @@ def _list_candidate_versions(spec: Spec, release: str) -> list[Spec]:
     return candidates
 
 
-def _add_defaults(declared: dict[str, Any], folder: RunFolder) -> None:
+def _add_defaults(declaration: dict[str, Any], folder: RunFolder) -> None:
     """Complete a declaration of version 0.1.0, which lacks defaults, from the parameters in cells.parquet."""
-    lists: dict[str, SpecKind] = {
+    kind_by_field: dict[str, SpecKind] = {
         "environments": "environment", "agents": "agent", "trials": "trial", "against": "trial", "about": "trial",
     }  # fmt: skip  # a table
-    entries = [(kind, entry) for name, kind in lists.items() for entry in declared.get(name, ())]
+    entries = [(kind, entry) for name, kind in kind_by_field.items() for entry in declaration.get(name, ())]
     incomplete = [(kind, entry) for kind, entry in entries if "defaults" not in entry]
     if not incomplete:
         return

@@ -46,17 +46,17 @@ class Tuning:
     metric: str | None = None
 
     @classmethod
-    def of(cls, on: object) -> Tuning:
+    def of(cls, tune: object) -> Tuning:
         """Read the argument ``tune`` of `bandits.run`."""
-        if on is True:
+        if tune is True:
             return cls()
-        if isinstance(on, Mapping) and on:
-            return cls(instances=on)
-        if isinstance(on, int) and on > 0:
-            return cls(replications=on)
+        if isinstance(tune, Mapping) and tune:
+            return cls(instances=tune)
+        if isinstance(tune, int) and tune > 0:
+            return cls(replications=tune)
         raise BadParameter(
             "tune must be True, a number of replications, or tuning instances such as "
-            f"{{'gaussian_side_observations.draw': range(100, 120)}}, got {on!r:.80}"
+            f"{{'gaussian_side_observations.draw': range(100, 120)}}, got {tune!r:.80}"
         )
 
     def experiment_for(self, study: Experiment) -> Experiment:
@@ -71,10 +71,10 @@ class Tuning:
                 f"nothing to tune: every agent of '{study.name}' has one setting. Give several with a sweep, such as "
                 "--sweep 'ucb1.c=[0.25,1,4]'"
             )
-        if self.metric is None and (stopping := [spec for spec in candidates if spec.gives_answers]):
+        if self.metric is None and (best_arm_agents := [spec for spec in candidates if spec.gives_answers]):
             raise BadParameter(
-                f"{stopping[0].name} identifies the best arm, so regret does not rank its settings: name a column, as "
-                "in 'bandits tune FILE --metric wrong'"
+                f"{best_arm_agents[0].name} identifies the best arm, so regret does not rank its settings: "
+                "name a column, as in 'bandits tune FILE --metric wrong'"
             )
 
         replications = study.replications if self.replications is None else self.replications
@@ -102,9 +102,9 @@ class Tuning:
                 )
             swept = swept.sweep(target, values)
 
-        reported = {_hash_spec(spec) for spec in study.environments}
+        reported_hashes = {_hash_spec(spec) for spec in study.environments}
         for spec in swept.environments:
-            if any(layer.name in names for layer in spec.layers) and _hash_spec(spec) in reported:
+            if any(layer.name in names for layer in spec.layers) and _hash_spec(spec) in reported_hashes:
                 raise BadParameter(
                     f"{spec.label} is among the tuning instances and the reported ones: use other values"
                 )
@@ -127,8 +127,8 @@ def tune_and_run(study: Experiment, tuning: Tuning, out: str | Path | None, requ
     folder = RunFolder.reserve(study.name) if out is None else RunFolder(out)
     check_updatable(folder)
 
-    prefixed = replace(request, say=lambda line: request.say(f"tuning: {line}"))
-    tuning_run = update(tuning_experiment, folder.below(TUNING).place, prefixed, role="tuning")
+    tuning_request = replace(request, say=lambda line: request.say(f"tuning: {line}"))
+    tuning_run = update(tuning_experiment, folder.below(TUNING).place, tuning_request, role="tuning")
     if tuning_run.failures or tuning_run.interrupted:
         return replace(tuning_run, tunes=folder.place)
 
@@ -136,7 +136,7 @@ def tune_and_run(study: Experiment, tuning: Tuning, out: str | Path | None, requ
     metric = _choose_metric(log, tuning.metric)
     costs = _compute_costs(log, tuning_run.cells, metric)  # type: ignore[arg-type]  # the cells of a simulation
     groups = group_settings_by_agent(study)
-    chosen = [_choose_best_setting(settings, costs, metric) for settings in groups]
+    best_settings = [_choose_best_setting(settings, costs, metric) for settings in groups]
     record = {
         "metric": metric,
         "replications": tuning_experiment.replications,
@@ -144,11 +144,11 @@ def tune_and_run(study: Experiment, tuning: Tuning, out: str | Path | None, requ
         "other_instances": bool(tuning.instances),
         "agents": [
             {"chosen": best.label, "settings": len(settings), "at_edge": _find_edge_parameters(best, settings)}
-            for best, settings in zip(chosen, groups, strict=True)
+            for best, settings in zip(best_settings, groups, strict=True)
         ],
     }
 
-    run = update(study.replace(agents=chosen), folder.place, request, tuning=record)
+    run = update(study.replace(agents=best_settings), folder.place, request, tuning=record)
     return replace(run, wall_s=run.wall_s + tuning_run.wall_s)
 
 
@@ -166,23 +166,23 @@ def _hash_spec(spec: Spec) -> str:
     return compute_key({spec.kind: spec.identity})
 
 
-def _choose_metric(log: Log, asked: str | None) -> str:
+def _choose_metric(log: Log, requested_metric: str | None) -> str:
     """Return the column that ranks the settings."""
-    leading = {part.column() for part in log.by_metric()}
-    if asked is None and len(leading) > 1:
+    main_metrics = {part.column() for part in log.by_metric()}
+    if requested_metric is None and len(main_metrics) > 1:
         raise BadParameter(
-            f"the environments are judged by {' and '.join(sorted(leading))}, which have no common mean: tune them in "
-            "separate studies, or name one column with 'bandits tune FILE --metric'"
+            f"the environments are judged by {' and '.join(sorted(main_metrics))}, which have no common mean: "
+            "tune them in separate studies, or name one column with 'bandits tune FILE --metric'"
         )
-    return asked or leading.pop()
+    return requested_metric or main_metrics.pop()
 
 
 def _compute_costs(log: Log, cells: Sequence[Cell], metric: str) -> dict[str, dict[str, float]]:
     """Return the mean of the metric at the horizon, negated if more is better: by setting, then by environment."""
-    stored = {info.cell: info for info in log.cells}
+    info_by_key = {info.cell: info for info in log.cells}
     costs: dict[str, dict[str, float]] = {}
     for cell in cells:
-        values = log.values(stored[cell.key], metric, cell.horizon)[1]
+        values = log.values(info_by_key[cell.key], metric, cell.horizon)[1]
         mean = float(values.mean()) if values.size else math.nan
         costs.setdefault(_hash_spec(cell.agent), {})[_hash_spec(cell.environment)] = cost_sign(metric) * mean
     return costs
@@ -198,25 +198,25 @@ def _choose_best_setting(settings: Sequence[Spec], costs: Mapping[str, Mapping[s
     if not environments:  # the run says why the agent is left out
         return settings[0]
 
-    complete = {i: fmean(cost.values()) for i, cost in enumerate(setting_costs) if cost.keys() == environments}
-    if not complete:
+    mean_costs = {i: fmean(cost.values()) for i, cost in enumerate(setting_costs) if cost.keys() == environments}
+    if not mean_costs:
         raise BadParameter(
             f"no setting of {settings[0].name} plays all of its environments, so none can be chosen: do not sweep it "
             "jointly with an environment, or give each environment its own agents with in_group"
         )
 
-    finite = {i: mean for i, mean in complete.items() if math.isfinite(mean)}
-    if not finite:
+    finite_costs = {i: mean for i, mean in mean_costs.items() if math.isfinite(mean)}
+    if not finite_costs:
         raise NotLogged(f"no setting of {settings[0].name} has a finite mean of {metric}: tune by another column")
-    return settings[min(finite, key=finite.__getitem__)]
+    return settings[min(finite_costs, key=finite_costs.__getitem__)]
 
 
 def _find_edge_parameters(best: Spec, settings: Sequence[Spec]) -> list[str]:
     """Return the numeric parameters whose best value is the least or the largest that was tried."""
     edges = []
     for name, value in best.parameters.items():
-        tried: list[Any] = [spec.parameters.get(name) for spec in settings]
-        is_numeric = all(isinstance(candidate, int | float) for candidate in tried)
-        if is_numeric and len(set(tried)) >= _MIN_VALUES_FOR_EDGE and value in (min(tried), max(tried)):
+        values: list[Any] = [spec.parameters.get(name) for spec in settings]
+        is_numeric = all(isinstance(candidate, int | float) for candidate in values)
+        if is_numeric and len(set(values)) >= _MIN_VALUES_FOR_EDGE and value in (min(values), max(values)):
             edges.append(name)
     return edges

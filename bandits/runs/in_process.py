@@ -16,7 +16,7 @@ from ..simulation.job import make_jobs
 from ..simulation.specs import Spec
 from .progress_line import progress_line
 
-MOST_ROWS = 100_000_000  # of a log in memory: some gigabytes
+MAX_ROWS = 100_000_000  # limit for a log in memory, which then takes some gigabytes
 
 
 def simulate(
@@ -91,10 +91,10 @@ def play_here(experiment: Experiment) -> Log:
     """Play the cells of an experiment one after another in this process, and return the log in memory."""
     cells, left_out = experiment.plan()
 
-    rows = sum(len(cell.checkpoints) * cell.replications // cell.block for cell in cells)
-    if rows > MOST_ROWS:
+    n_rows = sum(len(cell.checkpoints) * cell.replications // cell.block for cell in cells)
+    if n_rows > MAX_ROWS:
         raise BadParameter(
-            f"a log of {rows:,} rows is too large to keep in memory: record fewer rounds, such as checkpoints=20, or "
+            f"a log of {n_rows:,} rows is too large to keep in memory: record fewer rounds, such as checkpoints=20, or "
             "write it to a folder with bandits.runs.start(Experiment(...))"
         )
     for line in format_skipped_pairs(left_out):
@@ -104,8 +104,8 @@ def play_here(experiment: Experiment) -> Log:
     with progress_line() as show:
         for i, job in enumerate(make_jobs(cells, Settings())):
 
-            def on_progress(share: float, before: int = i, label: str = job.label) -> None:
-                show((before + share) / len(cells), label)
+            def on_progress(share: float, n_finished: int = i, label: str = job.label) -> None:
+                show((n_finished + share) / len(cells), label)
 
             tables[job.key] = job.rows(0, job.replications, on_progress)
     return Log.in_memory(pa.Table.from_pylist(*experiment.describe(cells)), tables)

@@ -38,8 +38,9 @@ from .code_record import copy_sources
 from .staleness import list_run_inputs
 
 _MAY_DIFFER = {"agents", "environments", "replications", "seed", "summary", "release"}
-_VERSIONS = pa.schema([("environment_versions", pa.string()), ("agent_versions", pa.string())])  # old runs lack them
-_BOUNDS = ("bound_name", "bound_constants", "bound_starts", "bound_allocation", "more_bounds", "fewest_samples")
+# Old runs lack these columns.
+_VERSION_COLUMNS = pa.schema([("environment_versions", pa.string()), ("agent_versions", pa.string())])
+_BOUND_COLUMNS = ("bound_name", "bound_constants", "bound_starts", "bound_allocation", "more_bounds", "fewest_samples")
 
 
 class Merged(NamedTuple):
@@ -78,29 +79,31 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
 
     tables = [folder.cells() for folder in runs]
     parts = [cell for folder, table in zip(runs, tables, strict=True) for cell in read_facts(table, {}, folder.place)]
-    by_place = {folder.place: facts for folder, facts in runs.items()}
-    parts = infer_versions(parts, by_place)
-    _warn_of_unknown_parents(parts, by_place, say)
+    metadata_by_path = {folder.place: metadata for folder, metadata in runs.items()}
+    parts = infer_versions(parts, metadata_by_path)
+    _warn_of_unknown_parents(parts, metadata_by_path, say)
     cells = join_cells(parts)
-    declared = sorted((facts["experiment"]["seed"], facts["experiment"]["replications"]) for facts in runs.values())
-    sizes = {str(seed): replications for seed, replications in declared}  # the most of each seed
+    declared = sorted(
+        (metadata["experiment"]["seed"], metadata["experiment"]["replications"]) for metadata in runs.values()
+    )
+    sizes = {str(seed): replications for seed, replications in declared}  # the maximum for each seed
     _check_versions(cells)
     _check_cells(runs, cells, sizes)
 
     replications = sum(sizes.values())
     seed = "+".join(sizes)
-    recorded = {row["cell"]: row for table in reversed(tables) for row in table.to_pylist()}
+    stored_rows = {row["cell"]: row for table in reversed(tables) for row in table.to_pylist()}
     rows = [
-        _build_cell_row(recorded[cell.cell], cell, sizes) | {"replications": replications, "seed": seed}
+        _build_cell_row(stored_rows[cell.cell], cell, sizes) | {"replications": replications, "seed": seed}
         for cell in cells
     ]
     sources = {source: row["cell"] for cell, row in zip(cells, rows, strict=True) for source in cell.sources}
-    facts = _merge_run_json(list(runs.values()), {source.cell: key for source, key in sources.items()})
+    metadata = _merge_run_json(list(runs.values()), {source.cell: key for source, key in sources.items()})
     declared_seed = seed if len(sizes) > 1 else int(seed)  # a text such as "0+1" marks a pooled run
-    facts["experiment"] |= {"replications": replications, "seed": declared_seed}
-    table = pa.Table.from_pylist(rows, pa.unify_schemas([tables[0].schema, _VERSIONS]))
+    metadata["experiment"] |= {"replications": replications, "seed": declared_seed}
+    table = pa.Table.from_pylist(rows, pa.unify_schemas([tables[0].schema, _VERSION_COLUMNS]))
 
-    merged = RunFolder.create(out, facts["experiment"]["name"], facts | {"status": "running"}, table)
+    merged = RunFolder.create(out, metadata["experiment"]["name"], metadata | {"status": "running"}, table)
     with merged.locked():
         for folder in runs:
             copy_sources(folder, merged)
@@ -109,15 +112,15 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
 
         gaps = {row["cell"]: missing_ranges(replications, merged.parts(row["cell"])) for row in rows}
         missing = sum(count for ranges in gaps.values() for _, count in ranges)
-        failures = [failure for failure in facts["failures"] if gaps.get(failure["cell"])]
+        failures = [failure for failure in metadata["failures"] if gaps.get(failure["cell"])]
         status = "part" if missing else "complete"
-        merged.write_facts(facts | {"status": status, "failures": failures})
+        merged.write_facts(metadata | {"status": status, "failures": failures})
     return Merged(merged.place, list(gaps), len(rows) * replications - missing, missing)
 
 
 def _list_started_runs(places: Sequence[str | Path], say: Callable[[str], object]) -> list[RunFolder]:
     """Open the folders, skipping jobs that never started. If no job has started, none is skipped."""
-    folders = [RunFolder(place) for place in places]
+    folders = [RunFolder(path) for path in places]
     started = [folder for folder in folders if not folder.is_unstarted()] or folders
     for folder in folders:
         if folder not in started:
@@ -132,22 +135,22 @@ def _check_compatible(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:
 
     reference = max(runs, key=lambda folder: len(plugin_hashes(runs[folder])))  # others may not need every plug-in
     expected = _get_shared_settings(runs[reference])
-    for folder, facts in runs.items():
-        if facts["experiment"].get("kind") == "neural":
+    for folder, metadata in runs.items():
+        if metadata["experiment"].get("kind") == "neural":
             raise RunFolderError(f"{folder.place} is a neural run: only bandit simulations can be merged")
-        if "sequential" in facts:
+        if "sequential" in metadata:
             raise RunFolderError(
                 "runs stopped by --until-separated cannot be merged: the stopping time of each depends on its own data"
             )
-        if "tuning" in facts:
+        if "tuning" in metadata:
             raise RunFolderError(
                 f"{folder.place} has chosen its agents' settings by tuning, and cannot be merged: add to its study, "
                 "and run that again with the same --out"
             )
-        if isinstance(facts["experiment"]["seed"], str):
+        if isinstance(metadata["experiment"]["seed"], str):
             raise RunFolderError(f"{folder.place} pools several seeds already: merge the original runs instead")
 
-        settings = _get_shared_settings(facts)
+        settings = _get_shared_settings(metadata)
         if differing := [name for name in expected | settings if settings.get(name) != expected.get(name)]:
             raise RunFolderError(
                 f"{folder.place} and {reference.place} differ in {', '.join(differing)}: runs can be merged if "
@@ -155,8 +158,8 @@ def _check_compatible(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:
                 "any runs together"
             )
 
-        same_version = find_equivalent_release(facts) == find_equivalent_release(runs[reference])
-        same_files = plugin_hashes(facts) <= plugin_hashes(runs[reference])
+        same_version = find_equivalent_release(metadata) == find_equivalent_release(runs[reference])
+        same_files = plugin_hashes(metadata) <= plugin_hashes(runs[reference])
         if not (same_version and (same_files or _have_same_code(list(runs.values())))):
             raise RunFolderError(
                 f"{folder.place} and {reference.place} were played by different code: a plug-in has changed between "
@@ -167,12 +170,12 @@ def _check_compatible(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:
 
 def _check_inputs(folders: Iterable[RunFolder]) -> None:
     """Refuse runs whose code has read different contents from one file."""
-    seen: dict[str, tuple[str, RunFolder]] = {}
+    first_reads: dict[str, tuple[str, RunFolder]] = {}
     for folder in folders:
         for kind, name, state in list_run_inputs(folder):
             if kind != "file" or not state:
                 continue
-            first_state, first_folder = seen.setdefault(name, (state, folder))
+            first_state, first_folder = first_reads.setdefault(name, (state, folder))
             if first_state != state:
                 raise RunFolderError(
                     f"{name} changed between {first_folder.place} and {folder.place}: repeat one of them"
@@ -184,8 +187,10 @@ def _warn_of_unknown_parents(
 ) -> None:
     """Warn of user classes that several releases have played without recording their base classes."""
     for kind in ("agent", "environment"):
-        played = {(cell.name_of(kind), get_release(runs[cell.run])) for cell in cells if not cell.versions_of(kind)}
-        for name, releases in sorted(Counter(name for name, _ in played).items()):
+        name_releases = {
+            (cell.name_of(kind), get_release(runs[cell.run])) for cell in cells if not cell.versions_of(kind)
+        }
+        for name, releases in sorted(Counter(name for name, _ in name_releases).items()):
             if releases > 1:
                 say(
                     f"{releases} releases have played {name}. If it inherits from a built-in {kind}, their rules may "
@@ -195,16 +200,16 @@ def _warn_of_unknown_parents(
 
 def _have_same_code(runs: Sequence[Mapping[str, Any]]) -> bool:
     """Return whether all runs record the same fingerprint for each of the user's agents and environments."""
-    if not all("user_code" in facts for facts in runs):
+    if not all("user_code" in metadata for metadata in runs):
         return False
-    states = {(code["kind"], code["name"], code["fingerprint"]) for facts in runs for code in facts["user_code"]}
+    states = {(code["kind"], code["name"], code["fingerprint"]) for metadata in runs for code in metadata["user_code"]}
     return len(states) == len({state[:2] for state in states}) and all(state[2] for state in states)
 
 
-def _get_shared_settings(facts: Mapping[str, Any]) -> dict[str, Any]:
+def _get_shared_settings(metadata: Mapping[str, Any]) -> dict[str, Any]:
     """Return the entries of run.json that all runs must have in common."""
-    declared = {name: value for name, value in facts["experiment"].items() if name not in _MAY_DIFFER}
-    return declared | {"streams": facts["streams"]}
+    declared = {name: value for name, value in metadata["experiment"].items() if name not in _MAY_DIFFER}
+    return declared | {"streams": metadata["streams"]}
 
 
 def _check_versions(cells: Sequence[CellInfo]) -> None:
@@ -252,11 +257,11 @@ def _build_cell_row(row: dict[str, Any], cell: CellInfo, sizes: Mapping[str, int
 
     Bounds that differ between seeds are dropped.
     """
-    row = row | {name: json.dumps(getattr(cell, name)) for name in _VERSIONS.names}
+    row = row | {name: json.dumps(getattr(cell, name)) for name in _VERSION_COLUMNS.names}
     if len(sizes) == 1:
         return row
     if (row["bound_constants"] and not cell.bound) or row.get("fewest_samples") != cell.fewest_samples:
-        row = row | dict.fromkeys(_BOUNDS)
+        row = row | dict.fromkeys(_BOUND_COLUMNS)
     return row | {
         "upper_bound": cell.upper_bound,
         "cell": compute_key({"pooled": [(source.cell, sizes[source.seed]) for source in cell.sources]}),
@@ -267,26 +272,24 @@ def _merge_run_json(runs: Sequence[Mapping[str, Any]], merged_key: Mapping[str, 
     """Combine the run.json of all runs; ``merged_key`` maps the original cell keys to the merged keys."""
     combined = combine_run_metadata(runs, finished=False)
     declared = {name: _join_specs(runs, name) for name in ("environments", "agents")}
-    if len({facts["experiment"].get("release") for facts in runs}) > 1:  # pinned per agent and environment
+    if len({metadata["experiment"].get("release") for metadata in runs}) > 1:  # pinned per agent and environment
         combined["experiment"].pop("release", None)
 
-    latest_calls = [(facts.get("resumed") or [facts])[-1] for facts in runs]
+    latest_calls = [(metadata.get("resumed") or [metadata])[-1] for metadata in runs]
     per_run_entries = ("part", "resumed", "sources", "user_code", "role", "inputs", "rerun")
-    kept = {name: value for name, value in combined.items() if name not in per_run_entries}
-    return (
-        kept
-        | _merge_code_records(runs)
-        | {
-            "experiment": combined["experiment"] | declared,
-            "timing": total_timing(
-                (merged_key[key], spent) for facts in runs for key, spent in facts["timing"].items()
-            ),
-            "plugins": list({plugin["sha256"]: plugin for call in latest_calls for plugin in call["plugins"]}.values()),
-            "code": sorted(union(facts.get("code", ["unknown"]) for facts in runs)),
-            "engine": sorted(union(facts.get("engine", ["unknown"]) for facts in runs)),
-            "wall_s": max(facts.get("wall_s", 0.0) for facts in runs),
-        }
+    common_entries = {name: value for name, value in combined.items() if name not in per_run_entries}
+    timing = total_timing(
+        (merged_key[key], cell_timing) for metadata in runs for key, cell_timing in metadata["timing"].items()
     )
+    totals = {
+        "experiment": combined["experiment"] | declared,
+        "timing": timing,
+        "plugins": list({plugin["sha256"]: plugin for call in latest_calls for plugin in call["plugins"]}.values()),
+        "code": sorted(union(metadata.get("code", ["unknown"]) for metadata in runs)),
+        "engine": sorted(union(metadata.get("engine", ["unknown"]) for metadata in runs)),
+        "wall_s": max(metadata.get("wall_s", 0.0) for metadata in runs),
+    }
+    return common_entries | _merge_code_records(runs) | totals
 
 
 def _join_specs(runs: Sequence[Mapping[str, Any]], name: str) -> list[dict[str, Any]]:
@@ -295,9 +298,11 @@ def _join_specs(runs: Sequence[Mapping[str, Any]], name: str) -> list[dict[str, 
     A declaration from another release than the first run's is pinned to its own release.
     """
     specs: dict[str, dict[str, Any]] = {}
-    for facts in runs:
-        pin = {} if get_release(facts) == get_release(runs[0]) else {"release": get_release(facts)}
-        for spec in facts["experiment"][name]:
+    for metadata in runs:
+        pin = {}
+        if get_release(metadata) != get_release(runs[0]):
+            pin = {"release": get_release(metadata)}
+        for spec in metadata["experiment"][name]:
             ignored_fields = ("types", "release", "version") if "release" in spec else ("types",)
             shared = {field: value for field, value in spec.items() if field not in ignored_fields}
             forms = {
@@ -309,10 +314,12 @@ def _join_specs(runs: Sequence[Mapping[str, Any]], name: str) -> list[dict[str, 
 
 def _merge_code_records(runs: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
     """Join the records of the user's code. The result is empty unless every run has a record."""
-    if not all("user_code" in facts for facts in runs):
+    if not all("user_code" in metadata for metadata in runs):
         return {}
-    files = {(file["path"], file["sha256"]): file | {"from_run": None} for facts in runs for file in facts["sources"]}
-    return {"sources": list(files.values()), "user_code": union(facts["user_code"] for facts in runs)}
+    files = {
+        (file["path"], file["sha256"]): file | {"from_run": None} for metadata in runs for file in metadata["sources"]
+    }
+    return {"sources": list(files.values()), "user_code": union(metadata["user_code"] for metadata in runs)}
 
 
 def _copy_log(folders: Iterable[RunFolder], key: str, merged: RunFolder, merged_key: str, offset: int) -> None:
@@ -334,8 +341,8 @@ def _copy_log(folders: Iterable[RunFolder], key: str, merged: RunFolder, merged_
         else:
             rows = folder.read_part(part)
             # `verify` needs the batches of a torch agent.
-            facts = read_table_metadata(rows) if merged_key == key else {}
+            metadata = read_table_metadata(rows) if merged_key == key else {}
             numbers = pc.add(rows["replication"], pa.scalar(offset, pa.int32()))
             rows = rows.set_column(rows.column_names.index("replication"), "replication", numbers)
-            data = encode(rows, facts | identify_part(merged_key, part.first + offset, part.count))
+            data = encode(rows, metadata | identify_part(merged_key, part.first + offset, part.count))
         merged.write_part(merged_key, part.first + offset, part.count, data)

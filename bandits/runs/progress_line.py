@@ -11,8 +11,8 @@ from importlib import import_module
 from ..text.html import html
 from ..text.wording import one_line
 
-SOON_S = 0.5  # a shorter wait needs no bar
-PAUSE_S = 0.1
+INITIAL_DELAY_S = 0.5  # a shorter wait needs no bar
+REDRAW_INTERVAL_S = 0.1  # minimum time between two redraws
 
 Show = Callable[[float, str], None]  # takes the share that is done, and the label of what is played
 
@@ -23,15 +23,15 @@ def progress_line() -> Iterator[Show]:
     in_notebook = "IPython" in sys.modules and hasattr(import_module("IPython").get_ipython(), "kernel")
     visible = in_notebook or (sys.stderr is not None and sys.stderr.isatty())
     open_bar = _open_notebook_bar if in_notebook else _open_terminal_bar
-    due = time.monotonic() + SOON_S
+    next_redraw = time.monotonic() + INITIAL_DELAY_S
     bar = None
 
     def show(share: float, label: str) -> None:
-        nonlocal due, bar
-        if visible and time.monotonic() > due:
+        nonlocal next_redraw, bar
+        if visible and time.monotonic() > next_redraw:
             bar = bar or cleanup.enter_context(open_bar())
             bar(share, label)
-            due = time.monotonic() + PAUSE_S
+            next_redraw = time.monotonic() + REDRAW_INTERVAL_S
 
     with ExitStack() as cleanup:
         yield show

@@ -3,6 +3,8 @@
 The state of the code is a hash of the sources of the package and of plug-ins, and of the versions of libraries. If a
 run is resumed in the state that played all earlier replications, old and new results are consistent. Otherwise finished
 replications are replayed as a check. Code that a notebook or script defines has no state.
+
+The argument ``facts`` always holds the entries of a run's run.json.
 """
 
 from __future__ import annotations
@@ -109,7 +111,7 @@ def read_versions() -> Mapping[str, str]:
     for name in _LIBRARIES:
         with suppress(metadata.PackageNotFoundError):
             by_name[name] = metadata.version(name)
-    installed = [point.dist for point in metadata.entry_points(group="bandits.plugins") if point.dist is not None]
+    installed = [plugin.dist for plugin in metadata.entry_points(group="bandits.plugins") if plugin.dist is not None]
     return by_name | {dist.name: dist.version for dist in installed}
 
 
@@ -131,10 +133,10 @@ def read_commit() -> str | None:
 
     command = ["git", "-C", str(root), "describe", "--always", "--dirty", "--abbrev=40"]
     try:
-        described = subprocess.run(command, capture_output=True, text=True, timeout=10, check=True)
+        process = subprocess.run(command, capture_output=True, text=True, timeout=10, check=True)
     except (OSError, subprocess.SubprocessError):
         return None
-    return described.stdout.strip()
+    return process.stdout.strip()
 
 
 def _read_installed_commit(folder: Path) -> str | None:

@@ -15,34 +15,34 @@ from ..io.store.run_folder import RunFolder
 from .code_record import copy_sources
 
 
-def replace_cells(folder: RunFolder, facts: Mapping[str, Any], keys: Collection[str]) -> RunFolder:
+def replace_cells(folder: RunFolder, metadata: Mapping[str, Any], keys: Collection[str]) -> RunFolder:
     """Move the logs of some cells into a new run folder below ``replaced``, and return the new folder.
 
     Files move by renaming, so each file is always in one of the two runs, and both runs stay readable.
 
     Args:
         folder: The run folder, locked.
-        facts: The entries of run.json, which describe these results.
+        metadata: The entries of run.json, which describe these results.
         keys: Keys of the cells.
     """
     name = f"replaced/{max(folder.replaced(), default=0) + 1}"
     cells = folder.cells()
     archive_entries: dict[str, Any] = {
         "role": "replaced",
-        "status": "interrupted" if facts["status"] == "running" else facts["status"],
-        "failures": [failure for failure in facts["failures"] if failure["cell"] in keys],
-        "timing": {key: spent for key, spent in facts["timing"].items() if key in keys},
+        "status": "interrupted" if metadata["status"] == "running" else metadata["status"],
+        "failures": [failure for failure in metadata["failures"] if failure["cell"] in keys],
+        "timing": {key: timing for key, timing in metadata["timing"].items() if key in keys},
     }
-    if "user_code" in facts:
-        archive_entries["user_code"] = _filter_code_entries(facts["user_code"], keys)
-    kept = {entry: value for entry, value in facts.items() if entry not in ("tuning", "cells_outdated")}
+    if "user_code" in metadata:
+        archive_entries["user_code"] = _filter_code_entries(metadata["user_code"], keys)
+    copied_entries = {entry: value for entry, value in metadata.items() if entry not in ("tuning", "cells_outdated")}
     rows = cells.filter(pc.is_in(cells["cell"], pa.array(keys, pa.string())))
 
-    archive = RunFolder.create(folder.below(name).place, name, kept | archive_entries, rows)
+    archive = RunFolder.create(folder.below(name).place, name, copied_entries | archive_entries, rows)
     copy_sources(folder, archive)
     archive.settle()
 
-    folder.write_facts({**facts, "status": "running"})
+    folder.write_facts({**metadata, "status": "running"})
     for key in keys:
         folder.move_log(key, name)
     return archive
@@ -62,9 +62,11 @@ def iter_archives(folder: RunFolder) -> Iterator[tuple[RunFolder, dict[str, Any]
             yield archive, archive.facts()
 
 
-def mark_for_rerun(facts: Mapping[str, Any], names: Collection[str]) -> dict[str, Any]:
+def mark_for_rerun(metadata: Mapping[str, Any], names: Collection[str]) -> dict[str, Any]:
     """Return a copy of run.json's entries that forbids reusing results of these agents, environments or trials."""
-    return {**facts, "rerun": sorted({*facts.get("rerun", ()), *names})} if names else dict(facts)
+    if names:
+        return {**metadata, "rerun": sorted({*metadata.get("rerun", ()), *names})}
+    return dict(metadata)
 
 
 def restore(archive: RunFolder, folder: RunFolder, key: str, replications: int) -> None:
@@ -73,26 +75,25 @@ def restore(archive: RunFolder, folder: RunFolder, key: str, replications: int) 
     parts = [part for part in archive.parts(key) if part.path not in damaged]
     for first, count in missing_ranges(replications, folder.parts(key)):
         for part in parts:
-            wanted = range(max(first, part.first), min(first + count, part.last + 1))
-            if wanted:
-                _copy_replications(archive, part, wanted, folder)
+            overlap = range(max(first, part.first), min(first + count, part.last + 1))
+            if overlap:
+                _copy_replications(archive, part, overlap, folder)
 
 
-def _copy_replications(archive: RunFolder, part: Part, wanted: range, folder: RunFolder) -> None:
+def _copy_replications(archive: RunFolder, part: Part, selection: range, folder: RunFolder) -> None:
     """Copy some replications of a part with their tensors, unless that could split a torch agent's batch."""
     rows = archive.read_part(part)
-    is_whole = wanted == range(part.file_first, part.last + 1)
+    is_whole = selection == range(part.file_first, part.last + 1)
     if not is_whole and "batches" in read_table_metadata(rows) and "metric" not in rows.column_names:
         return  # the actions of a torch agent depend on its batch
 
-    def encode_wanted(table: pa.Table) -> bytes:
+    def encode_selection(table: pa.Table) -> bytes:
         numbers = table["replication"]
-        inside = pc.and_(pc.greater_equal(numbers, wanted.start), pc.less(numbers, wanted.stop))
-        return encode(
-            table.filter(inside), read_table_metadata(table) | identify_part(part.cell, wanted.start, len(wanted))
-        )
+        is_selected = pc.and_(pc.greater_equal(numbers, selection.start), pc.less(numbers, selection.stop))
+        metadata = read_table_metadata(table) | identify_part(part.cell, selection.start, len(selection))
+        return encode(table.filter(is_selected), metadata)
 
     if (tensors := archive.read_tensors(part)) is not None:
-        folder.write_tensors(part.cell, wanted.start, len(wanted), encode_wanted(tensors))
-    data = archive.read(part.path) if is_whole and read_table_metadata(rows) else encode_wanted(rows)
-    folder.write_part(part.cell, wanted.start, len(wanted), data)
+        folder.write_tensors(part.cell, selection.start, len(selection), encode_selection(tensors))
+    data = archive.read(part.path) if is_whole and read_table_metadata(rows) else encode_selection(rows)
+    folder.write_part(part.cell, selection.start, len(selection), data)

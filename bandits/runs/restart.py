@@ -17,7 +17,7 @@ from .staleness import list_run_inputs
 
 
 def is_restart(experiment: Declaration, out: str | Path, settings: Settings) -> bool:
-    """Return whether a part, or a job that SLURM has requeued, finds its own run in ``out``.
+    """Return whether ``out`` already holds the run of this job: a part of a job array, or a requeued SLURM job.
 
     Declaration, part, code and data must be the same: old results must not pass for results of an edited study.
 
@@ -30,15 +30,15 @@ def is_restart(experiment: Declaration, out: str | Path, settings: Settings) -> 
         return False
 
     try:
-        facts = RunFolder(out).facts()
+        metadata = RunFolder(out).facts()
     except RunFolderError:
         return False
 
     change = find_change(list_run_inputs(RunFolder(out)))
     return (
-        "sequential" not in facts
-        and tuple(facts.get("part", ())) == tuple(settings.part or ())
-        and are_equal_declarations(json.loads(json.dumps(experiment.as_json())), facts["experiment"])
-        and is_same_code(facts)
+        "sequential" not in metadata
+        and tuple(metadata.get("part", ())) == tuple(settings.part or ())
+        and are_equal_declarations(json.loads(json.dumps(experiment.as_json())), metadata["experiment"])
+        and is_same_code(metadata)
         and not (change and change.is_new_data)
     )

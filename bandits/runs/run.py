@@ -97,17 +97,17 @@ def begin(
     progress: Progress,
     batch: int | None,
     files: Sequence[Path] = (),
-    **more: Any,
+    **extra_metadata: Any,
 ) -> Run:
-    """Do the work of `start`; ``files`` and ``more`` are as for `create`."""
+    """Do the work of `start`; ``files`` and ``extra_metadata`` are as for `create`."""
     exit_if_worker_importing()
     if out is not None and is_restart(experiment, out, settings):
         progress.say(f"{out} holds this run already: resuming it")
         return resume(out, settings, progress, batch)
 
-    folder, facts, cells = create(experiment, out, settings, progress, files, **more)
+    folder, metadata, cells = create(experiment, out, settings, progress, files, **extra_metadata)
     with folder.locked():
-        run = RunWriter(folder, facts, experiment, settings, progress, batch).play(cells)
+        run = RunWriter(folder, metadata, experiment, settings, progress, batch).play(cells)
     warn_of_failures([folder], stacklevel=3)
     return run
 
@@ -118,7 +118,7 @@ def create(
     settings: Settings,
     progress: Progress,
     files: Sequence[Path] = (),
-    **more: Any,
+    **extra_metadata: Any,
 ) -> tuple[RunFolder, dict[str, Any], Sequence[AnyCell]]:
     """Check an experiment and make its run folder.
 
@@ -128,7 +128,7 @@ def create(
         settings: Workers, whose memory is checked, and the part to play.
         progress: Gets messages about the pairs that are left out.
         files: Files that declare the experiment and are not plug-ins. The run copies these files, too.
-        more: Further entries of run.json.
+        extra_metadata: Further entries of run.json.
 
     Returns:
         The folder, the entries of its run.json, and the cells.
@@ -138,22 +138,22 @@ def create(
         plan = plan_experiment(experiment, call_isolated, workers=settings.workers_here)
     check_room(plan.cells, settings, out)
 
-    facts = describe_new_run(experiment, plan, code, out or Path("results", experiment.name)) | more
+    metadata = describe_new_run(experiment, plan, code, out or Path("results", experiment.name)) | extra_metadata
     if settings.part is not None:
-        facts["part"] = settings.part
+        metadata["part"] = settings.part
     say_left_out(plan, progress)
 
-    folder = RunFolder.create(out, experiment.name, facts, plan.table)
-    code.write_copies(folder, facts)
-    return folder, facts, plan.cells
+    folder = RunFolder.create(out, experiment.name, metadata, plan.table)
+    code.write_copies(folder, metadata)
+    return folder, metadata, plan.cells
 
 
 def describe_new_run(
     experiment: Declaration,
     plan: ExperimentPlan,
     code: PresentCode,
-    place: str | Path,
-    copied: Sequence[Mapping[str, Any]] = (),
+    run_path: str | Path,
+    copied_sources: Sequence[Mapping[str, Any]] = (),
 ) -> dict[str, Any]:
     """Return the entries of run.json for a run that begins now.
 
@@ -161,13 +161,13 @@ def describe_new_run(
         experiment: The experiment.
         plan: The experiment's plan.
         code: The user's code.
-        place: The run folder, or a sibling folder if the name is not chosen yet.
-        copied: The user's files of which the folder has copies already, as in the entry ``sources``.
+        run_path: The run folder, or a sibling folder if the name is not chosen yet.
+        copied_sources: The user's files of which the folder has copies already, as in the entry ``sources``.
     """
     return describe_start(experiment.as_json(), experiment.stream_version) | {
         "left_out": [asdict(pair) for pair in plan.left_out],
         "plugins": describe_plugins(),
-        "sources": code.describe_sources(place, copied),
+        "sources": code.describe_sources(run_path, copied_sources),
         "user_code": code.describe_definitions(plan.cells),
         "code": list_code_hashes(),
         "engine": list_engine_hashes(),
@@ -205,8 +205,8 @@ def resume(
     """
     exit_if_worker_importing()
     progress = progress or bars_on_terminal()
-    folder, facts, experiment = reopen(place, progress)
-    if "space" in facts.get("tuned", {}):
+    folder, metadata, experiment = reopen(place, progress)
+    if "space" in metadata.get("tuned", {}):
         raise RunFolderError(f"{place} holds a search, which chooses its own trials: repeat the call of tune to go on")
 
     if moved:
@@ -218,15 +218,15 @@ def resume(
             )
         experiment = experiment.replace(replications=replications)
     if moved or replications is not None:
-        facts["experiment"] = experiment.as_json()
+        metadata["experiment"] = experiment.as_json()
 
     settings = settings or Settings()
-    if part := settings.part or facts.get("part"):
-        facts["part"] = list(part)
+    if part := settings.part or metadata.get("part"):
+        metadata["part"] = list(part)
         settings = replace(settings, part=tuple(part))
 
     with IsolatedCall.of(settings, progress) as call_isolated:
-        run = RunWriter(folder, facts, experiment, settings, progress, batch).resume(call_isolated)
+        run = RunWriter(folder, metadata, experiment, settings, progress, batch).resume(call_isolated)
     warn_of_failures([folder], stacklevel=2)
     return run
 
@@ -251,46 +251,48 @@ def extend(
     """
     settings = settings or Settings()
     progress = progress or bars_on_terminal()
-    folder, facts, experiment = reopen(run.place, progress)
-    chosen: Any = [cell for cell in run.cells if cell.key in replications]
-    extended_cells = [replace(cell, replications=replications[cell.key]) for cell in chosen]
+    folder, metadata, experiment = reopen(run.place, progress)
+    selected_cells: Any = [cell for cell in run.cells if cell.key in replications]
+    extended_cells = [replace(cell, replications=replications[cell.key]) for cell in selected_cells]
 
     with folder.locked():
-        extended_run = RunWriter(folder, facts, experiment, settings, progress, batch).play(
-            extended_cells, run.failures, run.wall_s
-        )
+        writer = RunWriter(folder, metadata, experiment, settings, progress, batch)
+        extended_run = writer.play(extended_cells, run.failures, run.wall_s)
     warn_of_failures([folder], stacklevel=2)
     return replace(extended_run, cells=run.cells, waiting=run.waiting)
 
 
-def note_resumed(facts: dict[str, Any]) -> None:
+def note_resumed(metadata: dict[str, Any]) -> None:
     """Record in the entries of run.json that the code of this process resumes the run."""
-    facts["code"] = list_code_hashes(facts)
-    facts["engine"] = list_engine_hashes(facts)
+    metadata["code"] = list_code_hashes(metadata)
+    metadata["engine"] = list_engine_hashes(metadata)
     call = {"at": _format_utc_now(), "plugins": describe_plugins(), "commit": read_commit(), "version": __version__}
-    facts.setdefault("resumed", []).append(call)
+    metadata.setdefault("resumed", []).append(call)
 
 
-def follow(source: JobSource, folder: RunFolder, facts: dict[str, Any], settings: Settings, progress: Progress) -> Run:
-    """Run the jobs of a source in a locked folder. The source keeps ``facts`` and cells.parquet up to date.
+def follow(
+    source: JobSource, folder: RunFolder, metadata: dict[str, Any], settings: Settings, progress: Progress
+) -> Run:
+    """Run the jobs of a source in a locked folder. The source keeps ``metadata`` and cells.parquet up to date.
 
     Args:
         source: Returns new jobs after each result, as a search does.
         folder: The run folder, locked.
-        facts: The entries of run.json.
+        metadata: The entries of run.json.
         settings: Backend and workers.
         progress: Shows progress.
     """
     exit_if_worker_importing()
-    return RunWriter(folder, facts, read_declaration(facts["experiment"]), settings, progress, None, source).play([])
+    experiment = read_declaration(metadata["experiment"])
+    return RunWriter(folder, metadata, experiment, settings, progress, None, source).play([])
 
 
 @dataclass(frozen=True)
 class RunWriter:
-    """Plays the missing replications of a run folder, and keeps its run.json, the ``facts``, up to date."""
+    """Plays the missing replications of a run folder, and keeps the entries of run.json (``metadata``) up to date."""
 
     folder: RunFolder
-    facts: dict[str, Any]
+    metadata: dict[str, Any]
     experiment: Declaration
     settings: Settings
     progress: Progress
@@ -300,21 +302,21 @@ class RunWriter:
     def resume(self, call_isolated: IsolatedCall) -> Run:
         """Find the cells that can be resumed, set damaged parts aside, and play. A finished run is not locked."""
         folder = self.folder
-        facts = self.facts
+        metadata = self.metadata
         replications = self.experiment.replications
         code = PresentCode.of(self.experiment, call_isolated)
         plan = plan_experiment(self.experiment, call_isolated, lenient=True, workers=self.settings.workers_here)
-        split = split_resumable_cells(folder, facts, plan)
+        split = split_resumable_cells(folder, metadata, plan)
         cells = split.cells
         failures = list_resume_failures(folder, split.others, replications)
         damaged = [(part, reason) for cell in cells for part, reason in folder.unfit(cell.key)]
 
-        finished = split.described and facts["status"] == self._final_status
+        finished = split.described and metadata["status"] == self._final_status
         if finished and not (failures or damaged or any(map(self._is_incomplete, cells))):
-            if not are_equal_declarations(facts, folder.facts()):  # but the declaration has changed
+            if not are_equal_declarations(metadata, folder.facts()):  # but the declaration has changed
                 with folder.locked():
                     folder.write_cells(split.table)
-                    folder.write_facts(facts)
+                    folder.write_facts(metadata)
             return Run(folder.place, cells, [], False, 0.0)
 
         with folder.locked() as has_lock:
@@ -324,7 +326,7 @@ class RunWriter:
                 self.progress.say(f"{part.path} {reason}: set aside as {folder.set_aside(part)}, and played again")
 
             jobs = self.experiment.jobs(cells, self.settings, None)
-            irreproducible = find_irreproducible_cells(folder, facts, jobs, self.progress, call_isolated, code)
+            irreproducible = find_irreproducible_cells(folder, metadata, jobs, self.progress, call_isolated, code)
             failures += list_resume_failures(folder, irreproducible, replications)
             call_isolated.end()  # free the worker's memory for playing
             cells = [cell for cell in cells if cell.key not in {failure.cell for failure in failures}]
@@ -332,35 +334,35 @@ class RunWriter:
                 raise RunFolderError(f"{folder.place} cannot be resumed: {failures[0]}")
 
             if not failures and all(map(self._is_incomplete, cells)):  # all cells were checked against this code
-                facts["code"] = []
-            note_resumed(facts)
-            code.add_to(facts, folder, [cell for cell in cells if self._is_incomplete(cell)])
-            folder.write_facts(facts | {"status": "running"})
+                metadata["code"] = []
+            note_resumed(metadata)
+            code.add_to(metadata, folder, [cell for cell in cells if self._is_incomplete(cell)])
+            folder.write_facts(metadata | {"status": "running"})
             folder.write_cells(split.table)
-            facts.pop("cells_outdated", None)
+            metadata.pop("cells_outdated", None)
             return self.play(cells, failures)
 
-    def play(self, cells: Sequence[AnyCell], failed_before: Sequence[Failure] = (), spent_s: float = 0.0) -> Run:
+    def play(self, cells: Sequence[AnyCell], failed_before: Sequence[Failure] = (), elapsed_s: float = 0.0) -> Run:
         """Play the missing replications, and record the outcome in run.json. The folder must be locked.
 
         Args:
             cells: Cells to complete.
             failed_before: Earlier failures, to report along with any new failures.
-            spent_s: Seconds that count towards the wall time already.
+            elapsed_s: Seconds that count towards the wall time already.
         """
         folder = self.folder
-        facts = self.facts
-        begun = time.monotonic() - spent_s
-        facts.update(status="running", failures=[])
-        earlier_timing = facts["timing"]
-        written_at = begun
+        metadata = self.metadata
+        started_at = time.monotonic() - elapsed_s
+        metadata.update(status="running", failures=[])
+        earlier_timing = metadata["timing"]
+        written_at = started_at
 
-        def write_timing(outcome: Outcome, *, now: bool = False) -> None:
-            """Keep the timing in run.json fresh, but not for every small part."""
+        def write_timing(outcome: Outcome, *, force: bool = False) -> None:
+            """Write the timing to run.json, at most every five seconds unless forced."""
             nonlocal written_at
-            if now or time.monotonic() - written_at > 5.0:
-                facts["timing"] = total_timing([*earlier_timing.items(), *outcome.timing.items()])
-                folder.write_facts(facts)
+            if force or time.monotonic() - written_at > 5.0:
+                metadata["timing"] = total_timing([*earlier_timing.items(), *outcome.timing.items()])
+                folder.write_facts(metadata)
                 written_at = time.monotonic()
 
         _log.info("run %s: %d cells, %s", folder.place, len(cells), self.settings)
@@ -375,25 +377,31 @@ class RunWriter:
                 outcome.interrupted = True
             except BaseException:
                 with suppress(BanditsError):
-                    folder.write_facts(facts | {"status": "failed"})
+                    folder.write_facts(metadata | {"status": "failed"})
                 raise
             finally:
                 self.progress.close()
 
             outcome.failures[:0] = failed_before
             with defer_signals(signal.SIGINT, signal.SIGTERM):  # so that a second Ctrl-C leaves a true run.json
-                self._record_outcome(outcome, begun)
-                write_timing(outcome, now=True)
+                self._record_outcome(outcome, started_at)
+                write_timing(outcome, force=True)
 
-        _log.info("run %s: %s after %.1f s", folder.place, facts["status"], facts["wall_s"])
+        _log.info("run %s: %s after %.1f s", folder.place, metadata["status"], metadata["wall_s"])
         if outcome.lost is not None:  # a script would otherwise take the finished parts for the whole run
             warnings.warn(f"{outcome.lost}. Continue with: bandits resume {folder.place}", FailureWarning, stacklevel=3)
         return Run(
-            folder.place, cells, outcome.failures, outcome.interrupted, facts["wall_s"], outcome.waiting, outcome.lost
+            folder.place,
+            cells,
+            outcome.failures,
+            outcome.interrupted,
+            metadata["wall_s"],
+            outcome.waiting,
+            outcome.lost,
         )
 
-    def _record_outcome(self, outcome: Outcome, begun: float) -> None:
-        """Put the outcome into the facts; ``begun`` is the monotonic time of the start."""
+    def _record_outcome(self, outcome: Outcome, started_at: float) -> None:
+        """Put the outcome into the metadata; ``started_at`` is the monotonic time of the start."""
         if outcome.interrupted:
             status = "interrupted"
         elif outcome.failures:
@@ -401,30 +409,30 @@ class RunWriter:
         else:
             status = self._final_status
 
-        self.facts.update(
+        self.metadata.update(
             status=status,
             failures=[asdict(failure) for failure in outcome.failures],
             backend=outcome.backend,
-            code=list_code_hashes(self.facts),  # a worker that started late may have played edited code
-            engine=list_engine_hashes(self.facts),
+            code=list_code_hashes(self.metadata),  # a worker that started late may have played edited code
+            engine=list_engine_hashes(self.metadata),
         )
-        for name, new in (("notes", outcome.notes), ("devices", outcome.devices)):
-            if new:
-                self.facts[name] = list(dict.fromkeys([*self.facts.get(name, ()), *new]))
-        self.facts.update(
-            finished=_format_utc_now(), wall_s=time.monotonic() - begun, workers=self.settings.worker_count
+        for name, new_values in (("notes", outcome.notes), ("devices", outcome.devices)):
+            if new_values:
+                self.metadata[name] = list(dict.fromkeys([*self.metadata.get(name, ()), *new_values]))
+        self.metadata.update(
+            finished=_format_utc_now(), wall_s=time.monotonic() - started_at, workers=self.settings.worker_count
         )
 
     @property
     def _final_status(self) -> str:
         """The status of the run once all replications are finished."""
-        return "part" if "part" in self.facts else "complete"
+        return "part" if "part" in self.metadata else "complete"
 
     def _check_parts_exist(self, cells: Sequence[AnyCell], outcome: Outcome) -> None:
         """Raise `StoreError` if parts that were written have since been removed from the disk."""
-        undone = {failure.cell for failure in outcome.failures} | {*outcome.waiting}
+        unfinished_keys = {failure.cell for failure in outcome.failures} | {*outcome.waiting}
         for cell in cells:
-            if cell.key not in undone and self._is_incomplete(cell):
+            if cell.key not in unfinished_keys and self._is_incomplete(cell):
                 raise StoreError(
                     f"finished replications of {cell.label} were removed during the run: 'bandits resume "
                     f"{self.folder.place}' plays them again"

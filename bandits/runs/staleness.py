@@ -39,7 +39,7 @@ class StalenessCheck:
 
     Args:
         folder: The run folder.
-        facts: The entries of run.json.
+        metadata: The entries of run.json.
         code: The user's code as it is now.
         call_isolated: Runs user code in another process.
 
@@ -48,34 +48,36 @@ class StalenessCheck:
     """
 
     def __init__(
-        self, folder: RunFolder, facts: Mapping[str, Any], code: PresentCode, call_isolated: IsolatedCall
+        self, folder: RunFolder, metadata: Mapping[str, Any], code: PresentCode, call_isolated: IsolatedCall
     ) -> None:
-        self.inputs: dict[str, Any] = dict(facts.get("inputs", {}))
+        self.inputs: dict[str, Any] = dict(metadata.get("inputs", {}))
         self._folder = folder
-        self._facts = facts
+        self._metadata = metadata
         self._code = code
         self._call_isolated = call_isolated
-        self._stored = StoredCode(facts)
+        self._stored_code = StoredCode(metadata)
         self._read_state = cache(read_state)
 
     def find_stale(self, jobs: Sequence[Job], progress: Progress) -> dict[str, str]:
         """Return the reason why each stale cell is stale, by key. All ``jobs`` must have stored results."""
-        same_engine = is_same_engine(self._facts)
+        same_engine = is_same_engine(self._metadata)
         reasons = {job.key: change.reason for job in jobs if (change := self._find_change(job))}
-        doubted = [job for job in jobs if job.key not in reasons and not self._is_fully_recorded(job, same_engine)]
+        unverified = [job for job in jobs if job.key not in reasons and not self._is_fully_recorded(job, same_engine)]
 
-        doubt = "the run has no record of its inputs" if same_engine else "bandits or a library changed"
-        if doubted:
-            progress.say(f"{doubt}: replaying some finished replications of each cell")
-        for job in doubted:
+        cause = "bandits or a library changed"
+        if same_engine:
+            cause = "the run has no record of its inputs"
+        if unverified:
+            progress.say(f"{cause}: replaying some finished replications of each cell")
+        for job in unverified:
             if not self._reproduces_log(job, self._folder.parts(job.key)):
-                reasons[job.key] = f"other results since {doubt}"
+                reasons[job.key] = f"other results since {cause}"
         return reasons
 
     def find_discontinued(self, jobs: Sequence[Job], progress: Progress) -> Iterator[tuple[Job, str]]:
-        """Yield the jobs whose stored results must not be added to, each with the reason."""
+        """Yield the jobs that cannot be resumed, each with the reason."""
         # `is_same_code` also holds if an earlier replay accepted this code.
-        same_engine = is_same_engine(self._facts) or is_same_code(self._facts)
+        same_engine = is_same_engine(self._metadata) or is_same_code(self._metadata)
         say_once = cache(progress.say)
         for job in jobs:
             change = self._find_change(job, resuming=True)
@@ -85,20 +87,23 @@ class StalenessCheck:
                 say_once("replaying some finished replications to check that the code gives the same results")
                 parts = self._folder.parts(job.key)
                 if not self._reproduces_log(job, sorted({*parts[:1], *parts[-1:]})):
-                    yield job, change.reason if change else "its code, or a file that it reads, has changed"
+                    reason = "its code, or a file that it reads, has changed"
+                    if change:
+                        reason = change.reason
+                    yield job, reason
 
     def _find_change(self, job: Job, *, resuming: bool = False) -> Change | None:
         """Return what the record shows to have changed since a cell was played."""
-        if any(list_names(spec).intersection(self._facts.get("rerun", ())) for spec in list_cell_specs(job.cell)):
+        if any(list_names(spec).intersection(self._metadata.get("rerun", ())) for spec in list_cell_specs(job.cell)):
             return Change("--rerun", is_new_data=True)
         if self._lacks_tensors(job.cell):
             return Change("keep changed")
 
-        inputs = {tuple(entry): None for listed in self._list_inputs(job) for entry in listed or ()}
+        inputs = {tuple(entry): None for part_inputs in self._list_inputs(job) for entry in part_inputs or ()}
         change = find_change(inputs, self._read_state)
         if change and change.is_new_data:
             return change
-        reason = self._stored.find_change(job.cell, self._code, resuming=resuming)
+        reason = self._stored_code.find_change(job.cell, self._code, resuming=resuming)
         return Change(reason) if reason else change
 
     def _is_fully_recorded(self, job: Job, same_engine: bool) -> bool:
@@ -106,8 +111,8 @@ class StalenessCheck:
 
         A user's trial does not depend on the engine, which only calls the trial.
         """
-        is_own_trial = "trial" in job.cell.names and not job.built_in
-        return (same_engine or is_own_trial) and None not in self._list_inputs(job)
+        is_user_trial = "trial" in job.cell.names and not job.built_in
+        return (same_engine or is_user_trial) and None not in self._list_inputs(job)
 
     def _reproduces_log(self, job: Job, parts: Sequence[Part]) -> bool:
         """Return whether a job reproduces the first replications of each part.
@@ -137,8 +142,10 @@ class StalenessCheck:
 
     def _lacks_tensors(self, cell: AnyCell) -> bool:
         """Return whether ``keep`` now asks for tensors that finished replications did not save."""
-        kept = self._facts["experiment"].get("keep", 0)
-        return getattr(cell, "keep", 0) > kept and any(part.last >= kept for part in self._folder.listed(cell.key))
+        n_saved = self._metadata["experiment"].get("keep", 0)
+        if getattr(cell, "keep", 0) <= n_saved:
+            return False
+        return any(part.last >= n_saved for part in self._folder.listed(cell.key))
 
 
 def list_run_inputs(folder: RunFolder) -> list[tuple[str, ...]]:
@@ -157,4 +164,5 @@ def _replay(job: Job, logged: pa.Table, first: int) -> tuple[bool, list[Input] |
     if recorder := get_recorder():
         recorder.begin_cell(job.user_code, job.user_parameters)
     is_same = job.replay(logged, first, _EXTRA_REPLAYED).same
-    return is_same, recorder.list_inputs() if recorder else None
+    inputs = recorder.list_inputs() if recorder else None
+    return is_same, inputs

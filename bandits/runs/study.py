@@ -73,29 +73,28 @@ def run(
 
     names = [rerun] if isinstance(rerun, str) else list(rerun)
     progress = partial(bars_on_terminal, experiment.horizon)
-    request = Request(
-        settings or Settings(), progress, files=_find_calling_script(sys._getframe(1).f_globals), rerun=names
-    )
+    scripts = _find_calling_script(sys._getframe(1).f_globals)
+    request = Request(settings or Settings(), progress, files=scripts, rerun=names)
     request.check(experiment)
     _warn_of_diverged_modules(experiment, request.settings)
 
     if tune is False:
-        finished = update(experiment, out, request)
+        result = update(experiment, out, request)
     elif isinstance(experiment, Experiment):
-        finished = tune_and_run(experiment, Tuning.of(tune), out, request)
+        result = tune_and_run(experiment, Tuning.of(tune), out, request)
     else:
         raise BadParameter("tune works only with agents and environments: for neural trials, use 'bandits tune'")
 
-    if finished.lost is not None:
-        raise BackendLost(f"{finished.lost}. Finished parts are kept in {finished.place}: repeat the call")
-    if finished.interrupted:
-        raise KeyboardInterrupt(f"finished parts are kept in {finished.place}")
-    if finished.tunes is not None:
-        raise PlayError(f"no setting was chosen: {finished.failures[0]}. Fix the cause, and repeat the call")
+    if result.lost is not None:
+        raise BackendLost(f"{result.lost}. Finished parts are kept in {result.place}: repeat the call")
+    if result.interrupted:
+        raise KeyboardInterrupt(f"finished parts are kept in {result.place}")
+    if result.tunes is not None:
+        raise PlayError(f"no setting was chosen: {result.failures[0]}. Fix the cause, and repeat the call")
 
-    for line in list_run_notes(RunFolder(finished.place)):
+    for line in list_run_notes(RunFolder(result.place)):
         remark(line)
-    return load(finished.place)
+    return load(result.place)
 
 
 def _warn_of_diverged_modules(experiment: Declaration, settings: Settings) -> None:
@@ -109,9 +108,9 @@ def _warn_of_diverged_modules(experiment: Declaration, settings: Settings) -> No
             )
 
 
-def _find_calling_script(caller: Mapping[str, Any]) -> list[Path]:
+def _find_calling_script(caller_globals: Mapping[str, Any]) -> list[Path]:
     """Return the user's file that called `run`, given the caller's globals. A notebook has no file."""
-    file = caller.get("__file__")
-    if not file or is_installed(caller.get("__name__") or ""):
+    file = caller_globals.get("__file__")
+    if not file or is_installed(caller_globals.get("__name__") or ""):
         return []
     return [Path(file)]

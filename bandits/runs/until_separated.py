@@ -44,7 +44,7 @@ class StoppingRule:
 
     Attributes:
         first: Replications at the first look, at least `LEAST_REPLICATIONS`.
-        most: No look beyond this many; may be raised later.
+        most: Maximum number of replications at any look; may be raised later.
         alpha: Bound on the probability of any wrong claim, over all pairs, environments and looks.
         margin: Smaller differences of means count as equal; 0 to continue until pairs differ.
         column: The column that is compared, at the horizon: "regret", or "samples" in best-arm identification.
@@ -94,10 +94,10 @@ def start_until_separated(
         UsageError: The experiment or a setting is invalid; nothing was run.
     """
     rule = _fit_rule(rule, experiment)
-    begun = time.monotonic()
+    started_at = time.monotonic()
     run = start(experiment.replace(replications=rule.first), out, settings, progress(), batch)
     _record_looks(run.place, rule, [])
-    return _run_remaining_looks(run, rule, settings, progress, batch, begun)
+    return _run_remaining_looks(run, rule, settings, progress, batch, started_at)
 
 
 def continue_until_separated(
@@ -117,19 +117,19 @@ def continue_until_separated(
     Raises:
         UsageError: The run cannot be continued, or alpha or margin differs from the recorded value.
     """
-    _, facts, experiment = reopen(place)
+    _, metadata, experiment = reopen(place)
     if not isinstance(experiment, Experiment):
         raise RunFolderError(f"{place} is a neural run, which has no sequential stopping rule: use 'bandits resume'")
-    if "part" in facts:
+    if "part" in metadata:
         raise RunFolderError(
             f"{place} is one part of a run, but the stopping rule needs all: use 'bandits merge' first"
         )
 
-    begun = time.monotonic()
-    if recorded := facts.get("sequential"):
+    started_at = time.monotonic()
+    if recorded := metadata.get("sequential"):
         rule = StoppingRule(**{name: recorded[name] for name in ("first", "most", "alpha", "margin", "column")})
-        for name, asked in (("alpha", alpha), ("margin", margin)):
-            if asked is not None and asked != getattr(rule, name):
+        for name, requested in (("alpha", alpha), ("margin", margin)):
+            if requested is not None and requested != getattr(rule, name):
                 raise RunFolderError(
                     f"{place} was started with --{name} {getattr(rule, name):g}: changing it after a look would "
                     "invalidate the error guarantee. Leave the option out, or start a new run"
@@ -143,7 +143,7 @@ def continue_until_separated(
 
     run = resume(place, settings, progress(), batch, max(rule.first, experiment.replications))
     _record_looks(run.place, rule, looks)
-    return _run_remaining_looks(run, rule, settings, progress, batch, begun)
+    return _run_remaining_looks(run, rule, settings, progress, batch, started_at)
 
 
 def _run_remaining_looks(
@@ -152,7 +152,7 @@ def _run_remaining_looks(
     settings: Settings | None,
     progress: Callable[[], Progress],
     batch: int | None,
-    begun: float,
+    started_at: float,
 ) -> Run:
     """Make the remaining looks of a run, and play the replications that each needs.
 
@@ -162,7 +162,7 @@ def _run_remaining_looks(
         settings: Backend and workers.
         progress: Returns a new progress display.
         batch: Replications per batch.
-        begun: Monotonic time from which the wall time counts.
+        started_at: Monotonic time from which the wall time counts.
     """
     looks = RunFolder.open(run.place).facts()["sequential"]["looks"]
     for n in looks_up_to(rule.first, max([rule.most, *looks])):
@@ -183,15 +183,15 @@ def _run_remaining_looks(
         if all(verdict.state != "open" for verdict in verdicts):
             break
 
-    _record_looks(run.place, rule, looks, over=True)
-    return replace(run, wall_s=time.monotonic() - begun)
+    _record_looks(run.place, rule, looks, is_finished=True)
+    return replace(run, wall_s=time.monotonic() - started_at)
 
 
 def _summarise_look(n: int, pairs: Sequence[tuple[CellInfo, CellInfo]], verdicts: Sequence[Verdict]) -> str:
     """Summarise the look at n replications: how many pairs are settled, and the first open pairs."""
-    settled = sum(verdict.state != "open" for verdict in verdicts)
+    n_settled = sum(verdict.state != "open" for verdict in verdicts)
     open_pairs = [f"{a.agent} and {b.agent}" for (a, b), v in zip(pairs, verdicts, strict=True) if v.state == "open"]
-    line = f"look at {count(n, 'replication')}: {settled} of {count(len(verdicts), 'pair')} settled"
+    line = f"look at {count(n, 'replication')}: {n_settled} of {count(len(verdicts), 'pair')} settled"
     if open_pairs:
         line += f"; open: {', '.join(open_pairs[:3])}"
     if len(open_pairs) > 3:
@@ -220,10 +220,10 @@ def _fit_rule(rule: StoppingRule, experiment: Experiment) -> StoppingRule:
     return replace(rule, column="samples" if all_stop else "regret")
 
 
-def _record_looks(path: str, rule: StoppingRule, looks: Sequence[int], *, over: bool = False) -> None:
-    """Write the looks to run.json. The status stays "running" until the test is ``over``."""
+def _record_looks(path: str, rule: StoppingRule, looks: Sequence[int], *, is_finished: bool = False) -> None:
+    """Write the looks to run.json. The status stays "running" until ``is_finished`` is true."""
     folder = RunFolder.open(path)
-    facts: dict[str, Any] = folder.facts()
-    if facts["status"] in ("running", "complete"):
-        facts["status"] = "complete" if over else "running"
-    folder.write_facts(facts | {"sequential": asdict(rule) | {"looks": list(looks)}})
+    metadata: dict[str, Any] = folder.facts()
+    if metadata["status"] in ("running", "complete"):
+        metadata["status"] = "complete" if is_finished else "running"
+    folder.write_facts(metadata | {"sequential": asdict(rule) | {"looks": list(looks)}})

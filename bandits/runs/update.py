@@ -87,7 +87,7 @@ class _Difference:
     archived: dict[str, list[RunFolder]] = field(default_factory=dict)
 
     @property
-    def leaving(self) -> set[str]:
+    def keys_to_archive(self) -> set[str]:
         """The cells whose results move to ``replaced``."""
         return {*self.stale, *self.dropped, *self.too_long}
 
@@ -96,7 +96,7 @@ class _Difference:
         return sum(size for _, size in missing_ranges(job.replications, self.available[job.key]))
 
 
-def update(experiment: Declaration, out: str | Path | None, request: Request, **more: Any) -> Run:
+def update(experiment: Declaration, out: str | Path | None, request: Request, **extra_metadata: Any) -> Run:
     """Run an experiment in a folder, and keep the results there that are still right.
 
     A part of a run needs a new folder, as for `start`.
@@ -105,7 +105,7 @@ def update(experiment: Declaration, out: str | Path | None, request: Request, **
         experiment: The experiment.
         out: Run folder or URI; None for a new folder in ``results``.
         request: How to play the experiment.
-        more: Further entries of run.json.
+        extra_metadata: Further entries of run.json.
 
     Raises:
         UsageError: The experiment or a setting is invalid, or the folder holds something else; nothing was changed.
@@ -114,34 +114,35 @@ def update(experiment: Declaration, out: str | Path | None, request: Request, **
     settings = request.settings
     progress = request.progress()
     if out is None or settings.part or not RunFolder(out).is_run():
-        return begin(experiment, out, settings, progress, request.batch, request.files, **more)
+        return begin(experiment, out, settings, progress, request.batch, request.files, **extra_metadata)
 
     folder = RunFolder(out)
     check_updatable(folder)
-    with folder.locked() as alone:
-        stored_facts = mark_for_rerun(folder.facts(), request.rerun)
+    with folder.locked() as has_lock:
+        stored_metadata = mark_for_rerun(folder.facts(), request.rerun)
         with IsolatedCall.of(settings, progress) as call_isolated:
             code, plan, jobs = _plan_update(experiment, folder, request, call_isolated)
-            _repair_folder(folder, jobs, progress, alone=alone)
+            _repair_folder(folder, jobs, progress, has_lock=has_lock)
             difference = _compare_with_study(folder, jobs, code, call_isolated, request.rerun, progress)
         check_room([job.cell for job in jobs if difference.count_missing(job)], settings, out)
         summary = _summarise_update(jobs, difference, _find_successors(folder, experiment, plan, difference))
 
         if request.rerun:
-            for earlier, archive_facts in iter_archives(folder):
-                earlier.write_facts(mark_for_rerun(archive_facts, request.rerun))
-        facts = describe_new_run(experiment, plan, code, folder.place, stored_facts.get("sources", ())) | more
-        archive = _rewrite_folder(folder, stored_facts, facts, plan, difference)
-        code.write_copies(folder, facts)
+            for old_archive, archive_metadata in iter_archives(folder):
+                old_archive.write_facts(mark_for_rerun(archive_metadata, request.rerun))
+        copied_sources = stored_metadata.get("sources", ())
+        metadata = describe_new_run(experiment, plan, code, folder.place, copied_sources) | extra_metadata
+        archive = _rewrite_folder(folder, stored_metadata, metadata, plan, difference)
+        code.write_copies(folder, metadata)
 
         request.say(summary)
         if archive is not None:
             request.say(f"the replaced results are in {archive.place}")
         say_left_out(plan, progress)
-        kept = [job.key for job in jobs if not _is_incomplete(folder, job)]
-        run = RunWriter(folder, facts, experiment, settings, progress, request.batch).play(plan.cells)
+        complete_keys = [job.key for job in jobs if not _is_incomplete(folder, job)]
+        run = RunWriter(folder, metadata, experiment, settings, progress, request.batch).play(plan.cells)
     warn_of_failures([folder], stacklevel=2)
-    return replace(run, kept=kept)
+    return replace(run, kept=complete_keys)
 
 
 def preview_update(experiment: Declaration, folder: RunFolder, request: Request) -> dict[str, int]:
@@ -151,16 +152,15 @@ def preview_update(experiment: Declaration, folder: RunFolder, request: Request)
     with IsolatedCall.of(request.settings, progress) as call_isolated:
         code, plan, jobs = _plan_update(experiment, folder, request, call_isolated)
         difference = _compare_with_study(folder, jobs, code, call_isolated, request.rerun, progress)
-    request.say(
-        f"dry run: {_summarise_update(jobs, difference, _find_successors(folder, experiment, plan, difference))}"
-    )
+    successors = _find_successors(folder, experiment, plan, difference)
+    request.say(f"dry run: {_summarise_update(jobs, difference, successors)}")
     return {job.key: difference.count_missing(job) for job in jobs}
 
 
 def check_updatable(folder: RunFolder) -> None:
     """Refuse a folder that holds anything but a whole study of fixed size with one seed."""
-    fits = can_be_updated(folder.facts()) if folder.is_run() else folder.is_free()
-    if not fits:
+    is_updatable = can_be_updated(folder.facts()) if folder.is_run() else folder.is_free()
+    if not is_updatable:
         raise folder.not_empty()
 
 
@@ -176,8 +176,8 @@ def _plan_update(
 
     stored = folder.facts()["experiment"]
     name = stored.get("name")
-    is_other = name != experiment.name or (stored.get("kind") == "neural") != (experiment.horizon is None)
-    if is_other and folder.logged_cells().isdisjoint(cell.key for cell in plan.cells):
+    is_other_study = name != experiment.name or (stored.get("kind") == "neural") != (experiment.horizon is None)
+    if is_other_study and folder.logged_cells().isdisjoint(cell.key for cell in plan.cells):
         raise RunFolderError(
             f"{folder.place} is not empty: it holds the experiment '{name}', which shares no cell with "
             f"'{experiment.name}'. Choose another --out"
@@ -185,13 +185,13 @@ def _plan_update(
     return code, plan, experiment.jobs(plan.cells, request.settings, None)
 
 
-def _repair_folder(folder: RunFolder, jobs: Sequence[Job], progress: Progress, *, alone: bool) -> None:
+def _repair_folder(folder: RunFolder, jobs: Sequence[Job], progress: Progress, *, has_lock: bool) -> None:
     """Set damaged parts aside, and remove the files that a killed writer has left."""
-    if alone:  # otherwise the files may belong to another writer
+    if has_lock:  # otherwise the files may belong to another writer
         folder.remove_unfinished()
     for job in jobs:
-        for part, why in folder.unfit(job.key):
-            progress.say(f"{part.path} {why}: set aside as {folder.set_aside(part)}, and played again")
+        for part, reason in folder.unfit(job.key):
+            progress.say(f"{part.path} {reason}: set aside as {folder.set_aside(part)}, and played again")
 
 
 def _compare_with_study(
@@ -204,32 +204,33 @@ def _compare_with_study(
 ) -> _Difference:
     """Find the results to archive, and the archived results that can be restored."""
     logged = {key: parts for key in folder.logged_cells() if (parts := folder.unopened_parts(key))}
-    begun = [job for job in jobs if job.key in logged]
+    started_jobs = [job for job in jobs if job.key in logged]
     check = StalenessCheck(folder, mark_for_rerun(folder.facts(), rerun), code, call_isolated)
-    stale = check.find_stale(begun, progress)
-    too_long = {job.key for job in begun if job.key not in stale and logged[job.key][-1].last >= job.replications}
+    stale = check.find_stale(started_jobs, progress)
+    too_long = {
+        job.key for job in started_jobs if job.key not in stale and logged[job.key][-1].last >= job.replications
+    }
     available = {job.key: [] if job.key in stale else logged.get(job.key, []) for job in jobs}
     inputs = {key: cell_inputs for key, cell_inputs in check.inputs.items() if available.get(key)}
     difference = _Difference(stale, logged.keys() - available.keys(), too_long, available, inputs)
 
-    for archive, archive_facts in iter_archives(folder):
+    for archive, archive_metadata in iter_archives(folder):
         archived_keys = archive.logged_cells()
         combined_parts = {
             job.key: [*available[job.key], *archive.unopened_parts(job.key)] for job in jobs if job.key in archived_keys
         }
-        useful = [
-            job
-            for job in jobs
-            if job.key in combined_parts
-            and missing_ranges(job.replications, combined_parts[job.key])
-            != missing_ranges(job.replications, available[job.key])
-        ]
-        if not useful:
+        restorable_jobs = []
+        for job in jobs:
+            if job.key in combined_parts:
+                remaining_gaps = missing_ranges(job.replications, combined_parts[job.key])
+                if remaining_gaps != missing_ranges(job.replications, available[job.key]):
+                    restorable_jobs.append(job)
+        if not restorable_jobs:
             continue
 
-        check = StalenessCheck(archive, mark_for_rerun(archive_facts, rerun), code, call_isolated)
-        outdated = check.find_stale(useful, progress)
-        for job in useful:
+        check = StalenessCheck(archive, mark_for_rerun(archive_metadata, rerun), code, call_isolated)
+        outdated = check.find_stale(restorable_jobs, progress)
+        for job in restorable_jobs:
             if job.key not in outdated:
                 difference.archived.setdefault(job.key, []).append(archive)
                 available[job.key] = combined_parts[job.key]
@@ -240,8 +241,8 @@ def _compare_with_study(
 
 def _rewrite_folder(
     folder: RunFolder,
-    stored_facts: Mapping[str, Any],
-    facts: dict[str, Any],
+    stored_metadata: Mapping[str, Any],
+    metadata: dict[str, Any],
     plan: ExperimentPlan,
     difference: _Difference,
 ) -> RunFolder | None:
@@ -252,22 +253,26 @@ def _rewrite_folder(
     """
     archive = None
     archived = dict(difference.archived)
-    if leaving := difference.leaving:
-        archive = replace_cells(folder, stored_facts, leaving)
+    if keys_to_archive := difference.keys_to_archive:
+        archive = replace_cells(folder, stored_metadata, keys_to_archive)
         archived |= {key: [archive, *archived.get(key, ())] for key in difference.too_long}
 
     timings = {origin: origin.facts()["timing"] for origin in {origins[0] for origins in archived.values()}}
-    facts["timing"] = {key: timings[origins[0]][key] for key, origins in archived.items() if key in timings[origins[0]]}
-    facts["timing"] |= {key: spent for key, spent in stored_facts["timing"].items() if key not in leaving}
-    facts["sealed"] = stored_facts.get("sealed", False)
+    metadata["timing"] = {
+        key: timings[origins[0]][key] for key, origins in archived.items() if key in timings[origins[0]]
+    }
+    metadata["timing"] |= {
+        key: timing for key, timing in stored_metadata["timing"].items() if key not in keys_to_archive
+    }
+    metadata["sealed"] = stored_metadata.get("sealed", False)
     if difference.inputs:
-        facts["inputs"] = difference.inputs
-    if "devices" in stored_facts and any(difference.available.values()):
-        facts["devices"] = stored_facts["devices"]
+        metadata["inputs"] = difference.inputs
+    if "devices" in stored_metadata and any(difference.available.values()):
+        metadata["devices"] = stored_metadata["devices"]
 
-    folder.write_facts(facts | {"cells_outdated": True})  # two files cannot be replaced at once
+    folder.write_facts(metadata | {"cells_outdated": True})  # two files cannot be replaced at once
     folder.write_cells(plan.table)
-    folder.write_facts(facts)
+    folder.write_facts(metadata)
 
     for cell in plan.cells:
         for source in archived.get(cell.key, ()):
@@ -281,9 +286,12 @@ def _find_successors(
     """Return the cells that replace a dropped cell with the same labels, and what has changed, by key."""
     if not difference.dropped:
         return {}
-    stored, declared = folder.facts()["experiment"], experiment.as_json()
+    stored = folder.facts()["experiment"]
+    declared = experiment.as_json()
     changed = [name for name in _SHARED_FIELDS if stored.get(name) != declared.get(name)]
-    reason = f"{changed[0]} changed" if changed else "parameters or versions changed"
+    reason = "parameters or versions changed"
+    if changed:
+        reason = f"{changed[0]} changed"
 
     get_labels = itemgetter(*{"environment", "agent", "trial"}.intersection(plan.table.column_names))
     dropped = {get_labels(row) for row in folder.cells().to_pylist() if row["cell"] in difference.dropped}
@@ -292,25 +300,25 @@ def _find_successors(
 
 def _summarise_update(jobs: Sequence[Job], difference: _Difference, successors: Mapping[str, str]) -> str:
     """Return a line such as "kept 60 cells; 20 stale (mine.py changed); 20 new"."""
-    kept = [job for job in jobs if difference.available[job.key]]
+    reused_jobs = [job for job in jobs if difference.available[job.key]]
     reasons = {**successors, **difference.stale}
     reason_counts = Counter(reasons.get(job.key) for job in jobs if not difference.available[job.key])
-    new = reason_counts.pop(None, 0)
+    n_new = reason_counts.pop(None, 0)
 
     details = []
-    if restored := sum(job.key in difference.archived for job in kept):
-        details.append(f"{restored:,} from replaced results")
-    if incomplete := sum(difference.count_missing(job) > 0 for job in kept):
-        details.append(f"adding replications to {incomplete:,}")
+    if n_restored := sum(job.key in difference.archived for job in reused_jobs):
+        details.append(f"{n_restored:,} from replaced results")
+    if n_incomplete := sum(difference.count_missing(job) > 0 for job in reused_jobs):
+        details.append(f"adding replications to {n_incomplete:,}")
 
-    clauses = [f"kept {count(len(kept), 'cell')}"]
+    clauses = [f"kept {count(len(reused_jobs), 'cell')}"]
     if details:
         clauses[0] += f" ({', '.join(details)})"
-    clauses += [f"{n:,} stale ({why})" for why, n in reason_counts.items()]
-    if new:
-        clauses.append(f"{new:,} new")
-    if (removed := len(difference.dropped) - len(successors)) > 0:
-        clauses.append(f"{removed:,} no longer in the study")
+    clauses += [f"{n:,} stale ({reason})" for reason, n in reason_counts.items()]
+    if n_new:
+        clauses.append(f"{n_new:,} new")
+    if (n_removed := len(difference.dropped) - len(successors)) > 0:
+        clauses.append(f"{n_removed:,} no longer in the study")
     return "; ".join(clauses)
 
 

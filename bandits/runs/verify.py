@@ -82,44 +82,44 @@ def verify(
         settings: Device for a neural run.
         moved: New paths of a neural run's pre-trained ``model``, ``images`` or ``text``, if they have moved.
     """
-    folder, facts, experiment = reopen(place)
+    folder, metadata, experiment = reopen(place)
     if moved:
         experiment = experiment.moved(**moved)
 
     findings = []
     settings = settings or Settings()
-    other_version = facts["versions"].get("bandits") != __version__
+    other_version = metadata["versions"].get("bandits") != __version__
     with IsolatedCall(settings.task_timeout) as call_isolated:
         plan = plan_experiment(experiment, call_isolated, lenient=True)
-        split = split_resumable_cells(folder, facts, plan)
-        for key, (label, why) in split.others.items():
-            findings.append(Finding(key, label, [], [], 0, why=why))
+        split = split_resumable_cells(folder, metadata, plan)
+        for key, (label, reason) in split.others.items():
+            findings.append(Finding(key, label, [], [], 0, why=reason))
             report(findings[-1])
 
-        misdescribed = {}
+        table_errors = {}
         if not moved:  # paths are among the parameters, so new ones would look like damage
-            misdescribed = contradictions(folder.cells(), plan.table, same_code=is_same_code(facts))
+            table_errors = contradictions(folder.cells(), plan.table, same_code=is_same_code(metadata))
 
         for cell in split.cells:
-            unfit = {part.path: f"{part.path} {why}" for part, why in folder.unfit(cell.key)}
-            damage = [*misdescribed.get(cell.key, ()), *unfit.values()]
-            parts = [part for part in folder.parts(cell.key) if part.path not in unfit]
+            damaged_parts = {part.path: f"{part.path} {reason}" for part, reason in folder.unfit(cell.key)}
+            damage = [*table_errors.get(cell.key, ()), *damaged_parts.values()]
+            parts = [part for part in folder.parts(cell.key) if part.path not in damaged_parts]
             if cell.replays or damage:
                 build_job = partial(_build_replay_job, experiment, cell, settings)
                 finding = _replay_sample(folder, cell, build_job, parts, sample, call_isolated)
-                why = finding.why
-                if finding.differing and other_version and not why:
-                    why = f"{describe_first_version(facts)} started the run: the code may have changed since then"
-                findings.append(replace(finding, damage=damage, why=why))
+                reason = finding.why
+                if finding.differing and other_version and not reason:
+                    reason = f"{describe_first_version(metadata)} started the run: the code may have changed since then"
+                findings.append(replace(finding, damage=damage, why=reason))
                 report(findings[-1])
     return findings
 
 
 def _build_replay_job(experiment: Declaration, cell: AnyCell, settings: Settings, logged: pa.Table) -> Job:
     """Return a cell's job, with the share of GPUs recorded in the log, limited to this machine's GPUs."""
-    share = read_table_metadata(logged).get("gpus")
-    if share and settings.gpus_per_job is None:
-        settings = replace(settings, gpus_per_job=min(share, max(1, gpu_count())))
+    gpu_share = read_table_metadata(logged).get("gpus")
+    if gpu_share and settings.gpus_per_job is None:
+        settings = replace(settings, gpus_per_job=min(gpu_share, max(1, gpu_count())))
     (job,) = experiment.jobs([cell], settings, None)
     return job.without_fast_paths()
 
@@ -143,16 +143,18 @@ def _replay_sample(
         call_isolated: Runs user code in another process.
     """
     block = getattr(cell, "block", 1)
-    present = [replication for part in parts for replication in range(part.first, part.last + 1, block)]
-    chosen = _pick_evenly(present, sample) if cell.replays else []
+    finished_replications = [replication for part in parts for replication in range(part.first, part.last + 1, block)]
+    selection = []
+    if cell.replays:
+        selection = _pick_evenly(finished_replications, sample)
 
     differing = []
-    sampled = set()
+    sampled_parts = set()
     tolerance = 0.0
-    why = ""
-    for replication in chosen:
+    reason = ""
+    for replication in selection:
         part = next(part for part in parts if part.first <= replication <= part.last)
-        sampled.add(part)
+        sampled_parts.add(part)
         try:
             logged = folder.read_part(part)
             replayed = call_isolated(f"playing {cell.label} again", build_job(logged).replay, logged, replication)
@@ -161,14 +163,15 @@ def _replay_sample(
         tolerance = max(tolerance, replayed.tolerance)
         if not replayed.same:
             differing.append(replication)
-            why = replayed.why or why
+            reason = replayed.why or reason
 
-    finished = len(present) * block
-    finding = Finding(cell.key, cell.label, chosen, differing, max(0, cell.replications - finished), tolerance, why)
-    return replace(finding, finished=finished, block=block, files=len(parts), sampled_files=len(sampled))
+    finished = len(finished_replications) * block
+    n_missing = max(0, cell.replications - finished)
+    finding = Finding(cell.key, cell.label, selection, differing, n_missing, tolerance, reason)
+    return replace(finding, finished=finished, block=block, files=len(parts), sampled_files=len(sampled_parts))
 
 
-def _pick_evenly(values: Sequence[int], most: int) -> list[int]:
-    """Return up to ``most`` evenly spaced values, including the first and the last."""
-    indices = np.unique(np.linspace(0, len(values) - 1, min(most, len(values))).round().astype(int))
+def _pick_evenly(values: Sequence[int], max_count: int) -> list[int]:
+    """Return up to ``max_count`` evenly spaced values, including the first and the last."""
+    indices = np.unique(np.linspace(0, len(values) - 1, min(max_count, len(values))).round().astype(int))
     return [values[i] for i in indices]

@@ -51,7 +51,7 @@ def test_a_part_costs_its_share():
 
 
 def test_of_many_cells_some_stand_for_the_others(monkeypatch):
-    monkeypatch.setattr(costs, "MOST_MEASURED", 4)
+    monkeypatch.setattr(costs, "MAX_MEASURED_CELLS", 4)
     swept = STUDY.replace(horizon=100).sweep("ucb1.c", [i / 10 for i in range(1, 21)])
     predicted = costs.predict(swept, ONE)
     assert (predicted.cells, predicted.measured, predicted.replications) == (21, 3, 21 * 400)

@@ -91,8 +91,8 @@ def test_a_notebook_shows_how_far_a_simulation_is_and_tidies_up(monkeypatch):
     monkeypatch.setitem(sys.modules, "IPython.display", display)
     simulate(COINS, agent("ucb1"), horizon=20)
     assert not shown, "what takes a moment needs no bar"
-    monkeypatch.setattr(progress_line, "SOON_S", 0)
-    monkeypatch.setattr(progress_line, "PAUSE_S", 0)
+    monkeypatch.setattr(progress_line, "INITIAL_DELAY_S", 0)
+    monkeypatch.setattr(progress_line, "REDRAW_INTERVAL_S", 0)
     simulate(COINS, [agent("ucb1"), agent("uniform")], horizon=20, checkpoints=2)
     assert "value=0.500" in " ".join(shown)
     assert "value=1.000" in shown[-2]
@@ -105,8 +105,8 @@ def test_a_terminal_shows_how_far_a_simulation_is_and_a_file_does_not(monkeypatc
     stream = io.StringIO()
     stream.isatty = lambda: terminal
     monkeypatch.setattr(sys, "stderr", stream)
-    monkeypatch.setattr(progress_line, "SOON_S", 0)
-    monkeypatch.setattr(progress_line, "PAUSE_S", 0)
+    monkeypatch.setattr(progress_line, "INITIAL_DELAY_S", 0)
+    monkeypatch.setattr(progress_line, "REDRAW_INTERVAL_S", 0)
     monkeypatch.setenv("TERM", "xterm")
     simulate(COINS, agent("ucb1"), horizon=20)
     assert ("100%" in stream.getvalue()) == terminal
