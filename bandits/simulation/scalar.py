@@ -140,7 +140,7 @@ class ScalarAgent:
         try:
             self._loops["init"].for_all(self._state, self._p)
         except Exception:  # played again without the compiler, the error names the author's line
-            self._run_plainly("init", lambda b: (self._p,))
+            self._rerun_in_python("init", lambda b: (self._p,))
             raise
 
     def _compile(self) -> None:
@@ -180,10 +180,10 @@ class ScalarAgent:
         """Choose one arm per replication: int64, shape (B,)."""
         try:
             if not self._returns_arms:
-                self._check_returned(t)
+                self._check_return_type(t)
             self._loops["act"].for_all(self._state, t, self._p, self._key, self._action)
         except Exception:  # as in __init__
-            self._run_plainly("act", lambda b: (t, self._p, Draw(self._key, b, t)))
+            self._rerun_in_python("act", lambda b: (t, self._p, Draw(self._key, b, t)))
             raise
         return self._action
 
@@ -192,30 +192,30 @@ class ScalarAgent:
         try:
             self._loops["update"].for_all(self._state, t, action, feedback.reward, self._p)
         except Exception:  # as in __init__
-            self._run_plainly("update", lambda b: (t, int(action[b]), feedback.reward[b], self._p))
+            self._rerun_in_python("update", lambda b: (t, int(action[b]), feedback.reward[b], self._p))
             raise
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Learn from one round in the replications that ``seen`` marks."""
-        before = self._state[~seen]
+        saved_state = self._state[~seen]
         self.update(t, action, feedback)
-        self._state[~seen] = before
+        self._state[~seen] = saved_state
 
-    def _check_returned(self, t: int) -> None:
+    def _check_return_type(self, t: int) -> None:
         """Refuse an ``act`` that is compiled to return anything but whole numbers: as an arm, 1.9 would be 1."""
         from numba import typeof, types
 
         act = self._loops["act"].for_one
         arguments = tuple(typeof(value) for value in (self._state[0], t, self._p, Draw(self._key, 0, t)))
         act.compile(arguments)
-        returned = act.overloads[arguments].signature.return_type
-        if not isinstance(returned, types.Integer):
+        return_type = act.overloads[arguments].signature.return_type
+        if not isinstance(return_type, types.Integer):
             code = act.py_func.__code__
-            where = location_in(code.co_filename, code.co_firstlineno, code.co_name)
-            raise TypeError(f"act returns {returned}, expected a whole number, the arm, in every case ({where})")
+            location = location_in(code.co_filename, code.co_firstlineno, code.co_name)
+            raise TypeError(f"act returns {return_type}, expected a whole number, the arm, in every case ({location})")
         self._returns_arms = True
 
-    def _run_plainly(self, name: str, arguments: Callable[[int], tuple[Any, ...]]) -> None:
+    def _rerun_in_python(self, name: str, arguments: Callable[[int], tuple[Any, ...]]) -> None:
         """Rerun a failed function in plain Python, lane by lane, to raise an error with the index and the line.
 
         If the function does not fail again, the caller raises the original error.

@@ -86,35 +86,37 @@ def environment(name: str | type, **parameters: Any) -> Spec:
     return Spec("environment", _resolve_name("environment", name), parameters)
 
 
-def as_spec(kind: SpecKind, given: object) -> Spec:
+def as_spec(kind: SpecKind, value: object) -> Spec:
     """Convert an agent or environment, given as a `Spec`, a class or a text, to a `Spec`.
 
     Raises:
         BadParameter: The value has another type or kind.
     """
-    if isinstance(given, Spec) and given.kind == kind:
-        return given
-    if isinstance(given, Spec) and "trial" not in (kind, given.kind):
-        raise BadParameter(f"expected an {kind}, got {given!r:.80}. Pass the environment first, and then the agent")
-    if kind != "trial" and isinstance(given, type):
-        return Spec(kind, _resolve_name(kind, given), {})
-    if kind != "trial" and isinstance(given, str) and (spec := parse_spec(kind, given)):
+    if isinstance(value, Spec) and value.kind == kind:
+        return value
+    if isinstance(value, Spec) and "trial" not in (kind, value.kind):
+        raise BadParameter(f"expected an {kind}, got {value!r:.80}. Pass the environment first, and then the agent")
+    if kind != "trial" and isinstance(value, type):
+        return Spec(kind, _resolve_name(kind, value), {})
+    if kind != "trial" and isinstance(value, str) and (spec := parse_spec(kind, value)):
         return spec
-    raise BadParameter(f"{kind}s must be declared with {kind}(...), got {given!r:.80}")
+    raise BadParameter(f"{kind}s must be declared with {kind}(...), got {value!r:.80}")
 
 
-def _resolve_name(kind: Literal["agent", "environment"], given: object) -> str:
+def _resolve_name(kind: Literal["agent", "environment"], value: object) -> str:
     """Return the name of an agent or environment that is given by its name or its class."""
-    if isinstance(given, str):
-        return given
-    if not isinstance(given, type):
-        remedy = f"pass the class itself and its parameters, as in {kind}({type(given).__name__}, ...)"
-        if isinstance(given, Spec):
+    if isinstance(value, str):
+        return value
+    if not isinstance(value, type):
+        remedy = f"pass the class itself and its parameters, as in {kind}({type(value).__name__}, ...)"
+        if isinstance(value, Spec):
             remedy = "to change the parameters of a specification, use its method with_parameters"
-        elif callable(given):
-            remedy = "make a class of a formula with @index_policy" if kind == "agent" else "use external_environment"
-        raise BadParameter(f"{kind}(...) takes a name or a class, got {given!r:.60}: {remedy}")
+        elif callable(value):
+            remedy = "use external_environment"
+            if kind == "agent":
+                remedy = "make a class of a formula with @index_policy"
+        raise BadParameter(f"{kind}(...) takes a name or a class, got {value!r:.60}: {remedy}")
 
     from .declaring.class_names import name_class  # imported late: it loads wrappers that are seldom needed
 
-    return name_class(kind, given)
+    return name_class(kind, value)

@@ -70,11 +70,13 @@ def walk_state(
 
     holders = (*outer, holder)
     for name, original in _list_members(holder):
-        value = original if viewer is None else viewer.view_of_state(original)
-        if isinstance(value, _CONSTANT) or _is_code(value):
+        value = original
+        if viewer is not None:
+            value = viewer.view_of_state(original)
+        if isinstance(value, _SKIPPED_TYPES) or _is_code(value):
             continue
         value_path = (*path, name)
-        is_atomic = isinstance(value, _ATOMIC) or is_opaque(value)
+        is_atomic = isinstance(value, _ATOMIC_TYPES) or is_opaque(value)
         if is_atomic or not _is_traversable(value):
             yield Leaf(holder, name, value, value_path, holders)
         if not is_atomic and id(original) not in seen:
@@ -84,17 +86,19 @@ def walk_state(
 
 def is_deterministic(agent: object) -> bool:
     """Return whether an agent holds only arrays, numbers and texts: any other object may draw random numbers."""
-    return all(isinstance(leaf.value, _DATA) for leaf in walk_state(agent))
+    return all(isinstance(leaf.value, _DATA_TYPES) for leaf in walk_state(agent))
 
 
 def get_member(holder: Any, name: Any) -> Any:
     """Return an attribute of an object, or an entry of a list or dictionary."""
-    return holder[name] if isinstance(holder, dict | list | tuple) else getattr(holder, name)
+    if isinstance(holder, dict | list | tuple):
+        return holder[name]
+    return getattr(holder, name)
 
 
-_CONSTANT = (Problem, FeedbackGraph, type)
-_DATA = (np.ndarray, np.generic, str, bytes, int, float, type(None))
-_ATOMIC = (*_DATA, Stream, Streams, Key, GlobalGenerators, ModuleType, Logger)
+_SKIPPED_TYPES = (Problem, FeedbackGraph, type)
+_DATA_TYPES = (np.ndarray, np.generic, str, bytes, int, float, type(None))
+_ATOMIC_TYPES = (*_DATA_TYPES, Stream, Streams, Key, GlobalGenerators, ModuleType, Logger)
 
 
 def _is_code(value: object) -> bool:
@@ -127,5 +131,5 @@ def _is_traversable(value: object) -> bool:
     """Return whether `_list_members` shows an object's whole state, unlike for a random generator, a set or a file."""
     if isinstance(value, dict | list | tuple):
         return True
-    plain = getattr(type(value), "__reduce__", None) is object.__reduce__
-    return plain and (hasattr(value, "__dict__") or hasattr(value, "__slots__"))
+    has_default_pickling = getattr(type(value), "__reduce__", None) is object.__reduce__
+    return has_default_pickling and (hasattr(value, "__dict__") or hasattr(value, "__slots__"))

@@ -14,7 +14,7 @@ import pyarrow as pa
 from ..numerics.compile_notice import notice
 from ..registry import load_builtin
 
-notice.wanted = False  # the run says which cell a worker compiles
+notice.wanted = False  # silence the compiler's notice: the run reports which cell a worker compiles
 
 with suppress(Exception):  # an error recurs, and is reported, where the code is used
     for kind in ("agent", "environment"):

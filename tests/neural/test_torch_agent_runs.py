@@ -97,7 +97,7 @@ def test_a_difference_on_another_device_names_that_of_the_run(study, tmp_path, m
 
 
 def test_a_dry_run_cuts_no_batch(study, monkeypatch):
-    monkeypatch.setattr("bandits.runs.costs.PATIENCE_S", 0.01)
+    monkeypatch.setattr("bandits.runs.costs.MEASURING_BUDGET_S", 0.01)
     costs = predict(study, SERIAL)
     assert costs.tasks <= 3
     assert costs.log_bytes > 0

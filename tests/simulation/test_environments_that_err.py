@@ -53,7 +53,7 @@ def absent(value):
     ],
 )
 def test_it_is_told_what_is_expected(monkeypatch, methods, says):
-    monkeypatch.setattr("bandits.simulation.playing.loop._MOST_REFUSALS", 50)
+    monkeypatch.setattr("bandits.simulation.playing.loop._MAX_REFUSALS", 50)
     register_environment("mine")(type("Mine", (Coins,), methods))
     with pytest.raises(PlayError, match=says):
         simulate(environment("mine"), agent("ucb1"), horizon=20, replications=8)

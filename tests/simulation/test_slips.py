@@ -331,7 +331,7 @@ def test_a_slow_agent_is_probed_for_fewer_rounds(monkeypatch):
             self.rounds.append(t)
             return super().act(t)
 
-    monkeypatch.setattr(probe, "MOST_SECONDS", 0.0)
+    monkeypatch.setattr(probe, "MAX_SECONDS", 0.0)
     curve(Counts, horizon=300)
     assert len(Counts.rounds) < 64 + 10 + 300
 

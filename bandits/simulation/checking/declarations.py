@@ -31,6 +31,7 @@ _READ_FROM_CLASS = (
     "plays_in_turn",
     "shares_outside_network",
 )
+_SET_IN_CLASS = "set it in the body of the class, not on self"
 _MAX_LENGTH_DIFFERENCE = 2  # letters by which a misspelt name may be longer or shorter
 _SHORTEST_NAME = 8  # a shorter name, such as note, is one typo away from unrelated words
 
@@ -38,13 +39,11 @@ _SHORTEST_NAME = 8  # a shorter name, such as note, is one typo away from unrela
 def list_ignored_abilities(agent: object) -> list[str]:
     """Return a warning for each attribute of an agent that looks like a declaration, but has no effect."""
     lines = list(_find_ignored_attributes(Abilities, agent))
-    of_object = Abilities.of(agent)
-    of_class = Abilities.of(type(agent))
+    instance_abilities = Abilities.of(agent)
+    class_abilities = Abilities.of(type(agent))
     for name in _READ_FROM_CLASS:
-        if (value := getattr(of_object, name)) != getattr(of_class, name):
-            lines.append(
-                f"{_format_attribute(agent, name, value)} is ignored: set it in the body of the class, not on self"
-            )
+        if (value := getattr(instance_abilities, name)) != getattr(class_abilities, name):
+            lines.append(f"{_format_attribute(agent, name, value)} is ignored: {_SET_IN_CLASS}")
 
     gpus = getattr(agent, "gpus", None)
     if isinstance(gpus, int | float) and gpus > 0:
@@ -52,9 +51,7 @@ def list_ignored_abilities(agent: object) -> list[str]:
             remedy = "subclass bandits.neural.agents.TorchAgent or ModuleAgent, which get a device"
             lines.append(f"{_format_attribute(agent, 'gpus', gpus)} is ignored: {remedy}")
         elif gpus != getattr(type(agent), "gpus", None):
-            lines.append(
-                f"{_format_attribute(agent, 'gpus', gpus)} is ignored: set it in the body of the class, not on self"
-            )
+            lines.append(f"{_format_attribute(agent, 'gpus', gpus)} is ignored: {_SET_IN_CLASS}")
     return lines
 
 
@@ -74,17 +71,19 @@ def _find_ignored_attributes(kind: type[Abilities | Traits], holder: object) -> 
             is_default = getattr(declared, name) is fields[name].default
             if value is not None and is_default and not isinstance(value, types):
                 yield f"{_format_attribute(holder, name, value)} is ignored: make it {expected}, or rename it"
-        elif meant := find_nearest_name(name, fields):
-            is_unset = getattr(declared, meant) is fields[meant].default
-            if is_unset and _is_near_miss(name, value, meant):
-                yield f"{_format_attribute(holder, name, value)} declares nothing. Did you mean '{meant}'?"
+        elif field_name := find_nearest_name(name, fields):
+            is_unset = getattr(declared, field_name) is fields[field_name].default
+            if is_unset and _is_near_miss(name, value, field_name):
+                yield f"{_format_attribute(holder, name, value)} declares nothing. Did you mean '{field_name}'?"
 
 
-def _is_near_miss(name: str, value: object, meant: str) -> bool:
+def _is_near_miss(name: str, value: object, field_name: str) -> bool:
     """Return whether an attribute is close to a field, both in its name and in the type of its value."""
-    if len(meant) < _SHORTEST_NAME or abs(len(name) - len(meant)) > _MAX_LENGTH_DIFFERENCE:
+    if len(field_name) < _SHORTEST_NAME or abs(len(name) - len(field_name)) > _MAX_LENGTH_DIFFERENCE:
         return False
-    return isinstance(value, get_declared_type(meant)[0]) or (meant == "most_rounds" and isinstance(value, float))
+    if field_name == "most_rounds" and isinstance(value, float):
+        return True
+    return isinstance(value, get_declared_type(field_name)[0])
 
 
 def _collect_user_attributes(holder: object) -> dict[str, Any]:
@@ -98,5 +97,7 @@ def _collect_user_attributes(holder: object) -> dict[str, Any]:
 
 
 def _format_attribute(holder: object, name: str, value: object) -> str:
-    shown = "a method" if callable(value) else shorten_text(" ".join(repr(value).split()), 40)
-    return f"{type(holder).__name__}.{name} = {shown}"
+    text = "a method"
+    if not callable(value):
+        text = shorten_text(" ".join(repr(value).split()), 40)
+    return f"{type(holder).__name__}.{name} = {text}"

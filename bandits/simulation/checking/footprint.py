@@ -31,17 +31,17 @@ def check_memory(label: str, environment: Environment, agent: Agent, workers: in
     if problem.n_arms * (problem.n_learners or 1) * n_features < _MIN_CHECKED_SIZE:
         return
 
-    needed = _count_array_bytes((environment, agent))
+    required_bytes = _count_array_bytes((environment, agent))
     available = memory()
-    needs = f"{label} needs {file_size(needed)} of memory"
+    requirement = f"{label} needs {file_size(required_bytes)} of memory"
     remedy = "use fewer arms, features or learners"
-    if needed > available:
-        raise BadParameter(f"{needs}, but this machine has {file_size(available)}: {remedy}")
+    if required_bytes > available:
+        raise BadParameter(f"{requirement}, but this machine has {file_size(available)}: {remedy}")
 
-    max_workers = max(1.0, _MEMORY_SHARE * available / max(needed, 1))
+    max_workers = max(1.0, _MEMORY_SHARE * available / max(required_bytes, 1))
     if workers > max_workers:
         raise BadParameter(
-            f"{needs} in each of {workers} workers, but this machine has {file_size(available)}: use --workers "
+            f"{requirement} in each of {workers} workers, but this machine has {file_size(available)}: use --workers "
             f"{int(max_workers)}, or {remedy}"
         )
 

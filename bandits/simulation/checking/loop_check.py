@@ -16,21 +16,21 @@ from ...errors import PlayError
 from ..cell import Cell
 from ..specs import Spec
 
-_ROUNDS = 1_000  # beyond the opening, in which most agents play each arm once, and in Python
+_ROUNDS = 1_000  # compared after the initial rounds, in which most agents play each arm once in the Python loop
 _LANES = 8
 
 Play = Callable[[int, tuple[int, ...]], Mapping[str, NDArray[Any]]]
 """``play(size, checkpoints)`` returns the log of the first replications."""
 
-_verdicts: dict[Hashable, str | None] = {}
+_verdicts: dict[Hashable, str | None] = {}  # cached results of `_describe_difference`
 
 
 def compare_loops(cell: Cell, n_arms: int, play_in_python: Play, play_compiled: Play) -> str | None:
     """Return a warning if the loops log different bits in the first rounds of a cell; None if they agree."""
     arrivals = cell.environment.arrivals
     delay = 0 if arrivals is None else arrivals.constant
-    opening = n_arms * (1 + delay)  # an arm is played until its first reward arrives
-    rounds = min(cell.horizon, opening + _ROUNDS)
+    initial_rounds = n_arms * (1 + delay)  # an arm is played until its first reward arrives
+    rounds = min(cell.horizon, initial_rounds + _ROUNDS)
     key = (_make_cache_key(cell.agent), _make_cache_key(cell.environment), cell.problem_kind, delay, rounds)
     if key not in _verdicts:
         _verdicts[key] = _describe_difference(rounds, play_in_python, play_compiled)

@@ -18,8 +18,8 @@ from ...protocol import Environment
 Step = Callable[[int, IntArray], Feedback]
 
 _THOROUGH_ROUNDS = 64  # later rounds are checked only for shapes and NaN, which costs little
-_ROUNDING = 1e-9
-_FROM_ADJACENCY = (
+_TOLERANCE = 1e-9
+_ADJACENCY_ADVICE = (
     "a noise level of 0 means an exact observation, and np.inf means none. Pass np.where(adjacency, sd, np.inf), or, "
     "if the zeros are meant, bandits.feedback_graph.FeedbackGraph.of_matrix(matrix)"
 )
@@ -31,14 +31,14 @@ def check_noise_matrix(problem: Problem) -> None:
     Raises:
         ValueError: The matrix has the wrong shape or a negative entry, or is an adjacency matrix.
     """
-    given = vars(problem)["observation_sd"]
+    noise = vars(problem)["observation_sd"]
     n_arms = problem.n_arms
-    if isinstance(given, FeedbackGraph) and given.n_arms != n_arms:
-        raise ValueError(f"observation_sd is a graph of {given.n_arms} arms, expected {n_arms}")
-    if given is None or isinstance(given, FeedbackGraph):
+    if isinstance(noise, FeedbackGraph) and noise.n_arms != n_arms:
+        raise ValueError(f"observation_sd is a graph of {noise.n_arms} arms, expected {n_arms}")
+    if noise is None or isinstance(noise, FeedbackGraph):
         return
 
-    matrix = np.asarray(given)
+    matrix = np.asarray(noise)
     if matrix.shape != (n_arms, n_arms):
         raise ValueError(f"observation_sd has shape {matrix.shape}, expected {(n_arms, n_arms)}: a row for each arm")
     if (matrix < 0).any():
@@ -46,9 +46,9 @@ def check_noise_matrix(problem: Problem) -> None:
 
     levels = np.unique(matrix[~np.eye(n_arms, dtype=bool)]).tolist()
     if matrix.dtype == bool or levels == [0, 1]:
-        raise ValueError(f"observation_sd is an adjacency matrix, but {_FROM_ADJACENCY}")
+        raise ValueError(f"observation_sd is an adjacency matrix, but {_ADJACENCY_ADVICE}")
     if 0 in levels and matrix.any() and np.isfinite(matrix).all():
-        warnings.warn(f"observation_sd has zeros and no np.inf: {_FROM_ADJACENCY}", stacklevel=1)
+        warnings.warn(f"observation_sd has zeros and no np.inf: {_ADJACENCY_ADVICE}", stacklevel=1)
 
 
 def guard_step(environment: Environment, *, warns: bool = True) -> Step:
@@ -95,10 +95,10 @@ class _ValidatedStep:
         if table is None and self._has_only_loops:
             return feedback
         if not isinstance(table, np.ndarray) or table.shape != shape or table.dtype.kind not in "biuf":
-            got = f"{table.dtype} of shape {table.shape}" if isinstance(table, np.ndarray) else f"{table!r:.40}"
+            actual = f"{table.dtype} of shape {table.shape}" if isinstance(table, np.ndarray) else f"{table!r:.40}"
             raise PlayError(
                 f"the environment declares observation_sd, so its feedback must include observations= of shape "
-                f"{shape}, with 0 for the arms not seen, got {got}"
+                f"{shape}, with 0 for the arms not seen, got {actual}"
             )
 
         values = table.astype(np.float64, copy=False)
@@ -118,11 +118,11 @@ class _ValidatedStep:
         problem = self._problem
         graph = self._graph if problem.graph_at is None else problem.graph_at(t)
         for b, played in enumerate(action.tolist()):
-            listed = revealed.arms[: revealed.count[b], b].tolist()
+            revealed_arms = revealed.arms[: revealed.count[b], b].tolist()
             neighbours = graph.seen[graph.edges_of(b * graph.stride + played)].tolist()
-            if listed != sorted(set(listed).intersection(neighbours)):
+            if revealed_arms != sorted(set(revealed_arms).intersection(neighbours)):
                 raise PlayError(
-                    f"the environment's observations after arm {played} are of the arms {listed}, expected its "
+                    f"the environment's observations after arm {played} are of the arms {revealed_arms}, expected its "
                     f"neighbours in increasing order, {neighbours}"
                 )
 
@@ -140,7 +140,7 @@ class _ValidatedStep:
 
         if self._problem.reward_range is not None:
             low, high = self._problem.reward_range
-            is_wrong = (values < low - _ROUNDING) | (values > high + _ROUNDING)
+            is_wrong = (values < low - _TOLERANCE) | (values > high + _TOLERANCE)
             message = f"an observation of the environment lies outside its reward_range=({low:g}, {high:g})"
         else:
             is_wrong = (values == 0.0) & (revealed.sd > 0.0) & (self._problem.noise_sd is not None)

@@ -42,29 +42,29 @@ def check_overrides(agent: object) -> None:
 
 def _find_reachable_names(cls: type, overridden: set[str]) -> set[str]:
     """Return the attributes that the engine's calls may reach. When in doubt, a name counts as reached."""
-    waiting = _ENTRY_POINTS - {"round_kernels"}  # round_kernels only checks whether methods were overridden
+    to_visit = _ENTRY_POINTS - {"round_kernels"}  # round_kernels only checks whether methods were overridden
     for base in cls.__mro__:
         if not base.__module__.startswith("bandits."):
-            waiting |= vars(base).keys() - overridden
+            to_visit |= vars(base).keys() - overridden
 
     reached: set[str] = set()
-    while waiting:
-        name = waiting.pop()
+    while to_visit:
+        name = to_visit.pop()
         reached.add(name)
         for base in cls.__mro__:
             if name in vars(base):
-                used = set(_list_names(vars(base)[name], set()))
-                waiting |= used - reached
-                if name not in used:  # else the override may call the method of its base class
+                used_names = set(_list_names(vars(base)[name], set()))
+                to_visit |= used_names - reached
+                if name not in used_names:  # else the override may call the method of its base class
                     break
     return reached
 
 
-def _list_names(member: object, seen: set[int]) -> Iterator[str]:
+def _list_names(member: object, visited_ids: set[int]) -> Iterator[str]:
     """Yield the names in the code of a function, property or class, and in the user's helpers that it refers to."""
-    if id(member) in seen:
+    if id(member) in visited_ids:
         return
-    seen.add(id(member))
+    visited_ids.add(id(member))
 
     helpers: list[object] = []
     if isinstance(member, type) and not hasattr(member, "act"):  # a helper class, not the agent's own
@@ -75,7 +75,7 @@ def _list_names(member: object, seen: set[int]) -> Iterator[str]:
             helpers += _list_helpers(function)
 
     for helper in helpers:
-        yield from _list_names(helper, seen)
+        yield from _list_names(helper, visited_ids)
 
 
 def _list_helpers(function: FunctionType) -> Iterator[object]:

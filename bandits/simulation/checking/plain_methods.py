@@ -9,13 +9,13 @@ from typing import Any
 
 from ...protocol import method
 from ..wrappers.binding import is_name_for_role, list_parameters, select_positional
-from ..wrappers.external_agent import SELECTING
+from ..wrappers.external_agent import SELECT_METHODS
 
 
 def has_plain_methods(holder: object) -> bool:
     """Return whether an agent or its class chooses or learns with the methods of an external agent."""
     if not method(holder, "act"):
-        return any(method(holder, name) for name in SELECTING)
+        return any(method(holder, name) for name in SELECT_METHODS)
     self_argument = ("self",) if inspect.isclass(holder) else ()
     update = method(holder, "update")
     if update is None or accepts_arguments(update, (*self_argument, "t", "action", "feedback")):

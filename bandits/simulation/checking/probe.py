@@ -27,21 +27,23 @@ from ...errors import PlayError
 from ...problem import SparseFeedback
 from ...protocol import Abilities, Agent, Feedback, IntArray
 
-MOST_SECONDS = 0.25  # limit of the first play: a slow agent or environment is probed for fewer rounds
+MAX_SECONDS = 0.25  # limit of the first play: a slow agent or environment is probed for fewer rounds
 _ENGINE_COLUMNS = ("reward", "regret", "optimal", "bound_constant")
 
 Log = Mapping[str, NDArray[Any]]
 Play = Callable[[int, int, int, Callable[[Agent], Agent]], Log]
-"""``play(first, size, rounds, watched)`` plays a batch, with the cell's agent wrapped by ``watched``."""
+"""``play(first, size, rounds, wrap_agent)`` plays a batch, with the cell's agent wrapped by ``wrap_agent``."""
 
 
-class _Note(NamedTuple):
+class _Event(NamedTuple):
+    """One quantity of round t, such as the action or the reward, for a pair of replications."""
+
     t: int
-    what: str
+    quantity: str
     value: Any
 
 
-_Notes = dict[int, list[_Note]]  # by the first replication of a pair
+_EventsByPair = dict[int, list[_Event]]  # by the first replication of a pair
 
 
 @dataclass
@@ -63,23 +65,23 @@ class _Recorder:
     seconds: float = math.inf
     rewards: tuple[float, float] | None = None
 
-    def watch(self, play: Play, rounds: int) -> _Notes:
-        """Play some rounds, and return the notes."""
-        self._notes: _Notes = {pair: [] for pair in self.pairs}
+    def watch(self, play: Play, rounds: int) -> _EventsByPair:
+        """Play some rounds, and return the recorded events of each pair."""
+        self._events: _EventsByPair = {pair: [] for pair in self.pairs}
         self.log: Log | None = None  # stays None if the time is up
         with suppress(_TimeIsUp):
             self.log = play(self.first, self.size, rounds, self._wrap_agent)
-        return self._notes
+        return self._events
 
     def _wrap_agent(self, agent: Agent) -> Agent:
         self._agent = agent
-        self._end = time.monotonic() + self.seconds
+        self._deadline = time.monotonic() + self.seconds
         self._chooses_points = Abilities.of(agent).chooses_points
         return self
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Let the agent act."""
-        if t > 1 and time.monotonic() > self._end:
+        if t > 1 and time.monotonic() > self._deadline:
             raise _TimeIsUp
         self._context = copy.copy(context)
         return self._agent.act(t, copy.copy(context) if self.isolated else context)
@@ -92,35 +94,38 @@ class _Recorder:
         """
         if self.rewards is not None:
             low, high = self.rewards
-            slack = 1e-9 * max(1.0, abs(low), abs(high))
-            outside = ~((feedback.reward >= low - slack) & (feedback.reward <= high + slack))  # also catches NaN
+            tolerance = 1e-9 * max(1.0, abs(low), abs(high))
+            inside = (feedback.reward >= low - tolerance) & (feedback.reward <= high + tolerance)
+            outside = ~inside  # also catches NaN
             if outside.any():
-                got = f"{feedback.reward[outside][0]:.6g}"
-                raise PlayError(f"the environment returned reward {got}, but declares reward_range=({low:g}, {high:g})")
+                reward = f"{feedback.reward[outside][0]:.6g}"
+                raise PlayError(
+                    f"the environment returned reward {reward}, but declares reward_range=({low:g}, {high:g})"
+                )
 
-        self._note(t, "context", self._context)  # only the last context: the number of retries depends on the batch
-        self._note(t, "action", action)
+        self._record(t, "context", self._context)  # only the last context: the number of retries depends on the batch
+        self._record(t, "action", action)
         if self._chooses_points:
-            self._note(t, "point", self._agent.point)  # type: ignore[attr-defined]  # which such an agent has
-        self._note(t, "reward", feedback.reward)
-        self._note(t, "regret", feedback.regret)
+            self._record(t, "point", self._agent.point)  # type: ignore[attr-defined]  # which such an agent has
+        self._record(t, "reward", feedback.reward)
+        self._record(t, "regret", feedback.regret)
         if isinstance(feedback, SparseFeedback) and feedback.lists is not None:  # K numbers a round may be too many
             count, _, values, _ = feedback.lists
             revealed = np.where(np.less.outer(np.arange(len(values)), count), values, 0.0)
-            self._note(t, "observations", revealed.sum(axis=0))  # the length of the lists depends on the batch
+            self._record(t, "observations", revealed.sum(axis=0))  # the length of the lists depends on the batch
         else:
-            self._note(t, "observations", getattr(feedback, "observations", None))
+            self._record(t, "observations", getattr(feedback, "observations", None))
 
         if self.isolated:
             feedback = copy.deepcopy(feedback)
             feedback.regret = 1.0 - feedback.regret  # not NaN: argmax would pick NaN, often at the best arm
         self._agent.update(t, action, feedback)
 
-    def _note(self, t: int, what: str, value: Any) -> None:
+    def _record(self, t: int, quantity: str, value: Any) -> None:
         if value is not None:
-            for pair, notes in self._notes.items():
+            for pair, events in self._events.items():
                 lane = pair - self.first
-                notes.append(_Note(t, what, value[..., lane : lane + 2].copy()))
+                events.append(_Event(t, quantity, value[..., lane : lane + 2].copy()))
 
 
 class _TimeIsUp(BaseException):
@@ -154,11 +159,13 @@ def probe(
     if size == n_arms:
         size += 1
     pairs = sorted({1 + i * (size - 3) // 3 for i in range(4)})  # from 1, so a pair changes lanes when played alone
-    batch_recorder = _Recorder(0, size, pairs, seconds=MOST_SECONDS, rewards=rewards)
-    batch_notes = batch_recorder.watch(play, rounds)
-    rounds = batch_notes[pairs[0]][-1].t
+    batch_recorder = _Recorder(0, size, pairs, seconds=MAX_SECONDS, rewards=rewards)
+    batch_events = batch_recorder.watch(play, rounds)
+    rounds = batch_events[pairs[0]][-1].t
 
-    regrets = np.array([note.value for notes in batch_notes.values() for note in notes if note.what == "regret"])
+    regrets = np.array(
+        [event.value for events in batch_events.values() for event in events if event.quantity == "regret"]
+    )
     if gaps and (regrets <= 0).all() and (regrets < -1e-9).any():
         raise PlayError("the environment's regret is negative: it must be the best mean minus the played arm's mean")
 
@@ -167,33 +174,34 @@ def probe(
         replays = [_Recorder(first, 2, [first], isolated=True) for first in pairs]
     for replay in replays:
         first = replay.pairs[0]
-        note = _find_first_difference(batch_notes, replay.watch(play, rounds))
-        if note is None:
+        event = _find_first_difference(batch_events, replay.watch(play, rounds))
+        if event is None:
             continue
 
         # Find the cause by taking back one change at a time: first the same batch again, then the pair without copies.
-        if _find_first_difference(batch_notes, _Recorder(0, size, pairs).watch(play, rounds)):
+        if _find_first_difference(batch_events, _Recorder(0, size, pairs).watch(play, rounds)):
             cause = "random"
-        elif any_batch and _find_first_difference(batch_notes, _Recorder(first, 2, [first]).watch(play, rounds)):
+        elif any_batch and _find_first_difference(batch_events, _Recorder(first, 2, [first]).watch(play, rounds)):
             cause = "shared"
         else:
-            cause = "touched"
-        culprit = "agent" if note.what in ("action", "point") or cause == "touched" else "environment"
-        raise PlayError(
-            f"replications {first}-{first + 1}, round {note.t}: {_explain_difference(cause, culprit)}", t=note.t
-        )
+            cause = "misused_arrays"
+        culprit = "environment"
+        if event.quantity in ("action", "point") or cause == "misused_arrays":
+            culprit = "agent"
+        explanation = _explain_difference(cause, culprit)
+        raise PlayError(f"replications {first}-{first + 1}, round {event.t}: {explanation}", t=event.t)
 
     if any_batch:
         _check_columns(play, rounds, batch_recorder, replays)
 
 
-def _check_columns(play: Play, rounds: int, whole: _Recorder, pairs: Sequence[_Recorder]) -> None:
+def _check_columns(play: Play, rounds: int, batch: _Recorder, pairs: Sequence[_Recorder]) -> None:
     """Refuse a column of ``log(t)`` in which a replication's value depends on the others of its batch.
 
     Args:
         play: Plays some replications.
         rounds: Number of rounds that the recorders have played.
-        whole: The recorder of the large batch.
+        batch: The recorder of the large batch.
         pairs: The recorders of the batches of two.
     """
 
@@ -206,7 +214,7 @@ def _check_columns(play: Play, rounds: int, whole: _Recorder, pairs: Sequence[_R
     names = [name for name in pairs[0].log or () if name not in _ENGINE_COLUMNS]
     if not names:
         return
-    batch_log = whole.log or play_batch(0, whole.size)
+    batch_log = batch.log or play_batch(0, batch.size)
     play_again = cache(play_batch)
 
     for name, pair in product(names, pairs):
@@ -215,7 +223,7 @@ def _check_columns(play: Play, rounds: int, whole: _Recorder, pairs: Sequence[_R
             continue
         if _are_close(expected, play_again(pair.first, 2)[name]):  # the agent logs the regret, which was falsified
             continue
-        is_reproducible = batch_log[name].tobytes() == play_again(0, whole.size)[name].tobytes()
+        is_reproducible = batch_log[name].tobytes() == play_again(0, batch.size)[name].tobytes()
         if is_reproducible:  # a timing, for example, differs in every play
             raise PlayError(
                 f"the logged column '{name}' of replication {pair.first} depends on the other replications of its "
@@ -223,10 +231,13 @@ def _check_columns(play: Play, rounds: int, whole: _Recorder, pairs: Sequence[_R
             )
 
 
-def _find_first_difference(notes: _Notes, others: _Notes) -> _Note | None:
-    """Return the first note in which another play of the same pairs differs."""
-    both = (pair for first in others for pair in zip(notes[first], others[first], strict=False))
-    return next((a for a, b in both if a[:2] != b[:2] or not _are_close(a.value, b.value)), None)
+def _find_first_difference(events: _EventsByPair, others: _EventsByPair) -> _Event | None:
+    """Return the first event in which another play of the same pairs differs."""
+    for first, other_events in others.items():
+        for event, other in zip(events[first], other_events, strict=False):
+            if (event.t, event.quantity) != (other.t, other.quantity) or not _are_close(event.value, other.value):
+                return event
+    return None
 
 
 def _are_close(a: Any, b: Any) -> bool:
@@ -239,20 +250,21 @@ def _are_close(a: Any, b: Any) -> bool:
     return np.allclose(a, b, rtol=1e-6, atol=1e-6 * scale, equal_nan=True)
 
 
-def _explain_difference(cause: str, who: str) -> str:
+def _explain_difference(cause: str, party: str) -> str:
     """Return the message for a difference: the symptom, the likely cause and its remedy."""
-    does, stream = ("chooses", "agent") if who == "agent" else ("responds", "reward")
+    verb = "chooses" if party == "agent" else "responds"
+    stream = "agent" if party == "agent" else "reward"
     if cause == "random":
         advice = (
-            f"played twice, the {who} {does} differently. Draw random numbers from streams.{stream}, not np.random (an "
-            f"external agent: from its seed; a learner: from view.rng), and keep state in self"
+            f"played twice, the {party} {verb} differently. Draw random numbers from streams.{stream}, not np.random "
+            f"(an external agent: from its seed; a learner: from view.rng), and keep state in self"
         )
-        if who == "agent" and "torch" in sys.modules:
+        if party == "agent" and "torch" in sys.modules:
             advice += ". With torch, subclass bandits.neural.agents.TorchAgent, and use self.networks and self.noise"
         return advice
     if cause == "shared":
         return (
-            f"the {who} {does} differently in a larger batch: replications share state. Index with [action, lane], "
+            f"the {party} {verb} differently in a larger batch: replications share state. Index with [action, lane], "
             f"where lane = np.arange(streams.size), draw from streams.{stream}, and sum with np.einsum, not with @"
         )
     return (

@@ -16,7 +16,7 @@ from ...errors import location_in
 from ...numerics.streams import STREAM_NUMBERS, Stream, Streams
 
 _KEPT_ROUNDS = 8  # few, because a frame keeps its arrays alive
-_FUNCTIONS_OF_THE_ROUND = ("observe", "absent", "best_action", "outcomes")  # a second call wants the same numbers
+_IDEMPOTENT_METHODS = ("observe", "absent", "best_action", "outcomes")  # a second call wants the same numbers
 _DISTRIBUTIONS = (
     "uniform", "uniforms", "normal", "normals", "exponential", "exponentials", "gammas", "bernoulli", "integers",
     "categorical", "permutation",
@@ -51,22 +51,21 @@ class RepeatedDraws:
 
     def _wrap_draw(self, stream: Stream, name: str, distribution: str) -> Callable[..., Any]:
         draw = getattr(stream, distribution)
-        latest: dict[int, _Draw] = {}  # by round
+        last_draws: dict[int, _Draw] = {}  # by round
 
-        def draw_and_note(t: int, *arguments: Any, **keywords: Any) -> Any:
+        def draw_and_record(t: int, *arguments: Any, **keywords: Any) -> Any:
             numbers = draw(t, *arguments, **keywords)
             origin = _find_origin()
-            if t in latest and _is_accidental_repeat(latest[t], origin):
-                self.warnings.setdefault(
-                    (name, distribution), _describe_repeat(name, distribution, t, latest[t], origin)
-                )
+            if t in last_draws and _is_accidental_repeat(last_draws[t], origin):
+                message = _describe_repeat(name, distribution, t, last_draws[t], origin)
+                self.warnings.setdefault((name, distribution), message)
 
-            latest[t] = origin
-            if len(latest) > _KEPT_ROUNDS:
-                del latest[next(iter(latest))]
+            last_draws[t] = origin
+            if len(last_draws) > _KEPT_ROUNDS:
+                del last_draws[next(iter(last_draws))]
             return numbers
 
-        return draw_and_note
+        return draw_and_record
 
 
 def _find_origin() -> _Draw:
@@ -79,7 +78,7 @@ def _find_origin() -> _Draw:
 
     call = frame
     while call.f_back is not None and not _get_module(call.f_back).startswith("bandits."):
-        if call.f_code.co_name in _FUNCTIONS_OF_THE_ROUND:
+        if call.f_code.co_name in _IDEMPOTENT_METHODS:
             break
         call = call.f_back
     return _Draw(location, not _get_module(frame).startswith("bandits."), call)
@@ -98,8 +97,8 @@ def _is_accidental_repeat(first: _Draw, second: _Draw) -> bool:
 
 
 def _describe_repeat(name: str, distribution: str, t: int, first: _Draw, second: _Draw) -> str:
-    places = " and ".join(dict.fromkeys([first.location, second.location]))
+    locations = " and ".join(dict.fromkeys([first.location, second.location]))
     return (
-        f"two calls of streams.{name}.{distribution} for round {t} return the same random numbers ({places}). For "
+        f"two calls of streams.{name}.{distribution} for round {t} return the same random numbers ({locations}). For "
         f'independent numbers, give each draw a name: streams.{name}.substream("name").{distribution}(...)'
     )

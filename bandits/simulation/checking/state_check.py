@@ -25,16 +25,16 @@ class SupportsStateCheck(Protocol):
 
 
 def add_state_check(at_checkpoint: Callable[[int], object], holders: Iterable[object]) -> Callable[[int], None]:
-    """Extend the callback of a play by the check of these agents and environments. Each warns at most once."""
-    of_user = [holder for holder in holders if not type(holder).__module__.startswith("bandits.")]
-    watched = [holder for holder in of_user if supports(holder, SupportsStateCheck)]
+    """Wrap a checkpoint callback so that it first checks these agents and environments. Each warns at most once."""
+    user_objects = [holder for holder in holders if not type(holder).__module__.startswith("bandits.")]
+    to_check = [holder for holder in user_objects if supports(holder, SupportsStateCheck)]
 
     def check_and_call(t: int) -> None:
-        for holder in watched.copy():
+        for holder in to_check.copy():
             with np.errstate(all="ignore"):  # formulas divide by the pulls of unplayed arms
                 message = holder._describe_inconsistency(t)
             if message:
-                watched.remove(holder)
+                to_check.remove(holder)
                 warnings.warn(f"{type(holder).__name__}, by round {t}: {message}", stacklevel=1)
         at_checkpoint(t)
 

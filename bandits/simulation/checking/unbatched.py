@@ -48,8 +48,8 @@ def check_environment(spec: Spec, environment: Environment) -> None:
         raise BadParameter(f"environment {spec.label} has no attribute 'problem' of type Problem. {REMEDY}")
     for name, arguments in (("step", ("t", "action")), ("observe", ("t",))):
         if not accepts_arguments(method(environment, name), arguments):
-            needs = f"needs a method {name}({', '.join(arguments)}) for all replications at once"
-            raise BadParameter(f"environment {spec.label} {needs}. {REMEDY}")
+            requirement = f"needs a method {name}({', '.join(arguments)}) for all replications at once"
+            raise BadParameter(f"environment {spec.label} {requirement}. {REMEDY}")
 
     if not isinstance(environment.problem.info, Mapping | None):
         raise BadParameter(
@@ -83,9 +83,7 @@ def build_batched_agent(spec: Spec, problem: Problem, streams: Streams) -> Agent
     except Exception as error:
         if has_plain_methods(cls):
             raise BadParameter(f"agent {spec.label} {_NEEDS_BATCHED_METHODS}. {remedy}") from None
-        if isinstance(error, BadParameter) and any(
-            is_name_for_role("n_arms", name) for name in list_positional_names(cls)
-        ):
+        if isinstance(error, BadParameter) and _takes_n_arms(cls):
             raise BadParameter(f"{error}. {remedy}") from error
         raise
 
@@ -94,12 +92,16 @@ def build_batched_agent(spec: Spec, problem: Problem, streams: Streams) -> Agent
     return agent
 
 
+def _takes_n_arms(cls: type) -> bool:
+    return any(is_name_for_role("n_arms", name) for name in list_positional_names(cls))
+
+
 def takes_array_for_number(environment: Environment, error: BaseException) -> bool:
     """Return whether the error arose because the environment's code used an array as a single number."""
+    if str(error) not in _collect_scalar_errors():
+        return False
     frames = traceback.walk_tb(error.__traceback__)
-    return str(error) in _collect_scalar_errors() and any(
-        frame.f_locals.get("self") is environment for frame, _ in frames
-    )
+    return any(frame.f_locals.get("self") is environment for frame, _ in frames)
 
 
 def has_scalar_reward(feedback: object) -> bool:

@@ -44,14 +44,14 @@ def list_names(code: CodeType) -> frozenset[str]:
 def list_reachable_names(function: object, cls: type) -> set[str]:
     """Return the names in a function, and in the methods of a class and the user's functions that it may call."""
     names: set[str] = set()
-    waiting = list(list_functions(function))
-    while waiting:
-        caller = waiting.pop()
+    to_visit = list(list_functions(function))
+    while to_visit:
+        caller = to_visit.pop()
         namespaces = [vars(base) for base in cls.__mro__]
         for name in list_names(caller.__code__) - names:
             names.add(name)
             members = [namespace[name] for namespace in namespaces if name in namespace]
             if name in caller.__globals__ and not is_package_code(caller):
                 members.append(caller.__globals__[name])
-            waiting += [callee for member in members for callee in list_functions(member)]
+            to_visit += [callee for member in members for callee in list_functions(member)]
     return names

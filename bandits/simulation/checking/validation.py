@@ -13,7 +13,7 @@ from ...numerics.sparse_rows import ENTRY
 from ...protocol import Feedback, Problem
 
 _INT, _FLOAT = np.dtype(np.int64), np.dtype(np.float64)  # a comparison with dtype objects takes a third of the time
-_NOTHING: Any = object()  # not None, which an agent may return by mistake
+_UNSET: Any = object()  # not None, which an agent may return by mistake
 
 
 class RoundValidator:
@@ -46,9 +46,12 @@ class RoundValidator:
             self._lowest_arm = -1  # an empty position
 
         self._context_shape = _compute_context_shape(problem, size)
-        self._context_dtype = ENTRY if problem.context is not None and problem.context.sparse else _FLOAT
-        self._costs_shape = None if problem.budgets is None else (len(problem.budgets), size)
-        self._action = self._flat_action = self._reward = self._regret = _NOTHING  # the arrays that passed last
+        is_sparse = problem.context is not None and problem.context.sparse
+        self._context_dtype = ENTRY if is_sparse else _FLOAT
+        self._costs_shape = None
+        if problem.budgets is not None:
+            self._costs_shape = (len(problem.budgets), size)
+        self._action = self._flat_action = self._reward = self._regret = _UNSET  # the arrays that passed last
 
     def context(self, context: Any, *, last: bool) -> Any:
         """Check the shape of a context, and return it. With ``last``, at a checkpoint, check the values, too."""
@@ -111,14 +114,14 @@ class RoundValidator:
         try:
             reward, regret = feedback.reward, feedback.regret
         except AttributeError:
-            what = f"Feedback(reward=..., regret=...), got {_describe_type(feedback)}"
-            raise PlayError(f"the environment's step must return {what}") from None
+            expectation = f"Feedback(reward=..., regret=...), got {_describe_type(feedback)}"
+            raise PlayError(f"the environment's step must return {expectation}") from None
 
         if reward is not self._reward or regret is not self._regret:
             for value in (reward, regret):
                 if type(value) is not np.ndarray or value.dtype != _FLOAT or value.shape != self._shape:
-                    what = f"float64 of shape {self._shape}, got {_describe_type(value)}"
-                    raise PlayError(f"the environment's reward and regret must be {what}")
+                    expectation = f"float64 of shape {self._shape}, got {_describe_type(value)}"
+                    raise PlayError(f"the environment's reward and regret must be {expectation}")
             self._reward = reward
             self._regret = regret
             if (shape := self._costs_shape) is not None and getattr(feedback.costs, "shape", None) != shape:
@@ -131,7 +134,9 @@ class RoundValidator:
 
 def _collect_slates(lists: IntArray | None) -> set[tuple[int, ...]]:
     """Return the feasible slates as a set, which is empty if all slates are allowed."""
-    return set() if lists is None else {tuple(row) for row in lists.tolist()}
+    if lists is None:
+        return set()
+    return {tuple(row) for row in lists.tolist()}
 
 
 @kernel
@@ -166,8 +171,12 @@ def _compute_context_shape(problem: Problem, size: int) -> tuple[int, ...] | Non
     if problem.context.sparse:
         return (problem.context.max_nonzeros or 1, *lanes)
     d = problem.context.n_features
-    return (d, problem.n_arms, *lanes) if problem.context.per_arm else (d, *lanes)
+    if problem.context.per_arm:
+        return (d, problem.n_arms, *lanes)
+    return (d, *lanes)
 
 
 def _describe_type(value: object) -> str:
-    return f"{value.dtype} of shape {value.shape}" if isinstance(value, np.ndarray) else repr(type(value))
+    if isinstance(value, np.ndarray):
+        return f"{value.dtype} of shape {value.shape}"
+    return repr(type(value))

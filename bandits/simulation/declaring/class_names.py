@@ -48,8 +48,10 @@ def _find_user_class(entry: Entry) -> object:
 def _make_plain_name(kind: Kind, cls: type) -> str:
     """Return the name of a class in snake case, prefixed with ``my_`` if the package has that name."""
     name = _WORD_BORDER.sub("_", cls.__name__).lower()
-    taken = find(kind, name)
-    return f"my_{name}" if taken is not None and taken.built_in else name
+    existing = find(kind, name)
+    if existing is not None and existing.built_in:
+        return f"my_{name}"
+    return name
 
 
 def _find_current_definition(cls: type) -> object:
@@ -65,14 +67,11 @@ def _is_redefined(cls: type) -> bool:
 def _choose_name(kind: Kind, cls: type) -> str:
     """Return the plain name if it is free or belongs to an earlier definition of the class; else add a number."""
     name = _make_plain_name(kind, cls)
-    taken = find(kind, name)
-    if taken is None and not _is_redefined(cls):
+    existing = find(kind, name)
+    if existing is None and not _is_redefined(cls):
         return name
-    if (
-        taken is not None
-        and _find_current_definition(cls) is cls
-        and _has_same_qualified_name(_find_user_class(taken), cls)
-    ):
+    is_current = _find_current_definition(cls) is cls
+    if existing is not None and is_current and _has_same_qualified_name(_find_user_class(existing), cls):
         return name
     return next(f"{name}_{n}" for n in count(2) if find(kind, f"{name}_{n}") is None)
 

@@ -42,8 +42,8 @@ _read_built_in_keywords = cache(_read_keywords)
 def _list_wrapped_functions(target: Any) -> list[FunctionType]:
     """Return the user's functions from which the signature of a class was copied, highest priority first."""
     if hasattr(target, "__signature__"):  # the class wraps a plain class or a learner
-        make: Any = getattr(getattr(target, "factory", target), "make", None)
-        functions = [getattr(make, "__init__", None), make]
+        constructor: Any = getattr(getattr(target, "factory", target), "make", None)
+        functions = [getattr(constructor, "__init__", None), constructor]
     elif hasattr(target.__init__, "__signature__"):  # a formula, or a constructor with **shared
         bases = [base for base in target.__mro__ if not _is_built_in(base)]
         functions = [vars(base).get("formula") or vars(base).get("__init__") for base in bases]
@@ -69,19 +69,24 @@ def list_inherited_parameters(target: Any) -> set[str]:
 def read_type_hints(target: Any) -> dict[str, Any]:
     """Return the annotations of a constructor, or an empty dict if they cannot be evaluated."""
     with suppress(NameError, TypeError, AttributeError):  # a hint may name what is not there, or not yet
-        return _evaluate_hints(target.__init__, "" if _is_built_in(target) else repr(target.__init__.__annotations__))
+        cache_key = ""
+        if not _is_built_in(target):
+            cache_key = repr(target.__init__.__annotations__)
+        return _evaluate_hints(target.__init__, cache_key)
     return {}
 
 
 @cache
-def _evaluate_hints(constructor: FunctionType, state: str) -> dict[str, Any]:
-    """Evaluate the annotations of a constructor. ``state`` invalidates the cache when they change."""
+def _evaluate_hints(constructor: FunctionType, cache_key: str) -> dict[str, Any]:
+    """Evaluate the annotations of a constructor. ``cache_key`` invalidates the cache when they change."""
     return typing.get_type_hints(constructor)
 
 
 def list_parameters_of_type(target: Any, cls: type) -> list[str]:
     """Return the parameters of a constructor that are annotated with a class, alone or in a union."""
-    return _list_hinted_built_in(target, cls) if _is_built_in(target) else _list_hinted(target, cls)
+    if _is_built_in(target):
+        return _list_hinted_built_in(target, cls)
+    return _list_hinted(target, cls)
 
 
 def _list_hinted(target: Any, cls: type) -> list[str]:
@@ -96,9 +101,11 @@ def advise_on_constructor(kind: str, target: Any, arguments: Sequence[Any], para
     try:
         inspect.signature(target).bind(*arguments, **parameters)
     except TypeError:
-        takes = {"agent": "problem, streams, *, ", "environment": "streams, *, ", "trial": "*, "}[kind]
-        known = "; problem.n_arms is the number of arms" if kind == "agent" else ""
-        return f": the constructor must be __init__(self, {takes}parameters...){known}"
+        leading_arguments = {"agent": "problem, streams, *, ", "environment": "streams, *, ", "trial": "*, "}[kind]
+        hint = ""
+        if kind == "agent":
+            hint = "; problem.n_arms is the number of arms"
+        return f": the constructor must be __init__(self, {leading_arguments}parameters...){hint}"
     except ValueError:  # the constructor has no signature
         pass
     return ""
@@ -106,4 +113,6 @@ def advise_on_constructor(kind: str, target: Any, arguments: Sequence[Any], para
 
 def get_former_versions(target: Any) -> dict[int, Any]:
     """Return the classes that play the earlier versions of a class. Subclasses do not inherit former versions."""
-    return dict(vars(target).get("former_versions", {})) if inspect.isclass(target) else {}
+    if not inspect.isclass(target):
+        return {}
+    return dict(vars(target).get("former_versions", {}))

@@ -90,7 +90,8 @@ def find_definitions(specs: Iterable[Spec]) -> dict[Name, UserDefinition]:
         for reference in _find_references(spec):
             with suppress(ValueError):  # the plan reports missing code
                 code = find_code(reference)
-                if not is_installed(module := getattr(code, "__module__", None) or "builtins"):
+                module = getattr(code, "__module__", None) or "builtins"
+                if not is_installed(module):
                     definitions[CLASS, f"{reference.module}.{reference.label}"] = UserDefinition(code, module)
     return definitions
 
@@ -98,7 +99,10 @@ def find_definitions(specs: Iterable[Spec]) -> dict[Name, UserDefinition]:
 def _find_references(spec: Spec) -> Iterator[Reference]:
     """Yield the references to the functions and classes that were given as parameters."""
     for name, value in spec.given.items():
-        yield from _find_references(value) if isinstance(value, Spec) else list_references(spec.types.get(name))
+        if isinstance(value, Spec):
+            yield from _find_references(value)
+        else:
+            yield from list_references(spec.types.get(name))
 
 
 def _list_recipes() -> dict[Name, UserDefinition]:

@@ -113,11 +113,11 @@ class Experiment:
     def __post_init__(self) -> None:
         """Check the fields and bring them into their plain form; the declaration is frozen from then on."""
         extras = (self.extras,) if isinstance(self.extras, str) else tuple(self.extras or ())
-        for name, allowed, named in (
+        for name, allowed, requested in (
             ("smoke", {f.name for f in dataclasses.fields(self)}, self.smoke),
             ("extras", {"pulls", "learners", "trace"}, extras),
         ):
-            if unknown := sorted(set(named) - allowed):
+            if unknown := sorted(set(requested) - allowed):
                 raise BadParameter(f"{name} may contain {', '.join(sorted(allowed))}; got {unknown[0]!r}")
 
         vars(self).update(
@@ -149,7 +149,9 @@ class Experiment:
         """Return the fields ``environments`` and ``agents``, pinned to a release."""
 
         def pin(spec: Spec) -> Spec:
-            return spec if spec.release == release else dataclasses.replace(spec, release=release, former_key=False)
+            if spec.release == release:
+                return spec
+            return dataclasses.replace(spec, release=release, former_key=False)
 
         return {"environments": tuple(map(pin, self.environments)), "agents": tuple(map(pin, self.agents))}
 
@@ -174,8 +176,8 @@ class Experiment:
         if "checkpoints" in changes:
             changes.setdefault("every", None)
         elif "horizon" in changes and not isinstance(self.checkpoints, int):
-            within = tuple(t for t in self.checkpoints if t <= changes["horizon"])
-            changes["checkpoints"] = within or Experiment.checkpoints
+            remaining_rounds = tuple(t for t in self.checkpoints if t <= changes["horizon"])
+            changes["checkpoints"] = remaining_rounds or Experiment.checkpoints
         if self.block > 1 and "replications" in changes:
             changes.setdefault("block", choose_block_size(changes["replications"]))
         return self.replace(**changes)
@@ -278,10 +280,10 @@ class Experiment:
 
         cells: dict[str, Cell] = {}
         left_out = []
-        inspected = set[int]()  # ids of the agents whose attributes were looked at
+        inspected_ids = set[int]()  # ids of the agents whose attributes were looked at
         tolerated_errors = (UsageError,) if lenient else ()
         cell_fields = self.seed, self.recorded_rounds, self.replications, self.extras, self.shuffle_arms, self.block
-        tasks = len(self.environments) * len(self.agents) * self.replications  # at most
+        max_tasks = len(self.environments) * len(self.agents) * self.replications
         for env_spec in self.environments:
             try:
                 # The smallest batch is enough for a check.
@@ -299,11 +301,13 @@ class Experiment:
                 try:
                     if agent_spec.full_label not in unbuilt:
                         player = cell.build_agent(env, Streams(self.seed, 2))
-                        ignored = [] if id(agent_spec) in inspected else _list_ignored_declarations(agent_spec, player)
-                        inspected.add(id(agent_spec))
+                        ignored = []
+                        if id(agent_spec) not in inspected_ids:
+                            ignored = _list_ignored_declarations(agent_spec, player)
+                        inspected_ids.add(id(agent_spec))
                         for remark in [*ignored, *_collect_remarks(env, player)]:
                             warnings.warn(f"{cell.label}: {remark}", stacklevel=2)
-                        check_memory(cell.label, env, player, min(workers, tasks))
+                        check_memory(cell.label, env, player, min(workers, max_tasks))
                 except (UnsupportedProblem, *tolerated_errors) as error:
                     left_out.append(LeftOut(env_spec.label, agent_spec.label, str(error.__cause__ or error)))
                     continue
@@ -316,8 +320,10 @@ class Experiment:
                 cells[cell.key] = cell
 
         if not cells and not lenient:
-            why = left_out[0] if left_out else "no agent and environment share a group, or a row of the joint sweep"
-            raise UnsupportedProblem(f"no agent of '{self.name}' can play: {why}")
+            reason = "no agent and environment share a group, or a row of the joint sweep"
+            if left_out:
+                reason = str(left_out[0])
+            raise UnsupportedProblem(f"no agent of '{self.name}' can play: {reason}")
         for spec in self.agents:
             if not any(spec.meets(env_spec) for env_spec in self.environments):  # a mistyped group, most likely
                 groups = ", ".join(spec.groups)
@@ -369,7 +375,7 @@ class Experiment:
         return [*make_jobs(cells, settings, batch)]
 
     def moved(self, **places: str) -> Experiment:
-        """Raise an error: agents and environments use no pre-trained model, images or text."""
+        """Refuse new paths for a pre-trained model, images or text, which only neural experiments have."""
         raise BadParameter(f"--{next(iter(places))} works only with neural runs")
 
     def options_for(self, declared: Mapping[str, Any]) -> dict[str, Any] | None:
@@ -414,8 +420,8 @@ class Experiment:
     def from_json(data: Mapping[str, Any]) -> Experiment:
         """Read the output of `as_json`."""
         fields = {name: data[name] for name in ("name", "summary", "horizon", "replications", "seed")}
-        others = ("environments", "agents", "checkpoints", "extras", "shuffle_arms", "block", "tied", "release")
-        check_known_fields(data, (*fields, *others), "the experiment")
+        other_fields = ("environments", "agents", "checkpoints", "extras", "shuffle_arms", "block", "tied", "release")
+        check_known_fields(data, (*fields, *other_fields), "the experiment")
         return Experiment(
             **fields,
             environments=[Spec.from_json("environment", spec) for spec in data["environments"]],

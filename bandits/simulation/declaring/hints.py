@@ -14,11 +14,24 @@ from typing import Any, Literal
 from ...errors import BadParameter
 
 _MISMATCH = object()
-_WORDS = {float: "a number", int: "a whole number", bool: "true or false", str: "a word", type(None): "null"}
+_TYPE_DESCRIPTIONS = {
+    float: "a number",
+    int: "a whole number",
+    bool: "true or false",
+    str: "a word",
+    type(None): "null",
+}
 
 
 def coerce_value(value: Any, hint: Any, where: str, parameter: str | None = None) -> Any:
-    """Check a value against a type hint, turning whole numbers into floats where a float is meant."""
+    """Check a value against a type hint, turning whole numbers into floats where a float is meant.
+
+    Args:
+        value: The value, as plain data.
+        hint: The type hint.
+        where: The subject of the error message, such as "agent 'ucb1': c".
+        parameter: Name of the parameter, stored in the `BadParameter`.
+    """
     converted = _convert_value(value, hint)
     if converted is _MISMATCH or (isinstance(value, float) and math.isnan(value)):
         expected = " or ".join(map(_describe_hint, split_union(hint)))
@@ -28,13 +41,13 @@ def coerce_value(value: Any, hint: Any, where: str, parameter: str | None = None
 
 def split_union(hint: Any) -> tuple[Any, ...]:
     """Return the members of a union, or the hint alone."""
-    union = isinstance(hint, types.UnionType) or typing.get_origin(hint) is typing.Union
-    return typing.get_args(hint) if union else (hint,)
+    is_union = isinstance(hint, types.UnionType) or typing.get_origin(hint) is typing.Union
+    return typing.get_args(hint) if is_union else (hint,)
 
 
 def asks_for_tuple(hint: Any) -> bool:
     """Return whether a hint names a tuple or a `Sequence`, and no other collection."""
-    collections = {typing.get_origin(member) or member for member in split_union(hint)} - {*_WORDS, Literal}
+    collections = {typing.get_origin(member) or member for member in split_union(hint)} - {*_TYPE_DESCRIPTIONS, Literal}
     return bool(collections) and collections <= {tuple, Sequence}
 
 
@@ -54,8 +67,9 @@ def _convert_value(value: Any, hint: Any) -> Any:
 
     if hint is float:
         too_large = isinstance(value, int) and abs(value) > sys.float_info.max
-        fits = (is_number and not too_large) or value in ("inf", "-inf")  # `to_json_data` writes infinity as text
-        return float(value) if fits else _MISMATCH
+        # `to_json_data` writes infinity as text.
+        is_convertible = (is_number and not too_large) or value in ("inf", "-inf")
+        return float(value) if is_convertible else _MISMATCH
     if hint is int:
         is_whole = is_number and (isinstance(value, int) or value.is_integer())
         return int(value) if is_whole else _MISMATCH
@@ -80,17 +94,17 @@ def _convert_value(value: Any, hint: Any) -> Any:
 
 def _has_exact_type(items: list[Any], hint: Any) -> bool:
     """Return whether all items have exactly the hinted type. This is a fast path for the edges of large graphs."""
-    kinds = set(map(type, items))
+    item_types = set(map(type, items))
     if hint in (int, float, str):
-        return kinds <= {hint}
-    if kinds == {list} and _is_list(hint) and typing.get_args(hint):
+        return item_types <= {hint}
+    if item_types == {list} and _is_list(hint) and typing.get_args(hint):
         return _has_exact_type(list(chain.from_iterable(items)), typing.get_args(hint)[0])
     return False
 
 
 def _describe_hint(hint: Any) -> str:
-    if hint in _WORDS:
-        return _WORDS[hint]
+    if hint in _TYPE_DESCRIPTIONS:
+        return _TYPE_DESCRIPTIONS[hint]
     if typing.get_origin(hint) is Literal:
         return "one of " + ", ".join(repr(option) for option in typing.get_args(hint))
     if typing.get_origin(hint) is None:

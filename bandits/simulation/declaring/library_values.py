@@ -64,10 +64,10 @@ def _take_graph_apart(graph: nx.Graph) -> tuple[Any, ...]:
 def _list_edges_in_order(graph: nx.Graph) -> list[list[Hashable]]:
     """List the edges in an insertion order that restores each node's neighbour order, unlike ``graph.edges``."""
     nodes = list(graph)
-    number = {node: i for i, node in enumerate(nodes)}
-    chains = [[(number[u], number[v]) for v in graph.adj[u]] for u in nodes]
+    node_index = {node: i for i, node in enumerate(nodes)}
+    chains = [[(node_index[u], node_index[v]) for v in graph.adj[u]] for u in nodes]
     if graph.is_directed():
-        chains += [[(number[u], number[v]) for u in graph.pred[v]] for v in nodes]
+        chains += [[(node_index[u], node_index[v]) for u in graph.pred[v]] for v in nodes]
     else:
         chains = [[(min(edge), max(edge)) for edge in chain] for chain in chains]
 
@@ -106,9 +106,9 @@ def _is_distribution(value: Any) -> bool:
 def _take_distribution_apart(frozen: Any) -> tuple[Any, ...]:
     if frozen.random_state is not np.random.mtrand._rand:
         raise ValueError("all replications would share the distribution's random_state: pass a generator to rvs()")
-    shown = [str(np.asarray(value).tolist()) for value in frozen.args]
-    shown += [f"{name}={np.asarray(value).tolist()}" for name, value in frozen.kwds.items()]
-    return f"{frozen.dist.name}({', '.join(shown)})", frozen.args, frozen.kwds
+    arguments = [str(np.asarray(value).tolist()) for value in frozen.args]
+    arguments += [f"{name}={np.asarray(value).tolist()}" for name, value in frozen.kwds.items()]
+    return f"{frozen.dist.name}({', '.join(arguments)})", frozen.args, frozen.kwds
 
 
 def _assemble_distribution(text: str, arguments: tuple[Any, ...], keywords: dict[str, Any]) -> object:
@@ -127,7 +127,9 @@ def _take_index_apart(index: pd.Index) -> tuple[Any, ...]:
 def _assemble_index(labels: np.ndarray, names: list[Hashable]) -> pd.Index:
     import pandas as pd
 
-    return pd.MultiIndex.from_tuples(labels, names=names) if len(names) > 1 else pd.Index(labels, name=names[0])
+    if len(names) > 1:
+        return pd.MultiIndex.from_tuples(labels, names=names)
+    return pd.Index(labels, name=names[0])
 
 
 def _take_series_apart(series: pd.Series) -> tuple[Any, ...]:

@@ -1,4 +1,4 @@
-"""The parameters of a specification on their way to the constructor: stored as data, checked, completed, restored.
+"""Store, validate and complete the parameters of a specification, and restore them for the constructor.
 
 Each value is stored as plain data and a *form*, which records the original types: see `typed_values`. A user's class
 gets each value as it was given. A value without a form arrives as plain data, with a tuple for the outermost list.
@@ -26,9 +26,9 @@ from .hints import asks_for_list, asks_for_tuple, coerce_value
 from .typed_values import Form, Typed, copy_value, join_value, list_references, split_value
 from .values import to_json_data, to_plain_data
 
-_LIST = {"type": "list"}
-_TUPLE = {"type": "tuple"}
-_OF_DEFAULT = "a former default"  # in place of a module, in the reference to code that is a default
+_LIST_FORM = {"type": "list"}
+_TUPLE_FORM = {"type": "tuple"}
+_DEFAULT_MARKER = "a former default"  # in place of a module, in the reference to code that is a default
 
 
 class Resolved:
@@ -37,51 +37,55 @@ class Resolved:
     Attributes:
         values: Data and form of each parameter.
         data: The data alone.
-        is_final: Whether the class is built in. A notebook may register a user's class anew, or change its defaults.
+        is_built_in: Whether the class is built in. A notebook may register a user's class anew, or change its defaults.
     """
 
     def __init__(self, entry: Entry, values: dict[str, Typed]) -> None:
         self.values = values
         self.data = {name: value.data for name, value in values.items()}
-        self.is_final = entry.built_in
-        self._definition = _list_definition(entry)
+        self.is_built_in = entry.built_in
+        self._definition = _list_class_and_defaults(entry)
         _check_writable(entry, self.data)
 
     def is_current(self, entry: Entry) -> bool:
         """Return whether the class and its defaults are unchanged since the parameters were completed."""
-        return list(map(id, self._definition)) == list(map(id, _list_definition(entry)))
+        return list(map(id, self._definition)) == list(map(id, _list_class_and_defaults(entry)))
 
     @cached_property
-    def written(self) -> dict[str, Any]:
+    def json_data(self) -> dict[str, Any]:
         """The data as JSON holds it."""
         return dict(to_json_data(self.data))
 
     def __getstate__(self) -> dict[str, Any]:
         """Pickle without the cached JSON copy of the data."""
-        return {name: value for name, value in vars(self).items() if name != "written"}
+        return {name: value for name, value in vars(self).items() if name != "json_data"}
 
 
-def _list_definition(entry: Entry) -> list[object]:
-    return [] if entry.built_in else [entry.target, *(p.default for p in read_parameters(entry.target).values())]
+def _list_class_and_defaults(entry: Entry) -> list[object]:
+    if entry.built_in:
+        return []
+    return [entry.target, *(p.default for p in read_parameters(entry.target).values())]
 
 
-def store_given(entry: Entry, given: Mapping[str, Any], forms: Mapping[str, Form]) -> dict[str, Typed]:
+def store_given(entry: Entry, arguments: Mapping[str, Any], forms: Mapping[str, Form]) -> dict[str, Typed]:
     """Apply the class's ``resolve``, if it has one, and turn the given values into data.
 
     Args:
         entry: The class.
-        given: The parameters that were given.
+        arguments: The parameters that were given.
         forms: The forms of the parameters that are data already.
 
     Raises:
         BadParameter: A file cannot be read, or a value cannot be stored.
     """
     accepted = read_parameters(entry.target)
-    typed = {name: Typed(value, forms[name]) for name, value in given.items() if forms.get(name)}
-    values = dict(given) | {name: restore_value(entry, name, value) for name, value in typed.items()}
+    typed = {name: Typed(value, forms[name]) for name, value in arguments.items() if forms.get(name)}
+    values = dict(arguments) | {name: restore_value(entry, name, value) for name, value in typed.items()}
     _replace_aliases(entry, values)
     try:
-        resolved = entry.target.resolve(dict(values)) if supports(entry.target, SupportsResolve) else values
+        resolved: Mapping[str, Any] = values
+        if supports(entry.target, SupportsResolve):
+            resolved = entry.target.resolve(dict(values))
         if entry.kind == "environment" and "delay" not in accepted:  # else `delay` is the class's own parameter
             resolved = Arrivals.resolve(resolved)
     except (ValueError, TypeError, OverflowError) as error:
@@ -144,21 +148,23 @@ def _adapt_sequence(entry: Entry, name: str, value: Any) -> Any:
 def _mark_outer_list(value: Typed) -> Typed:
     """Mark an outermost list with a form. A tuple needs no form, because tuples are the default."""
     if value.form is None and isinstance(value.data, list):
-        return Typed(value.data, _LIST)
-    return Typed(value.data) if value.form == _TUPLE else value
+        return Typed(value.data, _LIST_FORM)
+    return Typed(value.data) if value.form == _TUPLE_FORM else value
 
 
 def normalise_form_for_key(form: Form) -> Form:
     """Return a form as it counts in a cell's key. Lists and infinite numbers keep the keys of earlier releases."""
-    return None if form in (_LIST, {"type": "float"}) else form
+    return None if form in (_LIST_FORM, {"type": "float"}) else form
 
 
-def complete_parameters(entry: Entry, given: Mapping[str, Typed], defaults: Mapping[str, Typed]) -> dict[str, Typed]:
+def complete_parameters(
+    entry: Entry, arguments: Mapping[str, Typed], defaults: Mapping[str, Typed]
+) -> dict[str, Typed]:
     """Check the given parameters against the constructor's keyword-only arguments, and add the defaults.
 
     Args:
         entry: The class.
-        given: The parameters that were given.
+        arguments: The parameters that were given.
         defaults: Defaults from a stored run or an earlier release, which replace the constructor's defaults.
 
     Raises:
@@ -168,32 +174,32 @@ def complete_parameters(entry: Entry, given: Mapping[str, Typed], defaults: Mapp
     hints = read_type_hints(entry.target)
     if entry.kind == "environment":  # arrivals are listed only where they are given: other cells keep their keys
         delay_parameters = {
-            name: p for name, p in read_parameters(Arrivals).items() if name not in accepted and name in given
+            name: p for name, p in read_parameters(Arrivals).items() if name not in accepted and name in arguments
         }
         accepted = accepted | delay_parameters
         hints = read_type_hints(Arrivals) | hints
-    for name in given:
+    for name in arguments:
         if name not in accepted:
             raise _describe_unknown(entry, name, list(accepted))
 
-    later = getattr(entry.target, "later_parameters", ())  # omitted at their defaults, so that old keys stay
+    later_parameters = getattr(entry.target, "later_parameters", ())  # omitted at their defaults, so that old keys stay
     complete = {}
     for name, parameter in accepted.items():
-        value = given.get(name) or defaults.get(name)
+        value = arguments.get(name) or defaults.get(name)
         if value is None and parameter.default is parameter.empty:
             message = f"{entry.kind} '{entry.name}' needs the parameter '{name}'"
             raise BadParameter(message, parameter=name, missing=True)
-        if value is None and name in later:
+        if value is None and name in later_parameters:
             continue
 
         if value is None:
             value = _store_default(entry, parameter)
-        elif name not in given and _is_default(entry, parameter, value):
+        elif name not in arguments and _is_default(entry, parameter, value):
             value = value if value.form else Typed(to_plain_data(parameter.default))  # a file has "inf" for infinity
         else:
-            where = f"{entry.kind} '{entry.name}': {name}"
-            value = Typed(coerce_value(value.data, hints.get(name, Any), where, name), value.form)
-        if name not in later or not _is_default(entry, parameter, value):
+            subject = f"{entry.kind} '{entry.name}': {name}"
+            value = Typed(coerce_value(value.data, hints.get(name, Any), subject, name), value.form)
+        if name not in later_parameters or not _is_default(entry, parameter, value):
             complete[name] = value
     return complete
 
@@ -210,10 +216,10 @@ def _check_writable(entry: Entry, parameters: Mapping[str, Any]) -> None:
 
 
 def _describe_unknown(entry: Entry, name: str, accepted: list[str]) -> BadParameter:
-    known = f"It has: {', '.join(accepted) or 'none'}."
+    advice = f"It has: {', '.join(accepted) or 'none'}."
     if name in inspect.signature(entry.target).parameters.keys() - {"problem", "streams"}:
-        known = f"Write it after a star, as in __init__(self, ..., *, {name}): parameters are keyword-only."
-    message = f"{entry.kind} '{entry.name}' has no parameter '{name}'.{did_you_mean(name, accepted)} {known}"
+        advice = f"Write it after a star, as in __init__(self, ..., *, {name}): parameters are keyword-only."
+    message = f"{entry.kind} '{entry.name}' has no parameter '{name}'.{did_you_mean(name, accepted)} {advice}"
     return BadParameter(message, parameter=name)
 
 
@@ -228,7 +234,7 @@ def _store_default(entry: Entry, parameter: inspect.Parameter) -> Typed:
 
 def _refer_to_default(code: Code) -> Reference:
     """Name a function or class in a default. The name is never looked up, because the constructor has the default."""
-    return Reference(_OF_DEFAULT, code.__name__)
+    return Reference(_DEFAULT_MARKER, code.__name__)
 
 
 def _is_default(entry: Entry, parameter: inspect.Parameter, value: Typed) -> bool:
@@ -259,7 +265,7 @@ def make_arguments(entry: Entry, parameters: Mapping[str, Typed]) -> dict[str, A
 def _refers_to_default_code(value: Typed) -> bool:
     if value.form is None:
         return False
-    return any(reference.module == _OF_DEFAULT for reference in list_references(value.form))
+    return any(reference.module == _DEFAULT_MARKER for reference in list_references(value.form))
 
 
 def restore_value(entry: Entry, name: str, value: Typed) -> Any:
@@ -268,7 +274,9 @@ def restore_value(entry: Entry, name: str, value: Typed) -> Any:
     if not entry.built_in:
         with _locate_errors(entry, name):
             restored = join_value(*value)
-    return tuple(restored) if value.form is None and isinstance(restored, list) else restored
+    if value.form is None and isinstance(restored, list):
+        return tuple(restored)
+    return restored
 
 
 def outline_value(value: object) -> Any:

@@ -25,9 +25,9 @@ _LAST_WITHOUT_PARENTS = "0.5.0"  # up to this release, the key of a subclass sai
 def check_release(release: object) -> None:
     """Refuse anything but the number of this release or of an earlier one."""
     if release not in RELEASES:
-        known = ", ".join(map(repr, RELEASES))
+        choices = ", ".join(map(repr, RELEASES))
         raise BadParameter(
-            f"release must be one of {known}, got {release!r}. For a release after {__version__}, upgrade bandits"
+            f"release must be one of {choices}, got {release!r}. For a release after {__version__}, upgrade bandits"
         )
 
 
@@ -38,16 +38,16 @@ def warn_of_corrections(release: str | None) -> None:
         warnings.warn(f"some results of release {release} were corrected without a new version: {advice}", stacklevel=3)
 
 
-def is_up_to(release: str, last: str) -> bool:
-    """Return whether a release is ``last`` or an earlier one."""
-    return [*map(int, re.findall(r"\d+", release))] <= [*map(int, re.findall(r"\d+", last))]
+def is_up_to(release: str, last_release: str) -> bool:
+    """Return whether a release is ``last_release`` or an earlier one."""
+    return [*map(int, re.findall(r"\d+", release))] <= [*map(int, re.findall(r"\d+", last_release))]
 
 
 def find_version(entry: Entry, release: str | None) -> int:
     """Return the version in a release: the first version if the entry is newer, the current version for None."""
-    for version, former in sorted(get_former_versions(entry.target).items()):
-        last = vars(former).get("last_release")
-        if release and last and is_up_to(release, last):
+    for version, former_class in sorted(get_former_versions(entry.target).items()):
+        last_release = vars(former_class).get("last_release")
+        if release and last_release and is_up_to(release, last_release):
             return version
     return entry.version
 
@@ -66,8 +66,10 @@ def select_version(entry: Entry, version: object, release: str | None) -> Entry:
         version = find_version(entry, release)
     classes = get_former_versions(entry.target) | {entry.version: entry.target}
     if type(version) is not int or version not in classes:
-        known = " or ".join(map(str, sorted(classes)))
-        raise BadParameter(f"{entry.kind} '{entry.name}' has no version {version!r}: use {known}", parameter="version")
+        choices = " or ".join(map(str, sorted(classes)))
+        raise BadParameter(
+            f"{entry.kind} '{entry.name}' has no version {version!r}: use {choices}", parameter="version"
+        )
 
     entry = replace(entry, target=classes[version], version=version)
     return entry if release is None else _pin_parent(entry, release)
@@ -77,8 +79,8 @@ def find_parent(entry: Entry) -> tuple[Entry, int] | None:
     """Return the nearest built-in agent or environment that a user's class inherits from, and the inherited version."""
     if entry.built_in or entry.kind == "trial" or not isinstance(entry.target, type):
         return None
-    known = _list_built_in_classes(entry.kind)
-    return next((known[base] for base in entry.target.__mro__ if base in known), None)
+    built_in_classes = _list_built_in_classes(entry.kind)
+    return next((built_in_classes[base] for base in entry.target.__mro__ if base in built_in_classes), None)
 
 
 @cache
@@ -94,24 +96,24 @@ def _list_built_in_classes(kind: Kind) -> dict[type, tuple[Entry, int]]:
 def _pin_parent(entry: Entry, release: str) -> Entry:
     if (ancestry := find_parent(entry)) is None:
         return entry
-    parent, inherited = ancestry
+    parent, inherited_version = ancestry
     version = find_version(parent, release)
-    if version >= inherited:
+    if version >= inherited_version:
         return entry
 
-    former = get_former_versions(parent.target)[version]
-    if not issubclass(former, parent.target):
+    former_class = get_former_versions(parent.target)[version]
+    if not issubclass(former_class, parent.target):
         raise BadParameter(
-            f"{entry.kind} '{entry.name}' inherits version {inherited} of {parent.name}, and release {release} had "
-            f"version {version}: derive it from {parent.target.__name__}.former_versions[{version}]"
+            f"{entry.kind} '{entry.name}' inherits version {inherited_version} of {parent.name}, and release {release} "
+            f"had version {version}: derive it from {parent.target.__name__}.former_versions[{version}]"
         )
-    return replace(entry, target=_insert_parent(entry.target, former))
+    return replace(entry, target=_insert_parent(entry.target, former_class))
 
 
 @cache
-def _insert_parent(cls: type, former: type) -> type:
+def _insert_parent(cls: type, former_class: type) -> type:
     """Return a class whose methods are looked up in the user's class, in the former version, and then in the parent."""
-    return type(cls.__name__, (cls, former), {"__module__": cls.__module__, "__doc__": cls.__doc__})
+    return type(cls.__name__, (cls, former_class), {"__module__": cls.__module__, "__doc__": cls.__doc__})
 
 
 def versions_differ(entry: Entry, parameters: Mapping[str, Any]) -> bool:
@@ -124,24 +126,28 @@ def list_versions(entry: Entry, parameters: Mapping[str, Any]) -> dict[str, int]
     """Return the version of a class, and that of its built-in parent, by name."""
     versions = {entry.name: entry.version}
     if ancestry := find_parent(entry):
-        parent, inherited = ancestry
-        versions[parent.name] = inherited
-    return versions if versions_differ(entry, parameters) else dict.fromkeys(versions, 1)
+        parent, inherited_version = ancestry
+        versions[parent.name] = inherited_version
+    if versions_differ(entry, parameters):
+        return versions
+    return dict.fromkeys(versions, 1)
 
 
 def find_parent_version(entry: Entry) -> int | None:
     """Return the parent's version for the key of a user's subclass; None if old keys imply that version."""
     if (ancestry := find_parent(entry)) is None:
         return None
-    parent, inherited = ancestry
-    return None if inherited == find_version(parent, _LAST_WITHOUT_PARENTS) else inherited
+    parent, inherited_version = ancestry
+    if inherited_version == find_version(parent, _LAST_WITHOUT_PARENTS):
+        return None
+    return inherited_version
 
 
 def find_former_defaults(entry: Entry, release: str) -> dict[str, Any]:
     """Return the defaults that a built-in class had in a release, where they have changed since."""
     defaults: dict[str, Any] = {}
-    for kind, name, last, values in _FORMER_DEFAULTS:
-        if entry.built_in and (kind, name) == (entry.kind, entry.name) and is_up_to(release, last):
+    for kind, name, last_release, values in _FORMER_DEFAULTS:
+        if entry.built_in and (kind, name) == (entry.kind, entry.name) and is_up_to(release, last_release):
             defaults = values | defaults
     return defaults
 
@@ -150,4 +156,6 @@ def pin_digest(digest: str, release: str) -> str:
     """Convert a table's digest so that the file is read in the same way as in a release."""
     if is_up_to(release, _LAST_WITHOUT_MULTI_HOT):
         digest = digest.removesuffix(MULTI_HOT)
-    return digest.removesuffix(REVISED) if is_up_to(release, _LAST_WITH_FORMER_READERS) else digest
+    if is_up_to(release, _LAST_WITH_FORMER_READERS):
+        return digest.removesuffix(REVISED)
+    return digest

@@ -32,10 +32,10 @@ def make_log_spaced_rounds(horizon: int, count: int) -> tuple[int, ...]:
     if count < 1:
         raise BadParameter(f"checkpoints must be at least 1, got {count}")
     rounds = [1]
-    for left in range(min(count, horizon) - 1, 0, -1):
+    for n_remaining in range(min(count, horizon) - 1, 0, -1):
         # the next point of the even grid from here to the horizon, but at least one round further
-        even = round(rounds[-1] * (horizon / rounds[-1]) ** (1.0 / left))
-        rounds.append(min(max(rounds[-1] + 1, even), horizon - left + 1))
+        grid_point = round(rounds[-1] * (horizon / rounds[-1]) ** (1.0 / n_remaining))
+        rounds.append(min(max(rounds[-1] + 1, grid_point), horizon - n_remaining + 1))
     return (*rounds[:-1], horizon)
 
 
@@ -70,7 +70,10 @@ def check_integer(name: str, value: Any, low: int, high: int) -> int:
 
 
 def read_checkpoints(asked: Any) -> int | tuple[int, ...]:
-    """Return the number or the list of checkpoints. `Experiment.recorded_rounds` checks them against the horizon."""
+    """Validate the requested checkpoints, ``asked``: a count or a list of rounds.
+
+    `Experiment.recorded_rounds` later checks the rounds against the horizon.
+    """
     if isinstance(asked, Iterable) and not isinstance(asked, str):
         return tuple(check_integer("a checkpoint", t, 1, MAX_HORIZON) for t in asked)
     return check_integer("checkpoints", asked, 1, MAX_HORIZON)

@@ -31,14 +31,17 @@ def advise_on_attribute(kind: str, name: str) -> str | None:
 
 def format_call(name: str, values: Mapping[str, str]) -> str:
     """Return a name with its parameters in brackets, if it has any."""
-    return f"{name}({', '.join(f'{key}={value}' for key, value in values.items())})" if values else name
+    if not values:
+        return name
+    arguments = ", ".join(f"{key}={value}" for key, value in values.items())
+    return f"{name}({arguments})"
 
 
 def format_value(data: object, form: Form) -> str:
     """Return a stored parameter as it is written in Python."""
     if form is None:
         return repr(data)
-    if form["type"] not in ("code", "distribution"):  # their data says more than an address
+    if form["type"] not in ("code", "distribution"):  # the repr of these objects is only a memory address
         with suppress(ValueError):
             return repr(join_value(data, form))
     return str(data)

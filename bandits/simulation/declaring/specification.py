@@ -108,7 +108,9 @@ class Spec:
         """Pickle as plain data. Each process reads the defaults of a user's class itself."""
         self._store_new_values()
         resolved = vars(self).get("_last_resolved")
-        return vars(self) | {"_last_resolved": resolved if resolved and resolved.is_final else None}
+        if resolved and not resolved.is_built_in:
+            resolved = None
+        return vars(self) | {"_last_resolved": resolved}
 
     def _store_given(self) -> None:
         """Turn the given values into data and forms, and nested agents and environments into specifications."""
@@ -149,19 +151,19 @@ class Spec:
         return resolved
 
     def _complete_parameters(self, entry: Entry) -> dict[str, Typed]:
-        given = dict(self.given)
+        arguments = dict(self.given)
         if self._asks_for_version:
-            del given["version"]
+            del arguments["version"]
 
         defaults = {}
         if self.release is not None:
             defaults = releases.find_former_defaults(entry, self.release)
-            if isinstance(given.get("digest"), str):
-                given["digest"] = releases.pin_digest(given["digest"], self.release)
+            if isinstance(arguments.get("digest"), str):
+                arguments["digest"] = releases.pin_digest(arguments["digest"], self.release)
         if self.defaults is not None:  # a declaration from a file goes on with the defaults of its time
             defaults = {**getattr(entry.target, "former_defaults", {}), **self.defaults}
 
-        complete = complete_parameters(entry, self._attach_forms(given), self._attach_forms(defaults))
+        complete = complete_parameters(entry, self._attach_forms(arguments), self._attach_forms(defaults))
         for name, value in complete.items():
             if self.release is not None and list_forms(value.form, "spec"):
                 complete[name] = split_value(_pin_specs(restore_value(entry, name, value), self.release))
@@ -183,13 +185,14 @@ class Spec:
     @property
     def declared(self) -> dict[str, Any]:
         """The `parameters` as JSON data, without any that were added after the spec was stored."""
-        current = self._resolved.written | {name: _format_with_defaults(inner) for name, inner in self._inner.items()}
+        current = self._resolved.json_data | {name: _format_with_defaults(inner) for name, inner in self._inner.items()}
         if self.defaults is None:
             return current
         stored_defaults = {name: value for name, value in self.defaults.items() if name not in self.given}
-        return {
+        stored_parameters = {
             name: value for name, value in current.items() if name in self.given or name in stored_defaults
-        } | stored_defaults
+        }
+        return stored_parameters | stored_defaults
 
     @property
     def _declared_forms(self) -> dict[str, Form]:
@@ -203,7 +206,7 @@ class Spec:
         identity: list[Any] = [self.name, self._drop_naming_parameters(self.declared)]
         versions = [entry.version for entry in self.entries]
         if not releases.versions_differ(self._entry, self.parameters) or self.version == versions[0] == 0:
-            versions[0] = 1  # all versions play these parameters alike, or a stored run has version 0 under this key
+            versions[0] = 1  # the version has no effect here, or a stored run has version 0 under this key
         if set(versions) != {1}:  # so that cells of the first version keep their keys
             identity += versions
         if details := self._key_details:
@@ -247,8 +250,10 @@ class Spec:
     @property
     def _entry(self) -> Entry:
         """The registry entry, with the class of the requested version."""
-        asked = to_plain_data(self.given["version"]) if self._asks_for_version else None
-        version = self.version if asked is None else asked
+        requested = None
+        if self._asks_for_version:
+            requested = to_plain_data(self.given["version"])
+        version = self.version if requested is None else requested
         return releases.select_version(lookup(self.kind, self.name), version, self.release)
 
     @property
@@ -266,7 +271,9 @@ class Spec:
     def inner_environment(self) -> Spec | None:
         """The environment that this layer wraps; None if the spec is not a layer."""
         inner = self.given.get(INNER)
-        return inner if isinstance(inner, Spec) and inner.kind == "environment" else None
+        if isinstance(inner, Spec) and inner.kind == "environment":
+            return inner
+        return None
 
     @property
     def layers(self) -> list[Spec]:
@@ -282,9 +289,11 @@ class Spec:
             BadParameter: Two layers state delays.
         """
         accepted = read_parameters(self._entry.target)
-        others = {name: value for name, value in self.parameters.items() if name not in accepted}
-        outer = Arrivals.of(others) if others else None
-        inner = self.inner_environment.arrivals if self.inner_environment else None
+        delay_parameters = {name: value for name, value in self.parameters.items() if name not in accepted}
+        outer = Arrivals.of(delay_parameters) if delay_parameters else None
+        inner = None
+        if self.inner_environment:
+            inner = self.inner_environment.arrivals
         if outer and inner:
             raise BadParameter(f"{self.label} has delayed or missing rewards in two layers: state them in one")
         return outer or inner
@@ -304,16 +313,18 @@ class Spec:
         """The title, or the name with the parameters that were given: ``ucb1(c=4)``."""
         if self.title is not None:
             return self.title
-        shown = self._drop_naming_parameters(self.given)
-        return f"{self.name}({format_parameters(shown)})" if shown else self.name
+        parameters = self._drop_naming_parameters(self.given)
+        if parameters:
+            return f"{self.name}({format_parameters(parameters)})"
+        return self.name
 
     @property
     def full_label(self) -> str:
         """Like `label`, with every number of every list."""
         if self.title is not None:
             return self.title
-        shown = self._drop_naming_parameters(self.given)
-        return format_call(self.name, {name: _format_full_value(value) for name, value in shown.items()})
+        parameters = self._drop_naming_parameters(self.given)
+        return format_call(self.name, {name: _format_full_value(value) for name, value in parameters.items()})
 
     def named(self, title: str) -> Spec:
         """Return a copy with a title for tables, figures and reports: ``environment(...).named("E12")``.
@@ -366,22 +377,21 @@ class Spec:
         if self.kind == "environment" and "data" in changes and not self._is_user_defined:
             replaced.add("digest")  # the digest belongs to the former table
 
-        kept = {name: value for name, value in self.given.items() if name not in replaced}
+        remaining = {name: value for name, value in self.given.items() if name not in replaced}
         types = {name: form for name, form in self.types.items() if name not in {*changes, *replaced}}
-        copy = dataclasses.replace(self, given=self._apply_changes(kept, changes), types=types)
+        copy = dataclasses.replace(self, given=self._apply_changes(remaining, changes), types=types)
 
         if self._is_user_defined:
             changes = {name: outline_value(value) for name, value in changes.items()}
         vars(copy)["changed"] = {**self.changed, **changes}
         if self.title:
-            vars(copy)["title"] = (
-                self.title.removesuffix(f"({format_parameters(self.changed)})") + f"({format_parameters(copy.changed)})"
-            )
+            base_title = self.title.removesuffix(f"({format_parameters(self.changed)})")
+            vars(copy)["title"] = base_title + f"({format_parameters(copy.changed)})"
         return copy
 
-    def _apply_changes(self, given: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
+    def _apply_changes(self, arguments: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
         """Return the given parameters with the changes applied. A dotted name changes a nested specification."""
-        changed = dict(given) | {path: value for path, value in changes.items() if "." not in path}
+        changed = dict(arguments) | {path: value for path, value in changes.items() if "." not in path}
         for path, value in changes.items():
             name, dot, rest = path.partition(".")
             if not dot:
@@ -423,9 +433,11 @@ class Spec:
         except BanditsError as error:
             raise type(error)(f"{self.kind} {self.label}: {error}") from error
         except (ValueError, TypeError) as error:
-            where = "" if entry.origin.startswith("bandits.") else location_of(error)
+            location = ""
+            if not entry.origin.startswith("bandits."):
+                location = location_of(error)
             remedy = advise_on_constructor(self.kind, entry.target, arguments, parameters)
-            raise BadParameter(f"{self.kind} {self.label}: {error}{where}{remedy}") from error
+            raise BadParameter(f"{self.kind} {self.label}: {error}{location}{remedy}") from error
         except MemoryError as error:
             raise BadParameter(
                 f"{self.kind} {self.label} needs more memory than is available: use fewer arms, features or learners"
@@ -437,10 +449,10 @@ class Spec:
 
     def bandit_feedback(self) -> dict[str, Any]:
         """Export the log of an environment such as ``logged`` in the format of the package ``obp``."""
-        built = self.build(Streams()) if self.kind == "environment" else None
-        if not supports(built, SupportsLogExport):
+        environment = self.build(Streams()) if self.kind == "environment" else None
+        if not supports(environment, SupportsLogExport):
             raise BadParameter(f"{self.kind} {self.label} has no log to export: use environment('logged', data=...)")
-        return dict(built.bandit_feedback())
+        return dict(environment.bandit_feedback())
 
     def as_json(self) -> dict[str, Any]:
         """Return the declaration as plain data, for `from_json`."""
@@ -464,9 +476,8 @@ class Spec:
     def from_json(kind: SpecKind, data: Mapping[str, Any]) -> Spec:
         """Read back what `as_json` wrote. Defaults that have changed since then stay as they were."""
         copied_fields = ("defaults", "version", "release")
-        check_known_fields(
-            data, ("name", "parameters", "title", "groups", "types", *copied_fields), f"{kind} '{data['name']}'"
-        )
+        known_fields = ("name", "parameters", "title", "groups", "types", *copied_fields)
+        check_known_fields(data, known_fields, f"{kind} '{data['name']}'")
         if "release" in data:
             releases.check_release(data["release"])
 
@@ -475,7 +486,9 @@ class Spec:
         spec = Spec(kind, data["name"], data["parameters"], types=types, **optional)
         if data.get("groups"):
             spec = spec.in_group(*data["groups"])
-        return spec if data.get("title") is None else spec.named(data["title"])
+        if data.get("title") is None:
+            return spec
+        return spec.named(data["title"])
 
 
 to_json_data.register(Spec, Spec.as_json)
@@ -533,14 +546,16 @@ def _pin_specs(value: Any, release: str) -> Any:
     return value
 
 
-def _list_nested(entry: Entry, among: Mapping[str, object]) -> list[str]:
+def _list_nested(entry: Entry, parameters: Mapping[str, object]) -> list[str]:
     """Return the names of the parameters that take agents or environments."""
-    return [name for name in list_parameters_of_type(entry.target, Spec) if name in among]
+    return [name for name in list_parameters_of_type(entry.target, Spec) if name in parameters]
 
 
 def find_nested_kind(outer: str, parameter: str) -> Literal["agent", "environment"]:
     """Return what a parameter that is annotated as `Spec` takes, in a class of the kind ``outer``."""
-    return "environment" if outer == "environment" and parameter == INNER else "agent"
+    if outer == "environment" and parameter == INNER:
+        return "environment"
+    return "agent"
 
 
 def _read_nested_spec(outer: Entry, parameter: str, value: Any) -> Spec | None:
@@ -565,15 +580,20 @@ def _read_nested_spec(outer: Entry, parameter: str, value: Any) -> Spec | None:
     if isinstance(value, str) and (inner := parse_spec(kind, value)):
         return inner
 
-    got = f"the {value.kind} {value.label}" if isinstance(value, Spec) else f"{value!r:.200}"
-    example = "ucb1(c=1.0)" if kind == "agent" else "bernoulli(means=[0.3, 0.6])"
+    actual = f"the {value.kind} {value.label}" if isinstance(value, Spec) else f"{value!r:.200}"
+    example = "bernoulli(means=[0.3, 0.6])"
+    if kind == "agent":
+        example = "ucb1(c=1.0)"
     raise BadParameter(
-        f"{outer.kind} '{outer.name}': {parameter} must be an {kind}, such as {example}, got {got}", parameter=parameter
+        f"{outer.kind} '{outer.name}': {parameter} must be an {kind}, such as {example}, got {actual}",
+        parameter=parameter,
     )
 
 
 def _format_full_value(value: Any) -> str:
-    return value.full_label if isinstance(value, Spec) else json.dumps(to_json_data(value))
+    if isinstance(value, Spec):
+        return value.full_label
+    return json.dumps(to_json_data(value))
 
 
 def _format_with_defaults(spec: Spec) -> str:

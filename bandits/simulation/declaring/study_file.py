@@ -61,7 +61,9 @@ def read_spec(kind: SpecKind, value: Any) -> Spec:
         return _read_spec_table(kind, value)
     if isinstance(value, str) and (spec := parse_spec(kind, value.strip())):
         return spec
-    example = "ucb1(c=1)" if kind == "agent" else "bernoulli(means=[0.3, 0.6])"
+    example = "bernoulli(means=[0.3, 0.6])"
+    if kind == "agent":
+        example = "ucb1(c=1)"
     if isinstance(value, dict):
         expected = f'a name, such as name = "{example.partition("(")[0]}"'
     else:
@@ -77,7 +79,9 @@ def _read_spec_table(kind: SpecKind, table: Mapping[str, Any]) -> Spec:
     parameters = {}
     for key, value in table.items():
         if key not in ("name", "title"):
-            parameters[key] = _read_spec_table(find_nested_kind(kind, key), value) if _is_spec_table(value) else value
+            parameters[key] = value
+            if _is_spec_table(value):
+                parameters[key] = _read_spec_table(find_nested_kind(kind, key), value)
     spec = Spec(kind, table["name"], parameters)
     return spec.named(table["title"]) if "title" in table else spec
 
@@ -98,14 +102,14 @@ class _StudyFile:
             with self._locate_errors("release"):
                 check_release(self._data["release"])
 
-        given = self._read_fields(self._data, (), allowed=[*_FIELDS, "sweep"])
+        values = self._read_fields(self._data, (), allowed=[*_FIELDS, "sweep"])
         for key, example in _REQUIRED.items():
-            if key not in given:
+            if key not in values:
                 raise BadParameter(f"{self._path} has no {key}: add a line such as {key} = {example} at its top")
-        if "smoke" in given:
-            given["smoke"] = self._read_fields(self._get_table("smoke"), ("smoke",), allowed=_FIELDS)
+        if "smoke" in values:
+            values["smoke"] = self._read_fields(self._get_table("smoke"), ("smoke",), allowed=_FIELDS)
 
-        study = self._apply_fields(given)
+        study = self._apply_fields(values)
         self._check_smoke(study)
         self._check_sweep_sizes()
         return self._apply_sweeps(study)
@@ -131,13 +135,13 @@ class _StudyFile:
 
     def _read_fields(self, table: Mapping[str, Any], path: KeyPath, allowed: Sequence[str]) -> dict[str, Any]:
         """Convert the values of a table to fields of `Experiment`."""
-        given = {}
+        values = {}
         for key, value in table.items():
             with self._locate_errors(*path, key):
-                given[key] = _check_field(key, value, allowed)
+                values[key] = _check_field(key, value, allowed)
             if key in _SPEC_KINDS:
-                given[key] = self._read_specs(_SPEC_KINDS[key], value, (*path, key))
-        return given
+                values[key] = self._read_specs(_SPEC_KINDS[key], value, (*path, key))
+        return values
 
     def _read_specs(self, kind: SpecKind, value: Any, path: KeyPath) -> list[Spec]:
         """Read a list of agents or environments; a single one needs no list."""
@@ -178,20 +182,20 @@ class _StudyFile:
         targets = [target.strip() for path in self._sweeps for target in ".".join(path).split(",")]
         return any(path.rpartition(".")[2] == parameter for path in find_paths(spec, targets).values())
 
-    def _apply_fields(self, given: Mapping[str, Any]) -> Experiment:
+    def _apply_fields(self, values: Mapping[str, Any]) -> Experiment:
         """Start from the smallest valid experiment, and set one field after another."""
         study = Experiment(
             name=re.sub(r"[^A-Za-z0-9_]+", "_", self._path.stem),
-            environments=given["environments"][:1],
-            agents=given["agents"][:1],
+            environments=values["environments"][:1],
+            agents=values["agents"][:1],
             horizon=1,
             replications=REPLICATIONS,
         )
         for key in _FIELDS:
-            if key not in given:
+            if key not in values:
                 continue
             with self._locate_errors(key):
-                study = study.replace(**{key: given[key]})
+                study = study.replace(**{key: values[key]})
                 if key in ("checkpoints", "every"):
                     _ = study.recorded_rounds  # checks the checkpoints against the horizon
         return study
@@ -237,7 +241,9 @@ def _check_field(key: str, value: Any, allowed: Sequence[str]) -> Any:
         raise BadParameter(f"{key} is empty: give at least one, as in {key} = {_REQUIRED[key]}")
     if key == "tied" and not (isinstance(value, list) and all(map(_is_list_of_tables, value))):
         raise BadParameter(f"tied must be lists of tables, got {value!r}: a joint sweep sets it for you")
-    return coerce_value(value, _TYPES[key], key) if key in _TYPES else value
+    if key in _TYPES:
+        return coerce_value(value, _TYPES[key], key)
+    return value
 
 
 def _is_list_of_tables(value: Any) -> bool:

@@ -21,12 +21,14 @@ _REMEDY = "sweep fewer values, or split them over several runs, which 'bandits s
 
 def parse_sweep(target: str, values: Any) -> list[dict[str, Any]]:
     """Return the rows of a sweep, whose target may name several parameters with commas between them."""
-    listed = list(islice(values, MAX_CELLS + 1)) if _is_list(values) else []
-    if not listed:
+    value_list = []
+    if _is_list(values):
+        value_list = list(islice(values, MAX_CELLS + 1))
+    if not value_list:
         raise BadParameter(f"sweep of {target}: give a list of values, got {values!r}")
-    if len(listed) > MAX_CELLS:
+    if len(value_list) > MAX_CELLS:
         raise BadParameter(f"sweep of {target} has more values than the limit of {MAX_CELLS:,} cells: {_REMEDY}")
-    return make_sweep_rows([name.strip() for name in target.split(",")], listed)
+    return make_sweep_rows([name.strip() for name in target.split(",")], value_list)
 
 
 def make_sweep_rows(targets: Sequence[str], values: Sequence[Any]) -> list[dict[str, Any]]:
@@ -66,8 +68,8 @@ def check_pairs(name: str, tied: Sequence[Rows], environments: Sequence[Spec], a
     """Refuse an experiment with more than `MAX_CELLS` pairs that are to play."""
     if len(environments) * len(agents) <= MAX_CELLS:
         return
-    playing = (pair for pair in product(environments, agents) if should_play(tied, *pair))
-    if next(islice(playing, MAX_CELLS, None), None):
+    pairs = (pair for pair in product(environments, agents) if should_play(tied, *pair))
+    if next(islice(pairs, MAX_CELLS, None), None):
         raise BadParameter(
             f"'{name}' has {len(agents):,} agents on {len(environments):,} environments, but the limit is "
             f"{MAX_CELLS:,} pairs: {_REMEDY}"
@@ -85,7 +87,7 @@ def expand_specs(specs: Sequence[Spec], rows: Rows) -> list[Spec]:
     for targets, count in by_targets.items():
         copies += count * len({_make_hashable([row[target] for target in targets]) for row in rows})
     check_count(", ".join(rows[0]), copies)
-    return [version for spec in specs for version in expand_spec(spec, rows)]
+    return [copy for spec in specs for copy in expand_spec(spec, rows)]
 
 
 def expand_spec(spec: Spec, rows: Sequence[Mapping[str, Any]]) -> list[Spec]:
@@ -121,26 +123,28 @@ def _find_owner(spec: Spec, path: str) -> tuple[Spec, str]:
     """Return the nested specification that a path leads to, and the rest of the path."""
     name, dot, rest = path.partition(".")
     inner = spec.given.get(name)
-    return _find_owner(inner, rest) if dot and isinstance(inner, Spec) else (spec, path)
+    if dot and isinstance(inner, Spec):
+        return _find_owner(inner, rest)
+    return (spec, path)
 
 
 def drop_swept_duplicates(specs: Sequence[Spec], targets: Sequence[str]) -> list[Spec]:
     """Drop each specification that differs from an earlier one only in parameters among the targets."""
-    named = [target for target in targets if not target.startswith("*.")]
-    seen = set()
+    explicit_targets = [target for target in targets if not target.startswith("*.")]
+    seen_keys = set()
     distinct = []
     for spec in specs:
-        if paths := find_paths(spec, named):
+        if paths := find_paths(spec, explicit_targets):
             key = _hash_without(spec, paths.values())
-            if key in seen:
+            if key in seen_keys:
                 continue
-            seen.add(key)
+            seen_keys.add(key)
         distinct.append(spec)
     return distinct
 
 
 def _hash_without(spec: Spec, paths: Collection[str]) -> Hashable:
-    """Return a stand-in that is equal for specifications that differ only in the parameters at these paths."""
+    """Return a hashable key that is equal for specifications that differ only in the parameters at these paths."""
     rest = {}
     for name, value in spec.given.items():
         inner_paths = [path.partition(".")[2] for path in paths if path.startswith(f"{name}.")]
@@ -152,7 +156,7 @@ def _hash_without(spec: Spec, paths: Collection[str]) -> Hashable:
 
 
 def _make_hashable(value: Any) -> Hashable:
-    """Return a stand-in that is equal for equal values, so that duplicates are found in linear time."""
+    """Return a hashable key that is equal for equal values, so that duplicates are found in linear time."""
     if isinstance(value, Spec):
         return (value.name, value.title, value.version, value.groups, _make_hashable([value.given, value.types]))
     if isinstance(value, Mapping):
@@ -174,7 +178,7 @@ def write_row(row: Mapping[str, Any], specs: Sequence[Spec]) -> dict[str, Any]:
 
 
 def should_play(tied: Sequence[Sequence[Mapping[str, Any]]], environment: Spec, agent: Spec) -> bool:
-    """Return whether a pair plays: the groups must meet, and the pair must match one row of each joint sweep."""
+    """Return whether a pair plays: its groups must be compatible, and it must match one row of each joint sweep."""
     if not agent.meets(environment):
         return False
     return all(any(_has_values(environment, row) and _has_values(agent, row) for row in rows) for rows in tied)
@@ -186,11 +190,11 @@ def _has_values(spec: Spec, row: Mapping[str, Any]) -> bool:
         owner, parameter = _find_owner(spec, path)
         if parameter not in owner.given:
             continue
-        given = owner.given[parameter]
-        if isinstance(given, Spec):  # the row may have the spec as text
-            agrees = owner.with_parameters(**{parameter: row[target]}).given[parameter] == given
+        value = owner.given[parameter]
+        if isinstance(value, Spec):  # the row may have the spec as text
+            agrees = owner.with_parameters(**{parameter: row[target]}).given[parameter] == value
         else:
-            agrees = to_json_data(given) == row[target]
+            agrees = to_json_data(value) == row[target]
         if not agrees:
             return False
     return True

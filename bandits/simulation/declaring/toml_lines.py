@@ -10,8 +10,8 @@ from typing import Any
 
 KeyPath = tuple[str | int, ...]  # the address of a value: keys of tables, and positions in lists
 
-_OPEN_STRINGS = ("", '"""', "'''")  # only these strings can span lines
-_MOST_OPEN_BRACKETS = 6  # each further bracket doubles the endings to try, and no study nests so deep
+_CLOSING_QUOTES = ("", '"""', "'''")  # only these strings can span lines
+_MAX_OPEN_BRACKETS = 6  # each further bracket doubles the endings to try, and no study nests so deep
 
 
 def find_line(path: KeyPath, text: str) -> int:
@@ -32,8 +32,8 @@ def find_line(path: KeyPath, text: str) -> int:
 
 def _parse_prefix(prefix: str) -> dict[str, Any]:
     """Parse the first lines of a valid file, by trying each way to close what is still open at their end."""
-    for n_brackets in range(_MOST_OPEN_BRACKETS + 1):
-        for quotes in _OPEN_STRINGS:
+    for n_brackets in range(_MAX_OPEN_BRACKETS + 1):
+        for quotes in _CLOSING_QUOTES:
             for brackets in product("]}", repeat=n_brackets):
                 with suppress(tomllib.TOMLDecodeError):
                     return tomllib.loads(f"{prefix}\n{quotes}{''.join(brackets)}")

@@ -29,8 +29,8 @@ from .values import MAX_DEPTH, SCALARS, TOO_DEEP, to_json_data
 
 Form = dict[str, Any] | None
 
-MOST_COPIED_BYTES = 2**20  # a larger array is shared, read-only: a batch may have thousands of objects
-_MOST_ITEMS = 1_000_000  # of an iterator, which may never end
+MAX_COPIED_BYTES = 2**20  # a larger array is shared, read-only: a batch may have thousands of objects
+_MAX_ITEMS = 1_000_000  # of an iterator, which may never end
 _COLLECTIONS = {"list": list, "tuple": tuple, "set": set, "frozenset": frozenset}
 
 
@@ -41,22 +41,22 @@ class Typed(NamedTuple):
     form: Form = None
 
 
-def split_value(value: object, refer: Callable[[Code], Reference] = declare_code) -> Typed:
-    """Split a value into plain data and its form; ``refer`` turns each function or class into a reference.
+def split_value(value: object, make_reference: Callable[[Code], Reference] = declare_code) -> Typed:
+    """Split a value into plain data and its form; ``make_reference`` turns each function or class into a reference.
 
     Raises:
         ValueError: The value, or a part of it, cannot be stored.
     """
-    return _Splitter(refer).split(value)
+    return _Splitter(make_reference).split(value)
 
 
 class _Splitter:
     """Splits the values of one level of nesting."""
 
-    def __init__(self, refer: Callable[[Code], Reference], depth: int = 0) -> None:
+    def __init__(self, make_reference: Callable[[Code], Reference], depth: int = 0) -> None:
         if depth > MAX_DEPTH:
             raise ValueError(TOO_DEEP)
-        self._refer = refer
+        self._make_reference = make_reference
         self._depth = depth
 
     def split(self, value: Any) -> Typed:
@@ -67,7 +67,7 @@ class _Splitter:
         if type(value) in SCALARS:
             return Typed(value)
 
-        inner = _Splitter(self._refer, self._depth + 1)
+        inner = _Splitter(self._make_reference, self._depth + 1)
         if type(value) in _COLLECTIONS.values():
             return inner._split_collection(value)
         if type(value) is dict:
@@ -86,7 +86,10 @@ class _Splitter:
             form["items"] = [item.form for item in items]
         elif items and items[0].form:
             form["each"] = items[0].form
-        return Typed([item.data for item in items], None if form == {"type": "list"} else form)
+        data = [item.data for item in items]
+        if form == {"type": "list"}:
+            return Typed(data)
+        return Typed(data, form)
 
     def _split_dict(self, mapping: dict[Hashable, Any]) -> Typed:
         keys = self._split_collection(list(mapping))
@@ -116,7 +119,7 @@ class _Splitter:
             if codec.accepts(value):
                 return self._split_parts(name, *codec.take_apart(value))
         if is_code(value):
-            reference = self._refer(value)
+            reference = self._make_reference(value)
             return Typed(reference.label, {"type": "code", "reference": list(reference)})
 
         cls = type(value)
@@ -144,16 +147,18 @@ class _Splitter:
 
 
 def _read_items(iterable: Iterable[Any]) -> tuple[Any, ...]:
-    items = tuple(islice(iterable, _MOST_ITEMS + 1))
-    if len(items) > _MOST_ITEMS:
-        raise ValueError(f"the iterator has more than {_MOST_ITEMS:,} items: pass an array, or a function")
+    items = tuple(islice(iterable, _MAX_ITEMS + 1))
+    if len(items) > _MAX_ITEMS:
+        raise ValueError(f"the iterator has more than {_MAX_ITEMS:,} items: pass an array, or a function")
     return items
 
 
 def _name_keys(keys: Sequence[Any]) -> list[str]:
     """Return a distinct text for each key of a dict, even for a dict with both 1 and "1"."""
     names = [str(key) for key in to_json_data(keys)]
-    return names if len(set(names)) == len(names) else [f"{name} ({i})" for i, name in enumerate(names)]
+    if len(set(names)) == len(names):
+        return names
+    return [f"{name} ({i})" for i, name in enumerate(names)]
 
 
 def join_value(data: Any, form: Form) -> Any:
@@ -212,7 +217,9 @@ def _join_record(content: Any, cls: type[Any]) -> object:
 def list_forms(form: object, name: str) -> list[dict[str, Any]]:
     """Return all forms of one type within a form."""
     if isinstance(form, dict):
-        return [form] if form.get("type") == name else list_forms(list(form.values()), name)
+        if form.get("type") == name:
+            return [form]
+        return list_forms(list(form.values()), name)
     if isinstance(form, list):
         return [inner for part in form for inner in list_forms(part, name)]
     return []
@@ -229,7 +236,9 @@ def copy_value(value: Any) -> Any:
     if cls in SCALARS:
         return value
     if cls in (list, tuple):  # several times faster than deepcopy
-        return cls(value if SCALARS.issuperset(map(type, value)) else map(copy_value, value))
+        if SCALARS.issuperset(map(type, value)):
+            return cls(value)
+        return cls(map(copy_value, value))
     generator = np.random.mtrand._rand
     return copy.deepcopy(value, {id(generator): generator})
 
@@ -238,7 +247,7 @@ def copy_parameters(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Copy the parameters for one object of a batch, so that the objects cannot affect each other."""
     copies = {}
     for name, value in parameters.items():
-        if isinstance(value, np.ndarray) and value.nbytes > MOST_COPIED_BYTES and not value.dtype.hasobject:
+        if isinstance(value, np.ndarray) and value.nbytes > MAX_COPIED_BYTES and not value.dtype.hasobject:
             copies[name] = np.broadcast_to(value, value.shape)  # a read-only view
         else:
             copies[name] = copy_value(value)

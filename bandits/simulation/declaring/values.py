@@ -74,7 +74,9 @@ def to_json_data(value: Any) -> Any:
     """Convert a value like `to_plain_data`, but with the text "inf" for infinity, which JSON lacks."""
     if isinstance(value, Mapping) and any(map(_is_edge_list, value.values())):
         return {str(name): to_json_data(item) for name, item in value.items()}
-    return list(value) if _is_edge_list(value) else _convert_to_json(to_plain_data(value))
+    if _is_edge_list(value):
+        return list(value)
+    return _convert_to_json(to_plain_data(value))
 
 
 def _convert_to_json(value: Any) -> Any:
@@ -85,14 +87,17 @@ def _convert_to_json(value: Any) -> Any:
         return {k: _convert_to_json(v) for k, v in value.items()}
     if isinstance(value, float):
         return str(value) if math.isinf(value) else value
-    is_registered = type(value) not in SCALARS and to_json_data.dispatch(type(value)) is not to_json_data.dispatch(
-        object
-    )
+    if type(value) in SCALARS:
+        return value
+    is_registered = to_json_data.dispatch(type(value)) is not to_json_data.dispatch(object)
     return to_json_data(value) if is_registered else value
 
 
 def are_equal_declarations(now: Any, then: Any) -> bool:
-    """Return whether two declarations in JSON are equal. Release 0.1.0 stored no defaults, so these may be missing."""
+    """Return whether the current declaration, ``now``, equals a stored declaration, ``then``. Both are JSON data.
+
+    Release 0.1.0 stored no defaults, so ``then`` may lack them.
+    """
     if isinstance(now, Mapping) and isinstance(then, Mapping):
         names = (now.keys() | then.keys()) - ({"defaults"} - then.keys())
         return all(are_equal_declarations(now.get(name), then.get(name)) for name in names)
@@ -122,11 +127,13 @@ def format_for_label(value: Any) -> str:
         widths = {len(row) if isinstance(row, list) else 0 for row in value}
         if len(widths) == 1 and max(widths) > 4:
             return f"[{len(value)} x {max(widths)}]"
-        shown = [*value[:2], "...", value[-1]] if len(value) > 4 else value
-        return "[" + ", ".join(map(format_for_label, shown)) + "]"
+        items = [*value[:2], "...", value[-1]] if len(value) > 4 else value
+        return "[" + ", ".join(map(format_for_label, items)) + "]"
     if isinstance(value, dict) and all(isinstance(value.get(part), list) for part in ("graph_nodes", "graph_edges")):
         return f"[{len(value['graph_nodes'])} nodes, {len(value['graph_edges'])} edges]"
-    return shorten_text(value, 100) if isinstance(value, str) else str(value)
+    if isinstance(value, str):
+        return shorten_text(value, 100)
+    return str(value)
 
 
 def parse(text: str) -> ast.expr:

@@ -65,11 +65,11 @@ class DelayedAgent:
     ) -> None:
         self.agent = agent
         self._arrivals = arrivals
-        self._every = arrivals.batch_every
+        self._batch_every = arrivals.batch_every
         self._round_state = RoundState(agent, problem)
         self._learn_each = None if self._round_state.needed else find_learn_each(agent)
 
-        in_turns = self._learn_each is None or self._every > 1 or renewed is not None
+        in_turns = self._learn_each is None or self._batch_every > 1 or renewed is not None
         self._queue: DelayQueue
         if arrivals.together:
             self._queue = ConstantDelayQueue(arrivals, streams.delay, horizon)
@@ -77,26 +77,30 @@ class DelayedAgent:
             self._queue = RandomDelayQueue(arrivals, streams.delay, horizon, in_turns=in_turns)
 
         self._masked_update = MaskedUpdate(agent, problem, streams.size)
-        self._played = agent.played if supports(agent, SupportsPendingPlays) else None
+        self._count_play = None
+        if supports(agent, SupportsPendingPlays):
+            self._count_play = agent.played
         self._context: Any = None
         self._costs: FloatArray | None = None
         if supports(agent, SupportsRecommendation):
             self.answer = agent.answer
         self._regret = np.full(streams.size, np.nan)  # agents must not read regret
-        self._lists = problem.n_places is not None
+        self._has_slates = problem.n_places is not None
         self._problem = problem
-        self._sparse = problem.has_side_observations and Abilities.of(agent).reads_revealed
-        self._renewed = renewed
+        self._reads_revealed = problem.has_side_observations and Abilities.of(agent).reads_revealed
+        self._find_replaced_arms = renewed
         self._lane = np.arange(streams.size)
-        self._arm_reset = None if renewed is None else ArmReset(agent, problem, streams.size)
+        self._arm_reset = None
+        if renewed is not None:
+            self._arm_reset = ArmReset(agent, problem, streams.size)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Choose as the agent does: int64, shape (B,)."""
         self._context = context
-        if self._renewed is not None and self._arm_reset is not None:
-            if (arm := self._renewed(t)) is not None:
+        if self._find_replaced_arms is not None and self._arm_reset is not None:
+            if (arm := self._find_replaced_arms(t)) is not None:
                 self._arm_reset.replaced(arm)
-            if (t - 1) % self._every == 0:
+            if (t - 1) % self._batch_every == 0:
                 self._arm_reset.forget()
         return self.agent.act(t, context)
 
@@ -106,10 +110,10 @@ class DelayedAgent:
             self._capture_update(action, feedback)
             return
 
-        if self._played is not None:
-            self._played(t, action)
+        if self._count_play is not None:
+            self._count_play(t, action)
         self._send(t, action, feedback)
-        if t % self._every:
+        if t % self._batch_every:
             return
 
         if self._arm_reset is not None:
@@ -124,12 +128,12 @@ class DelayedAgent:
         """Return whether the wrapper only postpones each update by a constant delay, so that it can be captured."""
         if self._arrivals.several_at_once or self._arrivals.missing or self._round_state.acts_again:
             return False
-        return self._played is None and self._renewed is None and not self._lists
+        return self._count_play is None and self._find_replaced_arms is None and not self._has_slates
 
     def _capture_update(self, action: IntArray, feedback: Feedback) -> None:
         """Record `update` as launches of kernels."""
         assert isinstance(self._queue, ConstantDelayQueue), "the compiled loop has asked only_delays"
-        play = [action, feedback.reward, *self._take_notes(action, feedback)]
+        play = [action, feedback.reward, *self._collect_round_state(action, feedback)]
         self._queue.move_to_line(play).capture_round(play, self._capture_learning)
 
     def _capture_learning(self, arrived: Play) -> None:
@@ -139,7 +143,7 @@ class DelayedAgent:
         else:
             self._learn_each(ROUND, action, reward, None)
 
-    def _take_notes(self, action: IntArray, feedback: Feedback) -> list[NDArray[Any]]:
+    def _collect_round_state(self, action: IntArray, feedback: Feedback) -> list[NDArray[Any]]:
         """Return the arrays beside action and reward that the agent needs to learn from a play."""
         notes = self._round_state.notes(self._context, action)
         if self._learn_each is None:
@@ -148,24 +152,26 @@ class DelayedAgent:
 
     def _send(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Queue a play with the arrays (``notes``) that its update will need. `_receive` pops notes from the end."""
-        notes = self._take_notes(action, feedback)
+        notes = self._collect_round_state(action, feedback)
         if self._arm_reset is not None:
             notes.append(self._arm_reset.times[action, self._lane])
-        if self._lists:
+        if self._has_slates:
             notes.append(action)
-            action = action[0]  # a queue holds one arm for each play, so the slate travels as a note
+            action = action[0]  # a queue holds one arm for each play, so the slate is stored in the notes
         self._queue.send(t, action, feedback.reward, notes)
 
     def _extract_observations(self, action: IntArray, feedback: Feedback) -> Sequence[NDArray[Any]]:
         """Return the arrays with the observations beside the reward, in the form that the agent reads."""
-        if self._sparse:
+        if self._reads_revealed:
             return feedback.revealed(self._problem, action)
         self._costs = feedback.costs  # budgets allow no delay, so costs are due in this round
-        return () if feedback.observations is None else (feedback.observations,)
+        if feedback.observations is None:
+            return ()
+        return (feedback.observations,)
 
     def _rebuild_feedback(self, reward: FloatArray, observations: Sequence[NDArray[Any]]) -> Feedback:
         """Rebuild the feedback of a play from its reward and the arrays of `_extract_observations`."""
-        if self._sparse:
+        if self._reads_revealed:
             return SparseFeedback(reward, self._regret, lists=Revealed(*observations), n_arms=self._problem.n_arms)
         return Feedback(reward, self._regret, observations[0] if observations else None, self._costs)
 
@@ -177,13 +183,13 @@ class DelayedAgent:
         for turn, rewards in enumerate(self._queue.receive(t)):
             if self._arm_reset is not None:
                 rewards = self._mask_replaced_arms(rewards, self._arm_reset.times)
-            if self._lists:
+            if self._has_slates:
                 rewards = rewards._replace(action=rewards.notes[-1], notes=rewards.notes[:-1])
-            yield min(t - self._every + 1 + turn, t), rewards
+            yield min(t - self._batch_every + 1 + turn, t), rewards
 
     def _learn_all(self, t: int, learn_each: Callable[..., None]) -> None:
         """Deliver the arriving rewards. All rewards for round t share a call, so each has its own random number."""
-        current: list[tuple[IntArray, FloatArray, IntArray | None]] = []
+        current_plays: list[tuple[IntArray, FloatArray, IntArray | None]] = []
         for update_round, (action, reward, _, arrived, lanes) in self._receive(t):
             if arrived is not None:
                 lanes = np.flatnonzero(arrived)
@@ -191,29 +197,31 @@ class DelayedAgent:
             if update_round < t:
                 learn_each(update_round, action, reward, lanes)
             else:
-                current.append((action, reward, lanes))
+                current_plays.append((action, reward, lanes))
 
-        if len(current) == 1:
-            learn_each(t, *current[0])
-        elif current:
-            plays = [(action, reward, self._lane if lanes is None else lanes) for action, reward, lanes in current]
+        if len(current_plays) == 1:
+            learn_each(t, *current_plays[0])
+        elif current_plays:
+            plays = [
+                (action, reward, self._lane if lanes is None else lanes) for action, reward, lanes in current_plays
+            ]
             learn_each(t, *(np.concatenate(parts) for parts in zip(*plays, strict=True)))
 
     def _update(self, t: int, rewards: DelayedRewards) -> None:
         """Call `update` for at most one play of each replication."""
         action, reward, notes, arrived, _ = rewards
         feedback = self._rebuild_feedback(reward, self._round_state.remind(t, notes))
-        if self._lists and arrived is not None and feedback.observations is not None:
+        if self._has_slates and arrived is not None and feedback.observations is not None:
             feedback.observations[:, ~arrived] = np.nan  # as if no position was examined
-        if arrived is None or self._lists:
+        if arrived is None or self._has_slates:
             self.agent.update(t, action, feedback)
         else:
             self._masked_update.update(t, action, feedback, arrived)
 
-    def _mask_replaced_arms(self, rewards: DelayedRewards, times: IntArray) -> DelayedRewards:
+    def _mask_replaced_arms(self, rewards: DelayedRewards, replacement_counts: IntArray) -> DelayedRewards:
         """Mask the rewards of arms that were replaced after the play."""
-        *notes, times_at_play = rewards.notes
-        arrived = times_at_play == times[rewards.action, self._lane]
+        *notes, counts_at_play = rewards.notes
+        arrived = counts_at_play == replacement_counts[rewards.action, self._lane]
         if rewards.arrived is not None:
             arrived &= rewards.arrived
         return rewards._replace(notes=notes, arrived=None if arrived.all() else arrived)

@@ -47,28 +47,28 @@ class ArmReset:
         if not Abilities.of(agent).changes_played_arm_only:
             raise UnsupportedProblem("cannot reset its state for a replaced (mortal) arm: use ucb1 or thompson_beta")
         self.times = np.zeros((problem.n_arms, size), dtype=np.int64)
-        self._new: list[IntArray] = []
+        self._pending_arms: list[IntArray] = []
         state = list(walk_state(agent))
-        self._arrays = [(leaf, leaf.value.copy()) for leaf in state if isinstance(leaf.value, np.ndarray)]
-        self._numbers = [leaf for leaf in state if leaf.holder is agent and isinstance(leaf.value, int | float)]
+        self._initial_arrays = [(leaf, leaf.value.copy()) for leaf in state if isinstance(leaf.value, np.ndarray)]
+        self._initial_scalars = [leaf for leaf in state if leaf.holder is agent and isinstance(leaf.value, int | float)]
 
     def replaced(self, arm: IntArray) -> None:
         """Record the replaced arm of each replication, (B,), with -1 for none."""
         lanes = np.flatnonzero(arm >= 0)
         self.times[arm[lanes], lanes] += 1
-        self._new.append(arm)
+        self._pending_arms.append(arm)
 
     def forget(self) -> None:
         """Let the agent forget the arms that were replaced."""
-        for arm in self._new:
-            self._forget(arm)
-        self._new.clear()
+        for arm in self._pending_arms:
+            self._reset_arms(arm)
+        self._pending_arms.clear()
 
-    def _forget(self, arm: IntArray) -> None:
+    def _reset_arms(self, arm: IntArray) -> None:
         lanes = np.flatnonzero(arm >= 0)
-        for leaf in self._numbers:  # such as whether there are arms that were never played
+        for leaf in self._initial_scalars:  # such as whether there are arms that were never played
             setattr(leaf.holder, leaf.name, leaf.value)
-        for leaf, initial in self._arrays:
+        for leaf, initial in self._initial_arrays:
             current = get_member(leaf.holder, leaf.name)
             if current.shape != initial.shape or initial.shape[-1:] != self.times.shape[1:]:
                 continue

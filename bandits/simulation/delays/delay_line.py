@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 from ...numerics.capture import ROUND, launch, launch_if
 from ...numerics.kernels import lean_kernel, unsigned
 
-Play = Sequence[NDArray[Any]]  # the action, the reward and the notes of a round
+Play = Sequence[NDArray[Any]]  # the action, the reward and the saved state of a round
 
 
 @lean_kernel
@@ -48,15 +48,15 @@ class DelayLine:
         self._n_slots = max(0, min(delay, horizon - delay)) + 1
         self._rings = [np.zeros((self._n_slots, *array.shape), array.dtype) for array in example]
 
-    def store_play(self, due: int, play: Play) -> None:
-        """Store a play that arrives in round ``due``, without the observations that the example lacks."""
+    def store_play(self, arrival_round: int, play: Play) -> None:
+        """Store a play that arrives in round ``arrival_round``, without the observations that the example lacks."""
         for ring, array in zip(self._rings, play, strict=False):
-            ring[due % self._n_slots] = array
+            ring[arrival_round % self._n_slots] = array
 
     def list_pending(self, t: int) -> Iterator[tuple[int, Play]]:
         """Yield the plays that are pending before round t, as (round of arrival, play)."""
-        for due in range(max(t, self._delay + 1), min(t + self._delay, self._horizon + 1)):
-            yield due, [ring[due % self._n_slots] for ring in self._rings]
+        for arrival_round in range(max(t, self._delay + 1), min(t + self._delay, self._horizon + 1)):
+            yield arrival_round, [ring[arrival_round % self._n_slots] for ring in self._rings]
 
     def capture_round(self, play: Play, learn: Callable[[Play], object]) -> None:
         """In a `Capture`, record the launches that store a play and that ``learn`` from the play that arrives."""

@@ -45,19 +45,19 @@ class RewardInbox:
         lane = self._lane
         arm = action[learner, lane]
         features = self._select_features(context, arm, learner)
-        current = Plays(learner, lane, np.full_like(lane, t), arm, reward[learner, lane], features)
+        current_plays = Plays(learner, lane, np.full_like(lane, t), arm, reward[learner, lane], features)
         if self._queue is None:
-            return current
+            return current_plays
 
-        notes = np.vstack([learner, current.round, features])
-        self._queue.send(t, arm, current.reward, [notes])
-        due = [[np.take(field, lane[:0], axis=-1) for field in current]]
-        for late in self._queue.receive(t):
-            late_learner, late_round = late.notes[0][:2].astype(np.int64)
-            plays = Plays(late_learner, lane, late_round, late.action, late.reward, late.notes[0][2:])
-            arrived = np.ones(lane.size, dtype=np.bool_) if late.arrived is None else late.arrived
-            due.append([field[..., arrived] for field in plays])
-        return Plays(*(np.ascontiguousarray(np.concatenate(parts, axis=-1)) for parts in zip(*due, strict=True)))
+        play_data = np.vstack([learner, current_plays.round, features])
+        self._queue.send(t, arm, current_plays.reward, [play_data])
+        due_plays = [[np.take(field, lane[:0], axis=-1) for field in current_plays]]
+        for delayed in self._queue.receive(t):
+            delayed_learner, play_round = delayed.notes[0][:2].astype(np.int64)
+            plays = Plays(delayed_learner, lane, play_round, delayed.action, delayed.reward, delayed.notes[0][2:])
+            arrived = np.ones(lane.size, dtype=np.bool_) if delayed.arrived is None else delayed.arrived
+            due_plays.append([field[..., arrived] for field in plays])
+        return Plays(*(np.ascontiguousarray(np.concatenate(parts, axis=-1)) for parts in zip(*due_plays, strict=True)))
 
     def _select_features(self, context: FloatArray | None, arm: IntArray, learner: IntArray) -> FloatArray:
         """Return the features of each play of a round, (d, n)."""

@@ -33,23 +33,23 @@ Words = NDArray[np.uint64]  # the raw bits of floats or integers, so that kernel
 @kernel
 def save_lanes(table: NDArray[Any], lanes: IntArray, action: IntArray) -> NDArray[Any]:
     """Copy m lanes of a table (n, K, B), as (n, m): row ``action[b]`` where K > 1."""
-    aside = np.empty((len(table), lanes.size), dtype=table.dtype)
+    saved = np.empty((len(table), lanes.size), dtype=table.dtype)
     by_arm = table.shape[1] > 1
     for i in range(len(table)):
         for j in range(lanes.size):
             b = unsigned(lanes[j])
-            aside[i, j] = table[i, unsigned(action[b] * by_arm), b]
-    return aside
+            saved[i, j] = table[i, unsigned(action[b] * by_arm), b]
+    return saved
 
 
 @kernel
-def restore_lanes(table: Words, lanes: IntArray, action: IntArray, aside: Words) -> None:
+def restore_lanes(table: Words, lanes: IntArray, action: IntArray, saved: Words) -> None:
     """Write back what `save_lanes` has copied."""
     by_arm = table.shape[1] > 1
     for i in range(len(table)):
         for j in range(lanes.size):
             b = unsigned(lanes[j])
-            table[i, unsigned(action[b] * by_arm), b] = aside[i, j]
+            table[i, unsigned(action[b] * by_arm), b] = saved[i, j]
 
 
 class SupportsFastMaskedUpdate(Protocol):
@@ -77,11 +77,13 @@ class MaskedUpdate:
         self._agent = agent
         self._problem = problem
         self._size = size
-        self._own = _find_own_masked_update(agent)
+        self._own = _find_own_masked_update(agent)  # the agent's own masked update, if it has one
         self._skips_override = _skips_overridden_update(agent)
-        self._n_arms = problem.n_arms if Abilities.of(agent).changes_played_arm_only else 0
+        self._n_arms = 0
+        if Abilities.of(agent).changes_played_arm_only:
+            self._n_arms = problem.n_arms
         self._arrays: list[tuple[Leaf, Words | None]] = []
-        self._checked = type(agent).__module__.startswith("bandits.") and is_built_in(agent.update)  # by the tests
+        self._checked = type(agent).__module__.startswith("bandits.") and is_built_in(agent.update)  # tests cover these
 
     def update(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
         """Let the agent learn where ``seen`` (B,) is true; elsewhere action and feedback are valid, but ignored."""
@@ -143,22 +145,22 @@ class MaskedUpdate:
             other_feedback.observations = feedback.observations + ~seen
 
         rounds = (action, feedback), (other_action, other_feedback)
-        before = {leaf.path: leaf.value for leaf in walk_state(self._agent)}
-        after: list[dict[Any, Any]] = []
+        state_before = {leaf.path: leaf.value for leaf in walk_state(self._agent)}
+        states_after: list[dict[Any, Any]] = []
         for arguments in rounds:
             try:
                 clone = copy.deepcopy(self._agent)
             except Exception as error:
                 raise PlayError(f"{name} cannot be copied, and {remedy}") from error
             clone.update(t, *copy.deepcopy(arguments))
-            after.append({leaf.path: leaf.value for leaf in walk_state(clone)})
+            states_after.append({leaf.path: leaf.value for leaf in walk_state(clone)})
 
-        for path in after[0].keys() | after[1].keys():
-            states: list[Any] = [state.get(path) for state in (before, *after)]
+        for path in states_after[0].keys() | states_after[1].keys():
+            states: list[Any] = [state.get(path) for state in (state_before, *states_after)]
             if all(getattr(state, "shape", ())[-1:] == (self._size,) for state in states):
                 states = [state[..., seen] for state in states]  # the other lanes are restored
             if self._may_be_per_replication(path, states[1]) and not _are_equal(*states[1:]):
-                verb = "changes" if path in before else "grows"
+                verb = "changes" if path in state_before else "grows"
                 raise PlayError(f"{name}.{path[0]} {verb} with each update, but {remedy}")
 
     def _may_be_per_replication(self, path: tuple[Any, ...], value: Any) -> bool:
@@ -176,7 +178,10 @@ class MaskedUpdate:
             if isinstance(array, np.ndarray) and array.shape[-1:] == (self._size,) and array.flags.writeable:
                 rows = self._n_arms if array.shape[-2:-1] == (self._n_arms,) else 1
                 is_viewable = array.itemsize == 8 and array.flags.c_contiguous
-                yield leaf, array.view(np.uint64).reshape(-1, rows, self._size) if is_viewable else None
+                if is_viewable:
+                    yield leaf, array.view(np.uint64).reshape(-1, rows, self._size)
+                else:
+                    yield leaf, None
 
 
 def _find_own_masked_update(agent: Agent) -> Callable[[int, IntArray, Feedback, BoolArray], None] | None:
@@ -188,7 +193,9 @@ def _find_own_masked_update(agent: Agent) -> Callable[[int, IntArray, Feedback, 
 
     # Through super(), a built-in update may reach the update of a user's second base class.
     updates = [vars(cls)["update"] for cls in type(agent).__mro__ if "update" in vars(cls)]
-    return agent._update_where if all(map(is_built_in, [agent._update_where, *updates])) else None
+    if not all(map(is_built_in, [agent._update_where, *updates])):
+        return None
+    return agent._update_where
 
 
 def _skips_overridden_update(agent: Agent) -> bool:

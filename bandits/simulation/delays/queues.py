@@ -82,10 +82,11 @@ class ConstantDelayQueue:
 
         due = self._end_of_batch(t + self._delay)
         if due <= self._horizon:
-            arrived = self._stream.uniform(t) >= self._missing if self._missing else None
-            self._pending.append(
-                (due, DelayedRewards(action.copy(), reward.copy(), [note.copy() for note in notes], arrived))
-            )
+            arrived = None
+            if self._missing:
+                arrived = self._stream.uniform(t) >= self._missing
+            rewards = DelayedRewards(action.copy(), reward.copy(), [note.copy() for note in notes], arrived)
+            self._pending.append((due, rewards))
 
     def receive(self, t: int) -> Iterator[DelayedRewards]:
         """Yield the rewards that arrive in round t, in the order of their plays."""
@@ -101,9 +102,9 @@ class PendingBuffer(NamedTuple):
     """
 
     entries: IntArray  # replication, arm, and the bits of the reward and the notes, (S, _BLOCK_SIZE, 2 + n)
-    after: IntArray  # each block's successor, or -1; the last entry is the first free block, (S + 1,)
-    block: IntArray  # last block of each round, (T + 1,)
-    number: IntArray  # number of plays whose rewards arrive in each round, (T + 1,)
+    next_block: IntArray  # each block's successor, or -1; the last entry is the first free block, (S + 1,)
+    last_block: IntArray  # last block of each round, (T + 1,)
+    n_plays: IntArray  # number of plays whose rewards arrive in each round, (T + 1,)
 
 
 _BLOCK_SIZE = 32
@@ -111,27 +112,27 @@ _BLOCK_SIZE = 32
 
 @kernel
 def store_plays(
-    entries: IntArray, after: IntArray, block: IntArray, number: IntArray,
+    entries: IntArray, next_block: IntArray, last_block: IntArray, n_plays: IntArray,
     t: int, delay: FloatArray, action: IntArray, values: IntArray, first: int,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
     """Store the plays of round t from lane ``first`` on. Return the lane at which the blocks ran out, or B."""
     for b in range(first, action.size):
-        if not delay[b] < number.size - t:
+        if not delay[b] < n_plays.size - t:
             continue
         due = unsigned(t + int(delay[b]))
-        entry = number[due] & (_BLOCK_SIZE - 1)
+        entry = n_plays[due] & (_BLOCK_SIZE - 1)
         if entry == 0:
-            new = after[-1]
-            if new < 0:
+            free_block = next_block[-1]
+            if free_block < 0:
                 return b
-            after[-1] = after[unsigned(new)]
-            last = unsigned(block[due] if number[due] else new)
-            after[unsigned(new)] = after[last] if number[due] else new
-            after[last] = new
-            block[due] = new
-        s = unsigned(block[due])
+            next_block[-1] = next_block[unsigned(free_block)]
+            last = unsigned(last_block[due] if n_plays[due] else free_block)
+            next_block[unsigned(free_block)] = next_block[last] if n_plays[due] else free_block
+            next_block[last] = free_block
+            last_block[due] = free_block
+        s = unsigned(last_block[due])
         i = unsigned(entry)
-        number[due] += 1
+        n_plays[due] += 1
         entries[s, i, 0] = b
         entries[s, i, 1] = action[b]
         for j in range(values.shape[0]):
@@ -140,18 +141,18 @@ def store_plays(
 
 
 @kernel
-def fetch_plays(entries: IntArray, after: IntArray, block: int, plays: IntArray) -> None:
-    """Copy a round's plays into the columns (2 + n, m), and free its blocks. ``block`` is the round's last block."""
-    at = after[unsigned(block)]
-    after[unsigned(block)] = after[-1]
-    after[-1] = at
+def fetch_plays(entries: IntArray, next_block: IntArray, last_block: int, plays: IntArray) -> None:
+    """Copy a round's plays into the columns (2 + n, m), and free the ring of blocks that ends at ``last_block``."""
+    current_block = next_block[unsigned(last_block)]
+    next_block[unsigned(last_block)] = next_block[-1]
+    next_block[-1] = current_block
     for start in range(0, plays.shape[1], _BLOCK_SIZE):
-        s = unsigned(at)
+        s = unsigned(current_block)
         filled = min(_BLOCK_SIZE, plays.shape[1] - start)
         for j in range(plays.shape[0]):
             for i in range(filled):
                 plays[j, unsigned(start + i)] = entries[s, unsigned(i), j]
-        at = after[s]
+        current_block = next_block[s]
 
 
 @kernel
@@ -165,22 +166,22 @@ def assign_turns(lanes: IntArray, size: int) -> tuple[IntArray, int]:
     for lane in lanes:
         plays[unsigned(lane)] += 1
     turns = np.full((plays.max(), size), -1)
-    complete = plays.min()
+    n_full_turns = plays.min()
     for i in range(lanes.size - 1, -1, -1):
         b = unsigned(lanes[i])
         plays[b] -= 1
         turns[unsigned(plays[b]), b] = i
-    return turns, complete
+    return turns, n_full_turns
 
 
 @kernel
 def take_turn(plays: IntArray, turn: IntArray) -> IntArray:
     """Select the columns of (n, m) for a turn (B,), and column 0 for -1. ``np.take`` is three times slower."""
-    taken = np.empty((len(plays), turn.size), dtype=np.int64)
+    selected = np.empty((len(plays), turn.size), dtype=np.int64)
     for j in range(len(plays)):
         for b in range(turn.size):
-            taken[j, b] = plays[j, unsigned(max(turn[b], 0))]
-    return taken
+            selected[j, b] = plays[j, unsigned(max(turn[b], 0))]
+    return selected
 
 
 class RandomDelayQueue:
@@ -197,10 +198,9 @@ class RandomDelayQueue:
         self._arrivals = arrivals
         self._stream = stream
         self._in_turns = in_turns
-        self._pending = PendingBuffer(
-            np.empty((0, _BLOCK_SIZE, 0), dtype=np.int64), np.full(1, -1), *np.zeros((2, horizon + 1), np.int64)
-        )
-        self._notes: list[tuple[slice, np.dtype[Any], tuple[int, ...]]] = []  # rows, dtype and shape of each
+        no_entries = np.empty((0, _BLOCK_SIZE, 0), dtype=np.int64)
+        self._pending = PendingBuffer(no_entries, np.full(1, -1), *np.zeros((2, horizon + 1), np.int64))
+        self._note_layouts: list[tuple[slice, np.dtype[Any], tuple[int, ...]]] = []  # rows, dtype and shape of each
 
     def send(self, t: int, action: IntArray, reward: FloatArray, notes: Sequence[NDArray[Any]]) -> None:
         """Queue the rewards of round t."""
@@ -209,10 +209,12 @@ class RandomDelayQueue:
         if notes:
             values = np.concatenate([values, *map(_encode_note, notes)])
 
-        if len(self._notes) < len(notes):
+        if len(self._note_layouts) < len(notes):
             ends = np.cumsum([3, *(len(_encode_note(note)) for note in notes)]).tolist()
             rows = [slice(*bounds) for bounds in pairwise(ends)]
-            self._notes = [(note_rows, note.dtype, note.shape) for note_rows, note in zip(rows, notes, strict=True)]
+            self._note_layouts = [
+                (note_rows, note.dtype, note.shape) for note_rows, note in zip(rows, notes, strict=True)
+            ]
 
         first = 0
         while (first := store_plays(*self._pending, t, delay, action, values, first)) < action.size:
@@ -221,33 +223,32 @@ class RandomDelayQueue:
     def receive(self, t: int) -> Iterator[DelayedRewards]:
         """Yield the rewards that arrive in round t, in the order of their plays."""
         pending = self._pending
-        n = int(pending.number[t])
+        n = int(pending.n_plays[t])
         if not n:
             return
 
         plays = np.empty((pending.entries.shape[2], n), dtype=np.int64)
-        fetch_plays(pending.entries, pending.after, int(pending.block[t]), plays)
+        fetch_plays(pending.entries, pending.next_block, int(pending.last_block[t]), plays)
         if not self._in_turns:
             yield DelayedRewards(plays[1], plays[2].view(np.float64), lanes=plays[0])
             return
 
-        turns, complete = assign_turns(plays[0], self._stream.size)
+        turns, n_full_turns = assign_turns(plays[0], self._stream.size)
         for number, turn in enumerate(turns):
             selected = take_turn(plays, turn)
-            notes = [_decode_note(selected[rows], dtype).reshape(shape) for rows, dtype, shape in self._notes]
-            yield DelayedRewards(
-                selected[1], selected[2].view(np.float64), notes, None if number < complete else turn >= 0
-            )
+            notes = [_decode_note(selected[rows], dtype).reshape(shape) for rows, dtype, shape in self._note_layouts]
+            arrived = None if number < n_full_turns else turn >= 0
+            yield DelayedRewards(selected[1], selected[2].view(np.float64), notes, arrived)
 
     def _add_blocks(self, width: int) -> None:
         """Make room for twice as many plays."""
-        entries, after, *rounds = self._pending
-        old = len(entries)
-        new = max(old, 2 * self._stream.size // _BLOCK_SIZE, 16)
-        room = np.empty((old + new, _BLOCK_SIZE, width), dtype=np.int64)
-        room[:old, :, : entries.shape[2]] = entries
-        links = np.concatenate([after[:-1], np.arange(old + 1, old + new), after[-1:], [old]])
-        self._pending = PendingBuffer(room, links, *rounds)
+        entries, next_block, *rounds = self._pending
+        n_old = len(entries)
+        n_new = max(n_old, 2 * self._stream.size // _BLOCK_SIZE, 16)
+        enlarged = np.empty((n_old + n_new, _BLOCK_SIZE, width), dtype=np.int64)
+        enlarged[:n_old, :, : entries.shape[2]] = entries
+        links = np.concatenate([next_block[:-1], np.arange(n_old + 1, n_old + n_new), next_block[-1:], [n_old]])
+        self._pending = PendingBuffer(enlarged, links, *rounds)
 
 
 def _encode_note(note: NDArray[Any]) -> IntArray:
@@ -262,4 +263,6 @@ def _decode_note(bits: IntArray, dtype: np.dtype[Any]) -> NDArray[Any]:
     """Restore an array from the result of `_encode_note`."""
     if dtype.names:
         return np.ascontiguousarray(np.ascontiguousarray(bits.T).view(dtype).T)
-    return bits.view(dtype) if dtype.itemsize == 8 else bits.view(np.float64).astype(dtype)
+    if dtype.itemsize == 8:
+        return bits.view(dtype)
+    return bits.view(np.float64).astype(dtype)

@@ -45,6 +45,7 @@ class RoundState:
         if self._names is None and problem.context is None:
             self._names = ()
         paths = (name.split(".") for name in self._names or ())  # a wrapper has dotted paths into its inner agent
+        # The object and the attribute name of each remembered array.
         self._where = [(reduce(getattr, holders, agent), name) for *holders, name in paths]
 
     @property
@@ -69,22 +70,22 @@ class RoundState:
         notes = [getattr(holder, name) for holder, name in self._where]
         if action is None or not self.played_arm_only:
             return notes
-        return [self._select_played_arm(note, action) for note in notes]
+        return [self._select_played_arm(array, action) for array in notes]
 
-    def _select_played_arm(self, note: NDArray[Any], action: IntArray) -> NDArray[Any]:
+    def _select_played_arm(self, array: NDArray[Any], action: IntArray) -> NDArray[Any]:
         """Reduce an array (.., K, B) to the entries of the arm played, (.., 1, B)."""
-        if note.dtype.names or note.shape[-2:-1] != (self._n_arms,):  # a sparse context has no axis of arms
-            return note
-        table = note.reshape(-1, *note.shape[-2:])
-        played = np.empty((len(table), action.size), note.dtype)
+        if array.dtype.names or array.shape[-2:-1] != (self._n_arms,):  # a sparse context has no axis of arms
+            return array
+        table = array.reshape(-1, *array.shape[-2:])
+        played = np.empty((len(table), action.size), array.dtype)
         launch(_copy_played, table, action, played)
-        return played.reshape(*note.shape[:-2], 1, -1)
+        return played.reshape(*array.shape[:-2], 1, -1)
 
     def remind(self, t: int, notes: Sequence[NDArray[Any]]) -> Sequence[NDArray[Any]]:
-        """Restore the state for an update in round t, and return the remaining ``notes``."""
+        """Restore the state for an update in round t from the saved arrays, ``notes``. Return the unused arrays."""
         if self._names is None:
             self._agent.act(t, notes[0])
             return notes[1:]
-        for (holder, name), note in zip(self._where, notes, strict=False):
-            setattr(holder, name, note)
+        for (holder, name), array in zip(self._where, notes, strict=False):
+            setattr(holder, name, array)
         return notes[len(self._names) :]

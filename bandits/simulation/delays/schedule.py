@@ -46,7 +46,7 @@ class Arrivals:
 
     def __post_init__(self) -> None:
         """Check the parameters."""
-        delays = np.array([self.mean]) if self._listed is None else self._listed
+        delays = np.array([self.mean]) if self._delay_values is None else self._delay_values
         if delays.ndim != 1 or not delays.size or not (delays >= 0).all():
             raise BadParameter(f"delay must be at least 0 rounds, got {self.delay}")
         if self.batch_every < 1:
@@ -59,28 +59,32 @@ class Arrivals:
     @staticmethod
     def of(parameters: Mapping[str, Any]) -> Arrivals | None:
         """Return the delay model among the parameters of an environment; None if no delay parameter is given."""
-        given = {field.name: parameters[field.name] for field in fields(Arrivals) if field.name in parameters}
-        return Arrivals(**given) if given else None
+        delay_parameters = {
+            field.name: parameters[field.name] for field in fields(Arrivals) if field.name in parameters
+        }
+        return Arrivals(**delay_parameters) if delay_parameters else None
 
     @staticmethod
     def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
-        """Replace the name of a file by its numbers."""
+        """Return the ``given`` parameters, with the name of a file of delays replaced by the file's numbers."""
         delay = given.get("delay")
         if not isinstance(delay, str) or not delay.lower().endswith(ENDINGS):
             return dict(given)
         return {**given, "delay": [math.inf if cell is None else cell for row in read_numbers(delay) for cell in row]}
 
     @cached_property
-    def _listed(self) -> FloatArray | None:
+    def _delay_values(self) -> FloatArray | None:
         """The delays to draw from, (n,); None for exponential delays."""
-        return None if isinstance(self.delay, str) else np.atleast_1d(np.asarray(self.delay, dtype=np.float64))
+        if isinstance(self.delay, str):
+            return None
+        return np.atleast_1d(np.asarray(self.delay, dtype=np.float64))
 
     @cached_property
     def mean(self) -> float:
         """Mean of an exponential delay."""
-        law, _, mean = str(self.delay).partition(":")
+        distribution, _, mean = str(self.delay).partition(":")
         try:
-            if law != "exponential" or not 0 <= float(mean) < math.inf:
+            if distribution != "exponential" or not 0 <= float(mean) < math.inf:
                 raise ValueError
         except ValueError:
             raise BadParameter(
@@ -92,7 +96,7 @@ class Arrivals:
     @property
     def together(self) -> bool:
         """Whether all rewards of a round that arrive do so in the same round."""
-        return self._listed is not None and self._listed.size == 1 and self.window is None
+        return self._delay_values is not None and self._delay_values.size == 1 and self.window is None
 
     @property
     def several_at_once(self) -> bool:
@@ -107,34 +111,38 @@ class Arrivals:
     @property
     def shortest(self) -> float:
         """Fewest rounds that any reward takes."""
-        return 0.0 if self._listed is None else float(self._listed.min())
+        if self._delay_values is None:
+            return 0.0
+        return float(self._delay_values.min())
 
     @property
     def soonest(self) -> float:
         """Fewest rounds until an agent learns anything."""
-        return self.shortest if self.window is None else min(self.shortest, self.window)
+        if self.window is None:
+            return self.shortest
+        return min(self.shortest, self.window)
 
     @property
     def usual(self) -> float:
         """Rounds within which nearly all rewards arrive, for choosing batch sizes."""
-        if self._listed is None:
-            most = 4.0 * self.mean  # 98 % of exponential delays
+        if self._delay_values is None:
+            long_delay = 4.0 * self.mean  # 98 % of exponential delays
         else:
-            finite = self._listed[np.isfinite(self._listed)]
-            most = finite.max(initial=0.0)
-        return max(float(most), self.window or 0) + self.batch_every
+            finite = self._delay_values[np.isfinite(self._delay_values)]
+            long_delay = finite.max(initial=0.0)
+        return max(float(long_delay), self.window or 0) + self.batch_every
 
     @property
     def share_seen(self) -> float | None:
         """Share of the plays whose rewards agents ever learn; None if 0, or if the share depends on the reward."""
-        never = 0.0
-        latest = math.inf
-        if self._listed is not None:
-            never = float(np.isinf(self._listed).mean())
-            latest = float(self._listed.max())
-        if self.window is not None and latest > self.window:
+        lost_share = 0.0
+        max_delay = math.inf
+        if self._delay_values is not None:
+            lost_share = float(np.isinf(self._delay_values).mean())
+            max_delay = float(self._delay_values.max())
+        if self.window is not None and max_delay > self.window:
             return None
-        return (1.0 - self.missing) * (1.0 - never) or None
+        return (1.0 - self.missing) * (1.0 - lost_share) or None
 
     def end_of_batch(self, t: int) -> int:
         """Return the round in which the agent receives a reward that has arrived in round t."""
@@ -158,8 +166,8 @@ class Arrivals:
 
     def _draw_delays(self, t: int, stream: Stream) -> FloatArray:
         """Draw the delays, (B,), before the window, missing rewards and batches apply."""
-        if self._listed is None:
+        if self._delay_values is None:
             return np.asarray(self.mean * stream.exponential(t))
-        if self._listed.size == 1:
-            return np.full(stream.size, self._listed[0])
-        return np.asarray(self._listed[stream.integers(t, self._listed.size)])
+        if self._delay_values.size == 1:
+            return np.full(stream.size, self._delay_values[0])
+        return np.asarray(self._delay_values[stream.integers(t, self._delay_values.size)])

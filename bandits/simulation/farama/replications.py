@@ -28,7 +28,7 @@ from ..checking.validation import RoundValidator
 from ..playing.loop import MIN_LANES
 from ..specs import Spec
 
-_LARGE = float(np.finfo(np.float32).max)  # bounds features of unknown range: Gymnasium warns of infinity
+_FEATURE_BOUND = float(np.finfo(np.float32).max)  # bounds features of unknown range: Gymnasium warns of infinity
 _SUPPORTED = (
     ONE_ARM_ONE_REWARD
     | DENSE_CONTEXTS
@@ -82,10 +82,12 @@ class Replications:
     def observation_space(self) -> Space[Any]:
         """Return the space of an MDP's states, of the contexts, or of the constant 0."""
         context = self.problem.context
-        if context is None or self._has_finite_states():
-            return spaces.Discrete(1 if context is None else context.n_features)
+        if context is None:
+            return spaces.Discrete(1)
+        if self._has_finite_states():
+            return spaces.Discrete(context.n_features)
         shape = (context.n_features, self.problem.n_arms) if context.per_arm else (context.n_features,)
-        return spaces.Box(*(context.feature_range or (-_LARGE, _LARGE)), shape=shape, dtype=np.float64)
+        return spaces.Box(*(context.feature_range or (-_FEATURE_BOUND, _FEATURE_BOUND)), shape=shape, dtype=np.float64)
 
     def action_space(self) -> Space[Any]:
         """Return the space of arms, of points, of slates, or of the numbers of the feasible slates."""
@@ -123,7 +125,9 @@ class Replications:
 
     def _observe(self) -> None:
         self._context = self._validator.context(self._environment.observe(self._t), last=True)
-        self._available = None if self.problem.absent is None else ~self.problem.absent(self._t)
+        self._available = None
+        if self.problem.absent is not None:
+            self._available = ~self.problem.absent(self._t)
 
     def observation(self) -> Any:
         """Return the observation of the next round, or of the last round once the horizon is reached."""
@@ -138,7 +142,7 @@ class Replications:
         context = self.problem.context
         return self.problem.episode is not None and context is not None and context.shape is None
 
-    def arms_info(self) -> dict[str, Any]:
+    def get_arm_info(self) -> dict[str, Any]:
         """Return ``action_mask`` for sleeping arms and ``renewed`` for a replaced arm, in the next round."""
         info: dict[str, Any] = {}
         if self._available is not None:
@@ -148,12 +152,13 @@ class Replications:
             info["renewed"] = -1 if arm is None else int(arm[0])
         return info
 
-    def check(self, action: Any, space: Space[Any]) -> None:
+    def check_action(self, action: Any, space: Space[Any]) -> None:
         """Refuse an action outside its space, or outside an episode."""
         if self._t > self._horizon:
             raise UsageError("no episode is running: call reset() first")
         is_sequence = space.shape and isinstance(action, list | tuple)
-        if (np.asarray(action) if is_sequence else action) not in space:
+        candidate = np.asarray(action) if is_sequence else action
+        if candidate not in space:
             raise BadParameter(f"the action must lie in {_format_briefly(space)}, got {_format_briefly(action)}")
 
     def step(self, action: Any) -> tuple[Any, dict[str, Any]]:
@@ -173,7 +178,7 @@ class Replications:
         """Return whether the next round continues an MDP's episode. After truncation, bootstrapping needs its state."""
         return self.problem.episode is not None and (self._t - 1) % self.problem.episode != 0
 
-    def ends(self) -> tuple[bool, bool]:
+    def get_end_flags(self) -> tuple[bool, bool]:
         """Return (terminated, truncated). A horizon terminates only if it is the episode length, or 1 for bandits."""
         is_over = self._t > self._horizon
         is_natural_end = self._horizon == (self.problem.episode or 1)
@@ -199,11 +204,13 @@ class Replications:
         return arms
 
     def _build_info(self, feedback: Feedback) -> dict[str, Any]:
-        info = {"regret": feedback.regret[..., 0].tolist()} if self._knows_regret else {}
+        info = {}
+        if self._knows_regret:
+            info = {"regret": feedback.regret[..., 0].tolist()}
         if feedback.observations is not None:
-            info["observations"] = seen = feedback.observations[..., 0].copy()
+            info["observations"] = observations = feedback.observations[..., 0].copy()
             if self.problem.n_places is not None:  # NaN would differ from itself in Gymnasium's test of determinism
-                info |= {"observations": np.nan_to_num(seen), "observed": ~np.isnan(seen)}
+                info |= {"observations": np.nan_to_num(observations), "observed": ~np.isnan(observations)}
         if self.problem.why_graph_is_uncertain and isinstance(feedback, SparseFeedback) and feedback.lists is not None:
             info["observed"] = np.isin(np.arange(self.problem.n_arms), [*feedback.lists.of_replication(0)])
         if feedback.costs is not None:

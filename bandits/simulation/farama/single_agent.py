@@ -16,12 +16,14 @@ class BanditEnv(Env[Any, Any]):
     """The Gymnasium environment that `to_gymnasium` returns."""
 
     def __init__(self, environment: Spec, horizon: int | None = None) -> None:
-        self._play = Replications(environment, horizon)
-        if self._play.problem.n_learners is not None:
-            raise BadParameter(f"{environment.label} has {self._play.problem.n_learners} learners: use to_pettingzoo")
+        self._replications = Replications(environment, horizon)
+        if self._replications.problem.n_learners is not None:
+            raise BadParameter(
+                f"{environment.label} has {self._replications.problem.n_learners} learners: use to_pettingzoo"
+            )
         self._has_started = False
-        self.observation_space = self._play.observation_space()
-        self.action_space = self._play.action_space()
+        self.observation_space = self._replications.observation_space()
+        self.action_space = self._replications.action_space()
         arguments = {"environment": environment, "horizon": horizon}
         self.spec = EnvSpec(f"bandits/{environment.name}", f"{__name__}:BanditEnv", kwargs=arguments)
 
@@ -31,11 +33,13 @@ class BanditEnv(Env[Any, Any]):
         if seed is None and not self._has_started:
             seed = self.np_random_seed  # drawn by Gymnasium: reset(seed=np_random_seed) repeats this episode
         self._has_started = True
-        self._play.start(seed)
-        return self._play.observation(), self._play.arms_info()
+        self._replications.start(seed)
+        return self._replications.observation(), self._replications.get_arm_info()
 
     def step(self, action: Any) -> tuple[Any, float, bool, bool, dict[str, Any]]:
         """Play one round."""
-        self._play.check(action, self.action_space)
-        reward, info = self._play.step(action)
-        return self._play.observation(), reward, *self._play.ends(), info | self._play.arms_info()
+        self._replications.check_action(action, self.action_space)
+        reward, info = self._replications.step(action)
+        observation = self._replications.observation()
+        terminated, truncated = self._replications.get_end_flags()
+        return observation, reward, terminated, truncated, info | self._replications.get_arm_info()

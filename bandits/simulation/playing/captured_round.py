@@ -28,7 +28,7 @@ class SupportsCapture(Protocol):
 
 
 def is_capturable(holder: object) -> bool:
-    """Return whether an agent or environment says that its next rounds may be captured."""
+    """Return whether an agent or environment declares that its next rounds may be captured."""
     return supports(holder, SupportsCapture) and holder.is_capturable()
 
 

@@ -94,8 +94,8 @@ class CompiledLoop:
         order: IntArray = _NOT_SHUFFLED,
     ) -> None:
         self._environment = environment
-        has_lists = supports(environment, SupportsRevealingKernel)
-        self._can_reveal = has_lists and stands_for(environment, "revealing_kernel")
+        has_revealing_kernel = supports(environment, SupportsRevealingKernel)
+        self._can_reveal = has_revealing_kernel and stands_for(environment, "revealing_kernel")
         self._agent = agent
         self._n_arms = n_arms
         self._validator = validator
@@ -106,10 +106,10 @@ class CompiledLoop:
         self._order = order
 
         self._played = np.zeros(size, dtype=np.int64)
-        self._latest = Feedback(empty(size), empty(size))
-        self._most_rounds = max(1, _WORK_PER_CALL // (n_arms * size))
+        self._last_feedback = Feedback(empty(size), empty(size))
+        self._rounds_per_call = max(1, _WORK_PER_CALL // (n_arms * size))
         if self._captured is not None:
-            self._most_rounds = min(self._most_rounds, _FIRST_CAPTURED_ROUNDS)
+            self._rounds_per_call = min(self._rounds_per_call, _FIRST_CAPTURED_ROUNDS)
 
     @staticmethod
     def of(
@@ -119,7 +119,9 @@ class CompiledLoop:
         kernels = find_kernels(environment, agent)
         if kernels is None:
             return None
-        order = agent.get_order() if isinstance(agent, Shuffled) else _NOT_SHUFFLED
+        order = _NOT_SHUFFLED
+        if isinstance(agent, Shuffled):
+            order = agent.get_order()
         return CompiledLoop(*kernels, environment.problem.n_arms, size, record, validator, order)
 
     def play(self, t: int, checkpoint: int, recorded: tuple[int, ...] = ()) -> int:
@@ -136,7 +138,7 @@ class CompiledLoop:
         if self._has_no_step:
             return t
 
-        last = min(checkpoint, t + self._most_rounds)
+        last = min(checkpoint, t + self._rounds_per_call)
         if not isinstance(self._kernels, LastingKernels):
             self._kernels = self._agent.round_kernels(last)
         kernels = self._kernels
@@ -147,7 +149,7 @@ class CompiledLoop:
             self._has_no_step = True  # asking the agent again in every round would cost more than the round
             return t
 
-        passed = np.array(recorded[bisect_right(recorded, t) : bisect_left(recorded, last)], dtype=np.int64)
+        passed_checkpoints = np.array(recorded[bisect_right(recorded, t) : bisect_left(recorded, last)], dtype=np.int64)
         captured = self._captured
         has_lists = captured is not None and captured.has_lists
         loop = _compile_loop(kernels.act.func, step.func, kernels.learn.func, has_lists)
@@ -155,7 +157,7 @@ class CompiledLoop:
         rows = self._record.unwritten or _NO_ROWS
 
         if captured is None:
-            latest = self._latest
+            latest = self._last_feedback
             stops = _NO_STOPS
             played = self._played
         else:
@@ -167,28 +169,28 @@ class CompiledLoop:
 
         has_acted = captured is not None and captured.finish_act(t + 1)
         start = perf_counter()
-        reached: int = loop(*states, t, last, has_acted, *arms, outcome, passed, rows, stops)
-        if reached == t and stops[0]:  # `act` stopped halfway, so the Python loop must not restart the round
+        last_played: int = loop(*states, t, last, has_acted, *arms, outcome, passed_checkpoints, rows, stops)
+        if last_played == t and stops[0]:  # `act` stopped halfway, so the Python loop must not restart the round
             return self.play(t, checkpoint, recorded)
-        if reached < last:
-            passed = passed[passed < reached]
+        if last_played < last:
+            passed_checkpoints = passed_checkpoints[passed_checkpoints < last_played]
             if not stops.any():
                 self._validator.action(kernels.action)  # raises with the arm and the replication
 
         if captured is not None:
-            rounds_per_second = (reached - t) / max(perf_counter() - start, 1e-6)
-            self._most_rounds = max(1, int(rounds_per_second * _SECONDS_PER_CALL))
-            captured.finish_update(reached)
+            rounds_per_second = (last_played - t) / max(perf_counter() - start, 1e-6)
+            self._rounds_per_call = max(1, int(rounds_per_second * _SECONDS_PER_CALL))
+            captured.finish_update(last_played)
         self._record.latest = latest.regret
-        self._record.skip(len(passed))
-        return reached
+        self._record.skip(len(passed_checkpoints))
+        return last_played
 
-    def _find_step_kernel(self, agent: RoundKernels) -> partial[Any] | None:
+    def _find_step_kernel(self, agent_kernels: RoundKernels) -> partial[Any] | None:
         """Return the environment's kernel, with side observations if the agent reads them."""
-        if agent.revealed is None:
+        if agent_kernels.revealed is None:
             return self._environment.round_kernel()
         if supports(self._environment, SupportsRevealingKernel) and self._can_reveal:
-            return self._environment.revealing_kernel(agent.revealed)
+            return self._environment.revealing_kernel(agent_kernels.revealed)
         return None
 
 
@@ -251,13 +253,13 @@ def _compile_loop(act: Any, step: Any, learn: Any, has_lists: bool) -> Any:
     """
 
     def play_rounds(
-        act_args: Any, step_args: Any, learn_args: Any, before: int, last: int, has_acted: bool, n_arms: int,
+        act_args: Any, step_args: Any, learn_args: Any, start_round: int, last: int, has_acted: bool, n_arms: int,
         order: IntArray, action: IntArray, outcome: _Outcome, checkpoints: IntArray, rows: Rows, stops: IntArray,
     ) -> int:  # fmt: skip  # arguments in rows that belong together
         played, reward, regret, total_reward, total_regret, pulls = outcome
         row = 0
-        for t in range(before + 1, last + 1):
-            if t > before + 1 or not has_acted:
+        for t in range(start_round + 1, last + 1):
+            if t > start_round + 1 or not has_acted:
                 act(*act_args, t, action)
             if stops[0] or find_invalid_arm(action, n_arms, 0) >= 0:
                 return t - 1

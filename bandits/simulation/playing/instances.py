@@ -93,11 +93,11 @@ def add_bound_column(log: dict[str, Any], cell: Cell, environment: Environment) 
     As for a fixed instance, the constant grows where rewards are missing, and an agent that stops gets no bound.
     """
     arrivals = cell.environment.arrivals
-    share = 1.0 if arrivals is None else arrivals.share_seen
-    if not supports(environment, SupportsInstanceBounds) or share is None or cell.agent.gives_answers:
+    observed_share = 1.0 if arrivals is None else arrivals.share_seen
+    if not supports(environment, SupportsInstanceBounds) or observed_share is None or cell.agent.gives_answers:
         return log
     shape = log["reward"].shape
     constants = environment.bound_constants(shape[-1])
     if constants is None:
         return log
-    return log | {BOUND_COLUMN: np.broadcast_to(constants / share, shape)}
+    return log | {BOUND_COLUMN: np.broadcast_to(constants / observed_share, shape)}

@@ -24,11 +24,11 @@ from .compiled_loop import CompiledLoop
 # so a lone lane would change the last bits of plain NumPy agents.
 MIN_LANES = 2
 
-_MOST_REFUSALS = 100_000  # per round: a replayed log may have long stretches without the agent's arm
+_MAX_REFUSALS = 100_000  # per round: a replayed log may have long stretches without the agent's arm
 
 _STATE_BYTES = 600_000  # state that stays in a core's second-level cache
-_SHARED_CACHE_BYTES = 2**23  # and in its share of the third-level cache
-_MOST_STATE_BYTES = 2**29  # where there are very many arms
+_SHARED_CACHE_BYTES = 2**23  # a core's share of the third-level cache
+_MAX_STATE_BYTES = 2**29  # where there are very many arms
 
 Act = Callable[[int, Any], IntArray]  # the signature of `Agent.act`
 
@@ -80,9 +80,11 @@ def play(
     step = guard_step(environment, warns=warns)
     update = agent.update
     has_context = environment.problem.context is not None
-    all_play = environment.problem.arriving_learner is None
+    all_learners_play = environment.problem.arriving_learner is None
 
-    compiled_loop = CompiledLoop.of(environment, agent, size, record, validator) if compiled else None
+    compiled_loop = None
+    if compiled:
+        compiled_loop = CompiledLoop.of(environment, agent, size, record, validator)
     if stops is None or record.unwritten is None:
         stops = checkpoints
     else:
@@ -94,11 +96,11 @@ def play(
     try:
         for checkpoint in checkpoints:
             while t < checkpoint and not done:
-                # The Python loop below plays the rounds for which the agent has no kernels, such as the opening.
+                # The Python loop below plays the rounds for which the agent has no kernels, such as the first K.
                 if compiled_loop is not None:
-                    reached = compiled_loop.play(t, stops[bisect_right(stops, t)], checkpoints)
-                    if reached > t:
-                        t = reached
+                    last_played = compiled_loop.play(t, stops[bisect_right(stops, t)], checkpoints)
+                    if last_played > t:
+                        t = last_played
                         continue
 
                 t += 1
@@ -107,7 +109,9 @@ def play(
                     validator.context(context, last=t == checkpoint)
                 action = validator.action(act(t, context))
                 feedback = step(t, action)
-                played = action if all_play else environment.problem.mask_idle(t, action)
+                played = action
+                if not all_learners_play:
+                    played = environment.problem.mask_idle(t, action)
                 record.add(played, validator.feedback(feedback))  # before `update`, which may reuse the arrays
                 update(t, action, feedback)
                 done = answers is not None and answers.all_given(t)
@@ -123,9 +127,9 @@ def play(
         raise
     except (Exception, SystemExit) as error:  # sys.exit() in a user's class must not end the worker
         if takes_array_for_number(environment, error):
-            where = location_of(error)
+            location = location_of(error)
             raise PlayError(
-                f"the environment uses an array as a single number{where}, but actions and draws have an entry for "
+                f"the environment uses an array as a single number{location}, but actions and draws have an entry for "
                 f"each replication. {REMEDY}",
                 t=t,
             ) from error
@@ -174,7 +178,7 @@ def _reject_absent_arms(act: Act, problem: Problem, validator: RoundValidator, s
     assert absent is not None
     shapes = [(problem.n_arms, 1), (problem.n_arms, size), (problem.n_arms, problem.n_learners, size)]
 
-    def ask(t: int, context: Any) -> IntArray:
+    def guarded_act(t: int, context: Any) -> IntArray:
         is_absent = absent(t)
         is_mask = getattr(is_absent, "shape", None) in shapes and is_absent.dtype == np.bool_
         if not is_mask or is_absent.all(axis=0).any():
@@ -186,7 +190,8 @@ def _reject_absent_arms(act: Act, problem: Problem, validator: RoundValidator, s
         if is_absent.ndim == 3:  # each learner has its own sleeping arms
             chose_absent = np.take_along_axis(is_absent, action[None], axis=0)[0]
         else:
-            chose_absent = is_absent[action, np.arange(size) if is_absent.shape[1] > 1 else 0]
+            lanes = np.arange(size) if is_absent.shape[1] > 1 else 0
+            chose_absent = is_absent[action, lanes]
         chose_absent &= problem.mask_idle(t, action) >= 0  # -1 is also an empty position of a slate
         if chose_absent.any():
             arm = action[chose_absent][0]
@@ -194,7 +199,7 @@ def _reject_absent_arms(act: Act, problem: Problem, validator: RoundValidator, s
             raise PlayError(f"the agent chose arm {arm}, which is absent in this round (replication {first + b})")
         return action
 
-    return ask
+    return guarded_act
 
 
 def _repeat_until_accepted(
@@ -209,9 +214,9 @@ def _repeat_until_accepted(
         has_context: Whether the problem has contexts, without which asking again is of no use.
     """
 
-    def ask(t: int, context: Any) -> IntArray:
+    def guarded_act(t: int, context: Any) -> IntArray:
         action = validator.action(act(t, context))
-        for _ in range(_MOST_REFUSALS):
+        for _ in range(_MAX_REFUSALS):
             if (new_context := refuse(t, action)) is None:
                 return action
             if not has_context:
@@ -221,11 +226,11 @@ def _repeat_until_accepted(
                 )
             action = validator.action(act(t, validator.context(new_context, last=False)))
         raise PlayError(
-            f"the environment has refused {_MOST_REFUSALS:,} times in one round: declare sleeping arms with "
+            f"the environment has refused {_MAX_REFUSALS:,} times in one round: declare sleeping arms with "
             "Problem(absent=...)"
         )
 
-    return ask
+    return guarded_act
 
 
 def choose_batch_size(problem: Problem, replications: int, more_state: int = 0) -> int:
@@ -240,19 +245,19 @@ def choose_batch_size(problem: Problem, replications: int, more_state: int = 0) 
         replications: Number of replications that are to be played.
         more_state: Bytes per lane that the agent declares with ``state_size``; 0 without that method.
     """
-    per_lane = 24 * problem.n_arms + more_state
-    least = 32 if more_state or problem.context is not None else 256
+    bytes_per_lane = 24 * problem.n_arms + more_state
+    min_lanes = 32 if more_state or problem.context is not None else 256
     if problem.context is not None:
         d = problem.context.n_features
         matrices = 1 if problem.context.per_arm else problem.n_arms
-        per_lane += problem.context.n_bytes(problem.n_arms)
+        bytes_per_lane += problem.context.n_bytes(problem.n_arms)
         if more_state:  # already includes the agent's matrices
-            least = min(least, _SHARED_CACHE_BYTES // per_lane)
+            min_lanes = min(min_lanes, _SHARED_CACHE_BYTES // bytes_per_lane)
         elif not problem.context.sparse:  # assume a linear agent, with a d x d matrix for each model
-            per_lane += 8 * d * d * matrices
+            bytes_per_lane += 8 * d * d * matrices
 
-    lanes = max(least, min(1024, _STATE_BYTES // per_lane))
-    lanes = min(lanes, _MOST_STATE_BYTES // per_lane)
+    lanes = max(min_lanes, min(1024, _STATE_BYTES // bytes_per_lane))
+    lanes = min(lanes, _MAX_STATE_BYTES // bytes_per_lane)
     if problem.n_learners is not None:
-        lanes = min(max(64, lanes // problem.n_learners), _MOST_STATE_BYTES // (per_lane * problem.n_learners))
+        lanes = min(max(64, lanes // problem.n_learners), _MAX_STATE_BYTES // (bytes_per_lane * problem.n_learners))
     return max(MIN_LANES, min(replications, lanes))

@@ -1,4 +1,4 @@
-"""The outcomes of all arms: how a layer finds, checks and plays the method ``outcomes`` of its inner environment."""
+"""Access to ``outcomes``, the means and rewards of all arms, for an environment that wraps another environment."""
 
 from __future__ import annotations
 
@@ -54,13 +54,13 @@ def find_outcomes(environment: Environment, label: str, size: int) -> Outcomes:
 def _call_and_check(outcomes: Outcomes, shape: tuple[int, int], t: int) -> tuple[FloatArray, FloatArray]:
     """Call a user's ``outcomes`` and check the shapes. The means may be one column for all replications."""
     result = outcomes(t)
-    got = type(result).__name__
+    actual = type(result).__name__
     if isinstance(result, tuple | list) and len(result) == 2:
         means, rewards = (np.asarray(part, dtype=np.float64) for part in result)
         if rewards.shape == shape and means.shape in (shape, (shape[0], 1), shape[:1]):
             return np.broadcast_to(means.reshape(shape[0], -1), shape), rewards
-        got = f"the shapes {means.shape} and {rewards.shape}"
-    raise PlayError(f"outcomes must return (means, rewards), both of shape (K, B) = {shape}, got {got}")
+        actual = f"the shapes {means.shape} and {rewards.shape}"
+    raise PlayError(f"outcomes must return (means, rewards), both of shape (K, B) = {shape}, got {actual}")
 
 
 def play_outcomes(
@@ -68,5 +68,5 @@ def play_outcomes(
 ) -> Feedback:
     """Return the reward of each lane's arm, and its gap to the best mean among the arms that are not absent."""
     lanes = np.arange(action.size)
-    available = means if absent is None else np.where(absent, -np.inf, means)
-    return Feedback(rewards[action, lanes], available.max(axis=0) - means[action, lanes])
+    available_means = means if absent is None else np.where(absent, -np.inf, means)
+    return Feedback(rewards[action, lanes], available_means.max(axis=0) - means[action, lanes])

@@ -94,10 +94,11 @@ def build_player(
     """
     abilities = lookup("agent", agent.name).abilities
     traits = Traits.of(environment)
-    most = traits.most_rounds
-    if most is not None and horizon > most:
+    max_rounds = traits.most_rounds
+    if max_rounds is not None and horizon > max_rounds:
         raise BadParameter(
-            f"the data of {spec.label} hold {most:,} rounds, too few for a horizon of {horizon:,}: shorten the horizon"
+            f"the data of {spec.label} hold {max_rounds:,} rounds, too few for a horizon of {horizon:,}: "
+            "shorten the horizon"
         )
 
     match_contexts(agent, environment)
@@ -120,7 +121,9 @@ def build_player(
     if supports(environment, SupportsWatch):
         environment.watch(player)
 
-    renewed = environment.renewed if supports(environment, SupportsMortalArms) else None
+    renewed = None
+    if supports(environment, SupportsMortalArms):
+        renewed = environment.renewed
     if shuffle_arms and renewed:
         raise BadParameter(
             f"the arms of {spec.label} cannot be shuffled: they are replaced during the run (mortal arms)"
@@ -154,7 +157,10 @@ def find_chooser(agent: Spec) -> Spec:
     """Return the agent that chooses the arms: the learner inside `each_observation`, or else ``agent`` itself."""
     target = lookup("agent", agent.name).target
     is_wrapper = isinstance(target, type) and issubclass(target, ObservationUpdates)
-    return agent.parameters.get("learner", agent) if is_wrapper else agent
+    if is_wrapper:
+        learner: Spec = agent.parameters.get("learner", agent)
+        return learner
+    return agent
 
 
 def _reads_context(abilities: Abilities) -> bool:
@@ -264,7 +270,9 @@ def _collect_privileged_fields(abilities: Abilities, environment: Environment) -
         if supports(environment, SupportsBestSingleArm):
             fields["best_single_arm"] = environment.best_single_arm
     if abilities.plays_in_turn:
-        fields["play_in_turn"] = environment.play_in_turn if supports(environment, SupportsPlayInTurn) else None
+        fields["play_in_turn"] = None
+        if supports(environment, SupportsPlayInTurn):
+            fields["play_in_turn"] = environment.play_in_turn
     if abilities.knows_bandits:
         fields["bandit"] = getattr(environment, "bandit", None)
     return fields
@@ -277,10 +285,10 @@ def _why_feedback_is_misread(problem: Problem, learns_from: tuple[str, ...]) -> 
             suitable = ["ucb1", "thompson_beta"]  # and nearly all others
         else:
             suitable = [entry.name for entry in entries("agent") if problem.feedback in entry.abilities.learns_from]
-        others = f"{', '.join(suitable)}, or " if suitable else ""
+        alternatives = f"{', '.join(suitable)}, or " if suitable else ""
         return (
             f"learns from {' and '.join(learns_from)}, but the feedback here is a {problem.feedback}: "
-            f"use {others}an agent that declares learns_from = ('{problem.feedback}',)"
+            f"use {alternatives}an agent that declares learns_from = ('{problem.feedback}',)"
         )
     if learns_from and problem.unseen_rewards.size and "observations" not in learns_from:
         return (
@@ -296,11 +304,13 @@ def _why_graph_is_misread(problem: Problem, abilities: Abilities) -> str | None:
     if not uses_graph or problem.why_graph_is_uncertain is None or _plays_uncertain_graph(problem, abilities):
         return None
     suitable = [entry.name for entry in entries("agent") if _plays_uncertain_graph(problem, entry.abilities)]
-    others = f"{', '.join(suitable)}, or " if suitable else ""
-    declaration = "reads_revealed" if problem.graph_at is None else "reads_revealed and follows_graph"
+    alternatives = f"{', '.join(suitable)}, or " if suitable else ""
+    declaration = "reads_revealed and follows_graph"
+    if problem.graph_at is None:
+        declaration = "reads_revealed"
     return (
         f"expects the same side observations from every play of an arm, but {problem.why_graph_is_uncertain}: use "
-        f"{others}an agent that declares {declaration}"
+        f"{alternatives}an agent that declares {declaration}"
     )
 
 
@@ -310,18 +320,18 @@ def _plays_uncertain_graph(problem: Problem, abilities: Abilities) -> bool:
 
 def _list_supported_features(abilities: Abilities) -> set[Feature]:
     """Return the features of problems that an agent with these abilities can play."""
-    played = set(_FOR_ALL_AGENTS)
+    features = set(_FOR_ALL_AGENTS)
     if abilities.leaves_out_arms:  # the agent fills a slate by being asked once for each position
-        played |= {Feature.SLEEPING_ARMS, Feature.SLATES}
+        features |= {Feature.SLEEPING_ARMS, Feature.SLATES}
     if abilities.plays_arriving_learners or not abilities.plays_population:
-        played.add(Feature.ARRIVING_LEARNERS)
+        features.add(Feature.ARRIVING_LEARNERS)
     if abilities.plays_lists:
-        played |= {Feature.SLATES, Feature.FEASIBLE_SLATES}
+        features |= {Feature.SLATES, Feature.FEASIBLE_SLATES}
     if abilities.chooses_points:
-        played.add(Feature.POINTS)
+        features.add(Feature.POINTS)
     if abilities.context_form == "sparse" or not _reads_context(abilities):
-        played.add(Feature.SPARSE_CONTEXTS)
-    return played
+        features.add(Feature.SPARSE_CONTEXTS)
+    return features
 
 
 def _why_not_played(problem: Problem, abilities: Abilities) -> str | None:
@@ -343,8 +353,8 @@ def _check_multi_agent_delays(agent: Spec, spec: Spec, player: object) -> None:
         raise BadParameter(f"{spec.label} replaces arms, which multi-agent environments do not support")
 
     abilities = Abilities.of(player)
-    waits = abilities.takes_delayed_rewards and stands_for(player, "takes_delayed_rewards", ["update"])
-    if abilities.plays_population and not waits:
+    handles_delays = abilities.takes_delayed_rewards and stands_for(player, "takes_delayed_rewards", ["update"])
+    if abilities.plays_population and not handles_delays:
         raise UnsupportedProblem(
             f"agent {agent.label}: needs each reward in the round of its play, but rewards are delayed: use "
             "clustered_thompson, gossip or an agent that declares takes_delayed_rewards. To delay messages, set "
@@ -377,8 +387,8 @@ def _check_delays(agent: Spec, spec: Spec, player: Agent, problem: Problem, hori
         )
 
     arrivals = spec.arrivals or Arrivals()
-    lowest, _ = problem.reward_range or (0.0, 1.0)
-    can_be_negative = problem.noise_sd is not None or lowest < 0
+    min_reward, _ = problem.reward_range or (0.0, 1.0)
+    can_be_negative = problem.noise_sd is not None or min_reward < 0
     if arrivals.window is not None and can_be_negative:
         raise UnsupportedProblem(
             "a conversion window needs non-negative rewards, but these can be negative: leave out window"
@@ -388,14 +398,14 @@ def _check_delays(agent: Spec, spec: Spec, player: Agent, problem: Problem, hori
             f"agent {agent.label}: a conversion window censors the reward, but not side observations: leave out window"
         )
     if arrivals.window is not None and arrivals.shortest >= arrivals.window + 1:
-        times = f"the shortest delay is {arrivals.shortest:g}, and the window {arrivals.window}. Use a longer window"
-        raise BadParameter(f"no conversion on {spec.label} counts: {times}")
+        details = f"the shortest delay is {arrivals.shortest:g}, and the window {arrivals.window}. Use a longer window"
+        raise BadParameter(f"no conversion on {spec.label} counts: {details}")
 
     none_arrives = f"no reward of {spec.label} arrives within {horizon} rounds, the horizon"
     if arrivals.soonest >= horizon:
         raise BadParameter(f"{none_arrives}: the shortest delay is {arrivals.soonest:g}")
-    first = arrivals.end_of_batch(int(arrivals.soonest) + 1)
-    if first > horizon:
+    first_arrival = arrivals.end_of_batch(int(arrivals.soonest) + 1)
+    if first_arrival > horizon:
         raise BadParameter(
-            f"{none_arrives}: with batch_every = {arrivals.batch_every}, the first comes in round {first}"
+            f"{none_arrives}: with batch_every = {arrivals.batch_every}, the first comes in round {first_arrival}"
         )

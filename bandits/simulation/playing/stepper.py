@@ -104,13 +104,13 @@ def step_through(
     )
 
     forget_outdated_code()
-    world = cell.build_environment(Streams(cell.seed, MIN_LANES, replication))
-    check_environment(cell.environment, world)
-    player = cell.build_agent(world, Streams(cell.seed, MIN_LANES, replication, used=1))
+    live_environment = cell.build_environment(Streams(cell.seed, MIN_LANES, replication))
+    check_environment(cell.environment, live_environment)
+    player = cell.build_agent(live_environment, Streams(cell.seed, MIN_LANES, replication, used=1))
     check_overrides(unwrap(player))
     for line in list_log_warnings(player):
         warnings.warn(line, stacklevel=2)
-    return _play_rounds(world, player, cell.horizon, replication)
+    return _play_rounds(live_environment, player, cell.horizon, replication)
 
 
 def _play_rounds(environment: Environment, player: Agent, horizon: int, replication: int) -> Iterator[Round]:
@@ -122,10 +122,10 @@ def _play_rounds(environment: Environment, player: Agent, horizon: int, replicat
     agent = _find_user_objects(player, problem.n_learners)
     context = None
 
-    def act_and_keep_context(t: int, shown: Any) -> IntArray:  # an environment that rejects actions shows several
+    def act_and_keep_context(t: int, new_context: Any) -> IntArray:  # an environment that rejects actions shows several
         nonlocal context
-        context = _copy_first_lane(shown)
-        return player.act(t, shown)
+        context = _copy_first_lane(new_context)
+        return player.act(t, new_context)
 
     act = guard_act(act_and_keep_context, environment, validator, MIN_LANES, replication)
     step = guard_step(environment)
@@ -133,20 +133,22 @@ def _play_rounds(environment: Environment, player: Agent, horizon: int, replicat
         action = validator.action(act(t, validator.context(environment.observe(t), last=True)))
         feedback = validator.feedback(step(t, action))
 
-        played = {  # before `update`, which may reuse the arrays
+        outcome = {  # before `update`, which may reuse the arrays
             "action": _copy_first_lane(problem.mask_idle(t, action)),
             "reward": _copy_first_lane(feedback.reward),
             "regret": _copy_first_lane(feedback.regret),
             "observations": None,
         }
         if problem.has_side_observations and problem.n_learners is not None:
-            played["observations"] = _copy_first_lane(feedback.observations)
+            outcome["observations"] = _copy_first_lane(feedback.observations)
         elif problem.has_side_observations:
-            played["observations"] = feedback.revealed(problem, action).of_replication(0)
+            outcome["observations"] = feedback.revealed(problem, action).of_replication(0)
 
         player.update(t, action, feedback)
-        columns = {} if log is None else {name: _copy_first_lane(values) for name, values in log(t).items()}
-        yield Round(t=t, context=context, log=columns, agent=agent, environment=environment, **played)
+        columns = {}
+        if log is not None:
+            columns = {name: _copy_first_lane(values) for name, values in log(t).items()}
+        yield Round(t=t, context=context, log=columns, agent=agent, environment=environment, **outcome)
         if answers is not None and (answers.all_given(t) or not answers.playing[0]):
             return
 

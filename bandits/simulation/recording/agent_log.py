@@ -69,16 +69,24 @@ def _find_log(player: Agent, n_arms: int, shape: tuple[int, ...]) -> AgentLog | 
         return None
     if isinstance(player, Copies):
         inner = _find_log(player.agent, n_arms, (shape[0] * shape[1],))
-        return None if inner is None else partial(_split_copies, inner, shape[0])
+        if inner is None:
+            return None
+        return partial(_split_copies, inner, shape[0])
     if isinstance(player, Shuffled):
         inner = _find_log(player.agent, n_arms, shape)
-        return None if inner is None else partial(_unshuffle_arms, inner, player, n_arms)
+        if inner is None:
+            return None
+        return partial(_unshuffle_arms, inner, player, n_arms)
     if isinstance(player, _WRAPPERS):
         return _find_log(player.agent, n_arms, shape)
 
     if supports(player, SupportsPlainObjects):
-        return partial(_read_objects, player, shape) if _logs_columns(player.objects_of(0)[0]) else None
-    return partial(_read_columns, player, shape) if _logs_columns(player) else None
+        if not _logs_columns(player.objects_of(0)[0]):
+            return None
+        return partial(_read_objects, player, shape)
+    if not _logs_columns(player):
+        return None
+    return partial(_read_columns, player, shape)
 
 
 def _logs_columns(agent: object) -> TypeGuard[SupportsLogColumns]:
@@ -98,8 +106,8 @@ def list_log_warnings(player: Agent) -> list[str]:
     log = method(agent, "log")
     if not inspect.ismethod(log) or _logs_columns(agent):
         return []
-    written = f"{type(agent).__name__}.log({', '.join(inspect.signature(log).parameters)})"
-    return [f"{written} is ignored: to add columns to the log, it must be log(t); else rename it"]
+    signature = f"{type(agent).__name__}.log({', '.join(inspect.signature(log).parameters)})"
+    return [f"{signature} is ignored: to add columns to the log, it must be log(t); else rename it"]
 
 
 def _read_columns(agent: SupportsLogColumns, shape: tuple[int, ...], t: int) -> Columns:
@@ -113,19 +121,19 @@ def _read_columns(agent: SupportsLogColumns, shape: tuple[int, ...], t: int) -> 
     Raises:
         PlayError: The result is not a dict of numbers, or a column has the wrong shape.
     """
-    returned: object = agent.log(t)
-    if returned is None:  # earlier releases never called the method, which may serve another purpose
+    result: object = agent.log(t)
+    if result is None:  # earlier releases never called the method, which may serve another purpose
         name = type(agent).__name__
         warnings.warn(f"{name}.log(t) returns None, so it adds no columns: return them as a dict", stacklevel=1)
         return {}
-    if not isinstance(returned, Mapping) or not all(isinstance(name, str) for name in returned):
+    if not isinstance(result, Mapping) or not all(isinstance(name, str) for name in result):
         raise PlayError("log(t) of the agent must return its columns by name, such as {'width': self.width}")
 
     columns = {}
-    for name, value in returned.items():
+    for name, value in result.items():
         values = np.array(value)
-        fits = values.ndim == 0 or shape in (values.shape, values.shape[1:])
-        if values.dtype.kind not in "biuf" or not fits or not values.size:
+        has_valid_shape = values.ndim == 0 or shape in (values.shape, values.shape[1:])
+        if values.dtype.kind not in "biuf" or not has_valid_shape or not values.size:
             expected = f"numbers of shape {shape}" if shape else "a number"
             raise PlayError(
                 f"log(t) of the agent gives '{name}' {values.dtype} of shape {values.shape}: expected {expected}, or "
@@ -140,14 +148,14 @@ def _read_objects(player: SupportsPlainObjects, shape: tuple[int, ...], t: int) 
     columns: Columns = {}
     for lane in range(shape[-1]):
         for learner, user_object in enumerate(player.objects_of(lane)):
-            logged = _read_columns(user_object, (), t)
+            object_columns = _read_columns(user_object, (), t)
             if lane == learner == 0:
-                columns = {name: np.full((*values.shape, *shape), np.nan) for name, values in logged.items()}
-            if logged.keys() != columns.keys():
+                columns = {name: np.full((*values.shape, *shape), np.nan) for name, values in object_columns.items()}
+            if object_columns.keys() != columns.keys():
                 raise PlayError("log(t) of the agent must name the same columns in every replication and learner")
 
             position = (lane,) if len(shape) == 1 else (learner, lane)
-            for name, values in logged.items():
+            for name, values in object_columns.items():
                 if columns[name].shape != (*values.shape, *shape):
                     raise PlayError(f"log(t) of the agent must give '{name}' the same length in every replication")
                 columns[name][..., *position] = values

@@ -19,17 +19,17 @@ import numpy as np
 from ...numerics.arrays import FloatArray
 from ...numerics.kernels import kernel
 
-MOST_BLOCKS = 200  # in a new log: confidence intervals are then 1 % wider than with unlimited blocks
+MAX_BLOCKS = 200  # in a new log: confidence intervals are then 1 % wider than with unlimited blocks
 _MAX_SAMPLE_SIZE = 1000  # replications that a quantile is taken from
 _MAX_SAMPLE_NUMBERS = 2**21  # numbers in memory for all quantiles of a block
 _GOLDEN = (math.sqrt(5.0) - 1.0) / 2.0
 
 
 def choose_block_size(replications: int) -> int:
-    """Return the smallest block size among 1, 2, 5, 10, 20, ... that gives at most `MOST_BLOCKS` blocks."""
-    least = -(-replications // MOST_BLOCKS)
-    unit: int = 10 ** (len(str(least)) - 1)
-    return next(n * unit for n in (1, 2, 5, 10) if n * unit >= least)
+    """Return the smallest block size among 1, 2, 5, 10, 20, ... that gives at most `MAX_BLOCKS` blocks."""
+    min_size = -(-replications // MAX_BLOCKS)
+    power_of_ten: int = 10 ** (len(str(min_size)) - 1)
+    return next(n * power_of_ten for n in (1, 2, 5, 10) if n * power_of_ten >= min_size)
 
 
 def choose_sample_size(size: int, rows: int) -> int:
@@ -58,8 +58,8 @@ class Blocks:
     def __init__(self, size: int, first: int, replications: int) -> None:
         self._size = size
         self._first_block = first // size
-        self._blocks = replications // size
-        self._added = 0
+        self._n_blocks = replications // size
+        self._n_added = 0
         self._sums: dict[str, _ColumnSums] = {}
 
     def add(self, log: dict[str, Any]) -> None:
@@ -71,11 +71,11 @@ class Blocks:
             if name not in self._sums:
                 is_vector = values.ndim > log["reward"].ndim  # such as pulls, of which only the mean is kept
                 sample_size = 1 if is_vector else choose_sample_size(self._size, len(rows))
-                total, squares = np.zeros((2, len(rows), self._blocks))
-                sample = np.empty((len(rows), self._blocks, sample_size))
+                total, squares = np.zeros((2, len(rows), self._n_blocks))
+                sample = np.empty((len(rows), self._n_blocks, sample_size))
                 self._sums[name] = _ColumnSums(values.shape[:-1], total, squares, sample)
-            _add_to_blocks(rows, self._added, self._size, *self._sums[name][1:])
-        self._added += n
+            _add_to_blocks(rows, self._n_added, self._size, *self._sums[name][1:])
+        self._n_added += n
 
     def log(self) -> dict[str, Any]:
         """Return the columns of the blocks, each of shape (..., M): ``name``, ``name_sd`` and ``name_quantile``."""
@@ -89,19 +89,19 @@ class Blocks:
         return columns
 
     def _pick_quantiles(self, sample: FloatArray) -> FloatArray:
-        share = (self._first_block + np.arange(self._blocks) + 0.5) * _GOLDEN % 1.0
-        rank = (share * sample.shape[2]).astype(np.int64)
+        level = (self._first_block + np.arange(self._n_blocks) + 0.5) * _GOLDEN % 1.0
+        rank = (level * sample.shape[2]).astype(np.int64)
         quantiles: FloatArray = np.take_along_axis(np.sort(sample, axis=2), rank[None, :, None], axis=2)[:, :, 0]
         return quantiles
 
 
 @kernel
 def _add_to_blocks(
-    values: FloatArray, added: int, size: int, total: FloatArray, squares: FloatArray, sample: FloatArray
+    values: FloatArray, n_added: int, size: int, total: FloatArray, squares: FloatArray, sample: FloatArray
 ) -> None:
     """Add a batch (n, B) to the blocks (n, M), as differences from the first replication of each block."""
     for i in range(values.shape[0]):
-        m, j = added // size, added % size
+        m, j = n_added // size, n_added % size
         for b in range(values.shape[1]):
             if j < sample.shape[2]:
                 sample[i, m, j] = values[i, b]

@@ -124,13 +124,13 @@ def _build_bound_columns(bounds: Sequence[Bound], environment: Environment) -> d
     return columns
 
 
-def _compute_lower_bounds(environment: Environment, label: str, share: float | None) -> list[Bound]:
+def _compute_lower_bounds(environment: Environment, label: str, observed_share: float | None) -> list[Bound]:
     """Return the lower bounds of an environment, the main one first.
 
     Args:
         environment: The environment, as built for a batch.
         label: The environment's label, for messages.
-        share: Share of the rewards that ever reach the agent; None if that depends on the reward.
+        observed_share: Share of the rewards that ever reach the agent; None if that depends on the reward.
     """
     n_arms = environment.problem.n_arms
     if not supports(environment, SupportsLowerBound):
@@ -148,10 +148,14 @@ def _compute_lower_bounds(environment: Environment, label: str, share: float | N
             f"expected ({n_arms},): plays per ln t of each arm"
         )
 
-    if bound is None or share is None or bound.constants.ndim > 1:  # ndim > 1: an instance for each replication
+    if bound is None or observed_share is None:
         return []
-    more = environment.more_bounds() if supports(environment, SupportsMoreBounds) else []
-    return [_scale_for_missing_rewards(unscaled, share) for unscaled in (bound, *more)]
+    if bound.constants.ndim > 1:  # an instance for each replication
+        return []
+    further_bounds: Sequence[Bound] = []
+    if supports(environment, SupportsMoreBounds):
+        further_bounds = environment.more_bounds()
+    return [_scale_for_missing_rewards(unscaled, observed_share) for unscaled in (bound, *further_bounds)]
 
 
 def _compute_upper_bound(cell: Cell, environment: Environment) -> float | None:
@@ -175,8 +179,8 @@ def _compute_upper_bound(cell: Cell, environment: Environment) -> float | None:
 def _read_assignment(environment: Environment, n_learners: int) -> list[int] | None:
     """Return the bandit of each learner, if the environment says."""
     bandit = getattr(environment, "bandit", None)
-    fits = isinstance(bandit, np.ndarray) and bandit.shape == (n_learners,) and bandit.dtype.kind in "iu"
-    return np.asarray(bandit).tolist() if fits else None
+    is_valid = isinstance(bandit, np.ndarray) and bandit.shape == (n_learners,) and bandit.dtype.kind in "iu"
+    return np.asarray(bandit).tolist() if is_valid else None
 
 
 def _why_not_summarised(cell: Cell, traits: Traits) -> str | None:
@@ -192,24 +196,26 @@ def _why_not_summarised(cell: Cell, traits: Traits) -> str | None:
     return None
 
 
-def _scale_for_missing_rewards(bound: Bound, share: float) -> Bound:
+def _scale_for_missing_rewards(bound: Bound, observed_share: float) -> Bound:
     """Scale a bound for missing feedback: if a share of the rewards arrives, it takes 1 / share as many plays."""
-    allocation = None if bound.allocation is None else bound.allocation / share
-    return dataclasses.replace(bound, constants=bound.constants / share, allocation=allocation)
+    allocation = None
+    if bound.allocation is not None:
+        allocation = bound.allocation / observed_share
+    return dataclasses.replace(bound, constants=bound.constants / observed_share, allocation=allocation)
 
 
-def _compute_sample_complexity(cell: Cell, environment: Environment, share: float | None) -> float | None:
+def _compute_sample_complexity(cell: Cell, environment: Environment, observed_share: float | None) -> float | None:
     """Return the lower bound on the sample complexity at the agent's ``delta``, if the environment knows one."""
     delta, epsilon = (cell.agent.parameters.get(name) for name in ("delta", "epsilon"))
-    if delta is None or epsilon or share is None or not cell.agent.gives_answers:
+    if delta is None or epsilon or observed_share is None or not cell.agent.gives_answers:
         return None
     if not supports(environment, SupportsSampleComplexity):
         return None
 
-    fewest = environment.fewest_samples(delta)
-    if fewest is None or fewest == math.inf:
+    min_samples = environment.fewest_samples(delta)
+    if min_samples is None or min_samples == math.inf:
         return None
-    return float(fewest / share)
+    return float(min_samples / observed_share)
 
 
 def _serialise_bound(bound: Bound) -> dict[str, Any]:
@@ -219,15 +225,15 @@ def _serialise_bound(bound: Bound) -> dict[str, Any]:
 def _choose_labels(specs: Sequence[Spec]) -> list[str]:
     """Return the short label of each spec, or all full labels if two short labels would be equal."""
     objects = {id(spec): spec for spec in specs}  # many cells share a spec
-    keys = {address: compute_key({"spec": spec.identity}) for address, spec in objects.items()}
-    distinct = {keys[address]: spec for address, spec in objects.items()}
-    short = len({spec.label for spec in distinct.values()}) == len(distinct)
-    labels = {address: spec.label if short else spec.full_label for address, spec in objects.items()}
+    keys = {spec_id: compute_key({"spec": spec.identity}) for spec_id, spec in objects.items()}
+    distinct = {keys[spec_id]: spec for spec_id, spec in objects.items()}
+    are_distinct = len({spec.label for spec in distinct.values()}) == len(distinct)
+    labels = {spec_id: spec.label if are_distinct else spec.full_label for spec_id, spec in objects.items()}
 
-    uses = Counter(labels[id(spec)] for spec in distinct.values())
-    for address, label in labels.items():
-        if uses[label] > 1:  # equal data of different types, such as a graph and its directed twin
-            labels[address] = f"{label} [{keys[address][1:7]}]"
+    label_counts = Counter(labels[id(spec)] for spec in distinct.values())
+    for spec_id, label in labels.items():
+        if label_counts[label] > 1:  # equal data of different types, such as a graph and its directed twin
+            labels[spec_id] = f"{label} [{keys[spec_id][1:7]}]"
     return [labels[id(spec)] for spec in specs]
 
 

@@ -12,16 +12,16 @@ from ...io.store.parts import column
 from .agent_log import AgentColumn
 
 
-def to_table(log: dict[str, Any], numbers: range, checkpoints: tuple[int, ...]) -> pa.Table:
+def to_table(log: dict[str, Any], replications: range, checkpoints: tuple[int, ...]) -> pa.Table:
     """Turn a batch's log into a long table, one row per (replication, checkpoint), or per learner, too.
 
     Args:
         log: Arrays of shape (C, B), or (C, N, B) with learners; counts per arm have K before the last axis.
-        numbers: Numbers of the replications, or of the first replication in each block.
+        replications: Numbers of the replications, or of the first replication in each block.
         checkpoints: The C recorded rounds.
     """
     n_learners = log["reward"].shape[1] if log["reward"].ndim == 3 else None
-    columns = dict(_build_index_columns(numbers, checkpoints, n_learners))
+    columns = dict(_build_index_columns(replications, checkpoints, n_learners))
     for name, values in log.items():
         by_replication = np.ascontiguousarray(np.moveaxis(values, -1, 0))
         if values.ndim > log["reward"].ndim:
@@ -33,21 +33,25 @@ def to_table(log: dict[str, Any], numbers: range, checkpoints: tuple[int, ...]) 
         else:
             columns[name] = column(by_replication.reshape(-1))
 
-    fields = [
-        pa.field(str(name), values.type, metadata={"logged_by": "agent"} if isinstance(name, AgentColumn) else None)
-        for name, values in columns.items()
-    ]
+    fields = []
+    for name, array in columns.items():
+        metadata = None
+        if isinstance(name, AgentColumn):
+            metadata = {"logged_by": "agent"}
+        fields.append(pa.field(str(name), array.type, metadata=metadata))
     return pa.Table.from_arrays(list(columns.values()), schema=pa.schema(fields))
 
 
 @lru_cache(maxsize=1)  # the small cells of a sweep all have the same index
-def _build_index_columns(numbers: range, checkpoints: tuple[int, ...], n_learners: int | None) -> dict[str, pa.Array]:
+def _build_index_columns(
+    replications: range, checkpoints: tuple[int, ...], n_learners: int | None
+) -> dict[str, pa.Array]:
     """Return the columns ``replication``, ``t`` and, unless ``n_learners`` is None, ``learner``."""
-    rows_of_a_round = n_learners or 1
+    rows_per_round = n_learners or 1
     columns: dict[str, np.ndarray] = {
-        "replication": np.repeat(np.array(numbers, dtype=np.int32), len(checkpoints) * rows_of_a_round),
-        "t": np.tile(np.repeat(np.asarray(checkpoints, dtype=np.int64), rows_of_a_round), len(numbers)),
+        "replication": np.repeat(np.array(replications, dtype=np.int32), len(checkpoints) * rows_per_round),
+        "t": np.tile(np.repeat(np.asarray(checkpoints, dtype=np.int64), rows_per_round), len(replications)),
     }
     if n_learners is not None:
-        columns["learner"] = np.tile(np.arange(n_learners, dtype=np.int32), len(checkpoints) * len(numbers))
+        columns["learner"] = np.tile(np.arange(n_learners, dtype=np.int32), len(checkpoints) * len(replications))
     return {name: column(values) for name, values in columns.items()}

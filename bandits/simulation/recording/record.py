@@ -24,7 +24,7 @@ _RESERVED_FOR_AGENTS = _RESERVED | {  # plus optional columns, whose names only 
     "optimal", "action", "propensity", "samples", "answer", "wrong", "simple_regret", "bound_constant", "unit",
     "instance",
 }  # fmt: skip  # a list of names
-_ROUNDING = 1e-12  # a smaller regret is none: sums over a slate or over states depend on their order
+_GAP_TOLERANCE = 1e-12  # a smaller regret counts as 0: sums over a slate or over states depend on their order
 
 
 class Rows(NamedTuple):
@@ -87,7 +87,9 @@ class Record:
             del self._sums["regret"]
         self.latest = zeros(self._reward_shape)
         has_gaps = traits.regret_is_gap and not traits.regret_unknown and environment.problem.arriving_learner is None
-        self._gaps = np.empty((checkpoints, *self._reward_shape)) if has_gaps else None
+        self._gaps = None
+        if has_gaps:
+            self._gaps = np.empty((checkpoints, *self._reward_shape))
         self._log: dict[str, Any] = {name: np.empty((checkpoints, *self._shape)) for name in self._sums}
         if self._pulls is not None:
             self._log["pulls"] = np.empty((checkpoints, *self._pulls.shape), dtype=np.int32)
@@ -106,7 +108,7 @@ class Record:
             self._network = None  # the network's nodes are not the learners
         self._network_columns: dict[str, list[Any]] = {}
         self._answers = answers
-        self._written = 0  # checkpoints so far
+        self._n_written = 0  # checkpoints so far
 
     @property
     def totals(self) -> tuple[FloatArray, FloatArray, IntArray]:
@@ -120,11 +122,11 @@ class Record:
         further_columns = (self._pulls, self._environment_log, self._agent_log, self._answers)
         if self._gaps is None or any(source is not None for source in further_columns):
             return None
-        return Rows(*(rows[self._written :] for rows in (self._log["reward"], self._log["regret"], self._gaps)))
+        return Rows(*(rows[self._n_written :] for rows in (self._log["reward"], self._log["regret"], self._gaps)))
 
     def skip(self, checkpoints: int) -> None:
         """Pass over rows that a kernel has filled. The next `checkpoint` checks the sums."""
-        self._written += checkpoints
+        self._n_written += checkpoints
 
     def add(self, action: IntArray, feedback: Feedback) -> None:
         """Add one round: action, reward and regret of shape (B,), or (N, B) in a population."""
@@ -143,13 +145,13 @@ class Record:
             raise PlayError("the environment returned a reward or regret that is NaN or infinite, by this round")
 
         for name, total in self._sums.items():
-            self._log[name][self._written] = total
+            self._log[name][self._n_written] = total
         if self._pulls is not None:
             if self._pulls.max() > np.iinfo(np.int32).max:
                 raise PlayError("an arm was played more than 2^31 times, too often for the log: leave out 'pulls'")
-            self._log["pulls"][self._written] = self._pulls
+            self._log["pulls"][self._n_written] = self._pulls
         if self._gaps is not None:
-            self._gaps[self._written] = self.latest
+            self._gaps[self._n_written] = self.latest
 
         if self._environment_log is not None:
             self._keep_environment_columns(self._environment_log(t))
@@ -162,7 +164,7 @@ class Record:
                 # A user's own column of that name takes precedence.
                 if name not in self._environment_columns and name not in self._agent_columns:
                     _append_row(self._network_columns, name, self._arrange_learners(counts.copy()))
-        self._written += 1
+        self._n_written += 1
 
     def _keep_environment_columns(self, columns: Any) -> None:
         """Check and keep the columns that the environment adds at a checkpoint. Learners are summed."""
@@ -190,18 +192,20 @@ class Record:
                 values = np.where(self._answers.playing, values, np.nan)
             _append_row(self._agent_columns, AgentColumn(name), values)
 
-    def _check_names(self, source: str, names: Collection[str], kept: Collection[str], reserved: set[str]) -> None:
-        """Refuse column names that are reserved, or that differ from the names ``kept`` at earlier checkpoints."""
-        if taken := sorted(reserved.intersection(names)):
-            raise PlayError(f"{source} uses the reserved column name '{taken[0]}': rename it")
-        if self._written and set(names) != set(kept):
+    def _check_names(self, source: str, names: Collection[str], previous: Collection[str], reserved: set[str]) -> None:
+        """Refuse column names that are reserved, or that differ from the ``previous`` names of earlier checkpoints."""
+        if clashes := sorted(reserved.intersection(names)):
+            raise PlayError(f"{source} uses the reserved column name '{clashes[0]}': rename it")
+        if self._n_written and set(names) != set(previous):
             raise PlayError(f"{source} must name the same columns in every round")
 
     def _arrange_learners(self, values: Any) -> Any:
         """Sum a column (.., N, B) over the learners, or move the learners to the first axis."""
         if len(self._reward_shape) == 1:
             return values
-        return values.sum(axis=-2) if self._sum_learners else np.moveaxis(values, -2, 0)
+        if self._sum_learners:
+            return values.sum(axis=-2)
+        return np.moveaxis(values, -2, 0)
 
     def log(self) -> dict[str, Any]:
         """Return the log of the batch, by column.
@@ -213,17 +217,17 @@ class Record:
             (C, B) or (C, K, B). Where learners are kept apart, the learner is the second axis: (C, N, B) and
             (C, N, K, B).
         """
-        added = self._network_columns | self._environment_columns | self._agent_columns
-        log = self._log | {name: np.stack(rows) for name, rows in added.items()}
+        extra_columns = self._network_columns | self._environment_columns | self._agent_columns
+        log = self._log | {name: np.stack(rows) for name, rows in extra_columns.items()}
         if self._gaps is None or (self._answers is not None and "wrong" not in log):
             return log
 
-        best = self._gaps <= _ROUNDING
+        is_optimal = self._gaps <= _GAP_TOLERANCE
         if self._answers is not None:  # after a recommendation, judge the recommended arm
-            best = np.where(log["answer"] < 0, best, log["wrong"] == 0)
+            is_optimal = np.where(log["answer"] < 0, is_optimal, log["wrong"] == 0)
         if self._sum_learners:
-            best = best.sum(axis=1)
-        log.setdefault("optimal", best.astype(np.int32))  # an environment's own column of this name takes precedence
+            is_optimal = is_optimal.sum(axis=1)
+        log.setdefault("optimal", is_optimal.astype(np.int32))  # an environment's column of this name takes precedence
         return log
 
 

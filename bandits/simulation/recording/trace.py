@@ -33,9 +33,11 @@ class Traced:
         self._validator = RoundValidator(problem, size, first)
         self._mask_idle = problem.mask_idle
         self.update = agent.update
-        self.answer = agent.answer if supports(agent, SupportsRecommendation) else None
+        self.answer = None
+        if supports(agent, SupportsRecommendation):
+            self.answer = agent.answer
 
-        self._positions = {t: j for j, t in enumerate(checkpoints)}
+        self._positions = {t: row for row, t in enumerate(checkpoints)}
         arms_per_round = problem.n_places or problem.n_learners
         action_shape = (arms_per_round, size) if arms_per_round else (size,)
         self._actions = np.full((len(checkpoints), *action_shape), -1, dtype=np.int32)
@@ -45,9 +47,9 @@ class Traced:
     def act(self, t: int, context: Any = None) -> IntArray:
         """Choose as the agent does. Where an environment refuses actions, the round's last action is kept."""
         action = self._validator.action(self._agent.act(t, context))
-        if (j := self._positions.get(t)) is not None:
-            self._actions[j] = self._mask_idle(t, action)
-            self._propensities[j] = self._propensity(t, action)
+        if (row := self._positions.get(t)) is not None:
+            self._actions[row] = self._mask_idle(t, action)
+            self._propensities[row] = self._propensity(t, action)
         return action
 
     def add_columns(self, log: dict[str, Any]) -> dict[str, Any]:
@@ -74,13 +76,13 @@ def _make_propensity_function(agent: Agent, *, single_arm: bool) -> Callable[[in
 
     distribution = _find_action_distribution(agent)
     if distribution is None or not single_arm:
-        known = 1.0 if is_deterministic(agent) else np.nan
-        return lambda t, action: known
+        constant = 1.0 if is_deterministic(agent) else np.nan
+        return lambda t, action: constant
 
     def compute_propensity(t: int, action: IntArray) -> FloatArray:
-        p = distribution(t)
-        share: FloatArray = p[action, np.arange(action.size)] / p.sum(axis=0)
-        return share
+        weights = distribution(t)
+        propensity: FloatArray = weights[action, np.arange(action.size)] / weights.sum(axis=0)
+        return propensity
 
     return compute_propensity
 

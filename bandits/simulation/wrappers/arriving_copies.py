@@ -40,7 +40,9 @@ class _Copy:
         self.context: NDArray[Any] | None = None
         self.round_state = RoundState(agent, problem)
         self.validator = RoundValidator(problem, _LANES, replication, copies=_LANES)
-        self.played = agent.played if supports(agent, SupportsPendingPlays) else None
+        self.played = None
+        if supports(agent, SupportsPendingPlays):
+            self.played = agent.played
 
 
 class ArrivingCopies:
@@ -93,18 +95,18 @@ class ArrivingCopies:
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Let the copies learn from the rewards that are due."""
         for lane, copy in enumerate(self._playing):
-            self._pending[t, lane] = self._keep_play(copy, lane, feedback)
+            self._pending[t, lane] = self._save_play(copy, lane, feedback)
 
         plays = self._inbox.collect(t, action, feedback.reward)
-        for learner, lane, played_in, arm, reward in zip(*plays[:-1], strict=True):
+        for learner, lane, play_round, arm, reward in zip(*plays[:-1], strict=True):
             copy = self._find_copy(learner, lane)
-            pending = self._pending.pop((played_in, lane))
+            pending = self._pending.pop((play_round, lane))
             pending.feedback.reward[:] = reward
             if self._inbox.is_delayed:
                 copy.round_state.remind(copy.rounds, pending.notes)
             copy.agent.update(copy.rounds, np.full(_LANES, arm), pending.feedback)
 
-    def _keep_play(self, copy: _Copy, lane: int, feedback: Feedback) -> _Pending:
+    def _save_play(self, copy: _Copy, lane: int, feedback: Feedback) -> _Pending:
         """Return what a copy will need to learn from this round."""
         arm = np.full(_LANES, self._action[0, lane])
         if copy.played is not None:
@@ -114,8 +116,11 @@ class ArrivingCopies:
         if self._inbox.is_delayed:
             notes = [note.copy() for note in copy.round_state.notes(copy.context, arm)]
         copy.context = None
-        blank = Feedback(np.empty(_LANES), np.full(_LANES, np.nan))
-        return _Pending(narrow_feedback(self._problem, feedback, blank, lambda array: _select_lane(array, lane)), notes)
+        empty_feedback = Feedback(np.empty(_LANES), np.full(_LANES, np.nan))
+        copy_feedback = narrow_feedback(
+            self._problem, feedback, empty_feedback, lambda array: _select_lane(array, lane)
+        )
+        return _Pending(copy_feedback, notes)
 
     def _find_copy(self, learner: int, lane: int) -> _Copy:
         """Return the copy that plays for a learner in a replication; build it if it is new."""

@@ -48,7 +48,7 @@ _NAMES = {
     "value": r"[yf]|fx|fval|value|loss|cost|objective",
     "maximised": r"reward",
 }
-_CONTROL_THEORY = {"k": "t", "u": "arm"}
+_CONTROL_THEORY = {"k": "t", "u": "arm"}  # the roles in step(k, u)
 
 
 @dataclass(frozen=True)
@@ -87,11 +87,11 @@ class Call:
         keywords = {name: role for role, name in names.items() if role not in self.positional[:n]}
         return Call(self.positional[:n], keywords, names, self.required)
 
-    def __call__(self, function: Callable[..., Any], values: Mapping[str, Any], /, **more: Any) -> Any:
+    def __call__(self, function: Callable[..., Any], values: Mapping[str, Any], /, **keywords: Any) -> Any:
         """Call the function with the values of its roles, and with more keyword arguments."""
         for name, role in self.keywords.items():
-            more[name] = values[role]
-        return function(*[values[role] for role in self.positional], **more)
+            keywords[name] = values[role]
+        return function(*[values[role] for role in self.positional], **keywords)
 
     def call_on_lanes(
         self,
@@ -128,33 +128,35 @@ def _zip_columns(columns: Sequence[Iterable[Any]]) -> Iterable[tuple[Any, ...]]:
     return zip(*columns, strict=False) if columns else repeat(())
 
 
-def bind_method(function: Callable[..., Any], order: Sequence[str], others: Sequence[str] = ()) -> Call:
+def bind_method(function: Callable[..., Any], order: Sequence[str], named_roles: Sequence[str] = ()) -> Call:
     """Decide which value each parameter of a method gets.
 
     Args:
         function: A method of the user's object.
         order: The roles of the documented form, such as ``("arm", "reward")``.
-        others: Further roles, which are bound only by name.
+        named_roles: Further roles, which are bound only by name.
 
     Raises:
         BadParameter: A parameter without a default has no role.
     """
     parameters = list_parameters(function, order)
-    roles = match_roles_by_name(parameters, [*order, *others])
+    roles = match_roles_by_name(parameters, [*order, *named_roles])
     positional = select_positional(parameters)
     if len(positional) >= len(order):
         roles = _drop_accidental_roles(roles, positional, order)
         for parameter, role in zip(positional, order, strict=False):
-            is_open = roles.get(parameter.name) in (None, "features")  # the x of update(arm, x) is the reward
-            if is_open and role not in roles.values():
+            is_unassigned = roles.get(parameter.name) in (None, "features")  # the x of update(arm, x) is the reward
+            if is_unassigned and role not in roles.values():
                 roles[parameter.name] = role
 
     for parameter in parameters:
         if is_required(parameter) and parameter.name not in roles:
-            known = ", ".join(role for role in (*order, *others) if role not in ("loss", "features", "maximised"))
+            valid_names = ", ".join(
+                role for role in (*order, *named_roles) if role not in ("loss", "features", "maximised")
+            )
             raise BadParameter(
                 f"{format_signature(function)} has the parameter '{parameter.name}', whose meaning is unknown: give it "
-                f"a default, or one of the names {known}"
+                f"a default, or one of the names {valid_names}"
             )
     return Call.of(parameters, roles)
 
@@ -188,9 +190,9 @@ def list_parameters(function: Callable[..., Any], order: Sequence[str]) -> list[
         parameters = [Parameter("args", Parameter.VAR_POSITIONAL)]
     named = [p for p in parameters if p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)]
     if any(p.kind is p.VAR_POSITIONAL for p in parameters):
-        taken = match_roles_by_name([p for p in named if p.kind is not p.KEYWORD_ONLY], order).values()
+        assigned_roles = match_roles_by_name([p for p in named if p.kind is not p.KEYWORD_ONLY], order).values()
         n = len(select_positional(named))
-        named[n:n] = [Parameter(role, Parameter.POSITIONAL_ONLY) for role in order[n:] if role not in taken]
+        named[n:n] = [Parameter(role, Parameter.POSITIONAL_ONLY) for role in order[n:] if role not in assigned_roles]
     return named
 
 

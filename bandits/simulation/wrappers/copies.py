@@ -69,9 +69,11 @@ class Copies:
             raise BadParameter(f"{n} learners in {end:,} replications exceed 2^32 random streams: use fewer of either")
 
         self._n = n
-        self._outer = problem
+        self._outer = problem  # the multi-agent problem
         lanes = n * streams.size
-        self._inactive = None if active is None else GrowingArms(~self._by_lane(active))
+        self._inactive = None
+        if active is not None:
+            self._inactive = GrowingArms(~self._by_lane(active))
         self._action = empty((n, streams.size), np.int64)
         self._played = empty(lanes, np.int64)
         self._feedback = Feedback(empty(lanes), np.full(lanes, np.nan))
@@ -86,7 +88,11 @@ class Copies:
         self._player = self.agent
         if isinstance(problem.inbox, RewardInbox) and Abilities.of(self.agent).learns_from:
             self._player = problem.inbox.delay_copies(self.agent, learner_problem)
-        self._pending = self._player.played if supports(self._player, SupportsPendingPlays) else None
+
+        # The agent's method that counts a play whose reward is pending.
+        self._pending = None
+        if supports(self._player, SupportsPendingPlays):
+            self._pending = self._player.played
         self._validator = RoundValidator(learner_problem, lanes, streams.first, copies=n)
 
     def act(self, t: int, context: Any = None) -> IntArray:

@@ -27,13 +27,16 @@ from .binding import Call, bind_method, format_signature, is_name_for_role
 from .factory import Factory
 from .plain_graphs import split_graphs
 
-SELECTING = ("select_arm", "select_action", "choose_arm", "choose_action", "get_action", "select", "choose", "act")
-_LEARNING = ("update", "learn", "observe")
+# The accepted names of the method that chooses an arm, and of the method that learns.
+SELECT_METHODS = ("select_arm", "select_action", "choose_arm", "choose_action", "get_action", "select", "choose", "act")
+_UPDATE_METHODS = ("update", "learn", "observe")
 _CONSTRUCTOR_ROLES = ("horizon", "n_features", "observation_sd", "adjacency", "problem")
-_DIMENSIONS = ("d", "dim", "dims", "dimension", "dimensions")  # of the features, or of a vector over the arms
-_CONTEXTS = ("context", "features", "arm_features", "chosen_features")
-_NOT_OFFERED = {
-    **dict.fromkeys(_CONTEXTS, "needs a context, but the environment has none: run it on linear or classification"),
+_DIMENSION_NAMES = ("d", "dim", "dims", "dimension", "dimensions")  # of the features, or of a vector over the arms
+_CONTEXT_ROLES = ("context", "features", "arm_features", "chosen_features")
+_WHY_UNAVAILABLE = {
+    **dict.fromkeys(
+        _CONTEXT_ROLES, "needs a context, but the environment has none: run it on linear or classification"
+    ),
     "observations": "needs side observations, but the environment has none: give the parameter a default of None",
     "costs": "needs costs, but the environment has no budgets: give the parameter a default of None",
 }
@@ -68,9 +71,9 @@ class _ForeignAgent:
         self._problem = problem
         lane_problems = split_graphs(problem)
         factory = self._choose_factory(lane_problems[0], parameters)
-        facts = (_collect_constructor_values(lane_problem, factory.call) for lane_problem in cycle(lane_problems))
+        role_values = (_collect_constructor_values(lane_problem, factory.call) for lane_problem in cycle(lane_problems))
         seeds = derive_seeds(streams)[: streams.used]
-        self._policies, self._switch = factory.make_batch(partial(next, facts), seeds, parameters)
+        self._policies, self._switch = factory.make_batch(partial(next, role_values), seeds, parameters)
         self._used = streams.used  # the other lanes only fill the batch, and have no object
 
         is_initialized = "n_arms" not in factory.call.names and method(self._policies[0], "initialize") is not None
@@ -84,8 +87,8 @@ class _ForeignAgent:
             _refuse_unused_features(factory, lane_problems[0])
 
         self.context: Any = None
-        self._asked = 0  # the round of the last choice, with its context and its absent arms
-        self._last: Any = None
+        self._asked = 0  # the round of the last choice
+        self._last: Any = None  # the context of the last choice
         self._arms = np.zeros(streams.size, dtype=np.int64)
         self._absent = np.zeros((problem.n_arms, streams.size), dtype=np.bool_)
         self.remembers = ("context",) if self._learn.takes_context else ()
@@ -97,26 +100,26 @@ class _ForeignAgent:
             BadParameter: Both readings work.
         """
         names = self.factory.call.names
-        as_arms = self.without_features
+        arms_factory = self.without_features
         name = names.get("n_features", "")
-        if name.lower() not in _DIMENSIONS or as_arms.find_documented_name("n_arms", parameters) != name:
+        if name.lower() not in _DIMENSION_NAMES or arms_factory.find_documented_name("n_arms", parameters) != name:
             return self.factory
         if len(names.get("n_arms", "")) > 1:  # a word outweighs the position; a letter such as k does not
             return self.factory
 
-        roles = _try_one_round(as_arms, problem, parameters)
+        roles = _try_one_round(arms_factory, problem, parameters)
         if roles is None or roles & {"initialize", "features", "arm_features", "chosen_features"}:
             return self.factory
         if problem.context is None or "context" not in roles:
-            return as_arms
+            return arms_factory
         if problem.context.n_features == problem.n_arms:
             return self.factory
         if _try_one_round(self.factory, problem, parameters) is None:
-            return as_arms
+            return arms_factory
         raise BadParameter(_describe_ambiguous_count(self.factory, problem))
 
-    def _call(self, called: _Method, lanes: Sequence[int], columns: Mapping[str, Iterable[Any]]) -> list[Any]:
-        return called.call.call_on_lanes(called.name, self._policies, self._switch, lanes, columns)
+    def _call(self, user_method: _Method, lanes: Sequence[int], columns: Mapping[str, Iterable[Any]]) -> list[Any]:
+        return user_method.call.call_on_lanes(user_method.name, self._policies, self._switch, lanes, columns)
 
     def objects_of(self, lane: int) -> list[Any]:
         """Return the user's object in a lane, in a list; none if the lane only fills the batch."""
@@ -135,8 +138,8 @@ class _ForeignAgent:
         if "info" in roles:
             columns["info"] = _split_info(self._problem, t, lanes, self._arms.size)
 
-        chosen = self._call(self._select, lanes, columns)
-        self._arms[lanes] = [_check_arm(arm, self._select.name) for arm in chosen]
+        arms = self._call(self._select, lanes, columns)
+        self._arms[lanes] = [_check_arm(arm, self._select.name) for arm in arms]
         return self._arms.copy()
 
     def _lanes_to_ask(self, t: int, context: Any) -> list[int]:
@@ -144,11 +147,11 @@ class _ForeignAgent:
 
         A policy may draw random numbers, so asking it again would change its choice.
         """
-        now = None if context is None else np.array(context)
-        is_repeated = t == self._asked and (self._last is None) == (now is None)
+        context_copy = None if context is None else np.array(context)
+        is_repeated = t == self._asked and (self._last is None) == (context_copy is None)
         changed = np.full(self._arms.size, not is_repeated)
-        if is_repeated and now is not None:
-            changed |= (now != self._last).reshape(-1, now.shape[-1]).any(axis=0)
+        if is_repeated and context_copy is not None:
+            changed |= (context_copy != self._last).reshape(-1, context_copy.shape[-1]).any(axis=0)
 
         if self._problem.absent is not None:  # a slate is filled by asking again, without the arms chosen so far
             absent = self._problem.absent(t)
@@ -157,7 +160,7 @@ class _ForeignAgent:
             self._arms[self._used :] = self._absent[:, self._used :].argmin(axis=0)  # any arm that is available
 
         self._asked = t
-        self._last = now
+        self._last = context_copy
         lanes: list[int] = np.flatnonzero(changed[: self._used]).tolist()
         return lanes
 
@@ -190,7 +193,7 @@ class _Method:
     def __init__(self, name: str, call: Call) -> None:
         self.name = name
         self.call = call
-        self.takes_context = any(role in call.names for role in _CONTEXTS)
+        self.takes_context = any(role in call.names for role in _CONTEXT_ROLES)
 
 
 def _split_contexts(context: Any, lanes: Sequence[int]) -> dict[str, Iterable[Any]]:
@@ -199,7 +202,7 @@ def _split_contexts(context: Any, lanes: Sequence[int]) -> dict[str, Iterable[An
     return {"context": copies, "features": copies, "arm_features": (lane_context.T for lane_context in copies)}
 
 
-def _offer_info(problem: Problem) -> tuple[str, ...]:
+def _list_info_roles(problem: Problem) -> tuple[str, ...]:
     """Return the role "info" only if `Problem.info` is set: otherwise, a parameter of that name may mean anything."""
     return () if problem.info is None else ("info",)
 
@@ -207,13 +210,13 @@ def _offer_info(problem: Problem) -> tuple[str, ...]:
 def _split_info(problem: Problem, t: int, lanes: Sequence[int], size: int) -> list[dict[str, Any]]:
     """Return `Problem.info` of round t for each of some lanes, with the values of its functions."""
     info = dict(problem.info or {})
-    of_round = {name: np.asarray(value(t)) for name, value in info.items() if callable(value)}
-    for name, values in of_round.items():
+    round_values = {name: np.asarray(value(t)) for name, value in info.items() if callable(value)}
+    for name, values in round_values.items():
         if values.shape[-1:] != (size,):
             raise PlayError(
                 f"problem.info['{name}'](t) must return an array of shape (..., {size}), got {values.shape}"
             )
-    return [info | {name: values.take(b, axis=-1) for name, values in of_round.items()} for b in lanes]
+    return [info | {name: values.take(b, axis=-1) for name, values in round_values.items()} for b in lanes]
 
 
 def _try_one_round(factory: Factory, problem: Problem, parameters: Mapping[str, Any]) -> set[str] | None:
@@ -229,20 +232,25 @@ def _try_one_round(factory: Factory, problem: Problem, parameters: Mapping[str, 
         roles = {*select.call.names, *learn.call.names}
         if problem.context is not None and "context" in roles:
             n_features = problem.context.n_features
-            context = np.ones((n_features, problem.n_arms) if problem.context.per_arm else n_features)
+            shape: tuple[int, ...] = (n_features,)
+            if problem.context.per_arm:
+                shape = (n_features, problem.n_arms)
+            context = np.ones(shape)
             values = {"t": 1, "context": context, "available": list(range(problem.n_arms)), "absent": []}
             with generators or nullcontext():
                 arm = select.call(getattr(policy, select.name), values)
                 learn.call(getattr(policy, learn.name), values | {"arm": arm, "reward": 0.5})
     except Exception:  # a true fault shows again when the class is played
         return None
-    return roles | {"initialize"} if method(policy, "initialize") else roles
+    if method(policy, "initialize"):
+        return roles | {"initialize"}
+    return roles
 
 
 def _refuse_unused_features(factory: Factory, problem: Problem) -> None:
     """Refuse a class without contexts whose only count is a ``d``: it would play as many arms as there are features."""
     counts = factory.call.names.keys() & {"n_features", "n_arms", "problem"}
-    if counts == {"n_features"} and problem.context and factory.call.names["n_features"].lower() in _DIMENSIONS:
+    if counts == {"n_features"} and problem.context and factory.call.names["n_features"].lower() in _DIMENSION_NAMES:
         raise BadParameter(_describe_ambiguous_count(factory, problem))
 
 
@@ -257,14 +265,14 @@ def _describe_ambiguous_count(factory: Factory, problem: Problem) -> str:
 
 def _collect_constructor_values(problem: Problem, call: Call) -> dict[str, Any]:
     """Return the values that a constructor can ask for by name; None where the problem has none."""
-    facts: dict[str, Any] = dict.fromkeys(_CONSTRUCTOR_ROLES)
-    facts |= {"n_arms": problem.n_arms, "horizon": problem.horizon, "problem": problem}
+    role_values: dict[str, Any] = dict.fromkeys(_CONSTRUCTOR_ROLES)
+    role_values |= {"n_arms": problem.n_arms, "horizon": problem.horizon, "problem": problem}
     if problem.context is not None:
-        facts["n_features"] = problem.context.n_features
+        role_values["n_features"] = problem.context.n_features
     if problem.has_side_observations and call.names.keys() & {"observation_sd", "adjacency"}:
         sd = np.array(problem.observation_sd)  # a copy for each object
-        facts |= {"observation_sd": sd, "adjacency": np.isfinite(sd)}
-    return facts
+        role_values |= {"observation_sd": sd, "adjacency": np.isfinite(sd)}
+    return role_values
 
 
 def _bind_select_method(policy: Any, problem: Problem) -> _Method:
@@ -273,11 +281,10 @@ def _bind_select_method(policy: Any, problem: Problem) -> _Method:
     Raises:
         UnsupportedProblem: Arms can be absent, and the method has no parameter for them.
     """
-    name = _find_method_name(policy, SELECTING, "select_arm(), which returns an arm")
+    name = _find_method_name(policy, SELECT_METHODS, "select_arm(), which returns an arm")
     function = getattr(policy, name)
-    call = bind_method(
-        function, (), ("t", "context", "features", "arm_features", "available", "absent", *_offer_info(problem))
-    )
+    roles = ("t", "context", "features", "arm_features", "available", "absent", *_list_info_roles(problem))
+    call = bind_method(function, (), roles)
 
     if problem.absent is not None and not call.names.keys() & {"available", "absent"}:
         raise UnsupportedProblem(
@@ -294,11 +301,10 @@ def _bind_update_method(policy: Any, problem: Problem, select: _Method) -> _Meth
         BadParameter: A parameter's name is ambiguous.
         UnsupportedProblem: Some rewards show only as side observations, and the method does not take them.
     """
-    name = _find_method_name(policy, _LEARNING, "update(arm, reward)")
+    name = _find_method_name(policy, _UPDATE_METHODS, "update(arm, reward)")
     function = getattr(policy, name)
-    call = bind_method(
-        function, ("arm", "reward"), ("t", *_CONTEXTS, "observations", "costs", "loss", *_offer_info(problem))
-    )
+    optional_roles = ("t", *_CONTEXT_ROLES, "observations", "costs", "loss", *_list_info_roles(problem))
+    call = bind_method(function, ("arm", "reward"), optional_roles)
 
     if "loss" in call.required:
         raise BadParameter(
@@ -324,16 +330,16 @@ def _bind_update_method(policy: Any, problem: Problem, select: _Method) -> _Meth
     return _Method(name, _fit_call_to_problem(call.without(["loss"]), function, problem))
 
 
-def _find_method_name(policy: Any, names: Sequence[str], needed: str) -> str:
+def _find_method_name(policy: Any, names: Sequence[str], description: str) -> str:
     """Return ``names[0]`` if the object has that method, or else the only one of ``names`` that it has."""
-    present = [name for name in names if callable(getattr(policy, name, None))]
-    if len(present) == 1 or names[0] in present:
-        return present[0]
-    if present:
+    defined_names = [name for name in names if callable(getattr(policy, name, None))]
+    if len(defined_names) == 1 or names[0] in defined_names:
+        return defined_names[0]
+    if defined_names:
         raise BadParameter(
-            f"{type(policy).__name__} has both {present[0]} and {present[1]}: name one of them {names[0]}"
+            f"{type(policy).__name__} has both {defined_names[0]} and {defined_names[1]}: name one of them {names[0]}"
         )
-    raise BadParameter(f"{type(policy).__name__} needs a method {needed}")
+    raise BadParameter(f"{type(policy).__name__} needs a method {description}")
 
 
 def _fit_call_to_problem(call: Call, function: Callable[..., Any], problem: Problem) -> Call:
@@ -343,7 +349,7 @@ def _fit_call_to_problem(call: Call, function: Callable[..., Any], problem: Prob
         UnsupportedProblem: A parameter without a default has a role that the problem does not offer, or the name of a
             parameter leaves open which form of the per-arm features is meant.
     """
-    reasons = dict(_NOT_OFFERED)
+    reasons = dict(_WHY_UNAVAILABLE)
     if problem.has_side_observations:
         del reasons["observations"]
     if problem.budgets is not None:
@@ -351,8 +357,8 @@ def _fit_call_to_problem(call: Call, function: Callable[..., Any], problem: Prob
     if problem.context is not None:
         del reasons["context"], reasons["features"], reasons["arm_features"], reasons["chosen_features"]
         if not problem.context.per_arm:
-            shared = "needs features for each arm, but here all arms share one context: run it on linear"
-            reasons |= {"arm_features": shared, "chosen_features": shared}
+            message = "needs features for each arm, but here all arms share one context: run it on linear"
+            reasons |= {"arm_features": message, "chosen_features": message}
         elif "features" in call.names:
             raise UnsupportedProblem(
                 f"each arm has its own features here, and '{call.names['features']}' of {format_signature(function)} "
@@ -362,7 +368,10 @@ def _fit_call_to_problem(call: Call, function: Callable[..., Any], problem: Prob
 
     for role, reason in reasons.items():
         if role in call.required:
-            raise NeedsSideObservations(reason) if role == "observations" else UnsupportedProblem(reason)
+            error_class = UnsupportedProblem
+            if role == "observations":
+                error_class = NeedsSideObservations
+            raise error_class(reason)
     unneeded = {"t"} if problem.absent is not None else {"t", "available", "absent"}
     return call.without([*reasons, *(unneeded - call.required)])
 
@@ -424,14 +433,13 @@ def external_agent(name: str, make: Callable[..., Any], *, source: str = "") -> 
         [25.0, 25.0]
     """
     factory = Factory(make, ("n_arms", "seed"), _CONSTRUCTOR_ROLES)
+    other_roles = [role for role in _CONSTRUCTOR_ROLES if role != "n_features"]
     cls = factory.build_class(
         "agent",
         name,
         _ForeignAgent,
         factory=factory,
-        without_features=Factory(
-            make, ("n_arms", "seed"), [role for role in _CONSTRUCTOR_ROLES if role != "n_features"]
-        ),
+        without_features=Factory(make, ("n_arms", "seed"), other_roles),
         graph_per_replication=True,
         uses_horizon=bool(factory.call.names.keys() & {"horizon", "problem"}),
         learns_from=(*(Abilities.of(make).learns_from or ("reward",)), "observations"),

@@ -27,7 +27,7 @@ from .learner_streams import LearnerStreams, reseed_generators
 from .plain_graphs import OwnGraphs
 from .plain_hooks import find_common_bound, has_hook, list_ignored_hooks, stack_columns
 
-_NEED_A_BATCH = ("absent", "box", "n_places", "n_learners")  # fields of Problem
+_BATCH_ONLY_FIELDS = ("absent", "box", "n_places", "n_learners")  # fields of Problem
 _COMPARED_GRAPHS = 16  # if so many replications share a graph, all other replications must share that graph
 _COMPARED_BOUNDS = 32  # if so many replications share a bound, it counts for all replications
 
@@ -143,14 +143,14 @@ class _ExternalEnvironment:
     def observe(self, t: int) -> FloatArray | None:
         self._outcomes.clear()
         contexts = self._call("observe", t) if "observe" in self._calls else [None]
-        if (declared := self.problem.context) is None:
+        if (context := self.problem.context) is None:
             if contexts[0] is not None:
                 raise PlayError(
                     "observe returned a context, but none is declared: set problem = Problem(n_arms=..., "
                     "context=Context(n_features=..., per_arm=...))"
                 )
             return None
-        shape = (declared.n_features, self.problem.n_arms) if declared.per_arm else (declared.n_features,)
+        shape = (context.n_features, self.problem.n_arms) if context.per_arm else (context.n_features,)
         return _stack_replications(contexts, shape, "the context from observe")
 
     def step(self, t: int, action: IntArray) -> Feedback:
@@ -164,12 +164,11 @@ class _ExternalEnvironment:
         if self.problem.budgets is not None:
             shapes["costs"] = (len(self.problem.budgets),)
 
-        feedback = Feedback(
-            **{
-                name: _stack_replications([getattr(result, name) for result in results], shape, f"the {name} from step")
-                for name, shape in shapes.items()
-            }
-        )
+        fields = {}
+        for name, shape in shapes.items():
+            values = [getattr(result, name) for result in results]
+            fields[name] = _stack_replications(values, shape, f"the {name} from step")
+        feedback = Feedback(**fields)
         if self._own_graphs is not None:
             self._own_graphs.fill_borrowed_lanes(feedback)
         return feedback
@@ -177,10 +176,9 @@ class _ExternalEnvironment:
     def _collect_outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
         """Call ``outcomes`` of every object only once in a round, because a second call would draw other rewards."""
         if t not in self._outcomes:
-            both = _stack_replications(
-                self._call("outcomes", t), (2, self.problem.n_arms), "the (means, rewards) from outcomes"
-            )
-            self._outcomes[t] = both[0], both[1]
+            results = self._call("outcomes", t)
+            stacked = _stack_replications(results, (2, self.problem.n_arms), "the (means, rewards) from outcomes")
+            self._outcomes[t] = stacked[0], stacked[1]
         return self._outcomes[t]
 
     def _best_action(self, t: int) -> IntArray:
@@ -192,9 +190,8 @@ class _ExternalEnvironment:
     def bound(self) -> Bound | None:
         if not has_hook(self._objects[0], "bound"):
             return None
-        objects, switch = self.factory.make_batch(
-            dict, _draw_seeds(Streams(self._seed, _COMPARED_BOUNDS)), self._parameters
-        )
+        seeds = _draw_seeds(Streams(self._seed, _COMPARED_BOUNDS))
+        objects, switch = self.factory.make_batch(dict, seeds, self._parameters)
         return find_common_bound(switch.collect(range(len(objects)), (instance.bound() for instance in objects)))
 
 
@@ -222,7 +219,7 @@ def _read_problem(instance: object) -> Problem:
             interval = (float(interval[0]), float(interval[1])) if np.isfinite(interval).all() else None
         problem = Problem(n_arms=int(n_arms), reward_range=interval)
 
-    for name in _NEED_A_BATCH:
+    for name in _BATCH_ONLY_FIELDS:
         if getattr(problem, name) is not None:
             raise ValueError(f"Problem({name}=...) needs an environment on arrays: use @register_environment")
     return problem
@@ -243,7 +240,9 @@ def _bind_methods(instance: object) -> dict[str, Call]:
                 calls[name] = bind_method(function, ("t", *roles))
             else:
                 call = bind_method(function, roles, ("t",))
-                calls[name] = call if call.names.get("t") == "t" else call.without({"t"} - call.required)
+                calls[name] = call
+                if call.names.get("t") != "t":
+                    calls[name] = call.without({"t"} - call.required)
     return calls
 
 
@@ -265,13 +264,13 @@ def _as_feedback(result: Any) -> Feedback:
     return Feedback(result, np.nan)  # type: ignore[arg-type]  # of one replication
 
 
-def _stack_replications(values: Sequence[Any], shape: tuple[int, ...], what: str) -> FloatArray:
+def _stack_replications(values: Sequence[Any], shape: tuple[int, ...], description: str) -> FloatArray:
     """Stack one number or array of this shape per replication, along a new last axis."""
     if (array := _to_numeric_array(values, (len(values), *shape))) is None:
-        wrong = next(value for value in values if _to_numeric_array(value, shape) is None)
-        got = f"shape {wrong.shape}" if isinstance(wrong, np.ndarray) else shorten_text(repr(wrong), 60)
+        invalid = next(value for value in values if _to_numeric_array(value, shape) is None)
+        actual = f"shape {invalid.shape}" if isinstance(invalid, np.ndarray) else shorten_text(repr(invalid), 60)
         expected = f"numbers of shape {shape}" if shape else "a number"
-        raise PlayError(f"{what} must be {expected}, got {got}")
+        raise PlayError(f"{description} must be {expected}, got {actual}")
     return np.ascontiguousarray(np.moveaxis(array, 0, -1), dtype=np.float64)
 
 
@@ -281,7 +280,9 @@ def _to_numeric_array(value: Any, shape: tuple[int, ...]) -> Any:
         array = np.array(value)
     except ValueError:  # ragged
         return None
-    return array if array.shape == shape and array.dtype.kind in "biuf" else None
+    if array.shape == shape and array.dtype.kind in "biuf":
+        return array
+    return None
 
 
 def external_environment(name: str, make: Callable[..., Any], *, source: str = "") -> type:

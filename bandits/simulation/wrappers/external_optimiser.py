@@ -72,7 +72,7 @@ class OptimiserAgent:
                 "needs a continuous search space, but the environment has discrete arms: run it on black_box"
             )
         self._box = problem.box
-        self._asked = 0
+        self._asked = 0  # the last round in which the optimisers were asked
         searches = [type(self).make(problem.box.copy(), seed, **parameters) for seed in derive_seeds(streams)]
         self._optimisers = [search if hasattr(search, "ask") else _Called(search) for search in searches]
         self.needs_each_value = not all(hasattr(search, "ask") for search in searches)
@@ -82,15 +82,15 @@ class OptimiserAgent:
     def act(self, t: int, context: Any = None) -> IntArray:
         """Ask for the points of a round, once."""
         if t != self._asked:
-            self.point = np.stack([self._inside(optimiser.ask()) for optimiser in self._optimisers], axis=1)
+            self.point = np.stack([self._clip_to_box(optimiser.ask()) for optimiser in self._optimisers], axis=1)
             self._asked = t
         return self._arm
 
-    def _inside(self, point: ArrayLike) -> FloatArray:
-        numbers = np.array(point, dtype=np.float64)
-        if numbers.shape != (len(self._box),) or not np.isfinite(numbers).all():
+    def _clip_to_box(self, point: ArrayLike) -> FloatArray:
+        coordinates = np.array(point, dtype=np.float64)
+        if coordinates.shape != (len(self._box),) or not np.isfinite(coordinates).all():
             raise ValueError(f"ask() returned {point!r}, expected {len(self._box)} finite numbers")
-        return np.clip(numbers, *self._box.T)
+        return np.clip(coordinates, *self._box.T)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Pass each optimiser the value of its point."""
@@ -124,8 +124,8 @@ class _BoundByName:
 
 def _make_by_name(factory: Factory, box: FloatArray, seed: int, /, **parameters: Any) -> Any:
     """Construct a user's optimiser for one replication."""
-    facts = {"box": box, "lower": box[:, 0].copy(), "upper": box[:, 1].copy(), "n_features": len(box)}
-    optimiser, generators = factory(facts, seed, parameters)
+    role_values = {"box": box, "lower": box[:, 0].copy(), "upper": box[:, 1].copy(), "n_features": len(box)}
+    optimiser, generators = factory(role_values, seed, parameters)
     if hasattr(optimiser, "ask") and hasattr(optimiser, "tell"):
         return _BoundByName(optimiser, generators)
     if not callable(optimiser):
@@ -139,7 +139,7 @@ class _Called:
     def __init__(self, search: Callable[[Function], ArrayLike]) -> None:
         self._points = SimpleQueue[Any]()
         self._values = SimpleQueue[float | None]()
-        self._waits = False
+        self._waits = False  # whether the last point still lacks its value
         threading.Thread(
             target=_run_search, args=(search, self._points, self._values), name="optimiser", daemon=True
         ).start()

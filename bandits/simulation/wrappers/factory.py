@@ -1,4 +1,4 @@
-"""Construction of the objects of a plain class, one per replication, and the registered class that stands for them."""
+"""Construction of the objects of a plain class, one per replication, and the registered class that wraps them."""
 
 from __future__ import annotations
 
@@ -29,10 +29,10 @@ from .binding import (
 )
 from .seed_names import may_be_seed
 
-_COUNTS = ("n_arms", "horizon", "n_features")
+_COUNT_ROLES = ("n_arms", "horizon", "n_features")
 _SHORT_FOR_SEED = re.compile(r"_.*|s|rs|key|rep|replication|run|unused|ignored")  # only in the seed's position
 _HYPERPARAMETER = re.compile(r"c|eps|epsilon|alpha|beta|gamma|delta|eta|tau|sigma|lam|lambda_|lr|temperature|window")
-_MISSING = {
+_MISSING_ROLE_MESSAGES = {
     "horizon": "needs the horizon for its parameter '{}', but there is none: pass horizon=...",
     "n_features": "needs a context for its parameter '{}', but the environment has none: run it on classification",
     "observation_sd": "needs a feedback graph for its parameter '{}', but the environment has no side observations",
@@ -52,7 +52,7 @@ class Factory:
     Args:
         make: The class, or a function that returns an object.
         order: The roles of the documented form, which ends with the seed: ``("n_arms", "seed")``.
-        others: Further roles, which are bound only by name.
+        named_roles: Further roles, which are bound only by name.
         reserved: Names that cannot become parameters, unless they are keyword-only.
 
     Attributes:
@@ -64,7 +64,11 @@ class Factory:
     """
 
     def __init__(
-        self, make: Callable[..., Any], order: Sequence[str], others: Sequence[str] = (), reserved: Collection[str] = ()
+        self,
+        make: Callable[..., Any],
+        order: Sequence[str],
+        named_roles: Sequence[str] = (),
+        reserved: Collection[str] = (),
     ) -> None:
         if not callable(make):
             got = type(make).__name__
@@ -76,47 +80,47 @@ class Factory:
         self.make = make
         parameters = list_parameters(make, order)
         documented = select_positional(parameters)[: len(order)]
-        self._is_documented = _has_documented_form(select_positional(parameters), order, others)
+        self._is_documented = _has_documented_form(select_positional(parameters), order, named_roles)
         self._by_position: Call | None = None  # the documented form, if the seed may have another name
         if self._is_documented:
-            roles = _assign_roles_by_position(parameters, order, others)
+            roles = _assign_roles_by_position(parameters, order, named_roles)
         else:
-            if _may_have_documented_form(make, parameters, order, others):
-                self._by_position = Call.of(parameters, _assign_roles_by_position(parameters, order, others))
+            if _may_have_documented_form(make, parameters, order, named_roles):
+                self._by_position = Call.of(parameters, _assign_roles_by_position(parameters, order, named_roles))
             parameters = list_parameters(make, ())
-            parameters += _list_inherited_parameters(make, parameters, [*order, "rng", *others])
-            roles = _assign_roles_by_name(parameters, [*order, "rng", *others])
+            parameters += _list_inherited_parameters(make, parameters, [*order, "rng", *named_roles])
+            roles = _assign_roles_by_name(parameters, [*order, "rng", *named_roles])
 
         self.call = Call.of(parameters, roles)
-        self._unused_roles = [role for role in (*order, *others) if role not in self.call.names]
+        self._unused_roles = [role for role in (*order, *named_roles) if role not in self.call.names]
         self.parameters = [p for p in parameters if p.name not in roles and _can_be_set(p, reserved)]
         # The parameters that have a role in the documented form only.
-        self._doubtful = {p.name: p for p in documented if self._by_position and p.name not in roles}
+        self._ambiguous = {p.name: p for p in documented if self._by_position and p.name not in roles}
 
     def make_batch(
-        self, facts: Callable[[], Mapping[str, Any]], seeds: Iterable[int], parameters: Mapping[str, Any]
+        self, get_values: Callable[[], Mapping[str, Any]], seeds: Iterable[int], parameters: Mapping[str, Any]
     ) -> tuple[list[Any], GeneratorSwitch]:
-        """Return an object for each seed, built with fresh ``facts()``, and the switch of their global generators."""
+        """Return an object for each seed, built from ``get_values()``, and the switch of their global generators."""
         objects = []
         generators = []
-        is_needed = False
+        uses_global_generators = False
         for seed in seeds:
-            instance, global_generators = self(facts(), seed, parameters)
+            instance, global_generators = self(get_values(), seed, parameters)
             objects.append(instance)
             generators.append(global_generators)
-            is_needed |= global_generators is not None
+            uses_global_generators |= global_generators is not None
 
-        if not is_needed:
+        if not uses_global_generators:
             return objects, GeneratorSwitch([])
         return objects, GeneratorSwitch([global_generators or GlobalGenerators(0) for global_generators in generators])
 
     def __call__(
-        self, facts: Mapping[str, Any], seed: int, parameters: Mapping[str, Any]
+        self, role_values: Mapping[str, Any], seed: int, parameters: Mapping[str, Any]
     ) -> tuple[Any, GlobalGenerators | None]:
         """Construct the object of a replication.
 
         Args:
-            facts: The value of each role; None where the setting has none.
+            role_values: The value of each role; None where the setting has none.
             seed: The replication's seed.
             parameters: The parameters that the user has set.
 
@@ -129,41 +133,43 @@ class Factory:
         """
         call = self.call
         is_documented = self._is_documented
-        if self._by_position is not None and self._needs_positions(parameters):
+        if self._by_position is not None and self._binds_by_position(parameters):
             call = self._by_position
             is_documented = True
             parameters = {name: value for name, value in parameters.items() if name not in call.names.values()}
 
-        missing = [role for role in call.names if role in facts and facts[role] is None]
+        missing = [role for role in call.names if role in role_values and role_values[role] is None]
         for role in missing:
             if role in call.required:
-                raise UnsupportedProblem(_MISSING[role].format(call.names[role]))
+                raise UnsupportedProblem(_MISSING_ROLE_MESSAGES[role].format(call.names[role]))
 
         generators = GlobalGenerators(seed)
-        before = generators.position()
+        initial_position = generators.position()
         with generators:
-            instance = self._construct(call.without(missing), {**facts, "seed": seed}, copy_parameters(parameters))
+            instance = self._construct(
+                call.without(missing), {**role_values, "seed": seed}, copy_parameters(parameters)
+            )
             # Many classes set up their state in reset(). The documented form skips reset(), to keep its old results.
             reset = None if is_documented else method(instance, "reset")
             if reset and not list_parameters(reset, ()):
                 reset()
 
         if generators.torch is None and torch_generator() is not None:  # the constructor has imported torch
-            return self(facts, seed, parameters)
-        if call.names.keys() & {"seed", "rng"} and generators.position() == before:
+            return self(role_values, seed, parameters)
+        if call.names.keys() & {"seed", "rng"} and generators.position() == initial_position:
             return instance, None
         generators.seed(seed + 2**32)  # anew: np.random.seed(0) in a constructor must not make all replications alike
         return instance, generators
 
-    def find_documented_name(self, role: str, given: Mapping[str, Any]) -> str | None:
+    def find_documented_name(self, role: str, arguments: Mapping[str, Any]) -> str | None:
         """Return the parameter that gets a role; None unless the constructor is called in the documented form."""
-        if self._by_position is not None and self._needs_positions(given):
+        if self._by_position is not None and self._binds_by_position(arguments):
             return self._by_position.names[role]
         return self.call.names[role] if self._is_documented else None
 
-    def _needs_positions(self, given: Mapping[str, Any]) -> bool:
-        """Return whether only the documented form fills the constructor: the user sets no doubtful parameter."""
-        return not self._doubtful.keys() & given.keys() and any(map(is_required, self._doubtful.values()))
+    def _binds_by_position(self, arguments: Mapping[str, Any]) -> bool:
+        """Return whether only the documented form fills the constructor: the user sets no ambiguous parameter."""
+        return not self._ambiguous.keys() & arguments.keys() and any(map(is_required, self._ambiguous.values()))
 
     def _construct(self, call: Call, values: Mapping[str, Any], parameters: Mapping[str, Any]) -> Any:
         if "rng" in call.names:
@@ -171,11 +177,11 @@ class Factory:
                 return call(self.make, {**values, "rng": np.random.default_rng(values["seed"])}, **parameters)
         return call(self.make, {**values, "rng": values["seed"]}, **parameters)
 
-    def check_given(self, given: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Ask for a parameter that the user has not set, and that may be a role under an unknown name."""
-        filled = self._doubtful if self._needs_positions(given) else {}
-        if self._by_position is not None and not filled and not self._doubtful.keys() & given.keys():
-            seed = self._doubtful[self._by_position.names["seed"]]
+    def check_given(self, arguments: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Raise `ValueError` for a parameter that the user has not set, and that may be a role under another name."""
+        positional = self._ambiguous if self._binds_by_position(arguments) else {}
+        if self._by_position is not None and not positional and not self._ambiguous.keys() & arguments.keys():
+            seed = self._ambiguous[self._by_position.names["seed"]]
             raise ValueError(
                 f"'{seed.name}' of {format_signature(self.make)} may be the seed, which differs between replications, "
                 f"or a parameter that they share: rename it seed, or pass {seed.name}={seed.default}"
@@ -183,12 +189,12 @@ class Factory:
 
         for parameter in select_positional(self.parameters):
             name = parameter.name
-            if is_required(parameter) and name not in given and name not in filled:
+            if is_required(parameter) and name not in arguments and name not in positional:
                 remedy = f"pass {name}=..."
                 if self._unused_roles:
                     remedy += f", or rename it if it is one of {', '.join(self._unused_roles)}"
                 raise ValueError(f"{format_signature(self.make)} needs the parameter '{name}': {remedy}")
-        return given
+        return arguments
 
     def build_class(self, kind: str, name: str, base: type, **attributes: Any) -> type:
         """Return the class to register, which takes the user-settable parameters as keyword-only arguments.
@@ -203,7 +209,7 @@ class Factory:
         leading = ("problem", "streams") if kind == "agent" else ("streams",)
         parameters = [Parameter(argument, Parameter.POSITIONAL_ONLY) for argument in leading]
         settable = [
-            p.replace(default=None) if p.name in self._doubtful and is_required(p) else p for p in self.parameters
+            p.replace(default=None) if p.name in self._ambiguous and is_required(p) else p for p in self.parameters
         ]
         parameters += [p.replace(kind=p.KEYWORD_ONLY) for p in settable]
 
@@ -219,7 +225,7 @@ class Factory:
 
 
 def _assign_roles_by_position(
-    parameters: Sequence[Parameter], order: Sequence[str], others: Sequence[str]
+    parameters: Sequence[Parameter], order: Sequence[str], named_roles: Sequence[str]
 ) -> dict[str, str]:
     """Return the roles of a constructor in the documented form, as a dict from name to role."""
     positional = select_positional(parameters)
@@ -228,20 +234,20 @@ def _assign_roles_by_position(
     if is_name_for_role("rng", seed):
         roles[seed] = "rng"
     # In this form, a default or a star marks a parameter that users set, whatever its name.
-    return match_roles_by_name([p for p in positional[len(order) :] if is_required(p)], others) | roles
+    return match_roles_by_name([p for p in positional[len(order) :] if is_required(p)], named_roles) | roles
 
 
-def _assign_roles_by_name(parameters: Sequence[Parameter], offered: Sequence[str]) -> dict[str, str]:
+def _assign_roles_by_name(parameters: Sequence[Parameter], available_roles: Sequence[str]) -> dict[str, str]:
     """Return the roles of any other constructor, as a dict from name to role."""
-    roles = match_roles_by_name(parameters, offered)
+    roles = match_roles_by_name(parameters, available_roles)
     for parameter in parameters:
-        if roles.get(parameter.name) in _COUNTS and not _may_be_count(parameter):  # T=0.1 is a temperature
+        if roles.get(parameter.name) in _COUNT_ROLES and not _may_be_count(parameter):  # T=0.1 is a temperature
             del roles[parameter.name]
     return roles
 
 
 def _list_inherited_parameters(
-    make: Callable[..., Any], declared: Sequence[Parameter], offered: Sequence[str]
+    make: Callable[..., Any], declared: Sequence[Parameter], available_roles: Sequence[str]
 ) -> list[Parameter]:
     """Return the parameters of base classes that a class passes on with ``**kwargs``, if they add a role."""
     inherited: list[Parameter] = []
@@ -250,7 +256,8 @@ def _list_inherited_parameters(
         if not inspect.getfullargspec(constructor).varkw:
             break
         known = [*declared, *inherited]
-        missing = [role for role in offered if role not in _assign_roles_by_name(known, offered).values()]
+        assigned_roles = _assign_roles_by_name(known, available_roles).values()
+        missing = [role for role in available_roles if role not in assigned_roles]
         candidates = [p for p in list_parameters(base_constructor, ()) if p.name not in {other.name for other in known}]
         inherited += [
             p.replace(kind=p.KEYWORD_ONLY) for p in candidates if p.name in _assign_roles_by_name(candidates, missing)
@@ -258,7 +265,7 @@ def _list_inherited_parameters(
     return inherited
 
 
-def _has_documented_form(positional: Sequence[Parameter], order: Sequence[str], others: Sequence[str]) -> bool:
+def _has_documented_form(positional: Sequence[Parameter], order: Sequence[str], named_roles: Sequence[str]) -> bool:
     """Return whether the first parameters match the documented form, perhaps under other names."""
     if len(positional) < len(order):
         return False
@@ -268,34 +275,35 @@ def _has_documented_form(positional: Sequence[Parameter], order: Sequence[str], 
     if not is_seed and not is_short:
         return False
 
-    named = match_roles_by_name(positional, [*order, *others])
-    if not is_seed and "seed" in named.values():
+    role_by_name = match_roles_by_name(positional, [*order, *named_roles])
+    if not is_seed and "seed" in role_by_name.values():
         return False
-    return _fits_before_seed(positional, order, named)
+    return _fits_before_seed(positional, order, role_by_name)
 
 
 def _may_have_documented_form(
-    make: Callable[..., Any], parameters: Sequence[Parameter], order: Sequence[str], others: Sequence[str]
+    make: Callable[..., Any], parameters: Sequence[Parameter], order: Sequence[str], named_roles: Sequence[str]
 ) -> bool:
     """Return whether a constructor has the documented form if the parameter in the seed's position is the seed."""
     positional = select_positional(parameters)
     if len(positional) < len(order):
         return False
     seed = positional[len(order) - 1]
-    named = _assign_roles_by_name(parameters, [*order, "rng", *others])
-    if seed.name in named or {"seed", "rng"} & set(named.values()):
+    role_by_name = _assign_roles_by_name(parameters, [*order, "rng", *named_roles])
+    if seed.name in role_by_name or {"seed", "rng"} & set(role_by_name.values()):
         return False
-    return _fits_before_seed(positional, order, named) and may_be_seed(make, seed)
+    return _fits_before_seed(positional, order, role_by_name) and may_be_seed(make, seed)
 
 
-def _fits_before_seed(positional: Sequence[Parameter], order: Sequence[str], named: Mapping[str, str]) -> bool:
+def _fits_before_seed(positional: Sequence[Parameter], order: Sequence[str], role_by_name: Mapping[str, str]) -> bool:
     """Return whether the first parameters may have the roles that come before the seed in the documented form."""
     for parameter, role in zip(positional, order[:-1], strict=False):
-        if parameter.name in named:
-            fits = named[parameter.name] == role
+        if parameter.name in role_by_name:
+            fits = role_by_name[parameter.name] == role
         else:
-            is_other = _HYPERPARAMETER.fullmatch(parameter.name) or not _may_be_count(parameter)
-            fits = not is_other and not any(named.get(p.name) == role and is_required(p) for p in positional)
+            is_hyperparameter = _HYPERPARAMETER.fullmatch(parameter.name) or not _may_be_count(parameter)
+            is_role_taken = any(role_by_name.get(p.name) == role and is_required(p) for p in positional)
+            fits = not is_hyperparameter and not is_role_taken
         if not fits:
             return False
     return True

@@ -62,31 +62,31 @@ class Mail:
         self, t: int, senders: Mapping[tuple[int, int], Node], receivers: Mapping[tuple[int, int], Node]
     ) -> None:
         """Collect all messages before delivering any, so each crosses one link. Keys are (node, lane)."""
-        sent = []
-        for (number, lane), node in senders.items():
-            if (returned := node.send(t)) is not None:
-                sent += self._address(number, lane, returned)
+        messages = []
+        for (sender, lane), node in senders.items():
+            if (outgoing := node.send(t)) is not None:
+                messages += self._build_messages(sender, lane, outgoing)
 
-        if sent:
-            links = [message.link for message in sent]
-            lanes = [message.lane for message in sent]
+        if messages:
+            links = [message.link for message in messages]
+            lanes = [message.lane for message in messages]
             sizes = np.full((self._n_links, self._network.messages.shape[1]), -1)
-            sizes[links, lanes] = [message.bits for message in sent]
+            sizes[links, lanes] = [message.bits for message in messages]
             arrives = self._carry(t, sizes)[links, lanes]
-            self._under_way[t + self._network.delay] = list(compress(sent, arrives))
+            self._under_way[t + self._network.delay] = list(compress(messages, arrives))
 
         for message in self._under_way.pop(t, []):
             receivers[message.receiver, message.lane].receive(t, message.sender, message.copy())
 
-    def _address(self, sender: int, lane: int, returned: Any) -> list[_Message]:
+    def _build_messages(self, sender: int, lane: int, outgoing: Any) -> list[_Message]:
         """Turn what ``send`` has returned into a message for each receiver."""
         links = self._links.get(sender, {})
         arm_bits = self._network.bits_per_message
-        if not isinstance(returned, Mapping):
-            packed = pack(returned, arm_bits)
+        if not isinstance(outgoing, Mapping):
+            packed = pack(outgoing, arm_bits)
             return [_Message(link, receiver, sender, lane, *packed) for receiver, link in links.items()]
 
-        for receiver in returned:
+        for receiver in outgoing:
             if receiver not in links:
                 raise ValueError(
                     f"send() of learner {sender} returned a message for {receiver!r}, expected one of its neighbours, "
@@ -94,5 +94,5 @@ class Mail:
                 )
         return [
             _Message(links[receiver], int(receiver), sender, lane, *pack(content, arm_bits))
-            for receiver, content in returned.items()
+            for receiver, content in outgoing.items()
         ]

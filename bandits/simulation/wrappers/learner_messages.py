@@ -45,8 +45,8 @@ def _pack_field(field: Any, arm_bits: int) -> tuple[Callable[[], Any], int]:
         return lambda: field, 64
     if isinstance(field, tuple) or (isinstance(field, list) and not _is_array(field)):
         parts = [_pack_field(part, arm_bits) for part in field]
-        make = getattr(field, "_make", type(field))  # of a named tuple
-        return lambda: make([copy() for copy, _ in parts]), sum(bits for _, bits in parts)
+        rebuild = getattr(field, "_make", type(field))  # of a named tuple
+        return lambda: rebuild([copy() for copy, _ in parts]), sum(bits for _, bits in parts)
 
     numbers = np.array(field)
     if numbers.dtype.kind not in "biuf":
@@ -56,7 +56,8 @@ def _pack_field(field: Any, arm_bits: int) -> tuple[Callable[[], Any], int]:
         )
     if isinstance(field, bool | np.generic):
         return lambda: field, count_bits(numbers)
-    return numbers.copy if numbers.ndim else numbers.item, count_bits(numbers)
+    copy_numbers = numbers.copy if numbers.ndim else numbers.item
+    return copy_numbers, count_bits(numbers)
 
 
 def _is_array(items: list[Any]) -> bool:

@@ -41,7 +41,7 @@ class LearnerStreams(Streams):
 
 
 def reseed_generators(holder: object, seed: int) -> None:
-    """Start the random generators of a plain object anew, so that only its constructor's draws are shared."""
+    """Reseed the random generators of a plain object, so that only its constructor's draws are shared."""
     for position, generator in enumerate(_find_generators(holder, set())):
         if isinstance(generator, random.Random):
             generator.seed(f"{seed} {position}")
@@ -51,15 +51,15 @@ def reseed_generators(holder: object, seed: int) -> None:
             generator.bit_generator.state = type(generator.bit_generator)([seed, position, 1]).state
 
 
-def _find_generators(value: object, seen: set[int]) -> Iterator[Generator]:
-    """Yield the generators that a value holds, each once. The global generators have a switch of their own."""
-    if isinstance(value, int | float | str | np.ndarray | type | ModuleType) or id(value) in seen:
+def _find_generators(value: object, visited_ids: set[int]) -> Iterator[Generator]:
+    """Yield the generators that a value holds, each once. The global generators are left to `GeneratorSwitch`."""
+    if isinstance(value, int | float | str | np.ndarray | type | ModuleType) or id(value) in visited_ids:
         return
-    seen.add(id(value))
+    visited_ids.add(id(value))
 
     if not isinstance(value, Generator):
         for part in _list_parts(value):
-            yield from _find_generators(part, seen)
+            yield from _find_generators(part, visited_ids)
     elif not any(value is getattr(draw, "__self__", None) for draw in (random.random, np.random.random)):
         yield value
 
@@ -77,5 +77,5 @@ def _list_parts(value: object) -> list[object]:
         with suppress(ValueError):  # a cell is empty
             return [cell.cell_contents for cell in value.__closure__ or ()]
 
-    in_slots = [getattr(value, name, None) for name in getattr(type(value), "__slots__", ())]
-    return [*getattr(value, "__dict__", {}).values(), *in_slots]
+    slot_values = [getattr(value, name, None) for name in getattr(type(value), "__slots__", ())]
+    return [*getattr(value, "__dict__", {}).values(), *slot_values]

@@ -46,12 +46,14 @@ class ObservationUpdates:
         self._stream = streams.agent
         self._masked_update = MaskedUpdate(agent, remove_graph(problem), streams.size)
         self._round = 0
-        self._arrival = 0  # numbers the plays whose delayed feedback comes in one round
+        self._arrival = 0  # index of this play among the plays whose delayed feedback arrives in one round
 
         remembers = Abilities.of(agent).remembers
-        self.remembers = None if remembers is None else tuple(f"agent.{name}" for name in remembers)
-        needs_round = problem.context is not None if remembers is None else bool(remembers)
-        self._learn_each = None if needs_round else find_learn_each(agent)
+        self.remembers = None
+        if remembers is not None:
+            self.remembers = tuple(f"agent.{name}" for name in remembers)
+        needs_round_state = problem.context is not None if remembers is None else bool(remembers)
+        self._learn_each = None if needs_round_state else find_learn_each(agent)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Choose as the agent does: int64, shape (B,)."""

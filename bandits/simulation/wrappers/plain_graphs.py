@@ -20,7 +20,9 @@ def split_graphs(problem: Problem) -> list[Problem]:
     problems = []
     unstack = cache(FeedbackGraph.unstack)
     for lane, graph in enumerate(stack.unstack()):
-        graph_at = None if problem.graph_at is None else partial(_select_graph, problem.graph_at, unstack, lane)
+        graph_at = None
+        if problem.graph_at is not None:
+            graph_at = partial(_select_graph, problem.graph_at, unstack, lane)
         problems.append(problem.replace(observation_sd=graph, graph_at=graph_at))
     return problems
 
@@ -35,7 +37,7 @@ class OwnGraphs:
     """The graphs that the objects of a plain environment declare, in ``problem.observation_sd``.
 
     Args:
-        spare: The problem of replication 0, whose graph is used in pilot runs.
+        reference: The problem of replication 0, whose graph is used in pilot runs.
         problems: The problem of each lane.
         first: Replication of the first lane.
 
@@ -43,16 +45,16 @@ class OwnGraphs:
         ValueError: The graphs differ in their self-loops.
     """
 
-    def __init__(self, spare: Problem, problems: Sequence[Problem], first: int) -> None:
+    def __init__(self, reference: Problem, problems: Sequence[Problem], first: int) -> None:
         self._replications = np.arange(first, first + len(problems))
-        self._is_borrowed = np.zeros(len(problems), dtype=np.bool_)
+        self._is_borrowed = np.zeros(len(problems), dtype=np.bool_)  # lanes that use another replication's graph
         self._graphs: dict[int, FeedbackGraph] = {}
 
-        assert spare.feedback_graph is not None
-        for replication, problem in ((0, spare), *enumerate(problems, first)):
+        assert reference.feedback_graph is not None
+        for replication, problem in ((0, reference), *enumerate(problems, first)):
             check_noise_matrix(problem)
             graph = problem.feedback_graph
-            if graph is None or not np.array_equal(graph.own_sd, spare.feedback_graph.own_sd):
+            if graph is None or not np.array_equal(graph.own_sd, reference.feedback_graph.own_sd):
                 raise ValueError("the diagonal of observation_sd differs between replications: only other edges may")
             self._graphs[replication] = graph
 

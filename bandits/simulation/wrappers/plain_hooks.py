@@ -13,13 +13,13 @@ from ...numerics.arrays import FloatArray
 from ...protocol import Bound, method
 
 # With any other parameters, these methods are a user's helpers.
-_PARAMETERS: dict[str, list[list[str]]] = {
+_HOOK_SIGNATURES: dict[str, list[list[str]]] = {
     "log": [[], ["t"]],
     "bound": [[]],
     "adjacency": [[]],
     "outcomes": [[], ["t"]],
 }
-_NEED_ARRAYS = (
+_BATCH_ONLY_METHODS = (
     "begin", "refuse", "renewed", "watch", "remarks", "more_bounds", "fewest_samples", "gap_of", "best_single_arm",
     "informed_action",
 )  # fmt: skip  # a list of names
@@ -28,20 +28,22 @@ _NEED_ARRAYS = (
 def has_hook(instance: object, name: str) -> bool:
     """Return whether an object has an optional method, such as ``log``, in the form that the engine calls."""
     function = method(instance, name)
-    return function is not None and list(inspect.signature(function).parameters) in _PARAMETERS[name]
+    return function is not None and list(inspect.signature(function).parameters) in _HOOK_SIGNATURES[name]
 
 
 def list_ignored_hooks(instance: object) -> list[str]:
     """Return a warning for each method that has the name of an optional method, and is never called."""
-    cls = type(instance).__name__
+    class_name = type(instance).__name__
     lines = []
     for name in ("log", "bound"):  # a layer that needs outcomes says so itself
-        forms = _PARAMETERS[name]
+        signatures = _HOOK_SIGNATURES[name]
         if inspect.ismethod(method(instance, name)) and not has_hook(instance, name):
-            lines.append(f"{cls}.{name} is ignored: the engine calls it only as {name}({', '.join(forms[-1])})")
-    for name in _NEED_ARRAYS:
+            lines.append(
+                f"{class_name}.{name} is ignored: the engine calls it only as {name}({', '.join(signatures[-1])})"
+            )
+    for name in _BATCH_ONLY_METHODS:
         if method(instance, name):
-            lines.append(f"{cls}.{name} is ignored: the engine calls it only for an environment on arrays")
+            lines.append(f"{class_name}.{name} is ignored: the engine calls it only for an environment on arrays")
     return [f"{line}. If it is your own helper, rename it" for line in lines]
 
 
@@ -75,6 +77,8 @@ def find_common_bound(bounds: Sequence[object]) -> Bound | None:
     if len(valid) == len(bounds) and len(distinct) == 1:
         return valid[0]
 
-    reason = "it differs between replications" if valid else "it must return a Bound, or have another name"
+    reason = "it must return a Bound, or have another name"
+    if valid:
+        reason = "it differs between replications"
     warnings.warn(f"bound() of the environment is not shown: {reason}", stacklevel=1)
     return None

@@ -43,7 +43,7 @@ class LocalView:
         rng: The learner's random numbers, which depend only on the seed, the replication and the learner.
         n_features: Number of features d of the contexts; None without contexts.
         horizon: Number of rounds, if the class declares ``uses_horizon = True``; else None.
-        info: `Problem.info`, whose functions of the round answer for this learner.
+        info: `Problem.info`, whose functions of the round return this learner's values.
     """
 
     number: int
@@ -86,10 +86,10 @@ class PlainLearner(Protocol):
         """Take in one message."""
 
 
-def _list_extras(function: Callable[..., Any], n_usual: int) -> dict[str, str]:
-    """Map roles to the names of a method's parameters, after ``self`` and the first ``n_usual`` parameters."""
+def _list_extras(function: Callable[..., Any], n_required: int) -> dict[str, str]:
+    """Map roles to the names of a method's parameters, after ``self`` and the first ``n_required`` parameters."""
     extras: dict[str, str] = {}
-    for parameter in list(inspect.signature(function).parameters.values())[1 + n_usual :]:
+    for parameter in list(inspect.signature(function).parameters.values())[1 + n_required :]:
         if parameter.name in ("context", "available", "observations"):
             extras[parameter.name] = parameter.name
         elif parameter.kind is parameter.POSITIONAL_OR_KEYWORD and is_required(parameter):
@@ -100,7 +100,9 @@ def _list_extras(function: Callable[..., Any], n_usual: int) -> dict[str, str]:
 def _find_server_class(learner: object) -> type | None:
     """Return the class in a learner's attribute ``server``, if it has the methods of a server."""
     server = getattr(learner, "server", None)
-    return server if isinstance(server, type) and method(server, "send") and method(server, "receive") else None
+    if isinstance(server, type) and method(server, "send") and method(server, "receive"):
+        return server
+    return None
 
 
 class _Population:
@@ -122,8 +124,8 @@ class _Population:
         self._streams = streams
         self._n_learners = network.n_learners
         self._inbox = problem.inbox or RewardInbox(problem, None, streams, 0)
-        self._of_act = _list_extras(type(self).make.act, 1)
-        self._of_update = _list_extras(type(self).make.update, 3)
+        self._of_act = _list_extras(type(self).make.act, 1)  # optional parameters of act, by role
+        self._of_update = _list_extras(type(self).make.update, 3)  # optional parameters of update, by role
         self._check_extras()
 
         self._servers: dict[tuple[int, int], Node] = {}
@@ -167,17 +169,25 @@ class _Population:
         entropy = np.random.SeedSequence(self._streams.seed, spawn_key=(self._streams.first + lane, number))
 
         def narrow_info(value: Any) -> Any:
-            return (lambda t: self._select(value(t), number, lane)) if callable(value) else value
+            if callable(value):
+                return lambda t: self._select(value(t), number, lane)
+            return value
 
+        noise_sd = None
+        if problem.noise_sd is not None:
+            noise_sd = float(problem.noise_sd.max())
+        n_features = None
+        if problem.context is not None:
+            n_features = problem.context.n_features
         return LocalView(
             number=number,
             n_learners=self._n_learners,
             n_arms=problem.n_arms,
             neighbours=tuple(mail.get_receivers(number)),
             reward_range=problem.reward_range,
-            noise_sd=None if problem.noise_sd is None else float(problem.noise_sd.max()),
+            noise_sd=noise_sd,
             rng=np.random.default_rng(entropy),
-            n_features=None if problem.context is None else problem.context.n_features,
+            n_features=n_features,
             horizon=problem.horizon,
             info={name: narrow_info(value) for name, value in (problem.info or {}).items()},
         )
@@ -227,9 +237,9 @@ class _Population:
                 self._kept[t, number, lane] = self._collect_extras(action, feedback, number, lane)
 
         plays = self._inbox.collect(t, action, feedback.reward)
-        for number, lane, played_in, arm, reward in zip(*(column.tolist() for column in plays[:-1]), strict=True):
+        for number, lane, play_round, arm, reward in zip(*(column.tolist() for column in plays[:-1]), strict=True):
             if lane < self._streams.used:
-                self._learners[number, lane].update(t, arm, reward, **self._kept.pop((played_in, number, lane), {}))
+                self._learners[number, lane].update(t, arm, reward, **self._kept.pop((play_round, number, lane), {}))
 
         self._mail.exchange(t, self._learners, self._servers or self._learners)
         if self._servers:
@@ -241,8 +251,8 @@ class _Population:
         if "context" in self._of_update:
             extras[self._of_update["context"]] = self._select(self._context, number, lane)
         if "observations" in self._of_update and self._problem.has_side_observations:
-            lists = feedback.revealed(self._problem, action)
-            count, arms, values, _ = (self._select(column, number, lane) for column in lists)
+            revealed = feedback.revealed(self._problem, action)
+            count, arms, values, _ = (self._select(column, number, lane) for column in revealed)
             extras["observations"] = dict(zip(arms[:count].tolist(), values[:count].tolist(), strict=True))
         elif "observations" in self._of_update:
             extras["observations"] = {int(action[number, lane]): float(feedback.reward[number, lane])}
@@ -333,11 +343,11 @@ def register_learner(name: str, *, source: str = "", version: int = 1) -> Callab
     register = register_agent(name, source=source, version=version)
 
     def decorate(learner: T) -> T:
-        for needed in ("act", "update", "send", "receive"):
-            if method(learner, needed) is None:
+        for method_name in ("act", "update", "send", "receive"):
+            if method(learner, method_name) is None:
                 raise BadParameter(
-                    f"the learner {learner.__name__} has no method {needed}: it needs act(t), update(t, arm, reward), "
-                    "send(t) and receive(t, sender, message)"
+                    f"the learner {learner.__name__} has no method {method_name}: it needs act(t), "
+                    "update(t, arm, reward), send(t) and receive(t, sender, message)"
                 )
         register(_build_population_class(name, learner))
         return learner

@@ -18,7 +18,7 @@ from ...problem_features import Feature
 from ...protocol import Agent, Feedback, Problem
 from ..checking.validation import RoundValidator
 
-# Features that say the same of every arm, so that the agent's problem is right in any order.
+# Features that are symmetric in the arms, so that the agent's problem is right in any order.
 _SYMMETRIC = frozenset(
     {Feature.CONTEXTS, Feature.FIXED_CONTEXTS, Feature.SPARSE_CONTEXTS, Feature.EPISODES, Feature.POINTS}
     | {Feature.DUELS, Feature.SLATES, Feature.OTHER_FEEDBACK, Feature.ITEMS}
@@ -41,11 +41,11 @@ class Shuffled:
 
         self.agent = agent
         self._order = order
-        self._back = np.argsort(order, axis=0)
+        self._back = np.argsort(order, axis=0)  # the inverse permutation
         if supports(agent, SupportsRecommendation):
             self._inner_answer = agent.answer
             self.answer = self._translate_answer
-        self._lists = problem.n_places is not None
+        self._has_slates = problem.n_places is not None
         self._lane = np.arange(streams.size)
         self._validator = RoundValidator(problem, streams.size, streams.first)
 
@@ -53,7 +53,7 @@ class Shuffled:
         """Choose as the agent does: int64, shape (B,)."""
         action = self._validator.action(self.agent.act(t, context))
         arm: IntArray = self._order[action, self._lane]
-        return np.where(action < 0, -1, arm) if self._lists else arm
+        return np.where(action < 0, -1, arm) if self._has_slates else arm
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         """Let the agent learn."""
@@ -66,7 +66,7 @@ class Shuffled:
     def own(self, action: IntArray) -> IntArray:
         """Translate an action from the environment's arms to the agent's arms."""
         arm: IntArray = self._back[action, self._lane]
-        return np.where(action < 0, -1, arm) if self._lists else arm
+        return np.where(action < 0, -1, arm) if self._has_slates else arm
 
     def _translate_answer(self) -> IntArray:
         """Return the agent's recommendation as an arm of the environment, or -1 where undecided."""

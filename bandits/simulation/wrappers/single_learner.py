@@ -44,7 +44,9 @@ class LaneSelection(Protocol):
 
 def _select_absent(absent: Callable[[int], BoolArray], lanes: LaneSelection, t: int) -> BoolArray:
     values = absent(lanes.find_round(t))
-    return values if values.shape[1:] == (1,) else lanes.select(values, values.ndim == 3)
+    if values.shape[1:] == (1,):
+        return values
+    return lanes.select(values, values.ndim == 3)
 
 
 def _select_best(best_action: Callable[[int], IntArray], lanes: LaneSelection, t: int) -> IntArray:
@@ -89,14 +91,14 @@ def narrow_problem(problem: Problem, lanes: LaneSelection) -> Problem:
 
 
 def narrow_feedback(
-    problem: Problem, feedback: Feedback, own: Feedback, select: Callable[[NDArray[Any]], NDArray[Any]]
+    problem: Problem, feedback: Feedback, agent_feedback: Feedback, select: Callable[[NDArray[Any]], NDArray[Any]]
 ) -> Feedback:
-    """Add an agent's side observations, which ``select`` picks from ``feedback``, to its ``own`` feedback."""
+    """Return ``agent_feedback`` plus the agent's side observations, which ``select`` picks from ``feedback``."""
     if not problem.has_side_observations:
-        return own
+        return agent_feedback
     if isinstance(feedback, SparseFeedback) and feedback.lists is not None:
         lists = Revealed(*map(select, feedback.lists))
-        return SparseFeedback(own.reward, own.regret, lists=lists, n_arms=problem.n_arms)
+        return SparseFeedback(agent_feedback.reward, agent_feedback.regret, lists=lists, n_arms=problem.n_arms)
 
     assert feedback.observations is not None  # the loop has checked that
-    return Feedback(own.reward, own.regret, select(feedback.observations))
+    return Feedback(agent_feedback.reward, agent_feedback.regret, select(feedback.observations))

@@ -33,8 +33,8 @@ class SlateAgent:
     """
 
     def __init__(self, problem: Problem, size: int) -> None:
-        self._taken = np.zeros((problem.n_arms, size), dtype=np.bool_)
-        self._list = np.empty((problem.n_places or 1, size), dtype=np.int64)
+        self._taken = np.zeros((problem.n_arms, size), dtype=np.bool_)  # the arms already in the slate
+        self._list = np.empty((problem.n_places or 1, size), dtype=np.int64)  # the slate, (M, B)
         self._lane = np.arange(size)
         self._absent = problem.absent
         self._regret = np.full(size, np.nan)
@@ -43,7 +43,9 @@ class SlateAgent:
 
     def __getattr__(self, name: str) -> Any:
         """Forward the agent's optional methods and declarations that mean the same for a slate."""
-        return getattr(self.agent, name) if name in _FORWARDED else object.__getattribute__(self, name)
+        if name in _FORWARDED:
+            return getattr(self.agent, name)
+        return object.__getattribute__(self, name)
 
     @property
     def remembers(self) -> tuple[str, ...] | None:
@@ -55,7 +57,9 @@ class SlateAgent:
 
     def taken(self, t: int) -> BoolArray:
         """Return the arms that are in the slate already, or absent."""
-        return self._taken if self._absent is None else self._taken | self._absent(t)
+        if self._absent is None:
+            return self._taken
+        return self._taken | self._absent(t)
 
     def fill(self, agent: Agent) -> SlateAgent:
         """Attach the agent, which was built for `problem`, and return the wrapper."""
@@ -84,6 +88,6 @@ class SlateAgent:
             if seen.all():
                 self.agent.update(t, arm, Feedback(value, self._regret))
             elif seen.any():
-                self._masked_update.update(
-                    t, np.where(seen, arm, 0), Feedback(np.where(seen, value, 0.0), self._regret), seen
-                )
+                valid_arm = np.where(seen, arm, 0)
+                reward = np.where(seen, value, 0.0)
+                self._masked_update.update(t, valid_arm, Feedback(reward, self._regret), seen)
