@@ -19,7 +19,9 @@ class _Finder:
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
         package, _, folder = name.partition(".")
-        return PathFinder.find_spec(name, [str(CHECKOUT)]) if package == "bandits" and folder in FOLDERS else None
+        if package == "bandits" and folder in FOLDERS:
+            return PathFinder.find_spec(name, [str(CHECKOUT)])
+        return None
 
 
 def install() -> None:

@@ -1,7 +1,8 @@
 """Validation of the parameters of agents, environments and neural methods.
 
 Each check returns the value, or raises `BadParameter` (a ``ValueError``) with one line that names the parameter. NaN
-never passes. ``why`` ends the message: what the parameter means, or what to do. With ``optional``, None passes.
+never passes. ``why`` ends the message: what the parameter means, or what to do. ``least`` and ``most`` are inclusive
+bounds. With ``optional``, None passes.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ _INT32_MAX = 2**31 - 1
 
 
 def real(name: str, value: T, *, most: float = math.inf) -> T:
-    """Check that a value is a finite number, of at most this absolute value."""
+    """Check that a value is a finite number whose absolute value is at most ``most``."""
     if not abs(_as_float(value)) <= most:
         raise _make_error(name, "be a finite number", value)
     return value
@@ -173,6 +174,6 @@ def _check_at_most(name: str, value: T, most: float) -> T:
 
 
 def _make_error(name: str, rule: str, value: object, why: str = "") -> BadParameter:
-    shown = value.item() if isinstance(value, np.generic) else value
-    message = f"{name} must {rule}, got {shown!r:.60}"
+    plain_value = value.item() if isinstance(value, np.generic) else value
+    message = f"{name} must {rule}, got {plain_value!r:.60}"
     return BadParameter(f"{message}: {why}" if why else message)

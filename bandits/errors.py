@@ -145,7 +145,8 @@ def in_one_line(error: BaseException, limit: int = 300) -> str:
     """Format the type and message of an exception on one line, without terminal colours."""
     plain = _shorten_lists(re.sub(r"\x1b\[[0-9;]*m", "", str(error)))
     if _is_from_numba(error):  # keep only the cause, which follows numba's preamble
-        plain = re.split(r"\n\s*(?:During:|File \"|There are \d+ cand)", plain.replace(_PREAMBLE, ""), maxsplit=1)[0]
+        plain = plain.replace(_NUMBA_PREAMBLE, "")
+        plain = re.split(r"\n\s*(?:During:|File \"|There are \d+ cand)", plain, maxsplit=1)[0]
 
     text = " | ".join(line.strip() for line in plain.splitlines() if line.strip())
     name = type(error).__name__
@@ -161,7 +162,8 @@ def with_location(error: BaseException) -> str:
 
     An error without a message, such as a failed ``assert``, is shown with its line of code.
     """
-    message, location = in_one_line(error), _find_error_location(error)
+    message = in_one_line(error)
+    location = _find_error_location(error)
     if location is not None and not str(error):
         message = f"{message}: {linecache.getline(*location[:2]).strip()}"
     return message + location_of(error)
@@ -181,8 +183,8 @@ def location_in(file: str, line: int, function: str) -> str:
     return f"{path.name}:{line}, in {function}"
 
 
-_PREAMBLE = "Failed in nopython mode pipeline (step: nopython frontend)\n"
-_ENGINE = re.compile(r"bandits\.(?!agents\b|environments\b|experiments\b|neural\.methods\b)")
+_NUMBA_PREAMBLE = "Failed in nopython mode pipeline (step: nopython frontend)\n"
+_ENGINE_MODULE = re.compile(r"bandits\.(?!agents\b|environments\b|experiments\b|neural\.methods\b)")
 
 
 def _is_from_numba(error: BaseException) -> bool:
@@ -202,7 +204,7 @@ def _find_error_location(error: BaseException) -> tuple[str, int, str] | None:
     outside_engine = [
         (frame.f_code.co_filename, line, frame.f_code.co_name)
         for frame, line in traceback.walk_tb(error.__traceback__)
-        if not _ENGINE.match(frame.f_globals.get("__name__", ""))
+        if not _ENGINE_MODULE.match(frame.f_globals.get("__name__", ""))
     ]
     in_user_code = [location for location in outside_engine if not is_library(location[0])]
     if in_user_code:
@@ -218,7 +220,9 @@ def is_library(file: str) -> bool:
 
 _NUMBER = re.compile(r"(np\.\w+\()?([-+]?(\.?\d[\d.e+-]*|inf|nan)|True|False|None|\.\.\.)\)?")
 _OPENING = {")": "(", "]": "[", "}": "{"}
-_MAX_NUMBERS_WIDTH, _MAX_NAMES_WIDTH, _KEPT_WIDTH = 80, 600, 30  # characters between two brackets
+_MAX_NUMBERS_WIDTH = 80  # characters between two brackets, above which a list of numbers is shortened
+_MAX_NAMES_WIDTH = 600  # the same limit for a list of names
+_KEPT_WIDTH = 30  # characters that remain of a shortened list
 
 
 _LONGEST_WORD = 240  # characters: longer than ordinary paths, so only a damaged file supplies such a word
@@ -232,8 +236,8 @@ def _cut_long_parts(message: str) -> str:
     return "\n".join(_cut_middle(line, 500) if len(line) > _LONGEST_LINE else line for line in lines)
 
 
-def _cut_middle(text: str, kept: int) -> str:
-    return f"{text[: kept // 2]}...{text[-kept // 2 :]}"
+def _cut_middle(text: str, n_kept: int) -> str:
+    return f"{text[: n_kept // 2]}...{text[-n_kept // 2 :]}"
 
 
 def _shorten_lists(message: str) -> str:
@@ -261,24 +265,24 @@ def _shorten_list(pieces: list[str], opening: str) -> str:
 
     has_commas = any(piece[0] == "," for piece in pieces)  # NumPy separates by spaces alone
 
-    def is_gap(piece: str) -> bool:
+    def is_separator(piece: str) -> bool:
         return piece[0] == "," if has_commas else piece.isspace()
 
-    items = ["".join(item).strip() for gap, item in groupby(pieces, is_gap) if not gap]
+    items = ["".join(item).strip() for separates, item in groupby(pieces, is_separator) if not separates]
     numeric = all(_NUMBER.fullmatch(item) or item.startswith(("[", "(", "array(")) for item in items)
-    kept = 1 + sum(length <= _KEPT_WIDTH for length in accumulate(len(item) + 2 for item in items))
-    if len(items) <= kept + 1 or not (numeric or (opening != "(" and len(text) > _MAX_NAMES_WIDTH)):
+    n_kept = 1 + sum(length <= _KEPT_WIDTH for length in accumulate(len(item) + 2 for item in items))
+    if len(items) <= n_kept + 1 or not (numeric or (opening != "(" and len(text) > _MAX_NAMES_WIDTH)):
         return text
 
     already_cut = any(item.startswith("...") for item in items)  # then the number of the rest is unknown
-    rest = "..." if already_cut else f"... {len(items) - kept} more"
-    return ", ".join([*items[:kept], rest])
+    rest = "..." if already_cut else f"... {len(items) - n_kept} more"
+    return ", ".join([*items[:n_kept], rest])
 
 
 def did_you_mean(name: str, known: Iterable[str]) -> str:
     """Return " Did you mean 'ucb1'?" for the nearest known name, or an empty string."""
-    meant = find_nearest_name(name, known)
-    return "" if meant is None else f" Did you mean '{meant}'?"
+    nearest = find_nearest_name(name, known)
+    return "" if nearest is None else f" Did you mean '{nearest}'?"
 
 
 def find_nearest_name(name: str, known: Iterable[str]) -> str | None:
@@ -286,27 +290,27 @@ def find_nearest_name(name: str, known: Iterable[str]) -> str | None:
 
     A match by prefix ranks first, then a match with one typo (two in a long name), then a match by words.
     """
-    typed = _split_words(name)
+    typed_words = _split_words(name)
     ranked = []
-    letters = "".join(typed)
+    letters = "".join(typed_words)
     for candidate in known:
         compared = candidate if "(" in name else candidate.partition("(")[0]  # parameters count only if some were typed
         words = _split_words(compared)
         known_letters = "".join(words)
         length = min(max(len(letters), len(known_letters)), len(candidate.rpartition(".")[2]))  # without "environment."
         if length >= 8:
-            allowed = 2
+            max_typos = 2
         elif length >= 3 or set(letters) == set(known_letters):
-            allowed = 1
+            max_typos = 1
         else:
-            allowed = 0
+            max_typos = 0
 
         length_gap = abs(len(letters) - len(known_letters))
         if letters == known_letters or (len(letters) > 2 and known_letters.startswith(letters)):
             ranked.append((0, len(known_letters), candidate))
-        elif length_gap <= allowed and (typos := _count_edits(letters, known_letters)) <= allowed:
+        elif length_gap <= max_typos and (typos := _count_edits(letters, known_letters)) <= max_typos:
             ranked.append((typos, length_gap, candidate))
-        elif len(letters) > 2 and all(any(word.startswith(prefix) for word in words) for prefix in typed):
+        elif len(letters) > 2 and all(any(word.startswith(prefix) for word in words) for prefix in typed_words):
             ranked.append((3, len(known_letters), candidate))
     return min(ranked)[2] if ranked and letters else None
 
@@ -317,13 +321,13 @@ def _split_words(name: str) -> list[str]:
 
 def _count_edits(a: str, b: str) -> int:
     """Count the deletions, insertions, substitutions and swaps of neighbours that turn one text into the other."""
-    before = [0]
-    last = list(range(len(b) + 1))
+    second_last_row = [0]
+    last_row = list(range(len(b) + 1))
     for i in range(len(a)):
         row = [i + 1]
         for j in range(len(b)):
-            row.append(min(last[j + 1] + 1, row[j] + 1, last[j] + (a[i] != b[j])))
+            row.append(min(last_row[j + 1] + 1, row[j] + 1, last_row[j] + (a[i] != b[j])))
             if i and j and (a[i - 1], a[i]) == (b[j], b[j - 1]):
-                row[-1] = min(row[-1], before[j - 1] + 1)
-        before, last = last, row
-    return last[-1]
+                row[-1] = min(row[-1], second_last_row[j - 1] + 1)
+        second_last_row, last_row = last_row, row
+    return last_row[-1]

@@ -20,7 +20,7 @@ C = TypeVar("C", bound=type)
 
 _ATTRIBUTE_HOOKS = ("__getattr__", "__getattribute__", "__setattr__")  # the special methods that can change a round
 _LIBRARIES = ("builtins", "abc", "typing")  # their base classes define nothing of a round
-_DATA = frozenset({np.ndarray, bool, int, float, str, tuple, type(None)})  # most attributes, which need no closer look
+_DATA_TYPES = frozenset({np.ndarray, bool, int, float, str, tuple, type(None)})  # attributes that are not code
 
 _keep_compiled_loop: set[type] = set()
 _unpatched: dict[type, tuple[object, ...]] = {}  # the members of built-in classes when they were last found unpatched
@@ -63,8 +63,8 @@ def stands_for(holder: object, fast_path: str, methods: Collection[str] | None =
         methods: Names of the methods that the fast path skips. None is for the compiled loop, which skips all.
     """
     classes = [cls for cls in type(holder).__mro__ if cls.__module__ not in _LIBRARIES]
-    on_object = _find_code(getattr(holder, "__dict__", {}), methods)
-    if any(hasattr(type(holder), name) for name in on_object):
+    instance_methods = _find_code(getattr(holder, "__dict__", {}), methods)
+    if any(hasattr(type(holder), name) for name in instance_methods):
         return False
     if methods is None and _holds_user_objects(holder, fast_path):
         return False
@@ -122,8 +122,8 @@ def _has_original_methods(cls: type, methods: Collection[str] | None) -> bool:
 def _is_unpatched(cls: type) -> bool:
     """Return whether a class and all its methods are built in. Every batch checks this, so True is cached."""
     members = tuple(vars(cls).values())
-    known = _unpatched.get(cls, ())
-    if len(known) == len(members) and all(map(is_, known, members)):
+    cached_members = _unpatched.get(cls, ())
+    if len(cached_members) == len(members) and all(map(is_, cached_members, members)):
         return True
 
     if not _is_package(cls.__module__):
@@ -141,7 +141,8 @@ def _find_code(attributes: Mapping[str, object], names: Collection[str] | None) 
 
     members = {}
     for name, value in attributes.items():
-        if type(value) in _DATA or isinstance(value, type) or (name.startswith("__") and name not in _ATTRIBUTE_HOOKS):
+        is_ignored_dunder = name.startswith("__") and name not in _ATTRIBUTE_HOOKS
+        if type(value) in _DATA_TYPES or isinstance(value, type) or is_ignored_dunder:
             continue
         if callable(value) or hasattr(type(value), "__get__"):
             members[name] = value

@@ -57,15 +57,17 @@ class FeedbackGraph:
         """
         ends = np.array([played, seen], dtype=np.int64)
         levels = np.broadcast_to(np.asarray(sd, dtype=np.float64), ends.shape[1:])
-        if (outside := ends[(ends < 0) | (ends >= n_arms)]).size:
-            raise ValueError(f"graph contains arm {outside[0]}, expected 0..{n_arms - 1}")
-        if (wrong := levels[~(levels >= 0)]).size:
-            raise ValueError(f"a noise level must be at least 0, or inf for an unobserved arm, got {wrong[0]:g}")
+        if (invalid_arms := ends[(ends < 0) | (ends >= n_arms)]).size:
+            raise ValueError(f"graph contains arm {invalid_arms[0]}, expected 0..{n_arms - 1}")
+        if (invalid_levels := levels[~(levels >= 0)]).size:
+            raise ValueError(
+                f"a noise level must be at least 0, or inf for an unobserved arm, got {invalid_levels[0]:g}"
+            )
 
-        cells = ends[0] * n_arms + ends[1]
-        order = np.lexsort((levels, cells))
+        flat_indices = ends[0] * n_arms + ends[1]
+        order = np.lexsort((levels, flat_indices))
         order = order[np.isfinite(levels[order])]
-        order = order[np.diff(cells[order], prepend=-1) > 0]
+        order = order[np.diff(flat_indices[order], prepend=-1) > 0]
         return cls(np.searchsorted(ends[0, order], np.arange(n_arms + 1)), ends[1, order], levels[order])
 
     @classmethod

@@ -69,7 +69,7 @@ __all__ = [
 
 P = TypeVar("P")
 
-_NO_ROUNDS = ("arm", "arms", "action", "actions", "reward", "rewards", "message")  # names that cannot mean the round t
+_NON_ROUND_NAMES = ("arm", "arms", "action", "actions", "reward", "rewards", "message")  # cannot mean the round t
 
 
 def supports(holder: object, interface: Callable[..., P]) -> TypeGuard[P]:
@@ -96,33 +96,39 @@ def supports(holder: object, interface: Callable[..., P]) -> TypeGuard[P]:
 def _check_signature(holder: object, interface: object, name: str) -> None:
     """Refuse a user's method that cannot take the arguments of the protocol's method of that name."""
     function = getattr(holder, name)
-    declared = inspect.getattr_static(interface, name)
+    protocol_method = inspect.getattr_static(interface, name)
     takes_self = inspect.ismethod(function)
-    if isinstance(holder, type) and not isinstance(declared, staticmethod):  # will be called on an object
+    if isinstance(holder, type) and not isinstance(protocol_method, staticmethod):  # will be called on an object
         takes_self |= inspect.isfunction(inspect.getattr_static(holder, name, None))
 
     function = getattr(function, "__func__", function)
-    if inspect.isfunction(function) and (calls := _find_mismatch(declared, function, takes_self, function.__code__)):
+    if not inspect.isfunction(function):
+        return
+
+    if mismatch := _find_mismatch(protocol_method, function, takes_self, function.__code__):
+        expected, actual = mismatch
         cls = holder if isinstance(holder, type) else type(holder)
         raise BadParameter(
-            f"the engine calls a method named {name} as {name}({calls[0]}). If {cls.__name__}.{name}({calls[1]}) is "
+            f"the engine calls a method named {name} as {name}({expected}). If {cls.__name__}.{name}({actual}) is "
             "your own helper, rename it"
         )
 
 
 @lru_cache(maxsize=256)  # a served policy runs this check for every request
 def _find_mismatch(
-    declared: Callable[..., Any], function: Callable[..., Any], takes_self: bool, code: object
+    protocol_method: Callable[..., Any], function: Callable[..., Any], takes_self: bool, code: object
 ) -> tuple[str, str] | None:
     """Return the expected and actual parameters as texts; None if they fit. ``code`` keys the cache for reloads."""
-    expected = [name for name in inspect.signature(declared).parameters if name != "self"]
+    expected = [name for name in inspect.signature(protocol_method).parameters if name != "self"]
     signature = inspect.signature(partial(function, None) if takes_self else function, follow_wrapped=False)
     mismatch = ", ".join(expected), ", ".join(signature.parameters)
     try:
         bound = signature.bind(*expected)
     except TypeError:
         return mismatch
-    return mismatch if any(bound.arguments.get(name) == "t" for name in _NO_ROUNDS) else None
+    if any(bound.arguments.get(name) == "t" for name in _NON_ROUND_NAMES):
+        return mismatch
+    return None
 
 
 # --- Set-up and logging

@@ -142,14 +142,16 @@ class Arms:
 
     def best_list(self, values: FloatArray) -> IntArray:
         """Return the best slate for these values of the arms: (K, B) to int64 (M, B), the largest value first."""
-        return best_arms(values, self.n_places or 1) if self.lists is None else best_of(values, self.lists)
+        if self.lists is None:
+            return best_arms(values, self.n_places or 1)
+        return best_of(values, self.lists)
 
 
 class _NoiseMatrix:
     """Descriptor of the field ``observation_sd``, which converts a sparse graph to a matrix only when read."""
 
-    def __set__(self, rewards: Rewards, given: FloatArray | FeedbackGraph | None) -> None:
-        vars(rewards)["observation_sd"] = given
+    def __set__(self, rewards: Rewards, matrix_or_graph: FloatArray | FeedbackGraph | None) -> None:
+        vars(rewards)["observation_sd"] = matrix_or_graph
 
     def __get__(self, rewards: Rewards | None, owner: type) -> FloatArray | None:
         if rewards is None:
@@ -159,8 +161,10 @@ class _NoiseMatrix:
                 f"needs a fixed noise matrix, but {reason}: use an agent that reads problem.feedback_graph and "
                 "feedback.revealed, or one that learns from rewards alone"
             )
-        given: FloatArray | FeedbackGraph | None = vars(rewards)["observation_sd"]
-        return rewards._matrix if isinstance(given, FeedbackGraph) else given
+        matrix_or_graph: FloatArray | FeedbackGraph | None = vars(rewards)["observation_sd"]
+        if isinstance(matrix_or_graph, FeedbackGraph):
+            return rewards._matrix
+        return matrix_or_graph
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -220,14 +224,16 @@ class Rewards:
     @cached_property
     def feedback_graph(self) -> FeedbackGraph | None:
         """The feedback graph with its noise levels, as sparse rows; None if only rewards are observed."""
-        given = vars(self)["observation_sd"]
-        if given is None or isinstance(given, FeedbackGraph):
-            return given
-        return FeedbackGraph.of_matrix(given)
+        matrix_or_graph = vars(self)["observation_sd"]
+        if matrix_or_graph is None or isinstance(matrix_or_graph, FeedbackGraph):
+            return matrix_or_graph
+        return FeedbackGraph.of_matrix(matrix_or_graph)
 
     @cached_property
     def _matrix(self) -> FloatArray | None:
-        return None if self.feedback_graph is None else self.feedback_graph.matrix()
+        if self.feedback_graph is None:
+            return None
+        return self.feedback_graph.matrix()
 
     @property
     def why_graph_is_uncertain(self) -> str | None:
@@ -375,7 +381,9 @@ class Problem(Truth, Population, Rewards, Arms):
     def _is_set(self, name: str) -> bool:
         value = vars(self)[name]  # bypasses the descriptor, which would make a sparse graph dense
         default = self.__dataclass_fields__[name].default
-        return value is not None if default is None else bool(value != default)
+        if default is None:
+            return value is not None
+        return bool(value != default)
 
     def why_unsupported(self, handled: Collection[Feature], reasons: Mapping[Feature, str] | None = None) -> str | None:
         """Return the reason why code that handles only some features cannot work on this problem; None if it can.
@@ -517,4 +525,6 @@ class SparseFeedback(Feedback):
 
     def revealed(self, problem: Problem, action: IntArray) -> Revealed:
         """Return the side observations as lists: see `Feedback.revealed`."""
-        return super().revealed(problem, action) if self.lists is None else self.lists
+        if self.lists is None:
+            return super().revealed(problem, action)
+        return self.lists

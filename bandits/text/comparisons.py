@@ -17,14 +17,14 @@ def pair_line(pair: Mapping[str, Any]) -> str:
         pair: The fields of `bandits.analysis.statistics.comparison.Comparison`.
     """
     agent, other = pair["agent"], pair["other"]
-    pairs = pair["pairs"]
+    sample = pair["pairs"]
     unit = pair.get("unit", "replication")
-    if not pairs:
+    if not sample:
         noun = unit if pair["replications"] == 1 else f"{unit}s"
         design = "paired" if pair["paired"] else "unpaired"
-        pairs = f"{whole(pair['replications'])} {design} {noun}"
+        sample = f"{whole(pair['replications'])} {design} {noun}"
     if pair["replications"] < 2:
-        return f"{agent} and {other} cannot be compared: {pairs}"
+        return f"{agent} and {other} cannot be compared: {sample}"
 
     when = pair["when"]
     if not when:
@@ -32,15 +32,14 @@ def pair_line(pair: Mapping[str, Any]) -> str:
         when = f"{letter} = {whole(pair['t'])}"
     quantity = f"{pair['column']} at {when}"
     if math.isnan(pair["gain"]):
-        return f"{agent} and {other} cannot be compared: {quantity} is NaN or infinite in some replications; {pairs}"
+        return f"{agent} and {other} cannot be compared: {quantity} is NaN or infinite in some replications; {sample}"
     if math.isnan(pair["low"]):  # one item, or one network, played several times
-        return f"{agent} and {other} cannot be compared: {pairs}"
+        return f"{agent} and {other} cannot be compared: {sample}"
     if pair["gain"] == pair["low"] == pair["high"] == 0:
-        return f"{agent} and {other} are equal: the same {quantity} throughout; {pairs}"
+        return f"{agent} and {other} are equal: the same {quantity} throughout; {sample}"
 
-    difference = (
-        f"{_format_gain(pair['gain'], pair['low'], pair['high'])} {quantity}; {p_value(pair['p_holm'])}, {pairs}"
-    )
+    gain = _format_gain(pair["gain"], pair["low"], pair["high"])
+    difference = f"{gain} {quantity}; {p_value(pair['p_holm'])}, {sample}"
     if pair["separated"]:
         relation = "better" if pair["judged"] else "lower"
         return f"{agent} is {relation} than {other} by {difference}"
@@ -57,14 +56,14 @@ def verdict_line(verdict: Mapping[str, Any], column: str, margin: float) -> str:
     """Describe a row of `Log.verdicts` in one sentence."""
     agent = verdict["agent"]
     other = verdict["other"]
-    played = whole(verdict["replications"])
+    replications = whole(verdict["replications"])
     gain = _format_gain(verdict["gain"], verdict["low"], verdict["high"])
-    when = f"{gain} {column} at look {verdict['look']}, {played} paired replications"
+    difference = f"{gain} {column} at look {verdict['look']}, {replications} paired replications"
     return {
-        "separated": f"{agent} is better than {other} by {when}",
-        "equivalent": f"{agent} and {other} are equivalent within {margin:g}: difference {when}",
-        "same": f"{agent} and {other} are equal: the same {column} in {played} replications",
-        "open": f"{agent} and {other} are not separated: difference {when}",
+        "separated": f"{agent} is better than {other} by {difference}",
+        "equivalent": f"{agent} and {other} are equivalent within {margin:g}: difference {difference}",
+        "same": f"{agent} and {other} are equal: the same {column} in {replications} replications",
+        "open": f"{agent} and {other} are not separated: difference {difference}",
     }[verdict["state"]]
 
 
@@ -119,11 +118,11 @@ def describe_winners(chances: Mapping[str, Mapping[str, float]], column: str, su
     """
     ranked = [sorted(agents.items(), key=lambda entry: -entry[1]) for agents in chances.values()]
     ranked = [agents for agents in ranked if len(agents) > 1 and not math.isnan(agents[0][1])]
-    won = Counter(agents[0][0] for agents in ranked if agents[0][1] > surely)
+    win_counts = Counter(agents[0][0] for agents in ranked if agents[0][1] > surely)
 
     if len(ranked) == 1:
         (first, chance), (second, second_chance), *_ = ranked[0]
-        if won:
+        if win_counts:
             return f"{first} won: its mean {column} is the best with a probability of {percent(chance)}."
         leading = f"{first} is the best with a probability of {percent(chance)}, {second} with {percent(second_chance)}"
         return f"No agent won clearly: {leading}."
@@ -131,24 +130,24 @@ def describe_winners(chances: Mapping[str, Mapping[str, float]], column: str, su
         return ""
 
     out_of = f"of {len(ranked)} environments"
-    if not won:
+    if not win_counts:
         leaders = Counter(agents[0][0] for agents in ranked).most_common(3)
         return f"No agent won clearly on any {out_of}: {', '.join(f'{agent} leads on {n}' for agent, n in leaders)}."
 
-    least = min(0.99, *(agents[0][1] for agents in ranked if agents[0][1] > surely))
-    sure = f"at least {math.floor(100 * least)} % sure"
-    unclear = len(ranked) - won.total()
-    rest = ""
-    if unclear:
+    min_probability = min(0.99, *(agents[0][1] for agents in ranked if agents[0][1] > surely))
+    confidence = f"at least {math.floor(100 * min_probability)} % sure"
+    n_unclear = len(ranked) - win_counts.total()
+    suffix = ""
+    if n_unclear:
         ((leader, leads),) = Counter(agents[0][0] for agents in ranked if agents[0][1] <= surely).most_common(1)
-        rest = f"; on {unclear} no agent won clearly, and {leader} leads on {leads} of these"
+        suffix = f"; on {n_unclear} no agent won clearly, and {leader} leads on {leads} of these"
 
     appearances = Counter(agent for agents in ranked for agent, _ in agents)
     if max(appearances.values()) == 1:  # "won on 1 of 3" would suggest that an agent lost on the others
-        return f"Winners, each on its own environment: {', '.join(won)}; {sure}{rest}."
-    wins = [f"{agent} won on {n}" for agent, n in won.most_common()]
+        return f"Winners, each on its own environment: {', '.join(win_counts)}; {confidence}{suffix}."
+    wins = [f"{agent} won on {n}" for agent, n in win_counts.most_common()]
     wins[0] += f" {out_of}"
-    return f"{', '.join(wins)} ({sure}){rest}."
+    return f"{', '.join(wins)} ({confidence}){suffix}."
 
 
 def gain_text(gain: Mapping[str, Any]) -> str:

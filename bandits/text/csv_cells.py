@@ -1,4 +1,4 @@
-"""Guard against CSV injection: text that a spreadsheet would run as a formula, or that would steer a terminal."""
+"""Guard against CSV injection: text that a spreadsheet would run as a formula, or that has control characters."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""HTML in which every text is escaped: pages are put together by `html` alone, and mypy refuses any other text.
+"""Safe HTML templates: `html` escapes every value, and the type `Html` lets mypy reject unescaped text.
 
     html("<h1>{name}</h1>{table}", name="<b>mine</b>", table=result_table(rows))
 
-Text becomes `Html` only as a template here, so a value that nobody thought of, such as a seed, cannot slip through.
+Only templates become `Html` without escaping, so no value, not even a seed, reaches a page unescaped.
 """
 
 from __future__ import annotations

@@ -19,12 +19,12 @@ _LONGEST_VALUE = 24  # letters
 def round_labels(labels: Iterable[str]) -> dict[str, str]:
     """Map each label to a copy with computed values rounded to the fewest digits that keep all settings distinct."""
     exact = {label: _round_values(label, _EXACT_DIGITS) for label in labels}
-    uses = Counter(exact.values())
-    texts = {*uses, *(setting for label in uses for setting in re.findall(rf"\w+={_NUMBER}", label))}
+    label_counts = Counter(exact.values())
+    texts = {*label_counts, *(setting for label in label_counts for setting in re.findall(rf"\w+={_NUMBER}", label))}
     digits = _FEWEST_DIGITS
     while digits < _EXACT_DIGITS and len({_round_values(text, digits) for text in texts}) < len(texts):
         digits += 1
-    return {label: _round_values(text, digits) if uses[text] == 1 else label for label, text in exact.items()}
+    return {label: _round_values(text, digits) if label_counts[text] == 1 else label for label, text in exact.items()}
 
 
 def _round_values(label: str, digits: int) -> str:
@@ -32,10 +32,10 @@ def _round_values(label: str, digits: int) -> str:
         value = float(match[0])
         if float(f"{value:.{_TYPED_DIGITS}g}") == value:
             return match[0]
-        kept = max(digits, len(f"{abs(value):.0f}"))
+        precision = max(digits, len(f"{abs(value):.0f}"))
         if 0.9 < value < 1.1:  # for a discount such as 0.99968, the distance from 1 matters
-            kept = min(kept - 1 - math.floor(math.log10(abs(1 - value))), _EXACT_DIGITS)
-        return f"{value:.{kept}g}"
+            precision = min(precision - 1 - math.floor(math.log10(abs(1 - value))), _EXACT_DIGITS)
+        return f"{value:.{precision}g}"
 
     return _VALUE.sub(round_value, label)
 
@@ -44,12 +44,14 @@ def format_values(values: Iterable[object]) -> list[str]:
     """Format the values of one parameter, with enough digits and letters to keep different values distinct."""
     texts = [value if isinstance(value, str) else json.dumps(value) for value in values]
     rounded = round_labels(texts)
-    cut = {
-        text: short if len(short) <= _LONGEST_VALUE else f"{short[: _LONGEST_VALUE - 4]} ..."
-        for text, short in rounded.items()
-    }
-    shown = cut if len(set(cut.values())) == len(cut) else rounded
-    return [shown[text] for text in texts]
+    truncated = dict(rounded)
+    for text, short in rounded.items():
+        if len(short) > _LONGEST_VALUE:
+            truncated[text] = f"{short[: _LONGEST_VALUE - 4]} ..."
+    formatted = rounded
+    if len(set(truncated.values())) == len(truncated):
+        formatted = truncated
+    return [formatted[text] for text in texts]
 
 
 def split(text: str) -> list[str]:
@@ -86,8 +88,8 @@ def shorten_labels(labels: Sequence[str]) -> tuple[list[str], list[str]]:
     distinct = []
     shared: dict[str, list[str]] = {}
     for name, arguments in parsed:
-        namesakes = [parts for other, parts in parsed if other == name]
-        common = [part for part in arguments if len(namesakes) > 1 and all(part in parts for parts in namesakes)]
+        same_name = [parts for other, parts in parsed if other == name]
+        common = [part for part in arguments if len(same_name) > 1 and all(part in parts for parts in same_name)]
         shared[name] = common
         distinct.append([part for part in arguments if part not in common])
 
@@ -110,12 +112,12 @@ def drop_settings(label: str, paths: Collection[str]) -> str:
     title, bracket, arguments = label.partition("(")
     if not (paths and bracket and arguments.endswith(")")):
         return label
-    kept = []
+    remaining = []
     for name, equals, value in (part.partition("=") for part in split(arguments[:-1])):
         nested = [path.removeprefix(f"{name}.") for path in paths if path.startswith(f"{name}.")]
         if name not in paths:
-            kept.append(name + equals + drop_settings(value, nested))
-    return as_call(title, kept)
+            remaining.append(name + equals + drop_settings(value, nested))
+    return as_call(title, remaining)
 
 
 def add_prefix(subject: str, text: str) -> str:
@@ -130,16 +132,16 @@ def as_call(name: str, arguments: Sequence[str]) -> str:
 
 def wrap_label(label: str, width: int) -> str:
     """Wrap a label to a width, breaking it only between parameters; a longer parameter has its own line."""
-    name = label.partition("(")[0]
-    arguments = label.partition("(")[2]
+    name, _, arguments = label.partition("(")
     lines = [f"{name}("] if arguments else [""]
     for part in split(arguments or name):
-        start = "" if not lines[-1] or lines[-1].endswith("(") else ", "
-        if lines[-1] and len(lines[-1] + start + part) > width:
-            lines[-1] += "," if start else ""
+        separator = "" if not lines[-1] or lines[-1].endswith("(") else ", "
+        if lines[-1] and len(lines[-1] + separator + part) > width:
+            if separator:
+                lines[-1] += ","
             lines.append(f"  {part}")
         else:
-            lines[-1] += start + part
+            lines[-1] += separator + part
     return "\n".join(lines)
 
 
@@ -154,7 +156,7 @@ def read_label(label: str) -> tuple[str, list[str]]:
         name, equals, value = part.partition("=")
         nested, settings = read_label(value)
         if equals and value.startswith("{") and value.endswith("}"):
-            parts += [_as_assignments(inner) for inner in split(value[1:-1]) if inner]
+            parts += [_as_assignments(item) for item in split(value[1:-1]) if item]
         elif settings and all("=" in setting for setting in settings):
             parts += [f"{name}={nested}", *(f"{name}.{setting}" for setting in settings)]
         elif not (equals and value == "None"):
@@ -162,7 +164,7 @@ def read_label(label: str) -> tuple[str, list[str]]:
     return call[1], parts
 
 
-def _as_assignments(inner: str) -> str:
+def _as_assignments(item: str) -> str:
     """Convert ``'gamma': 0.1`` to ``gamma=0.1``."""
-    name, _, value = inner.partition(":")
-    return f"{name.strip().strip(chr(39))}={value.strip().strip(chr(39))}"
+    name, _, value = item.partition(":")
+    return "=".join(part.strip().strip("'") for part in (name, value))

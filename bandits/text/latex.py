@@ -54,7 +54,7 @@ class _Size(NamedTuple):
     """A font size: the LaTeX commands, then the line width and the padding of a column, both in em of this size."""
 
     commands: str
-    room: float
+    line_width: float
     padding: float
 
 
@@ -93,16 +93,16 @@ def _escape_character(c: str) -> str:
 
     base = "".join(part for part in unicodedata.normalize("NFKD", c) if not unicodedata.combining(part))
     base = base.replace("\u2044", "/")  # the fraction slash
-    if base.isprintable() and unicodedata.normalize("NFC", base) != c and "U+" not in (spelt := latex_text(base)):
+    if base.isprintable() and unicodedata.normalize("NFC", base) != c and "U+" not in (escaped := latex_text(base)):
         script = _SCRIPTS.get(unicodedata.decomposition(c).partition(" ")[0])
-        return f"{script}{{{spelt}}}" if script else spelt
+        return f"{script}{{{escaped}}}" if script else escaped
     return f"U+{ord(c):04X}"
 
 
 def text_width(text: str) -> float:
     """Estimate the width of plain text in em, erring on the wide side."""
-    spelt = "".join(latex_text(c) if latex_text(c).startswith("U+") else c for c in text)
-    return sum(_WIDTHS.get(c, _OTHER_WIDTH) for c in spelt)
+    escaped = "".join(latex_text(c) if latex_text(c).startswith("U+") else c for c in text)
+    return sum(_WIDTHS.get(c, _OTHER_WIDTH) for c in escaped)
 
 
 class Piece(NamedTuple):
@@ -122,8 +122,9 @@ class Entry:
     def of(cls, text: str, *, math: bool = False) -> Entry:
         """Build an entry from text. With ``math``, text between dollar signs is kept as LaTeX."""
         pieces = []
-        for k, part in enumerate(re.split(r"(\$[^$]+\$)", text) if math else [text]):
-            if k % 2:
+        segments = re.split(r"(\$[^$]+\$)", text) if math else [text]
+        for k, part in enumerate(segments):
+            if k % 2:  # a formula
                 pieces.append(Piece(part, _estimate_formula_width(part)))
                 continue
             for word in re.findall(r"[^ _=,(/]*[_=,(/]? *", part):
@@ -147,7 +148,7 @@ class Entry:
         return sum(piece.width for piece in self.pieces)
 
     @property
-    def least_width(self) -> float:
+    def min_width(self) -> float:
         """The least width that the entry can be wrapped to."""
         return max((piece.width for piece in self.pieces), default=0.0)
 
@@ -156,7 +157,8 @@ class Entry:
         if self.width <= width:
             return self.latex
         breakable = "".join(p.latex if p.latex.endswith(" ") else p.latex + r"\allowbreak{}" for p in self.pieces[:-1])
-        anchor, side = ("b", "raggedleft") if head else ("t", "raggedright")
+        anchor = "b" if head else "t"
+        side = "raggedleft" if head else "raggedright"
         return f"\\parbox[{anchor}]{{{width:.2f}em}}{{\\{side}\\strut {breakable}{self.pieces[-1].latex}\\strut}}"
 
 
@@ -185,17 +187,19 @@ def choose_layout(head: Sequence[Entry], groups: Sequence[Group]) -> Layout:
     """Choose the largest font with the fewest blocks: columns that do not fit continue in a block below."""
     columns = list(zip(head, *(row for group in groups for row in group.rows), strict=True))
     widths = []
-    for top, *entries in columns[1:]:
-        widths.append(max(top.least_width, min(top.width, _WIDE_HEAD), *(entry.width for entry in entries)))
+    for heading, *entries in columns[1:]:
+        widths.append(max(heading.min_width, min(heading.width, _WIDE_HEAD), *(entry.width for entry in entries)))
     name_width = max(entry.width for entry in columns[0])
-    narrow_names = max(min(name_width, _WIDE_NAME), *(entry.least_width for entry in columns[0]))
+    min_name_width = max(min(name_width, _WIDE_NAME), *(entry.min_width for entry in columns[0]))
 
     layouts = []
     for size in _SIZES:
-        blocks = _split_into_blocks([width + size.padding for width in widths], size.room - narrow_names - size.padding)
-        taken = max(sum(widths[j - 1] + size.padding for j in block) for block in blocks)
-        names = min(name_width, max(narrow_names, size.room - taken - size.padding))
-        layouts.append(Layout(size, [names, *widths], blocks))
+        blocks = _split_into_blocks(
+            [width + size.padding for width in widths], size.line_width - min_name_width - size.padding
+        )
+        used_width = max(sum(widths[j - 1] + size.padding for j in block) for block in blocks)
+        first_width = min(name_width, max(min_name_width, size.line_width - used_width - size.padding))
+        layouts.append(Layout(size, [first_width, *widths], blocks))
     return min(layouts, key=lambda layout: (len(layout.blocks), layout.widths[0] < name_width <= 2 * _WIDE_NAME))
 
 
@@ -215,14 +219,14 @@ def fitted_tabular(head: Sequence[Entry], groups: Sequence[Group]) -> str:
     size, widths, blocks = choose_layout(head, groups)
     tabulars = []
     for block in blocks:
-        shown = [0, *block]
-        inner = sum(widths[j] + size.padding for j in shown) - size.padding
-        available = max(inner, min(size.room - size.padding, 20.0))  # a narrow table widens for its titles
+        columns = [0, *block]
+        table_width = sum(widths[j] + size.padding for j in columns) - size.padding
+        available = max(table_width, min(size.line_width - size.padding, 20.0))  # a narrow table widens for its titles
         body = [
-            (group.title.within(available), [[row[j].within(widths[j]) for j in shown] for row in group.rows])
+            (group.title.within(available), [[row[j].within(widths[j]) for j in columns] for row in group.rows])
             for group in groups
         ]
-        heads = [head[j].within(widths[j], head=j > 0) for j in shown]
+        heads = [head[j].within(widths[j], head=j > 0) for j in columns]
         tabulars += [tabular(heads, page) for page in _split_into_pages(body)]
 
     text = "\\par\\medskip\n".join(tabulars)
@@ -238,12 +242,12 @@ def _split_into_pages(groups: Sequence[Titled]) -> list[list[Titled]]:
     for title, rows in groups:
         for start in range(0, len(rows), _PAGE_LINES):
             part = rows[start : start + _PAGE_LINES]
-            needed = len(part) + 3 * bool(title)
-            if pages[-1] and lines + needed > _PAGE_LINES:
+            n_lines = len(part) + 3 * bool(title)
+            if pages[-1] and lines + n_lines > _PAGE_LINES:
                 pages.append([])
                 lines = 0
             pages[-1].append((title, part))
-            lines += needed
+            lines += n_lines
     return pages
 
 

@@ -50,11 +50,12 @@ def interval_note(summary: pd.DataFrame) -> str:
     """Return the note that explains the intervals of a neural run."""
     if not summary["shared"].any():
         return "Intervals are for the mean over replications (Student's t)."
-    most = int(summary["networks"].max())
+    n_networks = int(summary["networks"].max())
     caveat = "With one network, they say nothing about other networks."
-    if most > 1:
+    if n_networks > 1:
         caveat = (
-            f"With {most} networks, intervals are wide if networks differ, and their coverage is slightly below 95 %."
+            f"With {n_networks} networks, intervals are wide if networks differ, "
+            "and their coverage is slightly below 95 %."
         )
     return (
         "Intervals are for the mean over items and networks, if these are shared (crossed bootstrap, with the width of "
@@ -64,10 +65,10 @@ def interval_note(summary: pd.DataFrame) -> str:
 
 def format_with_interval(value: float, low: float, high: float) -> tuple[str, str, str]:
     """Format a value and the ends of its interval, with as many decimals as the interval's width justifies."""
-    half = (high - low) / 2
-    if not 0 < half < math.inf:
+    half_width = (high - low) / 2
+    if not 0 < half_width < math.inf:
         return f"{value:.4g}", f"{low:.4g}", f"{high:.4g}"
-    decimals = max(0, -math.floor(math.log10(half / 2)))  # no decimals for a half-width of 2 or more
+    decimals = max(0, -math.floor(math.log10(half_width / 2)))  # no decimals for a half-width of 2 or more
     return f"{value:z,.{decimals}f}", f"{low:z,.{decimals}f}", f"{high:z,.{decimals}f}"
 
 

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from ..errors import find_nearest_name
 from .wording import join_names
 
-_MOST_SUGGESTIONS = 3
+_MAX_SUGGESTIONS = 3
 
 
 def search(query: str, descriptions: Mapping[str, str]) -> list[str]:
@@ -25,8 +25,10 @@ def suggest(unknown: str, descriptions: Mapping[str, str]) -> str:
         unknown: The name that was given.
         descriptions: The known names, each with its description. Among equally good matches, earlier names win.
     """
-    names = _find_candidates(unknown, descriptions)[:_MOST_SUGGESTIONS]
-    return f" Did you mean {join_names([repr(name) for name in names], 'or')}?" if names else ""
+    names = _find_candidates(unknown, descriptions)[:_MAX_SUGGESTIONS]
+    if not names:
+        return ""
+    return f" Did you mean {join_names([repr(name) for name in names], 'or')}?"
 
 
 def _find_candidates(unknown: str, descriptions: Mapping[str, str]) -> list[str]:
@@ -39,11 +41,13 @@ def _find_candidates(unknown: str, descriptions: Mapping[str, str]) -> list[str]
         return same_spelling
     if by_name := [name for name in descriptions if _count_words(words, name) == len(words)]:
         return _sort_by_match(by_name, words)
-    if misspelt := find_nearest_name(unknown, descriptions):
-        return [misspelt]
-    described = [name for name, text in descriptions.items() if _count_words(words, f"{name} {text}") == len(words)]
-    if described:
-        return _sort_by_match(described, words)
+    if nearest := find_nearest_name(unknown, descriptions):
+        return [nearest]
+    by_description = [
+        name for name, text in descriptions.items() if _count_words(words, f"{name} {text}") == len(words)
+    ]
+    if by_description:
+        return _sort_by_match(by_description, words)
 
     vocabulary = {word for name in descriptions for word in _split_words(name)}
     corrected = [find_nearest_name(word, vocabulary) or word for word in words]

@@ -38,7 +38,7 @@ class TextTable:
 
 
 Parts = Iterable[str | TextTable]
-"""A result for people: lines and tables, in the order in which they are read."""
+"""Human-readable output: lines and tables, in reading order."""
 
 
 def print_parts(parts: Parts) -> None:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-MOST_LETTERS = 1000  # per printed line: about twelve lines of a terminal
-MOST_OF_A_WORD = 300  # characters per word: more than almost any path
+MAX_LINE_LENGTH = 1000  # per printed line: about twelve lines of a terminal
+MAX_WORD_LENGTH = 300  # characters per word: more than almost any path
 MOST_NAMED = 4  # names listed in a sentence
 
-_LONG_WORD = re.compile(rf"\S{{{MOST_OF_A_WORD + 1},}}")
+_LONG_WORD = re.compile(rf"\S{{{MAX_WORD_LENGTH + 1},}}")
 # Control characters (C0, C1, newlines), bidirectional controls, Unicode line separators, and surrogates
 _CONTROL_CHARACTERS = re.compile("[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
 
@@ -50,11 +50,11 @@ def join_first_names(names: Sequence[str], last: str, rest: str = "more") -> str
 
 
 def escape_controls(text: str) -> str:
-    r"""Escape characters that would steer a terminal, end a line or reorder letters, as in ``\x1b``."""
+    r"""Escape characters that would control a terminal, end a line or reorder letters, as in ``\x1b``."""
     return _CONTROL_CHARACTERS.sub(lambda match: match[0].encode("unicode_escape").decode(), text)
 
 
-def shorten_text(text: str, most: int = MOST_LETTERS) -> str:
+def shorten_text(text: str, most: int = MAX_LINE_LENGTH) -> str:
     """Shorten text to about ``most`` characters, keeping both ends and stating the full length in the middle."""
     if len(text) <= most:
         return text
@@ -63,5 +63,5 @@ def shorten_text(text: str, most: int = MOST_LETTERS) -> str:
 
 def one_line(text: str) -> str:
     """Convert untrusted text to one printable line. Long words are shortened first, and then the whole line."""
-    words = _LONG_WORD.sub(lambda match: shorten_text(match[0], MOST_OF_A_WORD), text)
+    words = _LONG_WORD.sub(lambda match: shorten_text(match[0], MAX_WORD_LENGTH), text)
     return escape_controls(shorten_text(words))
