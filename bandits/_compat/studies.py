@@ -140,7 +140,7 @@ def _click_result(answer: Mapping[str, Any]) -> ClickResult:
 
 def conclusions(answer: Mapping[str, Any]) -> list[str]:
     result = _click_result(answer)
-    return policies.conclusions(result.learning, result.pairs, result._shown, result.unit)
+    return policies.conclusions(result.learning, result.pairs, result._logging_policy_row, result.unit)
 
 
 def print_clicks(answer: Mapping[str, Any]) -> None:

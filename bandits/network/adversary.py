@@ -51,9 +51,9 @@ class Adversary:
         self.learners = learners
         self.attack = attack
         self._stream = stream
-        self.aim(means, extremes)
+        self.choose_targets(means, extremes)
 
-    def aim(self, means: FloatArray, extremes: FloatArray) -> None:
+    def choose_targets(self, means: FloatArray, extremes: FloatArray) -> None:
         """Choose the arms to lie about, anew whenever the means change. The arguments are the constructor's."""
         attack = self.attack
         self._low, self._high = extremes

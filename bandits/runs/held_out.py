@@ -128,7 +128,7 @@ def tune_and_run(study: Experiment, tuning: Tuning, out: str | Path | None, requ
     check_updatable(folder)
 
     tuning_request = replace(request, say=lambda line: request.say(f"tuning: {line}"))
-    tuning_run = update(tuning_experiment, folder.below(TUNING).place, tuning_request, role="tuning")
+    tuning_run = update(tuning_experiment, folder.get_subfolder(TUNING).place, tuning_request, role="tuning")
     if tuning_run.failures or tuning_run.interrupted:
         return replace(tuning_run, tunes=folder.place)
 

@@ -25,7 +25,7 @@ def replace_cells(folder: RunFolder, metadata: Mapping[str, Any], keys: Collecti
         metadata: The entries of run.json, which describe these results.
         keys: Keys of the cells.
     """
-    name = f"replaced/{max(folder.replaced(), default=0) + 1}"
+    name = f"replaced/{max(folder.list_archives(), default=0) + 1}"
     cells = folder.cells()
     archive_entries: dict[str, Any] = {
         "role": "replaced",
@@ -38,7 +38,7 @@ def replace_cells(folder: RunFolder, metadata: Mapping[str, Any], keys: Collecti
     copied_entries = {entry: value for entry, value in metadata.items() if entry not in ("tuning", "cells_outdated")}
     rows = cells.filter(pc.is_in(cells["cell"], pa.array(keys, pa.string())))
 
-    archive = RunFolder.create(folder.below(name).place, name, copied_entries | archive_entries, rows)
+    archive = RunFolder.create(folder.get_subfolder(name).place, name, copied_entries | archive_entries, rows)
     copy_sources(folder, archive)
     archive.settle()
 
@@ -56,8 +56,8 @@ def _filter_code_entries(entries: Collection[Mapping[str, Any]], keys: Collectio
 
 def iter_archives(folder: RunFolder) -> Iterator[tuple[RunFolder, dict[str, Any]]]:
     """Yield the runs below ``replaced`` with the entries of their run.json, the latest first."""
-    for number in reversed(folder.replaced()):
-        archive = folder.below(f"replaced/{number}")
+    for number in reversed(folder.list_archives()):
+        archive = folder.get_subfolder(f"replaced/{number}")
         with suppress(RunFolderError):  # killed before run.json was written, so the archive is empty
             yield archive, archive.facts()
 

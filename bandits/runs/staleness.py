@@ -138,7 +138,7 @@ class StalenessCheck:
         if not self._code.states or not job.user_code:
             return []
         parts = self._folder.parts(job.key)
-        return [self._folder.part_facts(part).get("inputs", self.inputs.get(job.key)) for part in parts]
+        return [self._folder.read_part_metadata(part).get("inputs", self.inputs.get(job.key)) for part in parts]
 
     def _lacks_tensors(self, cell: AnyCell) -> bool:
         """Return whether ``keep`` now asks for tensors that finished replications did not save."""
@@ -151,7 +151,7 @@ class StalenessCheck:
 def list_run_inputs(folder: RunFolder) -> list[tuple[str, ...]]:
     """Return the inputs of all cells of a run, each once."""
     parts = [part for key in sorted(folder.logged_cells()) for part in folder.listed(key)]
-    return list({tuple(entry): None for part in parts for entry in folder.part_facts(part).get("inputs", ())})
+    return list({tuple(entry): None for part in parts for entry in folder.read_part_metadata(part).get("inputs", ())})
 
 
 def list_names(spec: Spec) -> set[str]:

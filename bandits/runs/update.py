@@ -161,7 +161,7 @@ def check_updatable(folder: RunFolder) -> None:
     """Refuse a folder that holds anything but a whole study of fixed size with one seed."""
     is_updatable = can_be_updated(folder.facts()) if folder.is_run() else folder.is_free()
     if not is_updatable:
-        raise folder.not_empty()
+        raise folder.make_not_empty_error()
 
 
 def _plan_update(

@@ -31,14 +31,14 @@ class Kernels:
         if self.determinism not in ("auto", "strict", "off"):
             raise UsageError(f"determinism must be auto, strict or off, got '{self.determinism}'")
 
-    def as_facts(self) -> dict[str, Any]:
+    def as_metadata(self) -> dict[str, Any]:
         """Return the metadata to store with log rows; empty for the default."""
         if self == DEFAULT_KERNELS:
             return {}
         return {"kernels": asdict(self)}
 
     @staticmethod
-    def from_facts(metadata: Mapping[str, Any]) -> Kernels:
+    def from_metadata(metadata: Mapping[str, Any]) -> Kernels:
         """Read the choice of kernels from the metadata of log rows."""
         return Kernels(**metadata.get("kernels", {}))
 

@@ -57,7 +57,7 @@ class Job(ABC):
         return ()
 
     @property
-    def is_given_code(self) -> bool:
+    def has_code_parameters(self) -> bool:
         """Whether a user's function or class is passed as a parameter, which even a `built_in` job allows."""
         return False
 

@@ -125,7 +125,7 @@ def run_jobs(
 
     needs_isolation = settings.task_timeout is not None or not all(job.built_in for job in pending_jobs)
     if not needs_isolation and user_code():  # only workers record the inputs of user code
-        needs_isolation = any(job.is_given_code for job in pending_jobs)
+        needs_isolation = any(job.has_code_parameters for job in pending_jobs)
     isolated = needs_isolation and user_code().travels  # code that cannot be pickled has to play in this process
     results = run_tasks(queue, settings, max(job.gpus for job in pending_jobs), isolated, progress.say)
 

@@ -235,7 +235,7 @@ class MultiAgent(Team):
 
         means = self._bandits.get_means(t)
         if self._adversary is not None:
-            self._adversary.aim(means[self._adversary.learners], self._find_extremes(means))
+            self._adversary.choose_targets(means[self._adversary.learners], self._find_extremes(means))
         if self._own_share < 1:
             average = means.cumsum(axis=0)[-1] / len(means)  # unlike sum, cumsum adds in one order for any batch
             self._mixed_means = self._own_share * means + (1 - self._own_share) * average

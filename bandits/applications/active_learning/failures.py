@@ -1,6 +1,6 @@
 """Error discovery by active learning: clusters of a classifier's errors, and the predictions to check next.
 
-A cluster counts only if randomly placed errors would rarely form one as large: see `most_by_chance`.
+A cluster counts only if randomly placed errors would rarely form one as large: see `estimate_critical_size`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from ...simulation.specs import agent
 from ...text.tables import Parts, TextTable
 from ...text.wording import count, join_names, shorten_text
 from .guesses import Guesses, read_guesses
-from .patterns import find_typical_items, group_errors, link_neighbours, most_by_chance
+from .patterns import estimate_critical_size, find_typical_items, group_errors, link_neighbours
 
 NEIGHBOURS = 10
 
@@ -176,7 +176,7 @@ def _find_patterns(guesses: Guesses, checked: IntArray) -> list[Kind]:
         return []
 
     links = link_neighbours(features, NEIGHBOURS)
-    critical_size = most_by_chance(links, wrong)
+    critical_size = estimate_critical_size(links, wrong)
     kinds = []
     for group in group_errors(links, wrong):
         if len(group) <= critical_size:

@@ -49,7 +49,7 @@ def group_errors(links: Any, wrong: BoolArray) -> list[IntArray]:
     return [errors[group == label] for label in np.argsort(-np.bincount(group), kind="stable")]
 
 
-def most_by_chance(links: Any, wrong: BoolArray) -> int:
+def estimate_critical_size(links: Any, wrong: BoolArray) -> int:
     """Return the 95 % quantile of the largest group's size if errors lie at random (a permutation test)."""
     rng = np.random.default_rng(0)
     sizes = [len(group_errors(links, rng.permutation(wrong))[0]) for _ in range(SHUFFLES)]

@@ -78,7 +78,7 @@ class ClickResult:
         return {"policy": f"always {best['arm']}", **figures, "chance": 0.0, "simulator": None, "missed": None}
 
     @property
-    def _shown(self) -> dict[str, Any]:
+    def _logging_policy_row(self) -> dict[str, Any]:
         """The row of the policy that wrote the log."""
         mean = 1000 * self.log["mean"]
         half_width = 1960 * self.log["mean_error"]
@@ -101,7 +101,7 @@ class ClickResult:
         """Sentences on whether a learning policy would have done better."""
         if not self.learning:
             return []
-        baseline = self._best_arm_row if self.arms.decided else self._shown
+        baseline = self._best_arm_row if self.arms.decided else self._logging_policy_row
         return conclusions(self.learning, self.pairs, baseline, self.unit)
 
     @property
@@ -179,7 +179,7 @@ class ClickResult:
 
     def _tabulate_policies(self) -> TextTable:
         """Tabulate the evaluated policies and the logging policy."""
-        rows = [*self.policies, self._shown]
+        rows = [*self.policies, self._logging_policy_row]
         columns = {"policy": [row["policy"] for row in rows], **self._format_figures(rows)}
         simulated = [self._format_simulator_cell(row) for row in rows]
         if any(simulated):

@@ -89,7 +89,7 @@ class RunFolder(Folder):
             folder = cls(path)
             if folder._begin(facts, cells):
                 return folder
-        raise folder.not_empty()
+        raise folder.make_not_empty_error()
 
     @classmethod
     def reserve(cls, name: str) -> RunFolder:
@@ -101,7 +101,7 @@ class RunFolder(Folder):
                 f"cannot write to results: {describe_os_error(error)}. Name a folder with --out."
             ) from error
 
-    def not_empty(self) -> RunFolderError:
+    def make_not_empty_error(self) -> RunFolderError:
         """Return the error for a new run in this folder, which holds something else."""
         remedy = "choose another --out"
         if self.is_run():
@@ -124,11 +124,11 @@ class RunFolder(Folder):
                 f"cannot write to {self.place}: {describe_os_error(error)}. Choose another --out."
             ) from error
 
-    def below(self, name: str) -> RunFolder:
+    def get_subfolder(self, name: str) -> RunFolder:
         """Return a run folder that is nested in this folder."""
         return RunFolder(f"{self.place.rstrip('/')}/{name}")
 
-    def replaced(self) -> list[int]:
+    def list_archives(self) -> list[int]:
         """Return the numbers of the folders in ``replaced``, in increasing order."""
         return sorted(int(name) for name in self._names("replaced") if name.isdecimal())
 
@@ -173,7 +173,7 @@ class RunFolder(Folder):
     def _holds_no_run(self) -> bool:
         """Return whether the folder is empty, or holds only the leftovers of a start that never wrote run.json."""
         names = {name for name in self._names() if name != ".lock" and not name.endswith(".tmp")}
-        if TUNING in names and (self.below(TUNING).is_run() or self.below(TUNING).is_unstarted()):
+        if TUNING in names and (self.get_subfolder(TUNING).is_run() or self.get_subfolder(TUNING).is_unstarted()):
             names.remove(TUNING)  # the tuning is played before the run starts
         return names <= {"log", "cells.parquet"} and not self._names("log")
 
@@ -393,7 +393,7 @@ class RunFolder(Folder):
             return Rows(source, part, self._checksummed).schema
         return None
 
-    def part_facts(self, part: Part) -> dict[str, Any]:
+    def read_part_metadata(self, part: Part) -> dict[str, Any]:
         """Return the metadata of a part, from the footer alone; empty for a damaged part."""
         with suppress(*UNREADABLE), self._fs.open_input_file(self._path(part.path)) as source:
             return Rows(source, part, self._checksummed).metadata

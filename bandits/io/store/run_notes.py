@@ -42,7 +42,7 @@ def _describe_tuning(folder: RunFolder, metadata: Mapping[str, Any]) -> list[str
     else:
         data = f"{count(tuning['replications'], 'other replication')} of {count(tuning['environments'], 'environment')}"
 
-    lines = [f"Settings were chosen by mean {tuning['metric']} on {data} ({folder.below(TUNING).place}):"]
+    lines = [f"Settings were chosen by mean {tuning['metric']} on {data} ({folder.get_subfolder(TUNING).place}):"]
     for choice in tuning["agents"]:
         if choice["settings"] == 1:
             lines.append(f"  {choice['chosen']}: 1 setting, not tuned")
@@ -55,7 +55,7 @@ def _describe_tuning(folder: RunFolder, metadata: Mapping[str, Any]) -> list[str
     shared_tables = _list_tables(metadata["experiment"]["environments"])
     if shared_tables and tuning["other_instances"]:
         with suppress(RunFolderError):  # the run was copied without its tuning
-            tuning_run = RunFolder.open(folder.below(TUNING).place)
+            tuning_run = RunFolder.open(folder.get_subfolder(TUNING).place)
             shared_tables &= _list_tables(tuning_run.facts()["experiment"]["environments"])
     if shared_tables:
         lines.append(

@@ -28,7 +28,7 @@ class RunView(RunFolder):
     def __init__(self, place: str | Path, *, beside_others: bool = False) -> None:
         super().__init__(place)
         self._metadata = super().facts()
-        self._archives = self.replaced()
+        self._archives = self.list_archives()
         self._snapshot = self._list_files("log")
 
         self._key_suffix = ""
@@ -69,7 +69,7 @@ class RunView(RunFolder):
 
         snapshot_files = self._snapshot[name]
         if not snapshot_files <= current_files:
-            archived = (f"replaced/{number}/log/{name}" for number in self.replaced())
+            archived = (f"replaced/{number}/log/{name}" for number in self.list_archives())
             folder = next((path for path in archived if snapshot_files <= self._list_files(path)[name]), "")
         if not folder:
             raise RunFolderError(f"an update of {self.place} has replaced the results of this log: load the run again")
@@ -78,7 +78,7 @@ class RunView(RunFolder):
     def _is_updated(self) -> bool:
         """Return whether the study has been run into the folder again. If not, take note of the latest run.json."""
         metadata = super().facts()
-        if metadata.get("id") != self._metadata.get("id") or set(self.replaced()).difference(self._archives):
+        if metadata.get("id") != self._metadata.get("id") or set(self.list_archives()).difference(self._archives):
             return True
         self._metadata = metadata
         return False

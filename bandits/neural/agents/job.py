@@ -128,7 +128,7 @@ class TorchJob(SimulationJob):
             rows = self.rows(first, count, progress)
         batches = [list(batch) for batch in self._batches(first, count)]
         notes = [f"{self.label}: {line}" for line in warned]
-        return Output(rows, facts={**self._setup(), **self.kernels.as_facts(), "batches": batches, "notes": notes})
+        return Output(rows, facts={**self._setup(), **self.kernels.as_metadata(), "batches": batches, "notes": notes})
 
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
         """Play the batch that holds a replication again, and compare the rows with the log, to the bit.
@@ -139,7 +139,7 @@ class TorchJob(SimulationJob):
         metadata = read_table_metadata(logged)
         recorded = tuple((first, size) for first, size in metadata["batches"])
         end = next(first + size for first, size in recorded if first <= replication < first + size)
-        job = replace(self, recorded=recorded, kernels=Kernels.from_facts(metadata))
+        job = replace(self, recorded=recorded, kernels=Kernels.from_metadata(metadata))
         replayed = SimulationJob.replay(job, logged, replication, min(beside, end - 1 - replication))
 
         if not replayed.same and job.kernels.determinism == "off":

@@ -63,7 +63,7 @@ class Checkpoint:
         kernels: Kernels = DEFAULT_KERNELS,
     ) -> None:
         identity: list[Any] = [cell.key, first, size, describe(device), torch.__version__, _read_trial_code(cell)]
-        identity += kernels.as_facts().values()
+        identity += kernels.as_metadata().values()
         name = hashlib.sha256(repr(identity).encode()).hexdigest()[:16]
         self._path = cache_folder() / "trials" / f"{cell.key}-{name}.checkpoint"
         self.folder = self._path.with_suffix(".files")

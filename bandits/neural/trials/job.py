@@ -205,7 +205,7 @@ class TrialJob(SpecifiedJob):
                 "batches": [[batch.replications[0], batch.size] for batch in batches],
                 "weights": sorted({weights for batch in batches for weights in batch.weights}),
                 "notes": notes,
-                **self.kernels.as_facts(),
+                **self.kernels.as_metadata(),
             }
 
         if self.cell.libraries:
@@ -224,7 +224,7 @@ class TrialJob(SpecifiedJob):
         """
         recorded = read_table_metadata(logged)
         stopping_rule = Until(**recorded["stopped"]) if "stopped" in recorded else None
-        kernels = Kernels.from_facts(recorded)
+        kernels = Kernels.from_metadata(recorded)
         job = replace(self, until=stopping_rule, kernels=kernels)
         output = job._run([(first, size) for first, size in recorded["batches"] if first <= replication < first + size])
 

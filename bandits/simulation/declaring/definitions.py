@@ -39,7 +39,7 @@ class SpecifiedJob(Job):
         return [definition.target for definition in find_cell_definitions(self.cell).values()]
 
     @property
-    def is_given_code(self) -> bool:
+    def has_code_parameters(self) -> bool:
         """Whether a parameter names a class or function of the user's."""
         return any(kind == CLASS for kind, _ in find_cell_definitions(self.cell))
 

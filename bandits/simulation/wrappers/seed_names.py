@@ -8,6 +8,7 @@ import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from inspect import Parameter
+from tokenize import TokenError
 from typing import Any
 
 from .binding import is_required
@@ -41,5 +42,5 @@ def _read_sources(constructor: Callable[..., Any]) -> Iterator[str]:
     members = [member for cls in getattr(constructor, "__mro__", ()) for member in vars(cls).values()]
     functions = members or [constructor]
     for function in filter(inspect.isfunction, functions):
-        with suppress(OSError):  # typed into an interpreter
+        with suppress(OSError, SyntaxError, TokenError):  # no file, or the file was edited since its import
             yield inspect.getsource(function)

@@ -7,7 +7,7 @@ import pandas as pd
 import pytest
 
 from bandits import failures
-from bandits.applications.active_learning.patterns import group_errors, link_neighbours, most_by_chance
+from bandits.applications.active_learning.patterns import estimate_critical_size, group_errors, link_neighbours
 from bandits.errors import BadParameter
 from bandits.numerics.neighbours import nearest
 
@@ -50,7 +50,7 @@ def test_errors_that_lie_anywhere_are_rarely_taken_for_a_kind():
     """At most 1 in 20: of 400 cases 20, and 38 with a chance below 0.0001."""
     draw = np.random.default_rng(2)
     links, wrong = link_neighbours(draw.normal(size=(100, 3)), 10), np.arange(100) < 10
-    least = most_by_chance(links, wrong)
+    least = estimate_critical_size(links, wrong)
     result = sum(len(group_errors(links, draw.permutation(wrong))[0]) > least for _ in range(400))
     assert 2 <= least < 10
     assert result <= 38

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from ....errors import NotLogged
 from ...results.grouping import group_by
 from ...results.trial_log import NeuralLog
-from ...results.trials.front import Scored, score_trials
+from ...results.trials.front import ScoredTrial, score_trials
 from ..style import plain_text
 
 if TYPE_CHECKING:
@@ -62,12 +62,12 @@ def draw_front(log: NeuralLog) -> Figure:
     return figure
 
 
-def _draw_pair(axis: Axes, trials: Sequence[Scored], x: str, y: str, *, staircase: bool) -> None:
+def _draw_pair(axis: Axes, trials: Sequence[ScoredTrial], x: str, y: str, *, staircase: bool) -> None:
     """Draw one panel. With ``staircase``, a staircase bounds the region that the front dominates."""
     front = [trial for trial in trials if trial.front]
     others = [trial for trial in trials if not trial.front]
 
-    def point(trial: Scored) -> tuple[float, float]:
+    def point(trial: ScoredTrial) -> tuple[float, float]:
         return trial.values[x], trial.values[y]
 
     if others:

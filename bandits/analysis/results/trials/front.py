@@ -19,7 +19,7 @@ from .variants import TrialFacts
 
 
 @dataclass(frozen=True)
-class Scored:
+class ScoredTrial:
     """A trial of a multi-objective search.
 
     Attributes:
@@ -42,7 +42,7 @@ class Scored:
         return {"cell": self.info.key, "trial": self.info.trial, **fields}
 
 
-def score_trials(log: TrialRecords) -> list[Scored]:
+def score_trials(log: TrialRecords) -> list[ScoredTrial]:
     """Return the trials of a search: the Pareto front by number, then other trials by state, in the order tried."""
     failed = failed_cells(log)
     names = varied_parameters(log)
@@ -61,12 +61,12 @@ def score_trials(log: TrialRecords) -> list[Scored]:
         elif not all(map(math.isfinite, values.values())):
             state = "diverged"
         trials.append(
-            Scored(trial_info, select_settings(log, trial_info, names), state, values, numbers.get(trial_info.key))
+            ScoredTrial(trial_info, select_settings(log, trial_info, names), state, values, numbers.get(trial_info.key))
         )
     return sorted(trials, key=lambda trial: (trial.front or math.inf, STATES.index(trial.state)))
 
 
-def describe_front(log: TrialRecords, trials: list[Scored]) -> list[str]:
+def describe_front(log: TrialRecords, trials: list[ScoredTrial]) -> list[str]:
     """Return two lines: the objectives with the size of the front, and the number of trials in each state."""
     states = Counter(trial.state for trial in trials)
     tally = f"{count(len(trials), 'trial')}: {', '.join(f'{states[s]:,} {s}' for s in STATES if states[s])}."
@@ -75,7 +75,7 @@ def describe_front(log: TrialRecords, trials: list[Scored]) -> list[str]:
     return [f"Pareto front of {describe_goals(log.objectives)}: {count(len(log.search['front']), 'trial')}", tally]
 
 
-def front_table(log: TrialRecords, trials: list[Scored]) -> tuple[list[str], list[list[str]]]:
+def front_table(log: TrialRecords, trials: list[ScoredTrial]) -> tuple[list[str], list[list[str]]]:
     """Return the headings and rows of a table of trials, with a column for each setting and each objective."""
     names = list(dict.fromkeys(name for trial in trials for name in trial.settings))
     columns = [[str(trial.front or "-") for trial in trials]]
@@ -85,7 +85,7 @@ def front_table(log: TrialRecords, trials: list[Scored]) -> tuple[list[str], lis
     return ["front", *names, *log.objectives, "state"], [list(row) for row in zip(*columns, strict=True)]
 
 
-def _format_state(log: TrialRecords, trial: Scored) -> str:
+def _format_state(log: TrialRecords, trial: ScoredTrial) -> str:
     if "front" in log.search and trial.state == "finished" and not trial.front:
         return "dominated"
     return trial.state
@@ -98,7 +98,7 @@ def _format_column(values: list[float]) -> list[str]:
     return [number(value) for value in values]
 
 
-def front_note(front: list[Scored]) -> str:
+def front_note(front: list[ScoredTrial]) -> str:
     """Return a warning of selection bias, with `bandits run` options for an unbiased evaluation of the front."""
     by_name = group_by(front, lambda trial: trial.info.trial_name)
     if "trial" in front[0].settings:
