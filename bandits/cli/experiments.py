@@ -27,10 +27,12 @@ from .typed_numbers import parse_integer
 def declare_from_options(changes: Changes) -> tuple[Experiment, Changes]:
     """Declare an experiment from options alone. Return the experiment and the options that remain to be applied."""
     examples = {"environment": "'bernoulli(means=[0.3,0.6])'", "agents": "ucb1,imed", "horizon": "1000"}
-    if missing := [f"--{name} {value}" for name, value in examples.items() if getattr(changes, name) in (None, [])]:
-        raise UsageError(
-            f"name an experiment or a file, as in 'bandits run quickstart', or add options such as {' '.join(missing)}"
-        )
+    missing = [name for name in examples if getattr(changes, name) in (None, [])]
+    options = " ".join(f"--{name} {examples[name]}" for name in missing)
+    if "environment" in missing:
+        raise UsageError(f"name an experiment or a file, as in 'bandits run tour', or add options such as {options}")
+    if missing:
+        raise UsageError(f"--{missing[0]} is missing: add options such as {options}")
 
     environments = _choose_environments(changes.environment)
     experiment = Experiment(

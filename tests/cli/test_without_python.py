@@ -127,7 +127,7 @@ def test_a_mistake_in_a_file_is_named_with_its_line(bandits, text, said):
     ("words", "said"),
     [
         (("run",), "name an experiment or a file"),
-        (TYPED[:5], "add options such as --horizon 1000"),
+        (TYPED[:5], "--horizon is missing: add options such as --horizon 1000"),
         ((*TYPED, "--environment", "bernoulli(0.3)"), "an environment needs the form bernoulli(means="),
         (("run", "absent.toml"), "cannot read absent.toml"),
     ],

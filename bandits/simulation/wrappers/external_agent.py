@@ -398,7 +398,7 @@ def external_agent(name: str, make: Callable[..., Any], *, source: str = "") -> 
 
     Arguments are bound by name, in any order. Both methods can also take the round ``t`` and the ``context``;
     ``select_arm`` the list of ``available`` arms; and ``update`` the side ``observations``, a dict from arm to value.
-    The guide "Writing agents" lists all names. An optional method ``log(t)`` returns numbers by name, such as
+    The page "Rules for custom agents" lists all names. An optional method ``log(t)`` returns numbers by name, such as
     ``{"width": 0.3}``, which become columns of the log.
 
     Args:
