@@ -48,7 +48,7 @@ from .._policy import leave_out
 from ._linear import as_arm_features
 from ._regression.packed import take
 from ._stacked.experts import Experts, Lane, is_due, learn, predict, remember
-from ._stacked.forest import MOST_NODES, TREES
+from ._stacked.forest import MAX_NODES, TREES
 from ._stacked.sparse_process import LANDMARKS, add_deviations
 from ._stacked.stack import mean_squared_error, restack
 from .linear_auto import Rule, SelfTuningUCB, lacks_rewards
@@ -56,8 +56,8 @@ from .linear_auto import Rule, SelfTuningUCB, lacks_rewards
 __all__ = ["StackedUCB"]
 
 N_EXPERTS = 4
-LEAST_LOG_ODDS = -4.0  # bounds on L let its sign follow a change of the evidence quickly
-MOST_LOG_ODDS = 20.0
+MIN_LOG_ODDS = -4.0  # bounds on L let its sign follow a change of the evidence quickly
+MAX_LOG_ODDS = 20.0
 
 
 class Counts(NamedTuple):
@@ -137,7 +137,7 @@ def weigh(
     variances = products[0, 0, b] + mean_squared_error(products, stack, b)
     if variances > 0.0:
         log_odds[b] += (errors[0] * errors[0] - stack_error * stack_error) / variances
-        log_odds[b] = min(max(log_odds[b], LEAST_LOG_ODDS), MOST_LOG_ODDS)
+        log_odds[b] = min(max(log_odds[b], MIN_LOG_ODDS), MAX_LOG_ODDS)
     return stack_error
 
 
@@ -250,7 +250,7 @@ class StackedUCB(SelfTuningUCB):
         d = len(self._x)
         self.experts = [Experts(self.n_arms, n_models, d) for _ in range(streams.used)]
         self.stack = full((N_EXPERTS, size), 1.0 / N_EXPERTS)
-        self.log_odds = full(size, LEAST_LOG_ODDS)
+        self.log_odds = full(size, MIN_LOG_ODDS)
         self.products = zeros((N_EXPERTS, N_EXPERTS, size))
         self.scored = zeros(size)
 
@@ -270,7 +270,7 @@ class StackedUCB(SelfTuningUCB):
             return 0
         n_models = 1 if context.per_arm else problem.n_arms
         d = context.n_features
-        return 8 * n_models * (d * d + LANDMARKS * (LANDMARKS + d) + 2 * TREES * MOST_NODES)
+        return 8 * n_models * (d * d + LANDMARKS * (LANDMARKS + d) + 2 * TREES * MAX_NODES)
 
     def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
         """Write the score of every arm. The deviation of the process is left out for arms that cannot win."""

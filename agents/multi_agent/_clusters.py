@@ -29,9 +29,9 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 from ._evidence import Prior, build_prior, evidence, fit_moments
 from ._records import Table, Tables, get_table
 
-__all__ = ["MOST_ODDS", "Learner", "borrow_all"]
+__all__ = ["MAX_ODDS", "Learner", "borrow_all"]
 
-MOST_ODDS = 1e100  # so that odds stay finite
+MAX_ODDS = 1e100  # so that odds stay finite
 _EVIDENCE_CLIP = 4.0  # most evidence, in nats, that one arm gives against a learner
 _CONTEST_MARGIN = 2.0  # evidence beyond ln G that makes an arm contested
 _CONTEST_PENALTY = 4.0  # factor on the squared share of contested arms
@@ -233,7 +233,7 @@ def borrow(learner: Learner, table: Table, gaussian: bool, robust_weight: float)
     for k in range(n_arms):
         if borrowed[0, k] > 0.0:
             bayes_factor = exp(evidence(own_sample[0, k], own_sample[1, k], borrowed[0, k], borrowed[1, k], prior))
-            odds[k] = min((1.0 - weight) / weight * bayes_factor, MOST_ODDS)
+            odds[k] = min((1.0 - weight) / weight * bayes_factor, MAX_ODDS)
 
 
 @kernel

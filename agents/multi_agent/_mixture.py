@@ -25,12 +25,12 @@ from ..stochastic._rewards import noise_or_unit_interval
 from ..stochastic._thinning import BetaRace
 from ..stochastic.thompson_beta import all_binary
 from ..stochastic.thompson_gaussian import choose
-from ._clusters import MOST_ODDS
+from ._clusters import MAX_ODDS
 from ._evidence import compute_log_beta, likelihood_ratio
 
 __all__ = ["MixtureThompson"]
 
-_LEAST_SD = 1e-9  # replaces a noise level of 0, by which rewards could not be divided
+_MIN_SD = 1e-9  # replaces a noise level of 0, by which rewards could not be divided
 
 
 @lean_kernel
@@ -99,7 +99,7 @@ def update_posteriors(
         if odds[k, lane] > 0.0:
             mean, variance = moments[lane, 0], moments[lane, 1]
             ratio = likelihood_ratio(reward[play], pooled_pulls, pooled_total, pulls, total, mean, variance, gaussian)
-            odds[k, lane] = min(odds[k, lane] * ratio, MOST_ODDS)
+            odds[k, lane] = min(odds[k, lane] * ratio, MAX_ODDS)
             write_posterior(informative, k, lane, pooled_pulls + 1.0, pooled_total + reward[play], gaussian)
         own_samples[lane, 0, k] = pulls + 1.0
         own_samples[lane, 1, k] = total + reward[play]
@@ -124,7 +124,7 @@ class MixtureThompson:
         n_arms, size = problem.n_arms, streams.size
         sd = noise_or_unit_interval(problem)
         self.gaussian = sd is not None
-        self.unit = 1.0 if sd is None else max(float(sd.max()), _LEAST_SD)
+        self.unit = 1.0 if sd is None else max(float(sd.max()), _MIN_SD)
         self.own = np.zeros((size, 2, n_arms))
         self.borrowed = np.zeros_like(self.own)
         self.odds = zeros((n_arms, size))

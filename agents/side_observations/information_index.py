@@ -65,7 +65,7 @@ from ._side_information import compute_precisions, draw_tie_breakers, get_feedba
 __all__ = ["InformationIndex"]
 
 _PRIOR_RESIDUALS = 2.0  # the stated noise counts as this many residuals
-_MOST_DISTRUST = 10.0  # limit on how far c lowers z^2: one observation is enough for a clearly bad arm
+_MAX_DISTRUST = 10.0  # limit on how far c lowers z^2: one observation is enough for a clearly bad arm
 
 
 @register_agent("information_index", source="this project", version=2)
@@ -159,7 +159,7 @@ class InformationIndex(CapturedKernels):
         return Rule(
             a=float(self.a),
             c=float(self.c),
-            most_distrust=_MOST_DISTRUST,
+            most_distrust=_MAX_DISTRUST,
             low=float(low),
             span=float(high - low) if math.isfinite(high - low) else 0.0,
             learns_noise=self._problem.reward_range is None,

@@ -8,10 +8,11 @@ with a uniform prior on the mean of rewards in [0, 1], posterior Beta(1 + sum, 1
 Gaussian rewards of known noise, posterior N(mean, sd^2 / pulls). For Bernoulli rewards and c >= 5 the regret
 matches the Lai-Robbins bound ([1], Theorem 1); c = 0 is what [1] plays.
 
-`_leader` says how the largest quantile is found without computing every quantile. The leader's quantile is above a mark
-as long as the leader's mean exceeds the mark with a large enough probability. A reward changes this probability by one
-term. The tail of a Beta distribution with parameters of at least 1 is log-concave, so quantiles are concave functions
-of the level.
+Quantiles are expensive, so `_leader` computes them lazily. The leader, the arm with the largest quantile, is played
+again while its quantile stays above a threshold, the mark, that no other arm reaches. This test needs only the
+posterior probability that the leader's mean exceeds the mark, which a binary reward updates in constant time. The other
+arms' quantiles are bounded by tangents: a Beta distribution with parameters of at least 1 has a log-concave tail, so a
+quantile is concave in the level, ``-log(1 - order)``.
 
 Differences from [1]: an arm that was never played comes first; non-binary rewards in [0, 1] count as fractions.
 

@@ -145,9 +145,8 @@ def choose(
             restart_round = forgotten[a, b]
 
             for k in range(bound.size):  # all arms with this record, of which there may be many
-                if k == a or (
-                    pulls[k, b] == n and mean[k, b] == p and forgotten[k, b] == restart_round
-                ):  # p may be NaN
+                # p may be NaN
+                if k == a or (pulls[k, b] == n and mean[k, b] == p and forgotten[k, b] == restart_round):
                     bound[k] = q
                     known.least[b, k] = q
                     known.anchor[b, k] = anchor

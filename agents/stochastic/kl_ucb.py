@@ -65,9 +65,8 @@ def near_kl_ucb_index(mean: float, target: float) -> float:
         mean + (complement - mean) * target / 1.5 + np.sqrt((2.0 * mean * complement + bend * bend * target) * target)
     )
     if q > 0.5 * (1.0 + mean):
-        ceiling = 1.0 - exp(
-            (negative_entropy(mean) - target) / complement
-        )  # -(1 - p) log(1 - q) alone uses up the budget
+        # -(1 - p) log(1 - q) alone uses up the budget
+        ceiling = 1.0 - exp((negative_entropy(mean) - target) / complement)
         q = ceiling if ceiling < q else q
     return q
 

@@ -72,9 +72,8 @@ class _Loader(SourceFileLoader):
         short = self.name.removeprefix("bandits.")
         for path, former in CALLS.get(short, {}).items():
             class_name, _, name = path.rpartition(".")
-            if name in vars(
-                owner := getattr(module, class_name) if class_name else module
-            ):  # else `_add_names` wraps it
+            # else `_add_names` wraps it
+            if name in vars(owner := getattr(module, class_name) if class_name else module):
                 wrapped = _with_former_calls(getattr(owner, name), former)
                 setattr(owner, name, staticmethod(wrapped) if isinstance(vars(owner)[name], staticmethod) else wrapped)
 

@@ -32,9 +32,8 @@ class Days:
         daily_visitors = np.maximum(counts.sum(axis=0), 1)
         share: FloatArray = counts / daily_visitors
         drift = np.abs(share - counts.sum(axis=1, keepdims=True) / counts.sum())
-        return (
-            share if (drift > np.maximum(MOST_DRIFT, 2.5 / np.sqrt(daily_visitors))).any() else None
-        )  # 5 standard errors
+        # 5 standard errors
+        return share if (drift > np.maximum(MOST_DRIFT, 2.5 / np.sqrt(daily_visitors))).any() else None
 
     def compare_within(
         self, groups: tuple[Group, ...], codes: IntArray, visitors: FloatArray, totals: FloatArray

@@ -20,7 +20,7 @@ from .kernels import kernel
 # The value of feature ``index`` of an ``arm``, or of the round if ``arm`` is `SHARED`.
 ENTRY = np.dtype([("arm", np.int32), ("index", np.uint32), ("value", np.float64)])
 SHARED = -1
-MOST_FEATURES = 2**32
+MAX_FEATURES = 2**32
 
 Entries = NDArray[Any]
 

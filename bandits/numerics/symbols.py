@@ -19,7 +19,7 @@ from collections.abc import Iterable
 from .numba_internals import optional
 
 _RANDOM_BITS = 96
-_LEAST_UNIQUE = 2**_RANDOM_BITS
+_MIN_UNIQUE = 2**_RANDOM_BITS
 # The counter in a mangled name, such as B3v17 for 17: first the length of the tag, which is 30 or more if it is unique.
 _SMALL_COUNTER = re.compile(r"B\dv\d")
 
@@ -36,7 +36,7 @@ def _restart_counter() -> None:
         from numba.core.bytecode import FunctionIdentity
 
         next(FunctionIdentity._unique_ids)  # raises if numba has renamed the counter
-        FunctionIdentity._unique_ids = itertools.count(_LEAST_UNIQUE + secrets.randbits(_RANDOM_BITS))
+        FunctionIdentity._unique_ids = itertools.count(_MIN_UNIQUE + secrets.randbits(_RANDOM_BITS))
 
 
 def are_unique(symbols: Iterable[str]) -> bool:

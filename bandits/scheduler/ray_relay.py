@@ -41,7 +41,7 @@ from .worker import execute_in_time
 
 RAY_DIED = "Ray has died, and its running tasks are lost"
 _POLL_S = 1.0  # between two checks of the size of the cluster
-_MOST_MISSES = 10  # missing files that a job may request; reading its own temporary files would never end
+_MAX_MISSES = 10  # missing files that a job may request; reading its own temporary files would never end
 _REPLY_S = 1.0  # time for a worker with broken CUDA to send its result before exiting
 
 _cuda_broken = threading.Event()  # in a worker: CUDA is broken
@@ -269,7 +269,7 @@ def execute_on_node(
     files = None
     if keys is not None:
         misses = sum(content is None for content in contents)
-        files = DriverFiles(dict(zip(keys, contents, strict=True)), may_ask=misses < _MOST_MISSES)
+        files = DriverFiles(dict(zip(keys, contents, strict=True)), may_ask=misses < _MAX_MISSES)
     try:
         with reading_from(files):
             result: Result = execute_in_time(task, code)

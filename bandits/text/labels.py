@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterable, Sequence
 _NUMBER = r"-?\d+\.\d+(?:e[+-]?\d+)?"
 _VALUE = re.compile(rf"(?:^|(?<=[=\[(])|(?<=[,:=] )){_NUMBER}(?![\w./-])")
 _TYPED_DIGITS = 6  # a number with more digits was computed, as by np.logspace
-_FEWEST_DIGITS = 3
+_MIN_DIGITS = 3
 _EXACT_DIGITS = 12  # numbers that agree in this many digits differ only by rounding errors
 _LONGEST_VALUE = 24  # letters
 
@@ -21,7 +21,7 @@ def round_labels(labels: Iterable[str]) -> dict[str, str]:
     exact = {label: _round_values(label, _EXACT_DIGITS) for label in labels}
     label_counts = Counter(exact.values())
     texts = {*label_counts, *(setting for label in label_counts for setting in re.findall(rf"\w+={_NUMBER}", label))}
-    digits = _FEWEST_DIGITS
+    digits = _MIN_DIGITS
     while digits < _EXACT_DIGITS and len({_round_values(text, digits) for text in texts}) < len(texts):
         digits += 1
     return {label: _round_values(text, digits) if label_counts[text] == 1 else label for label, text in exact.items()}

@@ -255,7 +255,7 @@ class WarmSimplex:
 
         min_precision = precision.min(where=precision > 0, initial=np.inf)
         well_scaled = precision.max(initial=0.0) / _SMALL_BASIS_RANGE < min_precision
-        by_bases = k > simplex_batch._MOST_ARMS and well_scaled  # large programs keep a small basis, and no tableau
+        by_bases = k > simplex_batch._MAX_ARMS and well_scaled  # large programs keep a small basis, and no tableau
         self._sides = np.array([transposed, matrix]) if by_bases else None  # the primal and the dual matrix
         self._bases = new_bases(k, size if by_bases else 0)  # saved and restored with a policy
 

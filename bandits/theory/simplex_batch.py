@@ -24,7 +24,7 @@ from .simplex import FAILED, INVALID, SOLVED, LabelArray, Work, new_work, solve_
 
 _RECHECK_TOLERANCE = 1e-11  # for the certificate of an unchanged basis; a lane that fails is solved in full
 _WIDTH = 32  # lanes of a block: enough for a few vector instructions side by side
-_MOST_ARMS = 20  # up to which rechecking is faster than solving at once; with more arms a block is one lane
+_MAX_ARMS = 20  # up to which rechecking is faster than solving at once; with more arms a block is one lane
 _BISECTIONS = 60
 
 
@@ -68,7 +68,7 @@ class Block(NamedTuple):
 
 def new_state(n_arms: int, size: int) -> State:
     """Create the initial state of the lanes: the starting labels, and an age that forces a fresh tableau."""
-    width = _WIDTH if n_arms <= _MOST_ARMS else 1
+    width = _WIDTH if n_arms <= _MAX_ARMS else 1
     blocks = -(-size // width)
     labels = np.arange(2 * n_arms, dtype=np.uint32).reshape(2, n_arms)
     basic, nonbasic = (np.tile(half[:, None], (blocks, 1, width)) for half in (labels[1], labels[0]))
@@ -79,7 +79,7 @@ def new_state(n_arms: int, size: int) -> State:
 def new_room(state: State) -> tuple[State, Block]:
     """Allocate the scratch space of `solve_listed`: a state for `sort_tableaus` to write to, and a block."""
     _, k, width = state.basic.shape
-    size = len(state.age) if k <= _MOST_ARMS else 0
+    size = len(state.age) if k <= _MAX_ARMS else 0
     return new_state(k, size), Block(
         mean=zeros((k, width)),
         gap=zeros((k, width)),
@@ -376,7 +376,7 @@ def solve_listed(
                 for s in range(n_lanes, width):
                     mean[i, s] = mean[i, 0]
             prepare(program, block)
-            if k <= _MOST_ARMS:
+            if k <= _MAX_ARMS:
                 sort_tableaus(state, block_index, sorted_state, order)
                 recheck(program, sorted_state, block_index, block)
 

@@ -16,18 +16,18 @@ from bandits.io.tables.frames import convert_to_pandas, is_frame
 from bandits.io.tables.hashing import HASHING
 from bandits.io.tables.named_features import RowBuilder, name_dict_features
 from bandits.io.tables.sparse_files import cache_sparse_rows
-from bandits.numerics.sparse_rows import MOST_FEATURES, SparseRows, is_scipy
+from bandits.numerics.sparse_rows import MAX_FEATURES, SparseRows, is_scipy
 from bandits.text.wording import one_line
 
 if TYPE_CHECKING:
     import pandas as pd
 
-__all__ = ["MOST_CELLS", "MOST_COLUMNS", "convert_arrays"]
+__all__ = ["MAX_CELLS", "MAX_COLUMNS", "convert_arrays"]
 
 # A sparse matrix with up to this many columns becomes a dense table. Linear agents then need 400 MB for each arm.
-MOST_COLUMNS = 5000
+MAX_COLUMNS = 5000
 # A wider matrix becomes dense up to this many cells: it may be playable once its empty columns are dropped.
-MOST_CELLS = 2**25
+MAX_CELLS = 2**25
 _MAX_FRAME_COLUMNS = 2**16  # a data frame of more columns takes too long to prepare
 
 
@@ -106,7 +106,7 @@ def _as_sparse_rows(features: Any, parameters: Mapping[str, Any]) -> SparseRows 
     """Return X as sparse rows if it must not become a table: a wide matrix, or any matrix or dicts for hashing."""
     hashing = isinstance(parameters.get("encoder"), str) and parameters["encoder"] == HASHING
     if is_scipy(features) and features.ndim == 2 and (hashing or not _becomes_table(features.shape, parameters)):
-        if features.shape[1] > MOST_FEATURES:
+        if features.shape[1] > MAX_FEATURES:
             raise ValueError(f"X may have at most 2**32 columns, got {features.shape[1]:,}: hash them into fewer")
         return SparseRows.of_matrix(features)
     if hashing and isinstance(features, list | tuple) and all(isinstance(row, Mapping) for row in features):
@@ -120,9 +120,9 @@ def _as_sparse_rows(features: Any, parameters: Mapping[str, Any]) -> SparseRows 
 def _becomes_table(shape: tuple[int, int], parameters: Mapping[str, Any]) -> bool:
     """Return whether a sparse matrix is made dense: if columns are named, or if the matrix is narrow or small."""
     n_rows, n_columns = shape
-    if parameters.get("features") or parameters.get("categories") or n_columns <= MOST_COLUMNS:
+    if parameters.get("features") or parameters.get("categories") or n_columns <= MAX_COLUMNS:
         return True
-    return n_columns <= _MAX_FRAME_COLUMNS and n_rows * n_columns <= MOST_CELLS
+    return n_columns <= _MAX_FRAME_COLUMNS and n_rows * n_columns <= MAX_CELLS
 
 
 def _check_labels(labels: Any, n_rows: int) -> None:

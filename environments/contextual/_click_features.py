@@ -25,9 +25,9 @@ if TYPE_CHECKING:
 
 __all__ = ["describe_imputation", "encode_column", "explain_exclusion", "select_features", "standardise_log_columns"]
 
-MOST_WORDS = 20  # distinct values of a categorical feature
+MAX_WORDS = 20  # distinct values of a categorical feature
 YEAR = 360  # days
-MOST_FEATURES = 10  # limit on default features: linear agents take time quadratic in the number of features
+MAX_FEATURES = 10  # limit on default features: linear agents take time quadratic in the number of features
 
 
 def select_features(
@@ -53,7 +53,7 @@ def select_features(
         if not varying:
             left_out.append(f"{name} (always the same)")
         for feature, parts in varying.items():
-            if requested is None and sum(map(len, columns.values())) + len(parts) > MOST_FEATURES:
+            if requested is None and sum(map(len, columns.values())) + len(parts) > MAX_FEATURES:
                 left_out.append(feature)
             else:
                 columns[feature] = parts
@@ -136,9 +136,9 @@ def encode_column(log: Table, name: str, column: pd.Series) -> dict[str, dict[So
 
     texts = column.astype(object).where(column.notna(), "").astype(str).to_numpy(dtype=object)
     words = sorted(set(texts))
-    if len(words) > MOST_WORDS + ("" in words):
+    if len(words) > MAX_WORDS + ("" in words):
         raise ValueError(
-            f"{log.name}: column '{name}' holds {len(words):,} different words, expected at most {MOST_WORDS} "
+            f"{log.name}: column '{name}' holds {len(words):,} different words, expected at most {MAX_WORDS} "
             "categories. Merge some, or leave it out of --features."
         )
     return {name: {Source(name, "word", word): (texts == word).astype(np.float64) for word in words}}
@@ -171,9 +171,9 @@ def explain_exclusion(log: Table, name: str, reward: FloatArray, *, hashing: boo
         return None
     if not is_number(column):
         n_words = column.nunique()
-        return f"{n_words:,} different words" if n_words > MOST_WORDS else None
+        return f"{n_words:,} different words" if n_words > MAX_WORDS else None
     may_be_id = column.is_monotonic_increasing or not (column % 1).any()
-    if may_be_id and column.is_unique and len(column) > MOST_WORDS:
+    if may_be_id and column.is_unique and len(column) > MAX_WORDS:
         return "another number in every row, as an id has"
     return None
 

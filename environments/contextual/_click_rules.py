@@ -24,7 +24,7 @@ from bandits.io.tables.times import MONTHS, WEEKDAYS
 from bandits.protocol import BoolArray, FloatArray, IntArray
 from bandits.text.wording import join_names
 
-from ._click_features import MOST_WORDS
+from ._click_features import MAX_WORDS
 
 __all__ = ["find_best_rule"]
 
@@ -160,7 +160,7 @@ def _group_visitors(log: Table, name: str) -> Groups | None:
         codes, words = column.astype(object).where(column.notna(), "missing").astype(str).factorize(sort=True)
     except TypeError:  # lists
         return None
-    if not 1 < len(words) <= MOST_WORDS + 1:
+    if not 1 < len(words) <= MAX_WORDS + 1:
         return None
     return Groups(codes, list(words))
 

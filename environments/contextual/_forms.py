@@ -59,7 +59,7 @@ Raw = Sequence[tuple[Source, FloatArray | SparseColumn]]  # unscaled feature col
 _FEW_CELLS = 2**20
 _FEW_COLUMNS = 1000
 _CELLS_PER_NONZERO = 10  # up to this ratio, a dense table of any size costs about as much as a sparse table
-_MOST_CODES = 12  # columns that a note names
+_MAX_CODES = 12  # columns that a note names
 
 
 class Features(NamedTuple):
@@ -208,8 +208,8 @@ def make_hashed_features(
     note = f"Sparse features{note}."
     dense_numbers = {source.column: x for source, x in raw if source.kind == "number" and isinstance(x, np.ndarray)}
     if codes := find_possible_codes(dense_numbers):
-        if len(codes) > _MOST_CODES:
-            codes[_MOST_CODES:] = [f"{len(codes) - _MOST_CODES:,} more"]
+        if len(codes) > _MAX_CODES:
+            codes[_MAX_CODES:] = [f"{len(codes) - _MAX_CODES:,} more"]
         note += f" Whole numbers taken as quantities: {join_names(codes, 'and')}."
         note += " If they are codes, name them in categories, or write them as words."
 

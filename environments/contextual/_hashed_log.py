@@ -11,7 +11,7 @@ from bandits.io.tables.sparse_files import read_events
 from bandits.protocol import IntArray
 from bandits.text.wording import join_first_names
 
-from ._click_features import MOST_WORDS, encode_column, explain_exclusion
+from ._click_features import MAX_WORDS, encode_column, explain_exclusion
 from ._clicks import ClickLog, build_click_log, find_roles
 from ._features import Encoding, read_words
 from ._forms import Features, choose_hashed_columns, make_hashed_features, make_sparse_features
@@ -82,6 +82,6 @@ def read_hashed_log(
 
     if model_features is not None:
         model_features = tuple(
-            name for name in model_features if name not in kinds or table.column(name).nunique() <= MOST_WORDS
+            name for name in model_features if name not in kinds or table.column(name).nunique() <= MAX_WORDS
         )
     return HashedLog(build_click_log(table, action, reward, propensity, model_features, changing_pool), contexts)

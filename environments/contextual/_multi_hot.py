@@ -1,6 +1,7 @@
-"""Mark the digest of a table with multi-label columns, such as "comedy|drama".
+"""Record in a table's digest (its content hash) that cells such as "comedy|drama" are split into several labels.
 
-Up to release 0.5.0, each such cell was one category. Stored runs whose digest lacks the mark keep that encoding.
+A suffix on the digest, the mark, selects this encoding and gives the cell another key. Runs of release 0.5.0 or earlier
+have no mark, and keep treating each such text as one category.
 """
 
 from __future__ import annotations

@@ -23,7 +23,7 @@ from ._on_graph import OnGraph
 # A graph with this edge density or more is dense: agents then get a table of all arms, for a vectorised update.
 _DENSE_SHARE = 1 / 8
 # Up to this many observations per round and batch, the compiled loop's sparse lists are faster even on a dense graph.
-_MOST_COMPILED_OBSERVATIONS = 512
+_MAX_COMPILED_OBSERVATIONS = 512
 
 
 class GraphBandit(OnGraph):
@@ -122,7 +122,7 @@ class GraphBandit(OnGraph):
     def revealing_kernel(self, revealed: Revealed) -> partial[None] | None:
         """Return a round as a kernel that fills an agent's lists; None if the graph varies, or `step` is faster."""
         observations = self._lanes.size * self.graphs[0].seen.size / self.problem.n_arms
-        if len(self.graphs) > 1 or (self.draws_all_arms and observations > _MOST_COMPILED_OBSERVATIONS):
+        if len(self.graphs) > 1 or (self.draws_all_arms and observations > _MAX_COMPILED_OBSERVATIONS):
             return None
         return partial(draw_along_edges, self._key, self._law, self._edges[0], self._draws, revealed)
 

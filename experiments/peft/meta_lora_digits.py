@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from bandits.neural.training.networks import Networks
 
 METHODS = ("lora_ml", "standard_retraining", "last_layer_ml", "reptile", "random_base")
-_MOST_SHOTS = {  # the largest number of shots in each suite, and the reason
+_MAX_SHOTS = {  # the largest number of shots in each suite, and the reason
     "conflicting": (1200, "there are 1200 images to learn from"),
     "pairs": (200, "of the 354 images of an 8 or a 9 about 236, drawn at random, are for training"),
 }
@@ -68,7 +68,7 @@ class MetaLoraDigits:
         if isinstance(shots, str) or not isinstance(shots, Sequence) or not shots:
             raise BadParameter(f"shots must list the numbers of samples of a new task, got {shots!r}")
         for n in shots:
-            checks.whole("shots", n, 1, *_MOST_SHOTS[suite])
+            checks.whole("shots", n, 1, *_MAX_SHOTS[suite])
 
         self.method = method
         self.suite = suite

@@ -59,13 +59,14 @@ class UnlearningPoison:
 
     @property
     def control(self) -> bool:
-        """Whether this is the control, which forgets nothing."""
+        """Whether the method is a control that never sees the poisoned points."""
         return self.method.name in ("oracle", "zero")
 
     def run(self, batch: Batch) -> None:
-        """Log the ``largest_error`` and the root ``mean_error`` on a grid, and the ``training_loss`` before.
+        """Log the ``largest_error`` and the root mean square error (``mean_error``) on a grid.
 
-        The largest error alone does not show much: predicting 0 gives 1.
+        ``training_loss`` is the loss before unlearning. The largest error alone says little, because the constant
+        prediction 0 already achieves 1.
         """
         import torch
 

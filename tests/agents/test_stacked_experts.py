@@ -132,7 +132,7 @@ def test_values_shrink_along_the_path_and_follow_later_rewards(rivals):
 
 
 def test_trees_differ_and_have_a_bounded_size(monkeypatch):
-    monkeypatch.setattr(_forest, "MOST_NODES", 15)
+    monkeypatch.setattr(_forest, "MAX_NODES", 15)
     forest = Forest(2, shrinkage=1.0, fewest=2, rivals=False)
     forest.fit(*rows(200), 0.0, DRAWS)
     assert len(forest.cut) == 15 * TREES

@@ -290,7 +290,7 @@ def test_best_has_the_files_of_the_latest_winner_and_those_of_the_user(uneven):
 def test_files_of_all_replications_are_kept_and_too_large_ones_are_not_lost(uneven, bandits, monkeypatch, tmp_path):
     bandits("run", uneven.file, "--out", "all", "--backend", "serial")
     assert load("all").files("uneven", 2) == {"1.0/weights": b"www"}
-    monkeypatch.setattr("bandits.neural.trials.batch_tables.MOST_BYTES", 2)
+    monkeypatch.setattr("bandits.neural.trials.batch_tables.MAX_BYTES", 2)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     said = bandits("run", uneven.file, "--out", "large", "--backend", "serial").err
     assert (load("large").files("uneven", 0), load("large").files("uneven", 2)) == ({"1.0/weights": b"w"}, {})

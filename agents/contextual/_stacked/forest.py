@@ -27,10 +27,10 @@ from bandits.numerics.kernels import inline, kernel, lean_kernel, unsigned
 from bandits.numerics.philox import Key, uniform_pair
 from bandits.protocol import FloatArray, IntArray
 
-__all__ = ["MOST_NODES", "TREES", "Draws", "Forest", "add_to_leaves", "predict_by_forest"]
+__all__ = ["MAX_NODES", "TREES", "Draws", "Forest", "add_to_leaves", "predict_by_forest"]
 
 TREES = 12
-MOST_NODES = 4096  # per tree; trees grow level by level, so this limit prunes evenly
+MAX_NODES = 4096  # per tree; trees grow level by level, so this limit prunes evenly
 _MAX_CUTS = 16
 _STEPS = 2**24  # quantisation steps of a feature between 0 and 1
 _LEAF = -1  # in place of a feature
@@ -338,7 +338,7 @@ class Forest:
         n_cuts = min(max(d // 2, 4), _MAX_CUTS)
         growth = Growth(prior=float(prior - self.low), shrinkage=self._shrinkage, fewest=self._fewest, n_cuts=n_cuts)
 
-        capacity = min(2 * n, MOST_NODES)
+        capacity = min(2 * n, MAX_NODES)
         feature, link = np.empty((2, capacity), np.int64)
         cut = np.empty(capacity)
         value, weight = np.empty((2, capacity, n_models))
@@ -347,7 +347,7 @@ class Forest:
         importance = np.zeros(d)
         trees = []
         for tree in range(TREES):
-            tree_draws = draws._replace(first=draws.first + tree * MOST_NODES * _MAX_CUTS)
+            tree_draws = draws._replace(first=draws.first + tree * MAX_NODES * _MAX_CUTS)
             size = grow(sample, growth, tree_draws, nodes, importance)
             leaves = np.flatnonzero(feature[:size] == _LEAF)
             trees.append((feature[:size].copy(), cut[:size].copy(), link[:size].copy(), value[leaves], weight[leaves]))

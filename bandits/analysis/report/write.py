@@ -17,7 +17,7 @@ from .page import build_page
 from .trials import build_neural_page, neural_figures
 
 INTERACTIVE = ("regret", "ratio", "difference")  # kinds that the script draws, or the comparison matrix shows
-MOST_PANELS = 36  # per figure: each panel takes a tenth of a second, and more cannot be read
+MAX_PANELS = 36  # per figure: each panel takes a tenth of a second, and more cannot be read
 
 
 def write_report(place: str | Path | Sequence[str | Path], *, skip_damaged: bool = False) -> str:
@@ -85,7 +85,7 @@ def _draw_static_figures(log: Log) -> tuple[dict[str, str], list[str]]:
     for kind in kinds_for(log):
         if kind in INTERACTIVE:
             continue
-        if panels > MOST_PANELS and kind != "constant":
+        if panels > MAX_PANELS and kind != "constant":
             omissions.append(
                 f"No figure of the {kind}: {panels} panels are too many. 'bandits plot --kind {kind}' draws it."
             )

@@ -15,7 +15,7 @@ from .names import GOALS, USUAL, guess_role, normalise_heading, normalise_name
 from .questions import Reading
 
 OUTCOMES = ("conversions", "rate", "mean", "revenue")  # outcome roles; the first that a table has is tested
-MOST_VARIANTS = 50
+MAX_VARIANTS = 50
 MAX_CODES = 4  # most distinct values of a numeric column that may encode the variants
 MAX_VISITS = 20  # largest mean number of rows per visitor
 MIN_AGREEMENT = 0.95  # share of the rows in which two equivalent columns must agree
@@ -100,7 +100,7 @@ def variant_evidence(table: Table, name: str) -> int | None:
 
     cells = table.as_written(name) if evidence else column
     labels = cells.dropna().unique()
-    if not 1 < len(labels) <= MOST_VARIANTS:
+    if not 1 < len(labels) <= MAX_VARIANTS:
         return evidence if evidence == CERTAIN else None
     if is_number(column) or is_yes_no(column):
         is_code = len(labels) <= MAX_CODES and 2 * len(labels) <= len(column) and not names.is_outcome(name)
@@ -127,7 +127,7 @@ def _find_variant_column(table: Table, candidates: list[str], reading: Reading) 
         flags = [name for name in rivals if is_yes_no(frame[name])]
         if len(flags) == 1 and not any(map(names.is_outcome, frame.columns)) and not _select_amounts(table, candidates):
             rivals.remove(flags[0])  # no other column can be the outcome
-        labels = frame[best].unique()[:MOST_VARIANTS]
+        labels = frame[best].unique()[:MAX_VARIANTS]
         has_control = any(names.CONTROL.search(normalise_heading(label)) for label in labels)
         if evidence[best] > LIKELY or (evidence[best] == LIKELY and (has_control or guess_role(best) == "variant")):
             rivals = [name for name in rivals if evidence[name] == evidence[best]]

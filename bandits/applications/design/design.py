@@ -1,4 +1,4 @@
-"""The design of a table, found step by step, and its description in a line."""
+"""Infer the design of an experiment from its table of results, and describe the design in one line."""
 
 from __future__ import annotations
 
@@ -27,10 +27,10 @@ class Design:
     """The design of an experiment, as its table shows it: outcome, unit of randomisation, periods and strata.
 
     Attributes:
-        rows: The rows that count, with the roles of their columns, notes and doubts.
+        rows: The rows that enter the analysis, with the roles of their columns and any ambiguities.
         sample: Outcomes, units and strata of the rows.
         goal: Whether less or more of the outcome is better.
-        unit: What was randomised, or pairs the rows; None if each visitor was randomised.
+        unit: The unit of randomisation, or the items of a paired test; None if each visitor was randomised.
         period: When visitors came; None if unknown.
         strata: Columns within whose entries the variants are compared.
         assigned: How many units of randomisation each row stands for, (n,).

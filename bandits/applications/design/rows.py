@@ -13,7 +13,7 @@ from ...io.tables.columns import is_number
 from ...io.tables.table import Table, as_text
 from ...numerics.arrays import FloatArray, IntArray
 from ...text.wording import count
-from .columns import MOST_VARIANTS, OUTCOMES, is_yes_no, list_unused_columns
+from .columns import MAX_VARIANTS, OUTCOMES, is_yes_no, list_unused_columns
 from .names import USUAL, find_positive_label
 from .questions import Doubt, Reading
 
@@ -124,10 +124,10 @@ class Rows:
 
         spellings = dict[str, str]()  # the first spelling of each name
         canonical = [spellings.setdefault(unicodedata.normalize("NFKC", name).casefold(), name) for name in names]
-        if not 2 <= len(spellings) <= MOST_VARIANTS:
+        if not 2 <= len(spellings) <= MAX_VARIANTS:
             raise BadParameter(
                 f"{self.table.name}: column '{self.columns['variant']}' has {len(spellings):,} different entries, "
-                f"expected 2 to {MOST_VARIANTS} variants; if another column names them, add --columns variant=NAME"
+                f"expected 2 to {MAX_VARIANTS} variants; if another column names them, add --columns variant=NAME"
             )
 
         self.notes += [

@@ -11,7 +11,7 @@ import numpy as np
 from ...errors import BadParameter
 from ...io.tables.frames import convert_to_pandas, is_frame
 from ...io.tables.pairs import PairPreparation, add_item_names, make_empty_rows, make_pools
-from ...numerics.sparse_rows import MOST_FEATURES, Entries, SparseRows
+from ...numerics.sparse_rows import MAX_FEATURES, Entries, SparseRows
 from ...problem import Preparation
 from ...protocol import Context, FloatArray, IntArray, Problem
 from .cells import normalise_cell
@@ -73,7 +73,7 @@ class ItemRows(Rows):
     def _make_rows(self, table: Preparation) -> Rows:
         """Return the converter of the users' or the items' rows alone."""
         if self._sparse:
-            n_features = MOST_FEATURES
+            n_features = MAX_FEATURES
         else:
             n_features = len(table.sources) + table.intercept
         context = Context(n_features=n_features, per_arm=False, sparse=self._sparse)
@@ -111,7 +111,7 @@ class ItemRows(Rows):
         if not requests:
             return make_empty_rows(0)
         rows = [np.asarray(self.context(request))[:, 0] for request in requests]
-        stacked = SparseRows(np.cumsum([0, *map(len, rows)]), np.concatenate(rows), MOST_FEATURES)
+        stacked = SparseRows(np.cumsum([0, *map(len, rows)]), np.concatenate(rows), MAX_FEATURES)
         return validate_sparse_rows(self._problem, stacked)
 
     def lists_own_arms(self, requests: Any) -> bool:

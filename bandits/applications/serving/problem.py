@@ -10,7 +10,7 @@ import numpy as np
 
 from ...errors import BadParameter, UnsupportedProblem
 from ...feedback_graph import FeedbackGraph
-from ...numerics.sparse_rows import MOST_FEATURES
+from ...numerics.sparse_rows import MAX_FEATURES
 from ...problem import pad_slates
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...protocol import Context, Problem
@@ -123,7 +123,7 @@ def check_servable(agent: Spec, problem: Problem) -> None:
             "budget is spent. Use thompson_lp"
         )
 
-    if context is not None and context.sparse and not 1 <= context.n_features <= MOST_FEATURES:
+    if context is not None and context.sparse and not 1 <= context.n_features <= MAX_FEATURES:
         raise BadParameter(f"sparse contexts have from 1 to 2**32 features, got n_features={context.n_features}")
     if has_pools and abilities.context_form != "sparse":
         raise UnsupportedProblem(f"agent {agent.label}: cannot read the pool of a sparse context. Use hashed_ucb")

@@ -11,7 +11,7 @@ import numpy as np
 from ...errors import BadParameter
 from ...interfaces import SupportsMortalArms, SupportsRejection, supports
 from ...io.tables.pairs import PairPreparation, add_item_names
-from ...numerics.sparse_rows import MOST_FEATURES, SHARED, Entries, SparseRows
+from ...numerics.sparse_rows import MAX_FEATURES, SHARED, Entries, SparseRows
 from ...problem import Preparation
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...protocol import BoolArray, Environment, FloatArray, IntArray, Problem, Traits
@@ -101,7 +101,7 @@ class _PairConverter:
         self._n_item_features = len(other_table.items.sources) + 1
         self._items: FloatArray | SparseRows
         if isinstance(other_table.catalogue, SparseRows):
-            rows = SparseRows(np.cumsum([0, *map(len, items)]), np.concatenate(items), MOST_FEATURES)
+            rows = SparseRows(np.cumsum([0, *map(len, items)]), np.concatenate(items), MAX_FEATURES)
             self._items = add_item_names(rows, other.arm_names or ())
         else:
             self._items = np.array(items)

@@ -18,7 +18,7 @@ from hashlib import blake2b
 import numpy as np
 
 from ...numerics.arrays import FloatArray
-from ...numerics.sparse_rows import MOST_FEATURES, SparseRows
+from ...numerics.sparse_rows import MAX_FEATURES, SparseRows
 
 HASHING = "hashing"  # the encoder that needs no model
 BUCKETS = 256  # per column in dense contexts; the time of linear agents grows with the square of this number
@@ -39,7 +39,7 @@ def hash_to_bucket(word: str, n_buckets: int) -> int:
 @lru_cache(maxsize=2**16)
 def hash_feature_name(name: str) -> int:
     """Return the index of a named feature in a sparse context."""
-    return hash_to_bucket(name, MOST_FEATURES)
+    return hash_to_bucket(name, MAX_FEATURES)
 
 
 def list_distinct_words(text: str) -> Iterable[str]:
@@ -78,7 +78,7 @@ def hash_table_rows(
 
     numeric = numbers if isinstance(numbers, SparseRows) else SparseRows.of_matrix(numbers)
     return SparseRows.of_entries(
-        (len(numbers), MOST_FEATURES),
+        (len(numbers), MAX_FEATURES),
         np.append(numeric.row, rows),
         np.append(numeric.entries["index"], indices),
         np.append(numeric.entries["value"], np.ones(len(rows))),

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 
 from ...numerics.arrays import IntArray
-from ...numerics.sparse_rows import MOST_FEATURES, SparseRows
+from ...numerics.sparse_rows import MAX_FEATURES, SparseRows
 from .cells import DECIMAL, quote_cell
 from .size import check_size
 
@@ -110,7 +110,7 @@ def _parse_line(words: list[bytes]) -> tuple[list[float], list[int], list[float]
         index, value = word.split(b":")
         indices.append(int(index))
         values.append(float(value))
-    if not all(left < right for left, right in pairwise([-1, *indices, MOST_FEATURES])):
+    if not all(left < right for left, right in pairwise([-1, *indices, MAX_FEATURES])):
         raise ValueError
     return labels, indices, values
 

@@ -13,7 +13,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
-from ...numerics.sparse_rows import MOST_FEATURES, SHARED, SparseRows
+from ...numerics.sparse_rows import MAX_FEATURES, SHARED, SparseRows
 from .events import Arm, Feature
 from .hashing import hash_feature_name
 from .table import as_text
@@ -85,10 +85,10 @@ class RowBuilder:
     """Collects features into `SparseRows`, one row after the other.
 
     Args:
-        n_features: Number of features. Names are hashed, which needs all `MOST_FEATURES`.
+        n_features: Number of features. Names are hashed, which needs all `MAX_FEATURES`.
     """
 
-    def __init__(self, n_features: int = MOST_FEATURES) -> None:
+    def __init__(self, n_features: int = MAX_FEATURES) -> None:
         self._n_features = n_features
         self._n_rows = 0
         self._rows = array("q")
@@ -107,7 +107,7 @@ class RowBuilder:
         self._n_rows += 1
 
     def _find_index(self, key: Any) -> int:
-        if isinstance(key, str) and self._n_features == MOST_FEATURES:
+        if isinstance(key, str) and self._n_features == MAX_FEATURES:
             return hash_feature_name(key)
         if isinstance(key, int | np.integer) and 0 <= key < self._n_features:
             return int(key)

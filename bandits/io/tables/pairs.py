@@ -10,7 +10,7 @@ import numpy as np
 
 from ...errors import UnsupportedProblem
 from ...numerics.arrays import FloatArray, IntArray
-from ...numerics.sparse_rows import MOST_FEATURES, SparseRows
+from ...numerics.sparse_rows import MAX_FEATURES, SparseRows
 from ...problem import Preparation
 from .hashing import hash_feature_name
 
@@ -50,7 +50,7 @@ def add_item_names(items: SparseRows, names: Sequence[str | None]) -> SparseRows
     """Give each item that has a name one more feature, for that name."""
     named_items = [k for k, name in enumerate(names) if name is not None]
     return SparseRows.of_entries(
-        (len(items), MOST_FEATURES),
+        (len(items), MAX_FEATURES),
         np.append(items.row, named_items),
         np.append(items.entries["index"], [hash_feature_name(f"id={names[k]}") for k in named_items]),
         np.append(items.entries["value"], np.ones(len(named_items))),
@@ -61,7 +61,7 @@ def make_pools(users: SparseRows, items: SparseRows, user: IntArray, item: IntAr
     """Return a sparse context for each user, with a pool of items: ``user`` and ``item``, (m,), are the pairs."""
     paired = items[item]
     return SparseRows.of_entries(
-        (len(users), MOST_FEATURES),
+        (len(users), MAX_FEATURES),
         np.append(users.row, user[paired.row]),
         np.append(users.entries["index"], paired.entries["index"]),
         np.append(users.entries["value"], paired.entries["value"]),
@@ -71,4 +71,4 @@ def make_pools(users: SparseRows, items: SparseRows, user: IntArray, item: IntAr
 
 def make_empty_rows(n: int) -> SparseRows:
     """Return the sparse rows of n users without features."""
-    return SparseRows.of_entries((n, MOST_FEATURES), [], [], [])
+    return SparseRows.of_entries((n, MAX_FEATURES), [], [], [])

@@ -12,7 +12,7 @@ from ...numerics.arrays import FloatArray
 from .encoders import load_sentence_transformer
 
 PADDING = -1  # in place of a token, after the end of a text
-MOST_TOKENS = 512  # every context has room for the longest text, and some models read tens of thousands
+MAX_TOKENS = 512  # every context has room for the longest text, and some models read tens of thousands
 _BATCH_SIZE = 1024  # texts for the tokeniser
 
 
@@ -39,7 +39,7 @@ def load_transformer_encoder(name: str) -> Any:
 def tokenise_texts(name: str, texts: Sequence[str]) -> FloatArray:
     """Return the token ids (n, L) of n texts, each followed by `PADDING`. L depends on the encoder alone."""
     model = load_transformer_encoder(name)
-    length = min(model.max_seq_length or MOST_TOKENS, MOST_TOKENS)
+    length = min(model.max_seq_length or MAX_TOKENS, MAX_TOKENS)
     prompt = model.prompts.get(model.default_prompt_name)
 
     tokens = np.full((len(texts), length), float(PADDING))

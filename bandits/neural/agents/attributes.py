@@ -17,7 +17,7 @@ from ...errors import PlayError
 from ...simulation.checking.used_names import list_reachable_names
 from .snapshots import copy_value, is_batched, is_same, list_data
 
-_MOST_COPIED = 2**18  # numbers in an attribute: to copy and compare more would take longer than a round
+_MAX_COPIED = 2**18  # numbers in an attribute: to copy and compare more would take longer than a round
 _SAMPLED = 1024  # numbers of a larger attribute's arrays, by which a change is noticed
 _UNSET = object()
 
@@ -70,7 +70,7 @@ class AgentAttributes:
             value = self._before[name]
             if isinstance(value, PerReplication):
                 self._own[name] = value.by_replication
-            elif _count_numbers(value) > _MOST_COPIED:
+            elif _count_numbers(value) > _MAX_COPIED:
                 self._samples[name] = _sample_numbers(value)
             else:
                 self._copies[name] = copy_value(value)
@@ -123,7 +123,7 @@ class AgentAttributes:
             if _sample_numbers(self._before[name]) != sample:
                 raise PlayError(
                     f"code for one replication has changed self.{name}, which all replications share, as it has over "
-                    f"{_MOST_COPIED:,} numbers: keep it in the network, with register_buffer"
+                    f"{_MAX_COPIED:,} numbers: keep it in the network, with register_buffer"
                 )
 
         changed = []

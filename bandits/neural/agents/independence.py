@@ -21,8 +21,8 @@ from ...protocol import Agent, Feedback, IntArray
 
 _SIZE = 4
 _WATCHED = 1  # neither the first nor the last lane, which an indexing bug tends to broadcast
-_MOST_ROUNDS = 64
-_MOST_SECONDS = 0.5  # of the first play
+_MAX_ROUNDS = 64
+_MAX_SECONDS = 0.5  # of the first play
 
 Play = Callable[[int, int, tuple[int, ...], Callable[[Agent], Agent]], object]
 
@@ -37,7 +37,7 @@ def check_independence(play: Play, horizon: int) -> None:
     Raises:
         PlayError: The replication chooses other arms.
     """
-    undisturbed_arms = _Watcher(disturbs=False).list_arms(play, min(horizon, _MOST_ROUNDS))
+    undisturbed_arms = _Watcher(disturbs=False).list_arms(play, min(horizon, _MAX_ROUNDS))
     disturbed = _Watcher(disturbs=True).list_arms(play, max(len(undisturbed_arms), 1))
 
     for t, (arm, other) in enumerate(zip(undisturbed_arms, disturbed, strict=False), start=1):
@@ -64,7 +64,7 @@ class _Watcher:
 
     def _wrap_agent(self, agent: Agent) -> Agent:
         self._agent = agent
-        self._end = math.inf if self._disturbs else time.process_time() + _MOST_SECONDS
+        self._end = math.inf if self._disturbs else time.process_time() + _MAX_SECONDS
         return self
 
     def act(self, t: int, context: Any = None) -> IntArray:

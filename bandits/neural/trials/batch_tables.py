@@ -15,7 +15,7 @@ from ...io.store.run_folder import SCHEMA
 if TYPE_CHECKING:
     from ..batch import Batch
 
-MOST_BYTES = 2 * 10**9  # of the files of a task: a page of Parquet holds less than 2 GiB
+MAX_BYTES = 2 * 10**9  # of the files of a task: a page of Parquet holds less than 2 GiB
 
 
 def build_metric_table(batches: list[Batch]) -> pa.Table:
@@ -76,14 +76,14 @@ def build_tensor_table(batches: list[Batch], keep: int) -> pa.Table | None:
 
 def set_large_folders_aside(batches: list[Batch]) -> list[str]:
     """Rename the folders that are too large for the table, to prevent their deletion. Return a warning for each."""
-    free_bytes = MOST_BYTES
+    free_bytes = MAX_BYTES
     warnings = []
     for batch in batches:
         size = sum(path.stat().st_size for path in _list_files(batch).values())
         if batch.scratch is not None and size > free_bytes:
             kept_folder = batch.scratch.rename(f"{batch.scratch}-kept")
             warnings.append(
-                f"warning: the run cannot hold more than {MOST_BYTES / 1e9:g} GB of files for a task, and replication "
+                f"warning: the run cannot hold more than {MAX_BYTES / 1e9:g} GB of files for a task, and replication "
                 f"{batch.replications[0]} wrote {size / 1e9:.2g} GB. Fetch them from {kept_folder} on {gethostname()}"
             )
         else:

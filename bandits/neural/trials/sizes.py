@@ -13,7 +13,7 @@ from ..devices import choose_device
 from ..experiment import NeuralExperiment
 from .cells import TrialCell
 
-_MOST_NAMED = 4  # parameters in the line
+_MAX_NAMED = 4  # parameters in the line
 
 
 def choose_size(
@@ -94,8 +94,8 @@ def _list_reductions(full_size: NeuralExperiment, small: NeuralExperiment) -> li
         # Mention dropped values only for text parameters, such as the names of methods.
         elif dropped and all(isinstance(spec.parameters.get(name, ""), str) for spec in full_size.trials):
             changed.append(f"without {name}={_format_values(dropped)}")
-    if len(changed) > _MOST_NAMED + 1:
-        changed[_MOST_NAMED:] = [f"and {len(changed) - _MOST_NAMED} more parameters"]
+    if len(changed) > _MAX_NAMED + 1:
+        changed[_MAX_NAMED:] = [f"and {len(changed) - _MAX_NAMED} more parameters"]
     return reductions + changed
 
 

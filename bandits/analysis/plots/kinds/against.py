@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 
-MOST_PANELS = 16
+MAX_PANELS = 16
 LOG_SCALE_DECADES = 1.5  # values that span at least this many decades get a logarithmic axis
 
 
@@ -96,9 +96,9 @@ def draw_against(
         }
 
     panels = list(dict.fromkeys(point.panel for point in points))
-    if len(panels) > MOST_PANELS:
+    if len(panels) > MAX_PANELS:
         raise BadParameter(
-            f"other parameters vary beside {parameter} and would make {len(panels)} panels, more than {MOST_PANELS}: "
+            f"other parameters vary beside {parameter} and would make {len(panels)} panels, more than {MAX_PANELS}: "
             "choose environments with --environment, or average over instances with --over"
         )
 

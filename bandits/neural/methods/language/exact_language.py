@@ -96,9 +96,8 @@ def sampled(denoise: Denoiser, length: int, tokens: int, steps: int, remask: flo
     probabilities[-1] = 1.0  # every token is hidden
 
     for i in range(steps, 0, -1):
-        per_token = compute_reverse_step(
-            log_p, states, i / steps, (i - 1) / steps, remask if i > 1 else 0.0
-        )  # (states, L, K)
+        # (states, L, K)
+        per_token = compute_reverse_step(log_p, states, i / steps, (i - 1) / steps, remask if i > 1 else 0.0)
         transitions = torch.ones(len(states), len(states), dtype=torch.float64)
         for position in range(length):
             transitions *= per_token[:, position][:, states[:, position]]

@@ -15,7 +15,7 @@ from .codecs import VAE, Autoencoder, ConvCodec
 from .data import load_images
 from .recipe_settings import SETTINGS
 
-_MOST_ERROR = {"ae16": 0.03, "vae16": 0.03, "mnist_codec": 0.03}  # limits of the held-out reconstruction error
+_MAX_ERROR = {"ae16": 0.03, "vae16": 0.03, "mnist_codec": 0.03}  # limits of the held-out reconstruction error
 
 
 @dataclass(frozen=True, eq=False)
@@ -60,7 +60,7 @@ class CodecRecipe:
         assert isinstance(model, Autoencoder | ConvCodec)
         x = load_images(settings["data"]).test
         error = float((model.decode(model.encode(x)) - x).square().mean())
-        return {"round_trip_mse": (error, _MOST_ERROR[self.name])}
+        return {"round_trip_mse": (error, _MAX_ERROR[self.name])}
 
 
 @dataclass(frozen=True, eq=False)

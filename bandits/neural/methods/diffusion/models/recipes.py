@@ -140,7 +140,7 @@ class _Eps:
             return {"mmd": self._discrepancy(model, parts(learnt)[0][::3], settings, seed)}
         held_out = _latents_or_data(settings, seed, "test")
         measured = {"held_out_loss": held_out_gate(self, model, learnt, held_out, settings)}
-        if self.name in _MOST_MMD:
+        if self.name in _MAX_MMD:
             measured["mmd"] = self._discrepancy(model, parts(held_out)[0], settings, seed)
         return measured
 
@@ -148,7 +148,7 @@ class _Eps:
         self, model: nn.Module, data: Tensor, settings: Mapping[str, Any], seed: int
     ) -> tuple[float, float]:
         samples = sample(model, data.shape[1:], schedule_of(settings), 200, steps=50, seed=seed)
-        return mmd(samples, data), _MOST_MMD[self.name]
+        return mmd(samples, data), _MAX_MMD[self.name]
 
 
 class _Flow(_Eps):
@@ -220,11 +220,11 @@ def mmd(x: Tensor, y: Tensor) -> float:
 
 # when trained: lat_eps -0.002, pix_eps 0.002 and 0.003 (linear: 0.047), unet_eps -0.0002; ts_conv 0.001, its changes as
 # large as real ones; ts_eps 0.06 (scaled_linear: 0.023), its samples too rough by 2.4
-_MOST_MMD = {"lat_eps": 0.02, "pix_eps": 0.06, "unet_eps": 0.02, "ts_eps": 0.1, "ts_conv": 0.02}
+_MAX_MMD = {"lat_eps": 0.02, "pix_eps": 0.06, "unet_eps": 0.02, "ts_eps": 0.1, "ts_conv": 0.02}
 
 _ALL: tuple[Any, ...] = (
     *map(CodecRecipe, ("ae16", "mnist_codec")), VAERecipe("vae16"),
-    *map(_Eps, (*_MOST_MMD, "mnist_latent", "mnist_pixel")), _Flow("mnist_flow"), _Prompted("prompted_flow"),
+    *map(_Eps, (*_MAX_MMD, "mnist_latent", "mnist_pixel")), _Flow("mnist_flow"), _Prompted("prompted_flow"),
     *map(Classifying, ("digit_classifier", "mnist_classifier", "painted_classifier", "style_classifier")),
     ResidualRecipe(),
 )  # fmt: skip  # a list of recipes
