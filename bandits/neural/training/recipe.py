@@ -46,7 +46,7 @@ class Draws:
         return torch.from_numpy(self._generator.random(shape, dtype=np.float32)).to(self._device)
 
     def spread(self, count: int) -> Tensor:
-        """Draw one float32 time from each of ``count`` equal strata of [0, 1), which reduces the loss's variance."""
+        """Draw stratified float32 times, one in each of ``count`` equal parts of [0, 1), to reduce the variance."""
         drawn = ((np.arange(count) + self._generator.random()) / count).astype(np.float32)
         return torch.from_numpy(np.minimum(drawn, np.float32(1 - 2**-24))).to(self._device)
 
@@ -91,7 +91,7 @@ class Recipe(Protocol):
         """Post-process the trained model, for example by scaling its latents."""
 
     def gates(self, model: nn.Module, settings: Mapping[str, Any], seed: int) -> dict[str, tuple[float, float]]:
-        """Return each quality metric as (value, upper limit). The limits apply only to the default settings."""
+        """Return quality checks as (value, upper limit). With default settings, a model above a limit is rejected."""
 
 
 def mean_loss(recipe: Recipe, model: nn.Module, data: Data, settings: Mapping[str, Any]) -> float:
@@ -105,7 +105,7 @@ def mean_loss(recipe: Recipe, model: nn.Module, data: Data, settings: Mapping[st
 def held_out_gate(
     recipe: Recipe, model: nn.Module, learnt: Data, held_out: Data, settings: Mapping[str, Any]
 ) -> tuple[float, float]:
-    """Return the held-out loss and its upper limit, which is 1.1 times the training loss.
+    """Return the held-out loss and its upper limit, which is 1.1 times the loss on the training data ``learnt``.
 
     A model that has memorised the training data reproduces them, and is a poor prior for anything else.
     """

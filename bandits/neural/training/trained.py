@@ -45,7 +45,8 @@ class Trained:
     Attributes:
         model: The model, frozen, with averaged weights.
         key: Hash of the code, data, settings and seed.
-        facts: Recipe, settings, seed, curve as [step, loss] pairs, gates, seconds, torch and digest of the weights.
+        facts: Metadata of the training: ``recipe``, ``settings``, ``seed``, ``curve`` ([step, loss] pairs), ``gates``
+            (quality checks), ``seconds``, ``torch`` (the version), ``device`` and ``digest`` (of the weights).
     """
 
     model: nn.Module
@@ -118,7 +119,7 @@ class _CacheEntry:
         self.recipe = recipe
         self.seed = seed
         self.settings = {**recipe.settings, **changes}
-        with randomness_kept(CPU, seed):  # the same data in every process, even if they are drawn without a generator
+        with randomness_kept(CPU, seed):  # the same data in every process, even if drawn from the global generators
             self.data = recipe.data(self.settings, seed)
         self.key = _content_key(recipe, self.settings, seed, self.data)
         self.facts_file = cache_folder() / "weights" / f"{recipe.name}-{self.key}.json"

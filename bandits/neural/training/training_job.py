@@ -112,7 +112,7 @@ class TrainingJob(Job):
             self._news_file.write_text(line, encoding="utf-8")
 
     def progress_note(self, since: float) -> str | None:
-        """Describe the progress of the training, if a process on this machine runs it."""
+        """Return the training's last progress line, if written on this machine after the Unix time ``since``."""
         try:
             fresh = self._news_file.stat().st_mtime >= since
             return self._news_file.read_text(encoding="utf-8") if fresh else None
