@@ -15,7 +15,7 @@ from ...io.store.run_folder import SCHEMA
 if TYPE_CHECKING:
     from ..batch import Batch
 
-MAX_BYTES = 2 * 10**9  # of the files of a task: a page of Parquet holds less than 2 GiB
+MAX_BYTES = 2 * 10**9  # limit on the total size of a task's files: a page of Parquet holds less than 2 GiB
 
 
 def build_metric_table(batches: list[Batch]) -> pa.Table:

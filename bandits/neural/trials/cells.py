@@ -145,7 +145,8 @@ class TrialCell:
         """The models that the trial needs.
 
         Raises:
-            UsageError: The trial's ``needs`` fails, or returns no trainings, or an unknown recipe or setting.
+            UsageError: The trial's ``needs`` fails, returns something other than `Training` objects, or names an
+                unknown recipe or setting.
         """
         instance = self.trial.build()
         if not supports(instance, SupportsNeeds):

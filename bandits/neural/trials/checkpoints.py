@@ -34,7 +34,7 @@ from .cells import TrialCell
 from .early_stopping import Until
 
 EVERY_S = 10.0  # least time between two checkpoints
-_MAX_TIME_SHARE = 0.05  # of the time that checkpoints may take
+_MAX_TIME_SHARE = 0.05  # largest fraction of the run time that is spent on checkpoints
 _STALE_S = 30 * 86_400.0  # age at which an abandoned checkpoint is removed
 
 
@@ -46,7 +46,8 @@ class Checkpoint:
         first: First replication of the batch.
         size: Number of replications.
         device: The torch device.
-        until: When the batch is stopped; a checkpoint from beyond that, which another search has left, is ignored.
+        until: The batch's early-stopping rule. A checkpoint that has already reached the stop, as another
+            hyperparameter search may leave behind, is ignored.
         kernels: The choice of kernels on a GPU.
 
     Attributes:

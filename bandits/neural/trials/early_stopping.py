@@ -14,7 +14,7 @@ class Stopped(BaseException):
 
 @dataclass(frozen=True)
 class Until:
-    """When a trial is stopped: at a step, or as soon as it diverges.
+    """Early-stopping rule: stop a trial at a given step, or as soon as it diverges.
 
     Attributes:
         metric: The metric that is watched. After step 0, a value that is NaN or infinite stops the trial.

@@ -40,9 +40,9 @@ if TYPE_CHECKING:
 
 
 AT_ONCE = 64  # replications per batch of a trial that declares none
-TOLERANCE = 1e-5  # of a metric, relative, between devices and versions of torch
-_GUESS_S = 1.0  # per replication, where a trial has no pilot
-_QUICK_S = 1.0  # a faster batch is run twice as a check, once for each of the user's trials
+TOLERANCE = 1e-5  # relative tolerance of a metric that is replayed on another device or version of torch
+_GUESS_S = 1.0  # assumed seconds per replication of a trial without ``pilot`` parameters (see `Trial`)
+_QUICK_S = 1.0  # the first batch of a user's trial that takes fewer seconds is rerun, to check reproducibility
 
 _fits: dict[str, int] = {}  # by job: the size of batch that was left after halving, in this process
 _repeated: set[str] = set()  # names of the trials that this process has run twice
@@ -100,9 +100,9 @@ class TrialJob(SpecifiedJob):
             pass
 
     def estimate(self) -> Estimate:
-        """Time one batch of the trial's pilot, and extrapolate to the full trial."""
+        """Time one batch with the trial's reduced ``pilot`` parameters, and extrapolate to the full trial."""
         seconds = None
-        with suppress(Exception, SystemExit):  # the GPUs are in the cluster, or the trial breaks: the run says how
+        with suppress(Exception, SystemExit):  # no local GPU, or an error that the real run will report
             seconds = self._time_pilot()
         if self.device == "cuda":  # this process may be the driver, whose workers need the memory
             _free_memory()
@@ -152,7 +152,7 @@ class TrialJob(SpecifiedJob):
         tensors = outputs[0].tensors
         batches = -(-self.replications // size)
         row_bytes = len(encode(outputs[0].rows)) - len(encode(outputs[0].rows.slice(0, 1)))
-        file_bytes = 0  # bytes of every batch
+        file_bytes = 0  # bytes of the files, which every batch saves
         tensor_bytes = 0  # bytes of the tensors, which only the first replications keep
         if tensors is not None:
             file_bytes = tensors["file"].nbytes if "file" in tensors.column_names else 0
@@ -165,7 +165,7 @@ class TrialJob(SpecifiedJob):
             rows=256,
             chunk=self.at_once,
             grain=self.at_once,
-            measured=bool(self.cell.attribute("pilot", None)),  # in the run
+            measured=bool(self.cell.attribute("pilot", None)),  # a real run can time only a trial with a pilot
             warm_up=max(0.0, times[1] - start - seconds),
             size=((row_bytes + file_bytes) * batches + tensor_bytes) / self.replications,
         )
@@ -174,7 +174,8 @@ class TrialJob(SpecifiedJob):
         """Run replications ``first .. first + count - 1``, batch by batch.
 
         Returns:
-            Rows sorted by (replication, step, metric), tensors kept, and as facts: device, torch, batches and notes.
+            Rows sorted by (replication, step, metric), the saved tensors, and metadata such as device, torch, batches
+            and notes.
 
         Raises:
             PlayError: The trial failed; the message names the replications.
@@ -248,7 +249,7 @@ class TrialJob(SpecifiedJob):
         return replayed
 
     def _check_repeatable(self, done: Batch) -> list[str]:
-        """Run a quick batch of a user's trial again, and return a note if `replay` would find a difference."""
+        """Run a finished batch of a user's trial again, and return a note if `replay` would find a difference."""
         name = self.cell.trial.name
         if self.built_in or name in _repeated or self.kernels.determinism == "off":
             return []

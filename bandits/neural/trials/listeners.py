@@ -3,7 +3,7 @@
 A function receives the metrics of whole batches. A class with the method ``begin`` has one object for each
 replication, which is what an experiment tracker calls a run (see `bandits.register_listener`).
 
-Listeners are called in the worker process that runs the batch. Pilots and replays call no listeners. A listener's
+Listeners are called in the worker process that runs the batch. Timing runs and replays call no listeners. A listener's
 draws from the global random generators change no result.
 """
 

@@ -110,7 +110,7 @@ class ModelCache:
         return snapshot
 
     def _restore(self, lent: dict[Any, Snapshot], known: set[Hashable]) -> None:
-        """Restore models, oldest snapshots last: models may share parts, which a newer snapshot saw changed."""
+        """Restore models, oldest snapshots last: a newer snapshot may include changes to a part that models share."""
         new = [full_key for full_key in lent if full_key not in known]
         notes = []
         if self._shared:
@@ -128,7 +128,7 @@ class ModelCache:
                 notes.append(f"batch.model({full_key[0]!r}) {cause}, and is loaded again: change a copy.deepcopy of it")
 
         for full_key in new:
-            # The model was made by changing another model, and will be made so again.
+            # This model was built by modifying another, whose restoration has undone that. Build it anew next time.
             if len(lent) > 1 and lent[full_key].differs():
                 self._forget(full_key)
         for note in notes:
@@ -144,7 +144,7 @@ class ModelCache:
 
     @property
     def held(self) -> int:
-        """Bytes held, with the copies that restore models."""
+        """Bytes of all cached models and of their snapshots."""
         return count_tensor_bytes(list(self._models.values())) + sum(
             snapshot.size for snapshot in self._snapshots.values()
         )

@@ -13,7 +13,7 @@ from ..devices import choose_device
 from ..experiment import NeuralExperiment
 from .cells import TrialCell
 
-_MAX_NAMED = 4  # parameters in the line
+_MAX_NAMED = 4  # changed parameters that the notice names before it says "and N more"
 
 
 def choose_size(

@@ -25,13 +25,13 @@ import torch
 from torch import Tensor, nn
 
 COPIED = 32 * 2**20  # bytes per model
-_COLUMNS = 1021  # of a checksum; a prime, so that rows of weights that change places are noticed
+_COLUMNS = 1021  # columns of the table that a checksum sums; a prime, so that swapped rows of weights are noticed
 _PLAIN = frozenset({str, int, float, bool, bytes, type(None)})
 _PROCESS_WIDE_TYPES = (type, ModuleType, logging.Logger, Thread)
 
 
 class Snapshot:
-    """The state of a model: of all that can be reached through containers and attributes.
+    """The saved state of a model, including everything reachable through its containers and attributes.
 
     Args:
         model: A module, a tensor, or any object that holds modules or tensors, such as a pipeline.
@@ -158,7 +158,7 @@ class TensorState:
         """Until `restore`, `keep` the values when a gradient arrives."""
         tensor = self.tensor
         if self.copy is None and tensor.is_leaf and tensor.is_floating_point() and not tensor.is_inference():
-            required = tensor.requires_grad  # only such a tensor takes a hook, which then stays
+            required = tensor.requires_grad  # adding a hook needs requires_grad; the hook survives the reset
             tensor.requires_grad_().register_hook(torch.utils.hooks.unserializable_hook(lambda _: self.keep()))
             tensor.requires_grad_(required)
 
@@ -189,7 +189,7 @@ def _list_hooks(tensor: Tensor) -> list[dict[int, Any]]:
 
 
 def _compute_checksum(tensor: Tensor) -> Tensor:
-    """Return the column sums, modulo 2^64, of the bytes as a table of words.
+    """Return the column sums, modulo 2^64, of the bytes as a table of 64-bit integers.
 
     This takes one pass over the memory, on the tensor's device.
     """

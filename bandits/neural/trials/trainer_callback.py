@@ -14,7 +14,7 @@ from transformers import TrainerCallback
 from ...errors import BadParameter
 from .early_stopping import Stopped
 
-_CHECKPOINT = "checkpoint-"  # and the step: a folder that the Trainer writes
+_CHECKPOINT = "checkpoint-"  # prefix of the Trainer's checkpoint folders, followed by the step
 _TIMES = ("_runtime", "_per_second", "_time")  # timings differ between runs
 _NOT_OF_THE_MODEL = ("learning_rate", "total_flos", "num_input_tokens_seen")
 
@@ -83,7 +83,7 @@ class ResumableCallback(MetricCallback):
         self._saved_step: int | None = None
 
     def on_train_begin(self, args: Any, state: Any, control: Any, **_: Any) -> None:
-        """Delay stops from here on."""
+        """Defer early stopping to the end of a step, for as long as training runs."""
         self._training = True
 
     def on_step_begin(self, args: Any, state: Any, control: Any, **_: Any) -> None:
@@ -115,7 +115,7 @@ class ResumableCallback(MetricCallback):
                 raise
             self._stopped = True
             may_continue = self._on_checkpoint is not None and not (self._diverged or control.should_training_stop)
-            if may_continue and not args.load_best_model_at_end:  # there, one more checkpoint might become the best
+            if may_continue and not args.load_best_model_at_end:  # an extra checkpoint might be loaded as the best
                 control.should_save = True
 
     def on_save(self, args: Any, state: Any, control: Any, **_: Any) -> None:
