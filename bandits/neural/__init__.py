@@ -5,4 +5,4 @@ Nothing here is imported by ``import bandits``: this subpackage needs the extra 
 job runs.
 """
 
-NOISE_VERSION = 2  # raised when the same seed and replication log other numbers: other draws, or their precision
+NOISE_VERSION = 2  # increase this when the draws for a given seed and replication change, even in precision

@@ -69,7 +69,8 @@ class NeuralExperiment:
         trials: Trials, from `trial`.
         replications: Number of independent replications R of each trial.
         seed: Seed of all randomness; replication r uses (seed, r).
-        smoke: Changes for the small version: fields, and parameters as ``name.parameter`` or ``*.parameter``.
+        smoke: Changes for ``--smoke``, the small version: fields, and parameters as ``name.parameter`` or
+            ``*.parameter``.
         keep: The report shows tensors of this many replications.
         against: For each task, the trial that the others are compared with. By default, every pair is compared.
         claim: The claim to test, in a sentence that names its source. The report starts with the claim and the result.
@@ -123,7 +124,7 @@ class NeuralExperiment:
         return dataclasses.replace(self, **changes)
 
     def smoked(self) -> NeuralExperiment:
-        """Return the small version, by default with at most 2 replications."""
+        """Return the small version that ``--smoke`` runs, by default with at most 2 replications."""
         fields = {name: value for name, value in self.smoke.items() if name in _SMOKE_FIELDS}
         smoke_experiment = self.replace(**(fields or {"replications": min(2, self.replications)}))
         for target, value in self.smoke.items():
@@ -161,7 +162,7 @@ class NeuralExperiment:
             new = expand_specs(specs, rows)
             return list({compute_key({spec.name: spec.identity}): spec for spec in new}.values())
 
-        # A sweep leaves no single trial to mark.
+        # After a sweep, ``against`` and ``about`` would name several trials of a task, so both are cleared.
         chosen: dict[str, Sequence[Spec]] = dict.fromkeys(_MARKED_TRIAL_FIELDS, ())
         if len(rows) == 1:
             chosen = {name: changed(getattr(self, name)) for name in _MARKED_TRIAL_FIELDS}
@@ -264,7 +265,7 @@ class NeuralExperiment:
         return placed.on(resolve_model_path(model), digest)
 
     def options_for(self, declared: Mapping[str, Any]) -> dict[str, Any] | None:
-        """Return the options of ``bandits run`` that repeat a declared experiment; None if there are none."""
+        """Return the ``bandits run`` options that reproduce ``declared``, an output of `as_json`; None if none do."""
         sizes = {size: declared[size] for size in ("replications", "seed")}
         candidates = [self]
         paths = {}
@@ -399,5 +400,5 @@ class NeuralExperiment:
         return NeuralExperiment(**fields, claim=data.get("claim", ""))
 
 
-_MARKED_TRIAL_FIELDS = ("against", "about")  # some of the trials
+_MARKED_TRIAL_FIELDS = ("against", "about")  # fields that list a subset of ``trials``
 _SMOKE_FIELDS = ("replications", "trials", "seed", "keep", *_MARKED_TRIAL_FIELDS)

@@ -50,7 +50,7 @@ class Noise:
     def uniform(self, *shape: int) -> Tensor:
         """Return uniform draws from [0, 1), (B, *shape)."""
         draws = self._draw(np.random.Generator.random, shape)
-        return draws.clamp_(max=1 - torch.finfo(self.dtype).eps / 2)  # rounded, one in 2^25 would be 1
+        return draws.clamp_(max=1 - torch.finfo(self.dtype).eps / 2)  # in float32, 1 in 2^25 would round to 1
 
     def permutation(self, n: int) -> Tensor:
         """Return a random order of 0 .. n-1 for each sample, int64 (B, n)."""

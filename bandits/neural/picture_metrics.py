@@ -32,10 +32,10 @@ if TYPE_CHECKING:
     from ..analysis.results.trial_log import NeuralLog
 
 
-MADE, REAL = ("restored", "edited", "drawn"), ("truth", "given", "reference")  # tensors of the trials, in this order
-FEWEST = 3  # images: the jackknife leaves one out, and KID needs two
-AT_ONCE = 32
-SMALLEST = 64  # pixels on a side that AlexNet takes; smaller images are enlarged
+MADE, REAL = ("restored", "edited", "drawn"), ("truth", "given", "reference")  # tensor names; the first found is used
+FEWEST = 3  # minimum number of images: the jackknife leaves one out, and KID needs two
+AT_ONCE = 32  # images per forward pass of the feature network
+SMALLEST = 64  # minimum side in pixels for AlexNet; smaller images are enlarged
 USUAL = {  # networks that papers use, each with its package and the URL of its weights
     "lpips": ("torchvision", "https://download.pytorch.org/models/alexnet-owt-7be5be79.pth"),
     "inception": (
@@ -47,7 +47,7 @@ Images = NDArray[np.uint8]  # (n, 3, H, W)
 
 
 def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
-    """Compare the images of each trial with the real images: one row per trial.
+    """Compute LPIPS or KID between each trial's images and the real images: one row per trial.
 
     Args:
         log: Log of a run whose trials kept images and their ground truth.
@@ -55,7 +55,8 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
             cache of the hub.
 
     Returns:
-        Columns trial, metric ("lpips" or "kid"), mean, low, high (a 95 % interval over images) and pictures.
+        Columns trial, metric ("lpips" or "kid"), mean, low, high (a 95 % interval over images) and pictures (the number
+        of images).
 
     Raises:
         NotLogged: No trial kept as many images as are needed.

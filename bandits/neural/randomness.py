@@ -53,7 +53,7 @@ def randomness_kept(device: torch.device, seed: int | None = None) -> Iterator[N
         seed: A seed for all generators; None keeps the current states.
     """
     python_state, numpy_state = random.getstate(), np.random.get_state()  # noqa: NPY002 - trials may draw from it
-    gpus = range(torch.cuda.device_count()) if device.type == "cuda" else []  # a seed reaches all that are visible
+    gpus = range(torch.cuda.device_count()) if device.type == "cuda" else []  # seeding affects every visible GPU
     with torch.random.fork_rng(devices=gpus):
         try:
             if seed is not None:
