@@ -2,8 +2,8 @@
 
 A polynomial of degree 7 (36 terms) predicts the largest displacement of a spring from its stiffness and driving
 frequency. The metric `error` is the sum of squared errors, relative to the labels' sum of squares: 0.0029 with all
-rows labelled. The last three agents are controls: sets with a large determinant, the same probabilities without
-spreading, and equal probabilities. Half a minute on two cores; `--horizon` is the number of labels.
+rows labelled. The last three agents are controls: volume sampling, independent draws by leverage score, and uniform
+sampling. Half a minute on two cores; `--horizon` is the number of labels.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script

@@ -6,7 +6,7 @@ from other images, among which some kinds of handwriting are missing. The reward
 in each replication.
 
 `ask_neighbours` looks next to known errors. `gp_ucb` is told that 10 % of the predictions are wrong, and its `length`
-was chosen on pools of the other kind, `made`. `gp_cdpp` is the published method. Two minutes on two cores.
+was chosen on the synthetic pools (`data=made`). `gp_cdpp` is the published method. Two minutes on two cores.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script

@@ -27,8 +27,8 @@ class AttentionRegression:
 
     Args:
         method: "softmax" or "linear" attention; "gpt2", a GPT-2 with two small blocks, which needs 1000 steps;
-            "least_squares", a linear fit to each context; or "cross_validated", the best window for each context. The
-            last two learn nothing across contexts.
+            "least_squares", a linear fit to each context; or "cross_validated", a kernel smoother whose bandwidth is
+            chosen for each context. The last two learn nothing across contexts.
         data: "linear" or "cosine": functions of a direction w in a plane that all contexts of a replication share.
             "linear" has slope 1, "cosine" is cos(3 w.x). "diabetes": 442 real patients, of whom 142 are held out.
         examples: Examples in a context.

@@ -22,9 +22,9 @@ _FIXED: dict[str, Any] = {"examples": 100, "lipschitz": 2.0, "noise_std": 1.0}
 class AttentionWindow:
     """In-context learning of affine functions: logs the excess error of the learnt attention window kappa.
 
-    Inputs lie on the sphere, and the error is relative to the best window. `window_theory` finds the best window, and
-    is exact for many examples. With few examples, a learnt window can be slightly better: then the ``excess_error`` is
-    below 0.
+    Attention weights are softmax(kappa x.q) for a query q, so a larger kappa is a narrower window. Inputs x lie on the
+    sphere, and the error is relative to the best window. `window_theory` finds the best window, and is exact for many
+    examples. With few examples, a learnt window can be slightly better: then the ``excess_error`` is below 0.
 
     Args:
         method: "learnt"; or "fixed", the best window for L = 2, sigma = 1 and n = 100, whatever the functions are.

@@ -5,8 +5,9 @@ counts errors, and so is linear where no rule is right on all rows. `ucb1` ignor
 frequent class: the control. The neural agents alone can learn rules that are not linear.
 
 Each agent has one of six settings, tried on other replications of 2,000 rounds: the chosen setting is good on all three
-sets, and mostly explores least. SquareCB also plays with the theoretical rate, which explores nearly all the time over
-so few rounds. Needs scikit-learn (`pip install -e '.[data]'`). Some minutes on two cores, seconds with --smoke.
+sets, and is usually the one that explores least. SquareCB also plays with the theoretical rate, which explores nearly
+all the time over so few rounds. Needs scikit-learn (`pip install -e '.[data]'`). Some minutes on two cores, seconds
+with --smoke.
 
 References:
     Bietti, Agarwal and Langford, "A Contextual Bandit Bake-off", JMLR 22 (2021), for the setting; the data sets, agents

@@ -2,7 +2,7 @@
 
 2,400 requests were put to three language models and a calculator (`benchmarks/neural/language_models.py`). A right
 answer brings 1 point. The largest model costs 0.10, a smaller model 0.02, and the calculator nothing.
-Agents see eight numbers made from the words of a request, and choose a model.
+Agents see eight features computed from the words of a request, and choose a model.
 
 Agents play twice: with default parameters, and with the best of six settings. The settings were tried on other
 replications (seed 5, with the same table): alpha and scale from 0.02 to 1, epsilon from 0 to 0.2, gamma from 30 to

@@ -95,7 +95,7 @@ class EditMnist(Edit):
         return _COUNTS[self.part][self.edit]
 
     def needs(self) -> Sequence[Training]:
-        """List the networks to train: the codec, the latent flow, and the classifier that scores the edits."""
+        """List the networks to train: the autoencoder, the latent flow, and the classifier that scores the edits."""
         names = ("mnist_codec", "mnist_flow", "mnist_classifier")
         codec, flow, classifier = (max(1, round(SETTINGS[name]["steps"] * self.training)) for name in names)
         return [

@@ -6,8 +6,8 @@ network is good enough:
     bandits run editing_tuning --full --out results/tuning
     bandits show results/tuning --best edit_score --for-each edit,method
 
-The chosen values are in `editing_parameters`. The smoke size tests the code: networks of a hundredth of the
-training, two images, nine calls of the network.
+The chosen values are in `editing_parameters`. The smoke size tests the code: 1 % of the training steps, two images,
+nine calls of the network.
 """
 
 from __future__ import annotations

@@ -2,7 +2,8 @@
 
 An unconditional model of digits is to deliver 100 images of one digit. Every method has the same budget of images from
 the sampler, including the 100 delivered images. "reinforce" is the policy gradient without clipping in its strongest
-form, with one step for each group. "find_unclipped" takes FIND's four steps, and so shows what the clipping does.
+form, with one gradient step for each group of sampled images. "find_unclipped" takes FIND's four steps, and so shows
+what the clipping does.
 
 Each method that learns had eight candidates for each budget, and got the one with the best reward on another seed:
 

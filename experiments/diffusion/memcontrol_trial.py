@@ -23,7 +23,7 @@ SPLIT = (100, 700, 700)  # sizes of the training, validation and test sets
 REPEATED = 5  # training images that are duplicated
 ADAPTER_RATES = [0.004, 0.01, 0.02]  # methods without a search use the last rate
 FULL_RATES = [0.0002, 0.0006, 0.002]
-SHOWN = 4  # samples on a side of the picture
+SHOWN = 4  # the report shows a grid of SHOWN x SHOWN samples
 
 
 @register_trial(

@@ -5,7 +5,8 @@ still fits the prompt (Rout et al., ICLR 2025).
 
 A reference shows another digit than the one asked for. Methods see features of a network that tells five styles apart;
 the judges of style and digit are networks that the methods never see. "none" ignores the reference, and "guidance" is
-the gradient of the same cost taken through the model, as in DPS. Every method had six hyperparameter candidates.
+the gradient of the same cost taken through the model, as in DPS. "proximal" and "exact" are RB-Modulation's two optimal
+controls. Every method had six hyperparameter candidates.
 
 Results: one network and 150 images (``bandits run rb_modulation --smoke --replications 150``; 95 % intervals
 over images; other networks may differ):
@@ -25,9 +26,10 @@ the authors' code ("published") change digits before colours.
 Images are clipped to the displayable range before evaluation. The control leaves this
 range more often than guidance. Without clipping, the control would seem to miss the true colours.
 
-The network here has no attention to a reference. `reference_attention` has one, for the method's other half.
+The network here does not attend to the reference. `reference_attention` tests the method's other half, attention
+feature aggregation.
 
-The quick size is one network and 24 images, the full size three networks and 500 images.
+The smoke size is one network and 24 images, the full size three networks and 500 images.
 
 ``--model FOLDER`` draws a prompt in the style of photographs with a pre-trained pipeline of Stable Cascade instead, as
 the authors do. This mode has not been run on real weights.

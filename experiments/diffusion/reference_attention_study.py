@@ -1,13 +1,14 @@
 """Content leakage in stylisation: attention feature aggregation and its baselines on coloured MNIST.
 
-Where a network attends to prompt and reference in one row of tokens ("concat"), the reference's content comes along
-with the style. Attention feature aggregation (AFA) averages attentions to the prompt, to the reference and to both. The
-paper's claim: that keeps the content out (Rout et al., ICLR 2025). "afa+control" is the whole of RB-Modulation.
+Where a network attends to prompt and reference in one sequence of tokens ("concat"), the reference's content comes
+along with the style. Attention feature aggregation (AFA) averages attentions to the prompt, to the reference and to
+both. The paper's claim: that keeps the content out (Rout et al., ICLR 2025). "afa+control" is the whole of
+RB-Modulation.
 
 The network is a small transformer that is told the digit and shown a reference. In training each image was its own
 reference, as for Stable Cascade. So the digit of a reference can leak; that digit always differs from the target digit.
 Every method had eight hyperparameter candidates. Guidance is by the digit alone, with the reference in the empty
-prompt, too. The last two rows follow the authors: no reference there, and a weight of 3.
+prompt, too. The last three rows follow the authors: no reference there, and a weight of 3.
 
 Results: three networks and 150 images (``bandits run reference_attention --full --replications 150``; 95 %
 intervals over images and networks):
@@ -26,13 +27,13 @@ intervals over images and networks):
     afa               0.02                 0.49 [0.31, 0.68]    0.87 [0.80, 0.93]    0.42 [0.28, 0.58]    0.58
 
 With the authors' guidance the claim holds: image by image, AFA leaks less than concat by 0.36 [0.27, 0.45]. The price
-is style, which every second image loses; so both are right about equally often. Guidance by the digit alone ends the
-leak without that price: there concat is ahead by 0.65 [0.57, 0.72] of "both".
+is style, which every second image loses; so AFA and concat get both style and digit right about equally often. Guidance
+by the digit alone ends the leak without that price: there concat is ahead by 0.65 [0.57, 0.72] of "both".
 
-With control, AFA, concat and no attention to the reference bring the style about equally often. Concat comes closer to
-the true colours, by 0.14 [0.10, 0.19] than AFA. The networks train for only minutes; other networks may differ.
+With control, AFA, concat and no attention to the reference bring the style about equally often. Concat's colour error
+is 0.14 [0.10, 0.19] below AFA's. The networks train for only minutes; other networks may differ.
 
-An added branch of attention, as in IP-Adapter, is not part of this study. The quick size is one network and 24 images,
+An added branch of attention, as in IP-Adapter, is not part of this study. The smoke size is one network and 24 images,
 the full size three networks and 500 images.
 """
 

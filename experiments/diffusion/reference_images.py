@@ -44,7 +44,7 @@ class ReferenceMnist(StyleMnist):
         options: Parameters of the control, such as ``{"rate": 0.1}``. Omitted parameters keep the defaults.
         scale: Weight of classifier-free guidance.
         guided_by: "digit" keeps the reference in the empty prompt. "prompt" leaves the reference out, and rescales the
-            guided noise nearly to the spread without guidance, as the authors' code does.
+            guided noise towards the standard deviation without guidance, as the authors' code does.
         part: "test", or "validation" for choosing parameters.
         model_seed: Seed of the generating network.
         training: Fraction of the recipes' training steps. Less than 1 is faster but worse.
@@ -80,7 +80,7 @@ class ReferenceMnist(StyleMnist):
 
     @property
     def steering(self) -> str:
-        """The method of `steered` that guides the sampler."""
+        """The method of `generate_in_style` that guides the sampler."""
         return self._steering
 
     def model(self, *parts: Any) -> PromptedDigits:

@@ -49,7 +49,7 @@ PLAIN = _make_grid(("omega",), (0.3,), (0.8,), (2.0,), (5.0,), (12.0,))
 PROJECTED = _make_grid(("omega",), (0.8,), (2.0,), (5.0,), (12.0,), (30.0,))  # for MCG, which needs larger weights
 GLUED = _make_grid(("omega", "gamma"), (0.5, 0.1), (0.5, 0.5), (2.0, 0.1), (2.0, 0.5), (5.0, 1.0))
 INNER = _make_grid(("omega",), (0.15,), (0.4,), (1.0,), (2.5,), (6.0,))
-TRACED = [  # three settings with the trace as this project derives it, and two with the paper's
+TRACED = [  # three settings with STSL's Hessian trace term as this project derives it, and two with the paper's
     *_make_grid(("omega", "eta"), (1.0, 0.002), (2.5, 0.002), (6.0, 0.002)),
     *(setting | PAPERS_TRACE for setting in _make_grid(("omega", "eta"), (1.0, 0.02), (2.5, 0.02))),
 ]
@@ -63,7 +63,7 @@ METHODS: Mapping[str, TunedMethod] = {
     "latent DPS": TunedMethod("latent_dps", PLAIN),
     "GML-DPS": TunedMethod("gml_dps", GLUED),
     "PSLD": TunedMethod("psld", GLUED),
-    "first order": TunedMethod("stsl_biased", PLAIN, calls=3),  # its forward start takes a call for each step
+    "first order": TunedMethod("stsl_biased", PLAIN, calls=3),  # includes a call for its initial inversion
     "inner steps": TunedMethod("stsl", INNER, calls=7, fixed={"eta": 0.0}),
     "STSL": TunedMethod("stsl", TRACED, calls=12),
 }

@@ -35,12 +35,13 @@ class Restore:
     """Base class that validates and stores the parameters that the trials share.
 
     Args:
-        method: zero_fill, tikhonov, codec_ceiling, dps, mcg, ddrm, latent_dps, gml_dps, psld, stsl or stsl_biased.
+        method: zero_fill, tikhonov, codec_ceiling (the autoencoder's reconstruction of the true image), dps, mcg, ddrm,
+            latent_dps, gml_dps, psld, stsl or stsl_biased.
         operator: random (inpainting), box (inpainting), pool (super-resolution), gaussian_blur or motion_blur.
         sigma_y: Standard deviation of the measurement's noise.
         steps: Steps of the sampler.
         options: Parameters of the method, such as ``{"omega": 1.0, "gamma": 0.1}``. Omitted parameters keep the
-            defaults. A measurement is put back by the adjoint, but averages of blocks by the pseudo-inverse.
+            defaults. The option ``projection`` defaults to "pinv" for the operator "pool", and to "adjoint" otherwise.
         samples: Number of samples whose mean is the restoration. The controls draw nothing, and run once.
     """
 
@@ -161,7 +162,7 @@ class RestoreMixture(Restore):
     ) -> None:
         super().__init__(method, operator, sigma_y, steps, options)
         if method not in OWN and "clip" in TAKES.get(method, ()):
-            self.parameters.setdefault("clip", False)  # these images have no range
+            self.parameters.setdefault("clip", False)  # these images are not confined to [-1, 1]
         if sigma_y == 0:
             raise ValueError("sigma_y must be positive: without noise the posterior has no density")
         checks.whole("chains", chains, 2, 10_000)

@@ -29,7 +29,8 @@ class Images:
 
     Attributes:
         data: The data set's name in `bandits.neural.methods.diffusion.models.data`.
-        codec, latent, pixel, judge: Recipes: a codec, noise predictors on latents and on pixels, and a classifier.
+        codec, latent, pixel, judge: Recipes: an autoencoder, noise predictors on latents and on pixels, and a
+            classifier.
         counts: Numbers of validation and test images.
         factor: Pixels on a side of the blocks of super-resolution.
     """
@@ -87,7 +88,7 @@ class RestoreImages(Restore):
 
     @property
     def items(self) -> int:
-        """The number of images in ``part``. Replication r uses image r, with a separate mask and start."""
+        """The number of images in ``part``. Replication r uses image r, with its own mask and initial noise."""
         return self.images.counts[self.part]
 
     def needs(self) -> Sequence[Training]:

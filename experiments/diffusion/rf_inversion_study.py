@@ -2,8 +2,9 @@
 
 Edits turn a 3 into an 8, a 1 into a 7 and a 9 into a 4, or a rough painting into a digit. All methods use one flow,
 which is told the digit, make about equally many network calls, and have parameters chosen from twelve candidates on
-validation images (`editing_tuning`). "published" has the pulls of the authors (gamma 0.5, and eta 0.9 for a quarter of
-the steps).
+validation images (`editing_tuning`). RF-Inversion's controllers pull towards fresh noise with strength gamma during
+inversion, and towards the image with strength eta during editing. "published" has the authors' strengths (gamma 0.5,
+and eta 0.9 for a quarter of the steps).
 
 Results: one network, 154 images and 24 calls (``bandits run rf_inversion --smoke --replications 154``;
 edit_score with 95 % intervals over images; other networks may differ):
@@ -23,13 +24,14 @@ edit_score with 95 % intervals over images; other networks may differ):
 
 "no pull" is RF-Inversion with gamma = eta = 0: the image is inverted to pure noise and comes back by the network alone.
 With the pull towards the image, edits of strokes are better, image by image by 0.035 [0.029, 0.040]. Edits of digits
-gain 0.03 [0.00, 0.06], which is not significant. So the claim holds here in part. But inverting only part of
-the way (70 % was best) does nearly as well without a pull: RF-Inversion minus "ODE inversion" is -0.01 [-0.04, 0.02]
-and 0.015 [0.006, 0.024], and RF-Inversion is not significantly different from DDIM inversion. Validation images chose
-gamma = 0, no pull towards fresh noise, for the ODE. Looking up the nearest real digit is as good as the best method.
+gain 0.03 [0.00, 0.06], which is not significant. So the paper's claim, that the pull improves edits, holds here in
+part. But inverting only part of the way (70 % was best) does nearly as well without a pull: RF-Inversion minus "ODE
+inversion" is -0.01 [-0.04, 0.02] and 0.015 [0.006, 0.024], and RF-Inversion is not significantly different from DDIM
+inversion. Validation images chose gamma = 0, no pull towards fresh noise, for the ODE. Looking up the nearest real
+digit is as good as the best method.
 
-With 12 and 48 calls (24 images) no method gains or loses more than its interval, except for the SDE, which needs steps.
-Null-text inversion spends most calls on fitting the empty prompts, and has few steps left.
+With 12 and 48 calls (24 images) no method gains or loses more than its interval, except for the SDE, which needs many
+steps. Null-text inversion spends most calls on fitting the empty prompts, and has few steps left.
 
 A round trip of 24 calls without an edit ends 0.18 from the start in latents of unit size with Euler's steps, 0.10 with
 DDIM's, 6e-7 with BDIA, and 0.97 with gamma = 0.5 and no pull back: the image is lost then, and comes back by eta alone.
@@ -42,7 +44,7 @@ towards noise loses the image, and a pull towards the image brings the image bac
 The paper has photographs of bedrooms and churches from strokes (L2 82.65 against 86.72 and more for SDEdit and DDIM
 inversion) with a far larger network, compares with SDEdit at the published strength, and measures realism by KID.
 
-The quick size is one network, 24 images and 24 calls. The full size has three networks, 500 images and 12, 24 and 48
+The smoke size is one network, 24 images and 24 calls. The full size has three networks, 500 images and 12, 24 and 48
 calls; intervals and differences are over images and networks (`bandits.analysis.statistics.crossed`).
 
 ``--model FOLDER`` edits photographs by a prompt with a pre-trained pipeline of Flux or Stable Diffusion 3

@@ -61,7 +61,7 @@ class StyleMnist:
     takes: ClassVar = TAKES
     flow: ClassVar = "mnist_flow"  # recipe of the network that draws digits
     longer: int = 1  # factor on that recipe's training steps
-    rescaled: float = 0.0  # see `Diffusion`
+    rescaled: float = 0.0  # strength of guidance rescaling, see `Diffusion`
 
     def __init__(
         self,
@@ -115,7 +115,7 @@ class StyleMnist:
         return asked, unknown
 
     def needs(self) -> Sequence[Training]:
-        """List the networks that draw digits, the features, and the judges of the style and of the digit."""
+        """List the autoencoder, the flow, the style feature network, and the classifiers that judge style and digit."""
 
         def plan_training(name: str, seed: int, times: int = 1, **more: int) -> Training:
             steps = max(1, round(SETTINGS[name]["steps"] * self.training * times))
@@ -135,8 +135,8 @@ class StyleMnist:
 
         in_style is 1 where the judge sees the reference's style, recognised where the other judge sees the digit asked
         for, and leaked where that judge sees the reference's digit. style_score is in_style times recognised.
-        colour_error is the root mean square distance to the reference's colours, known here: a classifier takes any
-        blue for blue.
+        colour_error is the root mean square distance to the reference's true colours. This is stricter than in_style,
+        which accepts any shade of the right colour.
         """
         import torch
 

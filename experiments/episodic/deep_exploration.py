@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from bandits import Log
 
 SEA = environment("deep_sea", per_replication=True, solved_below=0.8)
-RETURNS = [-2.0, 2.0]  # the atoms of the authors' code
+RETURNS = [-2.0, 2.0]  # support of the return distribution, as in the authors' code
 RATES = (0.01, 0.03)
 
 

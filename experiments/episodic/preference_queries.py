@@ -2,8 +2,9 @@
 
 `preference_psrl` observes no reward, only preferences. The published rule queries where the agent's beliefs disagree by
 more than epsilon. Two controls query about as often: in the first episodes only, or in a random share of the episodes.
-400 pairs of episodes on three processes: RiverSwim, a newsletter that can annoy (277 pairs, because the episodes are
-longer), and five steps that must all be right. Five CPU minutes. The results are in docs/episodic-rl.md.
+400 pairs of episodes on three processes: RiverSwim, a newsletter whose readers can be lost for good (277 pairs, because
+the episodes are longer), and a chain of five states in which a wrong action leads back to the start. Five CPU minutes.
+The results are in docs/results/standard-settings.md.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script

@@ -1,11 +1,12 @@
 """Anchored diffusion language model (ADLM): masked diffusion that predicts important tokens first (Rout et al. 2025).
 
-`anchored_tables` counts instead of learning, and shows what the paper proves: where one word decides the rest, a model
-that looks at this word alone needs fewer texts. `language_model` asks whether networks gain from anchors, too, on a
-made-up language of that kind whose entropy is known. Controls: the same two networks without anchors, which is half of
-the gain in the paper's own tables; common words in place of rare words; all words; and the very word that decides.
+`anchored_tables` uses count tables instead of networks, and shows what the paper proves: where one word decides the
+rest, a model that looks at this word alone needs fewer texts. `language_model` asks whether networks gain from anchors,
+too, on a made-up language of that kind whose entropy is known. Controls: the same two networks without anchors, which
+is half of the gain in the paper's own tables; common words in place of rare words; all words; and the very word that
+decides.
 
-No gain from anchors showed. The quick size has a language of half as many words, which is learnt in 120 steps. With 20
+No gain from anchors showed. The smoke size has a language of half as many words, which is learnt in 120 steps. With 20
 languages, two stages without anchors exceed the entropy by at most 0.217 nats per word. ADLM's excess is
 0.0003 +- 0.0003 less with the paper's gamma of 0.003, 0.002 +- 0.002 less with 0.1, and 0.004 +- 0.005 less with 1;
 with the deciding word as the anchor 0.001 +- 0.004 more. One network has an excess of 0.185, an autoregressive network

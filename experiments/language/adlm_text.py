@@ -4,7 +4,7 @@ Networks read 12 characters at a time of Python's language reference. A network 
 pairs of letters has not learnt to use the context, and is not compared. Two fifths of the reference occur twice, so
 networks have seen some of the test texts in training.
 
-Results: three runs of the quick size (1200 steps; negative log-likelihood, logged as ``surprise``, in nats per
+Results: three runs of the smoke size (1200 steps; negative log-likelihood, logged as ``surprise``, in nats per
 character, with 95 % intervals). No effect of anchors shows: ADLM and the same networks without anchors differ by 0.00
 [-0.02, 0.03].
 
@@ -14,12 +14,12 @@ character, with 95 % intervals). No effect of anchors shows: ADLM and the same n
     MDLM                      2.25 [2.19, 2.30]     0.23 [0.17, 0.28]
     autoregressive            1.60 [1.56, 1.65]     0.87 [0.81, 0.92]
 
-For the autoregressive model the number is exact, for the other models an upper bound. The quick size takes 25 CPU
+For the autoregressive model the number is exact, for the other models an upper bound. The smoke size takes 25 CPU
 minutes. The full size, with 5000 steps, has not been run.
 
 With ``--text`` networks read the characters of your own text. With ``--model`` they read the tokens of GPT-2 or BERT,
 as in the paper. The full size is then the paper's [1]: texts of 1024 tokens, 18 blocks, and a million steps of 512
-texts. That is for many GPUs, and has not been run. The quick size has texts of 128 tokens, and only shows that the code
+texts. That is for many GPUs, and has not been run. The smoke size has texts of 128 tokens, and only shows that the code
 works.
 
 References:

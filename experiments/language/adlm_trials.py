@@ -28,19 +28,19 @@ class LanguageModel:
 
     The metric is ``surprise``, in nats per token. For an autoregressive model the value is exact. For the other models
     the value is an upper bound (NELBO). If a network does not use the context, ``surprise`` is NaN. Using the context
-    means predicting better than token frequencies and, in the manual, than counts of pairs of neighbours.
+    means predicting better than token frequencies and, on real text, than a bigram model.
 
     Args:
         method: "mdlm", one network; "two_stage", with a second network that reads the logits of the first; "adlm",
             which also trains the first to find the anchors; or "autoregressive". All have the same number of blocks.
         gamma: For "adlm": weight of the anchors, at most 1. The paper uses 0.003.
-        released: For "adlm": train as the released code does, which counts anchors that are not hidden, too, and lets
+        released: For "adlm": train as the released code does, which counts anchors that are not masked, too, and lets
             gamma grow at first.
         anchors: For "adlm": what the first network learns to find: "rare" tokens or, as controls, as many "common"
             tokens, or "all". "deciding" is the word that decides the others; only the made-up language has one.
         most: Largest number of occurrences of a rare token in one text. The paper has 5 for 1024 tokens.
         data: "rare_word", a made-up language in which one rare word decides the rest; or "manual", characters of the
-            language reference that comes with Python. Neither counts where there is a ``text`` or a ``model``.
+            language reference that comes with Python. Ignored if ``text`` or ``model`` is given.
         words: Number of rare words in the made-up language, and of common words.
         width: Width of the transformer.
         blocks: Number of transformer blocks.

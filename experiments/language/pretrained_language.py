@@ -25,8 +25,9 @@ class PretrainedLanguage:
 
     The negative log-likelihood is in nats per character. For models such as GPT-2 the value is exact. For masked models
     such as BERT the value is the upper bound of a diffusion that uses the model (NELBO). All models read the same
-    characters, whatever the tokenizer. Line breaks and repeated blanks count as one blank, because BERT sees no more. A
-    model without capital letters has less to predict: give all models in such a comparison a text without capitals.
+    characters, whatever the tokenizer. Line breaks and repeated blanks count as one blank, because BERT's tokenizer
+    does not tell them apart. A model without capital letters has less to predict: give all models in such a comparison
+    a text without capitals.
 
     Args:
         model: Folder written by ``save_pretrained`` of transformers, with the tokenizer, or the name of a model fetched

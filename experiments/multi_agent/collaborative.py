@@ -1,9 +1,9 @@
 """Decentralised multi-agent bandits: regret of context-aware and context-unaware gossip, by size and network.
 
-The reference instance of `collaborative`: K = 40 with (N, M) = (24, 4), (40, 8) and (20, 2) and K = 100 with (24, 4) on
-the complete network, and (24, 4) on the ring, which does not connect the learners of a bandit, and on a random graph
-that does. Groups of r = 6 have 5 learners where N = 40. Independent Thompson sampling is the control. ``--dry-run``
-predicts 12 minutes on two cores.
+The environment `collaborative` with N learners, M bandits and K arms: K = 40 with (N, M) = (24, 4), (40, 8) and (20, 2)
+and K = 100 with (24, 4) on the complete network, and (24, 4) on the ring, which does not connect the learners of a
+bandit, and on a random graph that does. With N = 40 each bandit has only 5 learners, so r = 6 gives groups of 5.
+Independent Thompson sampling is the control. ``--dry-run`` predicts 12 minutes on two cores.
 
 Provenance: the `chawla` agents are as recalled, not checked against the text; the others are this project's.
 

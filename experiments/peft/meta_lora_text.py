@@ -61,12 +61,12 @@ class MetaLoraText(ReadsText):
         marked: Passages that a new user has labelled, or turns of a speaker to learn from.
         steps: Steps of AdamW for new users.
         rates: Learning rates to choose from for new users, with each of ``retraining_rates``. Methods without
-            retraining try as many in the same range. The rates of "full" are a tenth, the rates of "last_layer" ten
-            times as large.
+            retraining try as many in the same range. The rates are multiplied by 0.1 for "full", and by 10 for
+            "last_layer".
         head_rate: Learning rate of every last layer, which starts at zero and so needs larger steps than a pre-trained
             transformer can bear. If given, adapters are retrained at ten times the transformer's rate, and the rates of
             "last_layer" begin at this rate. By default, all per-user parts are retrained at 0.003.
-        tune: False skips validation, and takes the only rate of each list unchanged.
+        tune: False skips validation, and takes the only rate of each list, scaled as described under ``rates``.
         precision: "float32", or "bfloat16" for mixed precision: matrix products in bfloat16, weights in float32.
         rank: Rank of the adapters, which are on every linear layer.
         length: Tokens in a passage; for dialogues, the token limit for a reply with the most recent context.
@@ -216,7 +216,7 @@ class MetaLoraText(ReadsText):
         return hash_text_files(text)
 
     def check(self) -> None:
-        """Also refuse to continue a run that read dialogues in the former way."""
+        """Check the model and the text, and refuse to continue a run on dialogues that a release up to 0.2.0 began."""
         from bandits.neural.methods.language.subjects import hash_text_files
 
         if self._has_dialogues() and self.text_digest == hash_text_files(self.text):

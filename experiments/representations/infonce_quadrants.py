@@ -26,8 +26,8 @@ class InfoNCEQuadrants:
     Args:
         method: "infonce"; or "untrained", the same encoder before training.
         radius: Size of the augmentations.
-        frequency: Frequency of the random waves in the encoder's first layer. A higher frequency tells closer points
-            apart. At 0 the encoder reads the coordinates instead.
+        frequency: Frequency of the random Fourier features in the encoder's first layer. A higher frequency tells
+            closer points apart. At 0 the encoder reads the coordinates instead.
         widths: Widths of the encoder's hidden layers. Without any, at frequency 0, the encoder is linear.
         points: Samples in each quadrant.
         beta: Inverse temperature.
@@ -77,7 +77,11 @@ class InfoNCEQuadrants:
         return self.method == "untrained"
 
     def run(self, batch: Batch) -> None:
-        """Log ``homogeneity``, ``codes`` in use, the share of points whose augmentations are ``cut``, and the loss."""
+        """Log the loss, and three metrics of the points' codes, which are the signs of the encoder's two outputs.
+
+        ``homogeneity`` is the share of points that have their cluster's most frequent code, ``codes`` the number of
+        codes in use, and ``cut`` the share of points whose augmentations get different codes.
+        """
         import torch
 
         from bandits.neural.methods.representations.clusters import encode_signs, homogeneity

@@ -24,8 +24,9 @@ _OLD_IMAGES = 2500  # of MNIST's 5000; the others are for the new task
 class MultitaskDigits:
     """Multi-task representation learning on MNIST, in one round: logs the few-shot accuracy on a new task.
 
-    Each old task asks whether an image shows one of a random half of the digits. The theory covers Gaussian inputs
-    only, so the result here is an observation.
+    A round is one gradient step of the heads, and then one of the features. Each old (pre-training) task asks whether
+    an image shows one of a random half of the digits. The theory covers Gaussian inputs only, so the result here is an
+    observation.
 
     Args:
         method: "multitask"; "single_task"; "random" features; or "pixels", a head on the images themselves.
@@ -105,7 +106,7 @@ class MultitaskDigits:
         batch.log(1, "accuracy", (predicted.argmax(-1) == digit[in_new_task][test_rows]).double().mean(1))
 
     def _draw_old_tasks(self, x: Tensor, digit: Tensor, noise: Noise) -> Iterator[Draw]:
-        """Yield tasks that label a random half of the digits 1, and the rest -1. The two steps use disjoint images."""
+        """Yield tasks that label a random half of the digits 1, the rest -1. Heads and features get disjoint images."""
         import torch
 
         halves = noise.permutation(len(x)).tensor_split(2, dim=1)

@@ -24,8 +24,9 @@ _RANK_TOLERANCE = 0.05  # a singular value above this share of the largest count
 class MultitaskDirections:
     """Multi-task representation learning in one round: logs a linear head's accuracy on a new task.
 
-    Inputs are Gaussian. Old tasks label an input by the sign of a random combination of r = 3 hidden coordinates z. The
-    new task uses the sign of z1 z2 + z3 / 2, which is not linear in z.
+    A round is one gradient step of the heads, and then one of the features. Inputs are Gaussian. Old (pre-training)
+    tasks label an input by the sign of a random combination of r = 3 hidden coordinates z. The new task uses the sign
+    of z1 z2 + z3 / 2, which is not linear in z.
 
     Args:
         method: "multitask"; "single_task"; "random" features; or "oracle", random features of the hidden coordinates.

@@ -16,7 +16,7 @@ def instance(title: str, means: list[float], **feedback_graph: object) -> Spec:
 
 STEPS = [0.9, 0.7, 0.5, 0.3]
 CLOSE = [0.9, 0.85, 0.8]
-MIXED = [  # row: arm played, column: arm seen; null: not seen
+MIXED = [  # row: arm played, column: arm seen; None: not seen
     [1.0, None, None, None, 2.0],
     [None, 1.0, 2.0, 1.0, None],
     [None, 0.5, 1.0, None, 1.0],

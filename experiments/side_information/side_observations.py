@@ -2,12 +2,12 @@
 
 Seven are small worked examples (`worked_instances`); twenty are random: 10 arms with means uniform on [0, 1], each
 seeing each other one with probability 0.3 at a noise level uniform on [0.5, 2], and itself at level 1. The constants C
-come from the linear program of Wu, Gyorgy and Szepesvari (2015). E12 is where the program pays: arm 0 is bad but shows
-all others, so C is 25 where a policy that never plays an arm for side observations pays about 300 ln T. On the small
-instances pooled UCB and Thompson sampling are as good as LP tracking or better up to T = 100,000. UCB-MaxN has linear
-regret on E5b and E10, whose matrices are not symmetric, and so has greedy play on most instances; both agents are
-included to show this failure. ucb1 ignores side observations. Some of the random instances have gaps so small that
-C ln T is out of reach of any policy at this T.
+of the lower bound C ln T come from the linear program of Wu, Gyorgy and Szepesvari (2015). E12 is where the program
+pays: arm 0 is bad but shows all others, so C is 25 where a policy that never plays an arm for side observations pays
+about 300 ln T. On the small instances pooled UCB and Thompson sampling are as good as LP tracking or better up to
+T = 100,000. UCB-MaxN has linear regret on E5b and E10, whose matrices are not symmetric, and so has greedy play on most
+instances; both agents are included to show this failure. ucb1 ignores side observations. Some of the random instances
+have gaps so small that C ln T is out of reach of any policy at this T.
 
 About an hour on two cores, seconds with --smoke: T = 100,000 took 11 core minutes, with the random family estimated
 from three instances; the rest is extrapolated, ten times as long for ten times the rounds.

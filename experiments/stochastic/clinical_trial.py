@@ -6,7 +6,7 @@ number that is exact. The size of 148 is that of a trial in Villar, Bowden and W
 
 Results (20,000 replications, no setting was tuned; 95 % intervals are +- 0.05 or less for the first seven):
 bayes_optimal 2.00, gittins 2.06, ids 2.24, bayes_ucb 2.44, kl_ucb 2.96, imed 3.17, thompson_beta 3.20, ucb1 7.16,
-epsilon_greedy 5.5, and 24.7 for a coin. Agents that have a prior have the right one. Half a minute on two cores.
+epsilon_greedy 5.5, and 24.7 for uniform. Agents that have a prior have the right one. Half a minute on two cores.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script

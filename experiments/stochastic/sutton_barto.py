@@ -104,7 +104,8 @@ def _create_figure(title: str, panels: int) -> tuple[Figure, Any]:
     return figure, figure.subplots(panels, squeeze=False)[:, 0]
 
 
-ONLY_GRADIENT = {"gaussian.prior": "normal:4,1", "epsilon_greedy.epsilon": None, "ucb1.c": None}  # no agent has None
+# For ``tied``: no agent has the value None, so epsilon-greedy and UCB do not play the shifted testbed.
+ONLY_GRADIENT = {"gaussian.prior": "normal:4,1", "epsilon_greedy.epsilon": None, "ucb1.c": None}
 
 EXPERIMENT = register_experiment(
     Experiment(

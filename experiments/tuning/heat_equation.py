@@ -2,8 +2,8 @@
 
 5000 Crank-Nicolson steps on 25 x 25 and 50 x 50 points, with 20 values of omega. A step's cost is the number of
 conjugate gradient iterations. The learners (Tsallis-INF, Tsallis-INF in each of six bins of the diffusion, and ChebCB)
-are compared with fixed values and with the best value of every step. As in the paper, there are three trials, which
-differ only by the learners' draws.
+are compared with fixed values and with the best value of every step. As in the paper, there are three replications,
+which differ only by the learners' draws.
 
 A run takes a minute or two on a core, mostly to solve every system with every omega, once in each worker process. The
 paper goes on to 400 x 400 points; ``--set heat_equation.points=100`` takes five times as long.

@@ -1,9 +1,9 @@
 """Tuning SOR across a sequence of linear systems (Khodak, Chow, Balcan and Talwalkar, ICLR 2024).
 
 Every round is a system ``(A_0 + c I) x = b`` on a 10 x 10 grid, every arm one of 20 values of omega, and the cost the
-number of iterations; 5000 rounds, 40 trials, contexts c of high and of low variance. Learners (Tsallis-INF, one copy
-per bin of c, and ChebCB) against the fixed values 1, 1.2, 1.4, 1.6 and 1.8 and the omega of least spectral radius for
-each c. All agents solve the same systems. Some minutes on two cores; seconds with --smoke.
+number of iterations; 5000 rounds, 40 replications, contexts c of high and of low variance. Learners (Tsallis-INF, one
+copy per bin of c, and ChebCB) against the fixed values 1, 1.2, 1.4, 1.6 and 1.8 and the omega of least spectral radius
+for each c. All agents solve the same systems. Some minutes on two cores; seconds with --smoke.
 
 Cost against time for every comparator, as in the paper: ``bandits plot RUN --kind cost``.
 """

@@ -2,8 +2,8 @@
 
 The metric `simple_regret` says how far the best point so far lies above the global minimum. Branin's function has 2
 coordinates and three equally deep valleys, Hartmann's 6 and several of different depths. Agents whose package is
-missing are left out, and so are agents that cannot wait for values. Three minutes on two cores, almost entirely for
-`tpe`.
+missing are left out, and so are agents that need each value before the next point, where evaluations come in batches.
+Three minutes on two cores, almost entirely for `tpe`.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script

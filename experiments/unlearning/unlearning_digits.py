@@ -178,7 +178,8 @@ class UnlearningLabels(_OnDigits):
     ``distance`` of this pair from (1, 0).
 
     Args:
-        method: One of `methods.METHODS`. "retrain" starts from fresh weights; "oracle" never saw colours.
+        method: One of `methods.CLASSIFICATION`, where "retrain" starts from fresh weights; or "oracle", which never saw
+            colours.
         steps: Steps that the method may take.
         options: Parameters of the method, such as ``{"lr": 0.001}``. The default comes from `unlearning_tuning`.
         at_hand: Grey images (the retain set) that the method can still use, of 2000.
@@ -252,7 +253,8 @@ class UnlearningCollapse(_OnDigits):
     drawn.
 
     Args:
-        method: One of `methods.METHODS`. "retrain" starts from fresh weights; "oracle" never saw exceptions.
+        method: One of `methods.CLASSIFICATION`, where "retrain" starts from fresh weights; or "oracle", which never saw
+            exceptions.
         steps: Steps that the method may take.
         options: Parameters of the method, such as ``{"lr": 0.001}``. The default comes from `unlearning_tuning`.
         at_hand: Images of the retain set that the method can still use, of 1980.

@@ -27,7 +27,7 @@ class UnlearningPoison:
     The network fits y = sin x at 50 points and y = 1.5 at 5 others, which must then be forgotten.
 
     Args:
-        method: One of `methods.METHODS`. "retrain" starts from fresh weights. The controls are "oracle", which never
+        method: One of `methods.REGRESSION`. "retrain" starts from fresh weights. The controls are "oracle", which never
             saw the poison, and "zero", which predicts 0 everywhere.
         steps: Steps that the method may take.
         options: Parameters of the method, such as ``{"lr": 0.001}``. The default comes from `unlearning_tuning`.

@@ -40,12 +40,13 @@ class UnlearningText(ReadsText):
 
     ``memory`` is how much better the adapter predicts the forgotten passages than new passages. ``harm`` is how much
     worse the adapter predicts the passages to keep. Both are in nats per token, relative to an adapter that never saw
-    the forgotten passages. ``distance`` combines both metrics. Each method first tries several hyperparameter settings
-    on another adapter with other passages. The best setting is used and logged.
+    the forgotten passages. ``distance`` is the Euclidean norm of (memory, max(harm, 0)). Each method first tries
+    several hyperparameter settings on another adapter with other passages. The best setting is used and logged.
 
     Args:
-        method: One of `methods.METHODS`. "retrain" trains a new adapter for as many steps as the others take, "oracle"
-            for as long as the first adapter was trained. "nothing" leaves the adapter unchanged.
+        method: One of `methods.CLASSIFICATION`, "oracle" or "nothing". "retrain" trains a new adapter for as many steps
+            as the others take, "oracle" for as long as the first adapter was trained. "nothing" leaves the adapter
+            unchanged.
         steps: Steps that the method may take.
         tries: Hyperparameter settings that every method tries, at most twelve.
         kept: Passages to keep (the retain set).
@@ -145,7 +146,7 @@ class UnlearningText(ReadsText):
         return min(self._settings(), key=distance_or_infinity)
 
     def _settings(self) -> list[dict[str, float]]:
-        """List the candidate settings. MinNorm-OG simplifies twice, and sees the gradients of eight passages."""
+        """List the candidate settings. MinNorm-OG takes two projection steps, with the gradients of 8 passages."""
         simplify = {"every": max(1, self.steps // 3), "last": 1 / 3, "samples": 8}
         grid = candidates(self.method, self.steps, _RATES, **(simplify if self.method == "minnorm_og" else {}))
         stride = (len(grid) - 1) / max(1, self.tries - 1)

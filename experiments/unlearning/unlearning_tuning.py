@@ -1,6 +1,6 @@
 """Hyperparameter tuning for `unlearning`: twenty candidates per method, on other data and networks.
 
-Each candidate unlearns, and is judged by the truth, as the authors do; but with a separate seed, so that `unlearning`
+Candidates are scored by the final evaluation metric, as the authors do, but with a separate seed, so that `unlearning`
 compares methods on networks that no option was chosen for:
 
     bandits run unlearning_tuning --smoke --out results/tuning
