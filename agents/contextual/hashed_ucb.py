@@ -61,7 +61,7 @@ from bandits.registry import register_agent
 from .._requirements import require_context
 from ._hashed.model import (
     COUNT,
-    FEW,
+    FEW_NONZEROS,
     FIRST,
     LEVEL_VARIANCE,
     TALLY_ROWS,
@@ -304,7 +304,7 @@ class HashedUCB:
             per_arm=bool(context.per_arm),
             pooled=bool(context.per_arm and context.sparse),
             epsilon=epsilon,
-            few=FEW,
+            few=FEW_NONZEROS,
             forces=not context.per_arm,
         )
 

@@ -16,7 +16,7 @@ from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 from bandits.text.wording import file_size
 
 __all__ = [
-    "LARGE",
+    "MANY_ARMS",
     "Edges",
     "SideInformation",
     "comes_before",
@@ -27,7 +27,7 @@ __all__ = [
     "warn_of_dense_cost",
 ]
 
-LARGE = 1000  # from this many arms on, an agent avoids K x K matrices or warns of their cost
+MANY_ARMS = 1000  # from this many arms on, an agent avoids K x K matrices or warns of their cost
 
 
 class Edges(NamedTuple):
@@ -103,7 +103,7 @@ def warn_of_dense_cost(n_arms: int, purpose: str, shared: int, per_replication: 
     ``shared`` and ``per_replication`` are numbers of matrices. Above `MAX_DENSE_ARMS` there is no warning, because
     such a graph is refused when a matrix is made.
     """
-    if not LARGE <= n_arms <= MAX_DENSE_ARMS:
+    if not MANY_ARMS <= n_arms <= MAX_DENSE_ARMS:
         return
 
     matrix_bytes = 8 * n_arms**2

@@ -52,7 +52,7 @@ from bandits.theory.information_lp import WarmSimplex
 from ..stochastic import thompson_gaussian
 from ._pooled import is_overpaid
 from ._program import ProgramPolicy
-from ._side_information import LARGE, Edges, comes_before
+from ._side_information import MANY_ARMS, Edges, comes_before
 from ._sparse_program import SparseSolver
 
 __all__ = ["LPThompson"]
@@ -169,7 +169,7 @@ class LPThompson(ProgramPolicy):
         )
 
     def _new_solver(self, gap_floor: float) -> WarmSimplex | SparseSolver:
-        if self.n_arms >= LARGE:
+        if self.n_arms >= MANY_ARMS:
             return SparseSolver(self.side, self.pulls, gap_floor, self._unit)
         return super()._new_solver(gap_floor)
 

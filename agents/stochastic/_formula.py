@@ -52,9 +52,9 @@ from ._rewards import need_unit_interval, reward_scale, warn_of_unknown_scale
 __all__ = ["FormulaPolicy", "index_policy"]
 
 Formula = Callable[..., float]
-Record = tuple[FloatArray, FloatArray, FloatArray, FloatArray]  # the first four of `KNOWN`, each (K, B)
+Record = tuple[FloatArray, FloatArray, FloatArray, FloatArray]  # the first four of `FORMULA_INPUTS`, each (K, B)
 
-KNOWN = ("mean", "pulls", "variance", "square_sum", "scale", "t", "n_arms", "horizon")
+FORMULA_INPUTS = ("mean", "pulls", "variance", "square_sum", "scale", "t", "n_arms", "horizon")
 
 # The formula inside each loop. As an attribute of the class, it would be part of the class's fingerprint.
 _sources: WeakKeyDictionary[object, tuple[Formula, CodeType]] = WeakKeyDictionary()
@@ -132,10 +132,10 @@ class FormulaPolicy(IndexPolicy):
         arguments = inspect.signature(cls.formula).parameters
         cls._own = [name for name, p in arguments.items() if p.kind is p.KEYWORD_ONLY]
         cls._asks = [name for name in arguments if name not in cls._own]
-        if unknown := sorted(set(cls._asks) - set(KNOWN)):
+        if unknown := sorted(set(cls._asks) - set(FORMULA_INPUTS)):
             raise BadParameter(
                 f"the formula of {cls.__name__} has the unknown argument '{unknown[0]}': "
-                f"choose from {', '.join(KNOWN)}, and put its own parameters after a *"
+                f"choose from {', '.join(FORMULA_INPUTS)}, and put its own parameters after a *"
             )
 
         if "horizon" in cls._asks:
@@ -246,7 +246,10 @@ def _make_positional(formula: Formula) -> Formula:
 def _build_kernels(formula: Formula, inputs: list[str], parameters: list[str]) -> tuple[Any, Any, Any]:
     """Build three kernels around a formula: one writes every index, one finds the largest, and one learns."""
     constants = ["n_arms", "horizon", *parameters]
-    values = {name: f"record[{i}][k, b]" for i, name in enumerate(KNOWN[:4])} | {"scale": "scale[k]", "t": "float(t)"}
+    values = {name: f"record[{i}][k, b]" for i, name in enumerate(FORMULA_INPUTS[:4])} | {
+        "scale": "scale[k]",
+        "t": "float(t)",
+    }
     values |= {name: f"constants[{i}]" for i, name in enumerate(constants)}
     arguments = ", ".join(values[name] for name in (*inputs, *parameters))
 

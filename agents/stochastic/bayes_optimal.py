@@ -33,7 +33,7 @@ from ._index import CountingPolicy
 
 __all__ = ["BayesOptimal"]
 
-LONGEST = 200  # longest horizon: the plan takes a second and 70 MB, and twice that memory while planning
+MAX_HORIZON = 200  # longest horizon: the plan takes a second and 70 MB, and twice that memory while planning
 
 
 class Plan(NamedTuple):
@@ -98,8 +98,8 @@ class BayesOptimal(CountingPolicy):
         if problem.n_arms > 2:
             raise UnsupportedProblem(f"needs exactly 2 arms, got {problem.n_arms}: use ids or thompson_beta")
         horizon = require_horizon(problem, "to plan for", "use ids or thompson_beta")
-        if horizon > LONGEST:
-            raise UnsupportedProblem(f"plans for at most {LONGEST} rounds, got {horizon}: use ids or thompson_beta")
+        if horizon > MAX_HORIZON:
+            raise UnsupportedProblem(f"plans for at most {MAX_HORIZON} rounds, got {horizon}: use ids or thompson_beta")
         super().__init__(problem, streams, a, b)
         self._prior = a, b
         _, self._second, self._start = plan(a, b, horizon)

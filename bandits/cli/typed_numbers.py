@@ -14,7 +14,7 @@ from typing import Any, cast
 
 from ..errors import BadParameter, UsageError
 
-PLAIN = re.compile(r"[+-]?(\d+|\d{1,3}([,_ ]\d{3})+)")
+INTEGER = re.compile(r"[+-]?(\d+|\d{1,3}([,_ ]\d{3})+)")
 POWER = re.compile(r"(\d+)(?:\.(\d+))?[eE]\+?(\d{1,2})")
 
 
@@ -25,7 +25,7 @@ def parse_integer(text: Any, *, option: str, least: float | None = None) -> int:
         UsageError: The text is not an integer, or the value is below ``least``.
     """
     word = str(text).strip()
-    if PLAIN.fullmatch(word):
+    if INTEGER.fullmatch(word):
         value = int(re.sub("[,_ ]", "", word))
     elif (power := POWER.fullmatch(word)) and len(power[2] or "") <= int(power[3]):
         value = int(power[1] + (power[2] or "").ljust(int(power[3]), "0"))

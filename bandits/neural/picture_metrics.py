@@ -33,10 +33,10 @@ if TYPE_CHECKING:
 
 
 MADE, REAL = ("restored", "edited", "drawn"), ("truth", "given", "reference")  # tensor names; the first found is used
-FEWEST = 3  # minimum number of images: the jackknife leaves one out, and KID needs two
-AT_ONCE = 32  # images per forward pass of the feature network
-SMALLEST = 64  # minimum side in pixels for AlexNet; smaller images are enlarged
-USUAL = {  # networks that papers use, each with its package and the URL of its weights
+MIN_IMAGES = 3  # minimum number of images: the jackknife leaves one out, and KID needs two
+BATCH_SIZE = 32  # images per forward pass of the feature network
+MIN_SIDE = 64  # minimum side in pixels for AlexNet; smaller images are enlarged
+STANDARD_NETWORKS = {  # networks that papers use, each with its package and the URL of its weights
     "lpips": ("torchvision", "https://download.pytorch.org/models/alexnet-owt-7be5be79.pth"),
     "inception": (
         "torch_fidelity",
@@ -78,7 +78,7 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
         tensors = standardise_images(log.kept(trial_record), white)
         generated, real = (next((tensors[name] for name in names if name in tensors), {}) for names in (MADE, REAL))
         paired = sorted(generated.keys() & real.keys())
-        if len(paired) < FEWEST or generated[paired[0]].ndim != 3:
+        if len(paired) < MIN_IMAGES or generated[paired[0]].ndim != 3:
             continue
         interval = mean_interval(
             compare(*(np.stack([_to_rgb_bytes(part[r]) for r in paired]) for part in (generated, real)))
@@ -90,7 +90,7 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
 
     if not rows:
         raise NotLogged(
-            f"no trial of this run kept {FEWEST} images and their real counterparts: 'bandits run ... --keep 100' "
+            f"no trial of this run kept {MIN_IMAGES} images and their real counterparts: 'bandits run ... --keep 100' "
             "keeps those of 100 replications"
         )
     return pd.DataFrame(rows, columns=["trial", "metric", "mean", "low", "high", "pictures"])
@@ -118,7 +118,7 @@ def _make_kid(features: Callable[[Images], FloatArray]) -> Callable[[Images, Ima
     real_features: dict[bytes, FloatArray] = {}
 
     def extract_features(images: Images) -> FloatArray:
-        parts = [features(images[first : first + AT_ONCE]) for first in range(0, len(images), AT_ONCE)]
+        parts = [features(images[first : first + BATCH_SIZE]) for first in range(0, len(images), BATCH_SIZE)]
         return np.concatenate(parts).astype(np.float64)
 
     def compare(generated: Images, real: Images) -> FloatArray:
@@ -173,8 +173,8 @@ def _load_lpips() -> Callable[[Images, Images], FloatArray]:
 
     def compare(generated: Images, real: Images) -> FloatArray:
         pairs = [torch.from_numpy(images).float() / 255 for images in (generated, real)]
-        if generated.shape[-1] < SMALLEST:
-            pairs = [interpolate(images, SMALLEST) for images in pairs]
+        if generated.shape[-1] < MIN_SIDE:
+            pairs = [interpolate(images, MIN_SIDE) for images in pairs]
         distances: FloatArray = lpips(*pairs, net_type="alex", reduction="none", normalize=True).double().numpy()
         return distances
 
@@ -189,7 +189,7 @@ def _find_weights(judge: str) -> Path:
     """
     import torch
 
-    package, address = USUAL[judge]
+    package, address = STANDARD_NETWORKS[judge]
     for name in ("torchmetrics", package):
         if find_spec(name) is None:
             raise UsageError(f"--judge {judge} needs {name}: pip install {name.replace('_', '-')}")

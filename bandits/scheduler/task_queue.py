@@ -24,7 +24,7 @@ _log = logging.getLogger(__name__)
 TASK_SECONDS = 2.0  # how long a task should take: see benchmarks/speed/cluster_overhead.py
 MAX_ROWS = 2_000_000  # log rows per task: bounds the memory of a worker
 SHORT_SECONDS = 0.25  # no task is cut shorter, so a job that takes less needs no measurement
-NEAR = 200  # jobs that are looked at for the next task, so that thousands of others cost nothing
+LOOKAHEAD = 200  # jobs that are looked at for the next task, so that thousands of others cost nothing
 MAX_ATTEMPTS = 3  # after this many worker deaths, a task fails
 PATIENCE_S = 3600.0  # the default time limit of a task is at least this long,
 PATIENCE = 100.0  # and at least this multiple of the predicted time
@@ -116,7 +116,7 @@ class TaskQueue:
 
         A job without a profile is assumed to take as long as the latest job of its kind, if that job was short.
         Otherwise the prediction is the mean time that other jobs took to be profiled (which compiles) and played. Jobs
-        beyond the first `NEAR` are extrapolated from these predictions.
+        beyond the first `LOOKAHEAD` are extrapolated from these predictions.
         """
         upcoming = self._list_next_jobs()
         profiled_s = [backlog.seconds for backlog in upcoming if backlog.estimate is not None]
@@ -158,7 +158,7 @@ class TaskQueue:
 
     def _take_short_job(self, accepts: JobFilter) -> Task | None:
         """Return the first unstarted job as one task, if its kind is short: profiling would take as long as playing."""
-        upcoming = islice(self._backlogs.values(), NEAR)
+        upcoming = islice(self._backlogs.values(), LOOKAHEAD)
         first = next((backlog for backlog in upcoming if backlog.estimate is None and not backlog.running), None)
         if first is None or first.job.kind not in self._short_s or not self._list_available([first], accepts):
             return None
@@ -166,8 +166,8 @@ class TaskQueue:
         return Task(first.job, *first.ranges.pop(0), limit=self._choose_time_limit(SHORT_SECONDS))
 
     def _list_next_jobs(self) -> list[_Backlog]:
-        """Return the first `NEAR` unfinished jobs."""
-        return list(islice(self._backlogs.values(), NEAR))
+        """Return the first `LOOKAHEAD` unfinished jobs."""
+        return list(islice(self._backlogs.values(), LOOKAHEAD))
 
     def _list_available(self, backlogs: Iterable[_Backlog], accepts: JobFilter) -> list[_Backlog]:
         """Return the accepted jobs with unassigned replications whose dependencies are finished."""

@@ -32,7 +32,7 @@ __all__ = ["Wheel"]
 
 MEANS = np.array([1.0, 1.0, 1.0, 1.0, 1.2])
 SAFE = 4  # the best arm inside the rim
-LARGE = 50.0  # the mean of the best arm on the rim
+RIM_MEAN = 50.0  # the mean of the best arm on the rim
 
 
 @kernel
@@ -54,7 +54,7 @@ def write_rewards(
 ) -> None:
     """Write the reward and regret of the arms played. All arrays are (B,)."""
     for b in range(action.size):
-        largest = MEANS[SAFE] if best[b] == SAFE else LARGE
+        largest = MEANS[SAFE] if best[b] == SAFE else RIM_MEAN
         mean = largest if action[b] == best[b] else MEANS[action[b]]
         reward[b] = mean + sigma * noise[b]
         regret[b] = largest - mean
@@ -85,11 +85,11 @@ class Wheel(BaseEnvironment):
         self._best = np.full(streams.size, SAFE)
 
         rim_probability = 1 - delta * delta
-        overall_means = MEANS + rim_probability / 4 * (LARGE - MEANS) * (np.arange(5) != SAFE)
+        overall_means = MEANS + rim_probability / 4 * (RIM_MEAN - MEANS) * (np.arange(5) != SAFE)
         self._best_single_arm = np.full(streams.size, overall_means.argmax())
         self._gaps = overall_means.max() - overall_means
         self.uniform_regret = (
-            rim_probability * LARGE + (1 - rim_probability) * float(MEANS[SAFE]) - math.fsum(overall_means) / 5
+            rim_probability * RIM_MEAN + (1 - rim_probability) * float(MEANS[SAFE]) - math.fsum(overall_means) / 5
         )
 
         context = Context(
@@ -112,7 +112,7 @@ class Wheel(BaseEnvironment):
     def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
         """Return the means and independent rewards of all arms for the last observed context, both (K, B)."""
         is_large = (np.arange(MEANS.size)[:, None] == self._best) & (self._best != SAFE)
-        means = np.where(is_large, LARGE, MEANS[:, None])
+        means = np.where(is_large, RIM_MEAN, MEANS[:, None])
         return means, means + self._sigma * self._streams.reward.normals(t, MEANS.size)
 
     def is_capturable(self) -> bool:

@@ -26,7 +26,7 @@ from bandits.protocol import FloatArray, IntArray
 __all__ = ["SorBatch"]
 
 SLOTS = 32  # systems side by side; a constant, so that the compiler knows how far apart neighbours lie
-FEW = 6  # this many systems, or fewer, are faster one by one
+FEW_SYSTEMS = 6  # this many systems, or fewer, are faster one by one
 NEVER = 2**62  # the iteration limit of an empty slot
 
 
@@ -171,7 +171,7 @@ def count_iterations(
                 lane[s] = -1
                 n_sweeps[s] = 0
                 max_sweeps[s] = NEVER
-        if n_active <= FEW:
+        if n_active <= FEW_SYSTEMS:
             break
 
         n_stopped = 0

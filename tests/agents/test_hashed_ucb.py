@@ -76,7 +76,7 @@ class Slow:
 
 
 def test_it_plays_the_largest_bound_of_its_formulas_while_its_table_grows(monkeypatch):
-    monkeypatch.setattr(hashed_ucb, "FEW", 0)
+    monkeypatch.setattr(hashed_ucb, "FEW_NONZEROS", 0)
     random = np.random.default_rng(0)
     problem = Problem(n_arms=4, context=Context(n_features=2**32, per_arm=True, sparse=True))
     player = HashedUCB(problem, Streams(0, 2), bits=30)
@@ -103,7 +103,7 @@ def test_it_plays_the_largest_bound_of_its_formulas_while_its_table_grows(monkey
 
 
 def test_the_first_model_also_learns_of_the_rival_of_a_numbered_arm(monkeypatch):
-    monkeypatch.setattr(hashed_ucb, "FEW", 0)
+    monkeypatch.setattr(hashed_ucb, "FEW_NONZEROS", 0)
     random = np.random.default_rng(0)
     player = HashedUCB(Problem(n_arms=3, context=Context(n_features=3, per_arm=False)), Streams(0, 2), bits=30)
     slow = Slow()

@@ -10,7 +10,7 @@ import pytest
 from bandits import Experiment, Feedback, Policy, Streams, agent, environment
 from bandits.agents.contextual._regression import panels as _panels
 from bandits.agents.contextual._regression import ridge as _ridge
-from bandits.agents.contextual._regression.ridge import REFRESH, WIDE, Posterior
+from bandits.agents.contextual._regression.ridge import MANY_FEATURES, REFRESH, Posterior
 from bandits.numerics import vectors
 from bandits.simulation.job import SimulationJob
 
@@ -32,11 +32,11 @@ def history(d, n_models, own_features):
     return exact, np.array(drawn)
 
 
-@pytest.mark.parametrize("d", [WIDE, WIDE + 1, WIDE + 15])
+@pytest.mark.parametrize("d", [MANY_FEATURES, MANY_FEATURES + 1, MANY_FEATURES + 15])
 @pytest.mark.parametrize(("n_models", "own_features"), [(1, True), (ARMS, False), (ARMS, True)])
 def test_both_layouts_give_the_same_bits_and_nearly_the_same_draws(d, n_models, own_features, monkeypatch):
     exact, drawn = history(d, n_models, own_features)
-    monkeypatch.setattr(_ridge, "WIDE", d + 1)
+    monkeypatch.setattr(_ridge, "MANY_FEATURES", d + 1)
     expected, nearly = history(d, n_models, own_features)
     assert exact == expected
     np.testing.assert_allclose(drawn, nearly, rtol=0, atol=1e-12)
@@ -44,7 +44,7 @@ def test_both_layouts_give_the_same_bits_and_nearly_the_same_draws(d, n_models, 
 
 def test_rotations_keep_the_factor_of_an_ill_conditioned_gram():
     """Collinear features of size 1000 and a ridge of 1e-6: the gram cannot even hold its ridge, but QR sees it."""
-    d, rng = WIDE + 3, np.random.default_rng(0)
+    d, rng = MANY_FEATURES + 3, np.random.default_rng(0)
     rows = 1000.0 * rng.normal(size=(5000, 20)) @ rng.integers(2, size=(20, d))
     models, one = Posterior(1, d, 1, 1e-6), np.ones(1)
     for x in rows:
@@ -54,7 +54,7 @@ def test_rotations_keep_the_factor_of_an_ill_conditioned_gram():
 
 
 def test_machine_code_computes_what_the_python_definitions_of_vectors_do():
-    d, rng = WIDE + 5, np.random.default_rng(1)
+    d, rng = MANY_FEATURES + 5, np.random.default_rng(1)
     start, x = Posterior(1, d, 1, 1.0).lower[0, :, 0] + 0.1 * rng.random(d * (d + 1) // 2), rng.normal(size=d + 8)
     factors = start.copy(), start.copy()
     for rotate, lower in zip((_panels.rotate_in, _panels.rotate_in.py_func), factors, strict=True):
@@ -73,10 +73,10 @@ def job_of(name, d, replications, batch=None, **more):
 
 @pytest.mark.parametrize("name", ["linucb_disjoint", "lin_ts", "logistic_thompson", "neural_linear"])
 def test_logs_depend_neither_on_the_batch_nor_on_the_layout(name, monkeypatch):
-    logs = [job_of(name, WIDE + 1, 17, batch, shared=True).run(0, 17) for batch in (3, 17)]
-    monkeypatch.setattr(_ridge, "WIDE", 1000)
+    logs = [job_of(name, MANY_FEATURES + 1, 17, batch, shared=True).run(0, 17) for batch in (3, 17)]
+    monkeypatch.setattr(_ridge, "MANY_FEATURES", 1000)
     assert logs[0].equals(logs[1])
-    assert logs[0].equals(job_of(name, WIDE + 1, 17, shared=True).run(0, 17))
+    assert logs[0].equals(job_of(name, MANY_FEATURES + 1, 17, shared=True).run(0, 17))
 
 
 def test_ties_of_a_greedy_agent_fall_as_with_few_features(monkeypatch):
@@ -85,22 +85,26 @@ def test_ties_of_a_greedy_agent_fall_as_with_few_features(monkeypatch):
     def arms():
         rng, size = np.random.default_rng(0), 64
         problem = (
-            environment("linear", n_arms=4, n_features=WIDE, shared=True, link="logistic").build(Streams()).problem
+            environment("linear", n_arms=4, n_features=MANY_FEATURES, shared=True, link="logistic")
+            .build(Streams())
+            .problem
         )
         player = agent("logistic_thompson", v=0.0).build(problem, Streams(0, size))
         for t in range(1, 21):
-            action = player.act(t, np.eye(4)[rng.integers(4, size=(8, size))].swapaxes(1, 2).reshape(WIDE, size))
+            action = player.act(
+                t, np.eye(4)[rng.integers(4, size=(8, size))].swapaxes(1, 2).reshape(MANY_FEATURES, size)
+            )
             reward = 1.0 * (rng.random(size) < 0.2)
             player.update(t, action, Feedback(reward, reward))
             yield action.tolist()
 
     played = [*arms()]
-    monkeypatch.setattr(_ridge, "WIDE", 1000)
+    monkeypatch.setattr(_ridge, "MANY_FEATURES", 1000)
     assert played == [*arms()]
 
 
 def test_few_lanes_see_the_same_contexts_as_many():
-    world = environment("linear", n_arms=ARMS, n_features=WIDE + 1)
+    world = environment("linear", n_arms=ARMS, n_features=MANY_FEATURES + 1)
     few, many = (world.build(Streams(3, size)) for size in (2, 16))
     assert np.array_equal(few.observe(5), many.observe(5)[..., :2])
     assert np.array_equal(few.means, many.means[:, :2])
@@ -113,8 +117,8 @@ def test_batches_of_embeddings_are_small():
 
 @pytest.mark.parametrize("name", ["linucb_disjoint", "lin_ts"])
 def test_a_policy_goes_on_after_saving_pickling_and_new_arms(name, tmp_path):
-    world = environment("linear", n_arms=ARMS, n_features=WIDE + 1, shared=True)
-    policy, contexts = Policy(agent(name), world), np.random.default_rng(2).normal(size=(30, WIDE + 1))
+    world = environment("linear", n_arms=ARMS, n_features=MANY_FEATURES + 1, shared=True)
+    policy, contexts = Policy(agent(name), world), np.random.default_rng(2).normal(size=(30, MANY_FEATURES + 1))
     policy.play(world, 40)
     policy.save(tmp_path / "policy.npz")
     loaded = Policy.load(tmp_path / "policy.npz")

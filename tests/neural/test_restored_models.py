@@ -64,7 +64,7 @@ def cache():
 @pytest.fixture
 def large(monkeypatch):
     """Models count as large: there is room for the buffers, and not for the first layer."""
-    monkeypatch.setattr(snapshot, "COPIED", 1000)
+    monkeypatch.setattr(snapshot, "MAX_COPIED_BYTES", 1000)
 
 
 def assert_as_built(net):

@@ -101,7 +101,7 @@ def test_a_model_with_a_device_map_stays_where_it_is(job_of, gpu, tmp_path):
 
 @pytest.mark.parametrize("copied", [0, 2**20], ids=["at the first gradient", "at once"])
 def test_the_copy_that_restores_a_model_takes_no_gpu_memory(job_of, stand_in, monkeypatch, copied):
-    monkeypatch.setattr(snapshot, "COPIED", copied)
+    monkeypatch.setattr(snapshot, "MAX_COPIED_BYTES", copied)
     weights = 4 * 256 * 256
 
     def run(batch):

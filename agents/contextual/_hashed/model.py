@@ -21,7 +21,7 @@ from .weights import N_MODELS, Table, claim_row, find_row, hash_index
 
 __all__ = [
     "COUNT",
-    "FEW",
+    "FEW_NONZEROS",
     "LEVEL_VARIANCE",
     "TALLY_ROWS",
     "Models",
@@ -40,8 +40,10 @@ SHARED_VARIANCES = (0.0, 0.0, 0.5, 0.5)
 LEVEL_VARIANCE = 10.0
 CONSTANT_SQUARE = 0.05  # square of the constant feature, which carries the weights of the arms' features alone
 WIDTH = 2.0  # standard deviations in the upper bound
-FEW = 4  # non-zeros; normalising so few numbers would lose much of their information, and all for a single number
-LONGEST = 3.0  # such a vector may get this length at most, so that an outlier cannot dominate
+FEW_NONZEROS = (
+    4  # non-zeros; normalising so few numbers would lose much of their information, and all for a single number
+)
+MAX_NORM = 3.0  # such a vector may get this length at most, so that an outlier cannot dominate
 
 # The rows of a tally. The first reward is subtracted from all rewards.
 COUNT, FIRST, MEAN, N_LOW, LOW = range(5)  # LOW is the mean of the rewards that did not exceed the MEAN at the time
@@ -131,7 +133,7 @@ def compute_divisor(squared_norm: float, n: int, few: int, sizes: FloatArray, ki
     norm = math.sqrt(squared_norm)
     if n == 0 or n > few or sizes[kind, 0, b] == 0.0:
         return norm
-    return max(math.sqrt(sizes[kind, 1, b]), norm / LONGEST)
+    return max(math.sqrt(sizes[kind, 1, b]), norm / MAX_NORM)
 
 
 @lean_kernel

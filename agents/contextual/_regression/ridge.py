@@ -10,8 +10,8 @@ An observation changes the inverse by the formula of Sherman and Morrison; every
 are computed afresh from gram and moment, by Cholesky's factorisation, so that rounding errors do not pile up.
 
 Matrices are packed as in `packed.py`, n = d (d + 1) / 2 numbers each, in arrays of shape (M, n, B). With few features,
-kernels run over all lanes at once (`packed.py`). From `WIDE` features on, they run along the features (`wide.py`), and
-the lane is the outermost axis in memory. Shapes are the same, and so are the bits of a `Ridge`.
+kernels run over all lanes at once (`packed.py`). From `MANY_FEATURES` features on, they run along the features
+(`wide.py`), and the lane is the outermost axis in memory. Shapes are the same, and so are the bits of a `Ridge`.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ from . import wide as _wide
 __all__ = ["FreshPosterior", "Posterior", "Ridge", "check_ridge", "cholesky"]
 
 REFRESH = 1000  # rounds between factorisations
-WIDE = 32  # features; another number would change the last bits of a `Posterior`
+MANY_FEATURES = 32  # features; another number would change the last bits of a `Posterior`
 _SMALL_BATCH = 32  # lanes; with more, loops over lanes are as fast as sums in registers, which have the same bits
 
 
@@ -78,7 +78,7 @@ class Ridge:
     @staticmethod
     def is_wide(n_features: int) -> bool:
         """Return whether kernels run along the features, one lane after the other."""
-        return n_features >= WIDE
+        return n_features >= MANY_FEATURES
 
     @property
     def dimension(self) -> int:
@@ -196,8 +196,8 @@ class Ridge:
 class Posterior(Ridge):
     """Ridge regressions with the Cholesky factors of their grams, to draw parameters from N(theta, v^2 gram^-1).
 
-    With few features a factor is computed afresh after each observation. From `WIDE` features on, the observation is
-    rotated into the factor, in O(d^2).
+    With few features a factor is computed afresh after each observation. From `MANY_FEATURES` features on, the
+    observation is rotated into the factor, in O(d^2).
 
     Attributes:
         lower: Factors, ``lower lower' = gram``, shape (M, n, B).
@@ -280,7 +280,9 @@ class FreshPosterior(Posterior):
 
 def cholesky(gram: FloatArray, d: int, ridge: float, lower: FloatArray) -> None:
     """Factorise one model in every lane, ``lower lower' = gram``, both (n, B); either kernel gives the same bits."""
-    wide_from = WIDE if gram.shape[1] < FEW_LANES else 3 * WIDE  # many lanes keep the packed kernel faster for longer
+    wide_from = (
+        MANY_FEATURES if gram.shape[1] < FEW_LANES else 3 * MANY_FEATURES
+    )  # many lanes keep the packed kernel faster for longer
     if d < wide_from:
         launch(_packed.cholesky, gram, d, ridge, lower)
         return

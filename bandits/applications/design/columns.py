@@ -11,7 +11,7 @@ from ...io.tables.cells import parse_numbers
 from ...io.tables.columns import is_lists, is_number
 from ...io.tables.table import Table
 from . import names
-from .names import GOALS, USUAL, guess_role, normalise_heading, normalise_name
+from .names import COLUMN_NAMES, GOALS, guess_role, normalise_heading, normalise_name
 from .questions import Reading
 
 OUTCOMES = ("conversions", "rate", "mean", "revenue")  # outcome roles; the first that a table has is tested
@@ -38,8 +38,8 @@ def find_columns(table: Table, named: Mapping[str, str | None]) -> dict[str, str
         BadParameter: A role or a column that is named does not exist, or a column could be one of several.
     """
     for role in named:
-        if role not in USUAL:
-            raise BadParameter(f"unknown column role '{role}': choose from {', '.join(USUAL)}")
+        if role not in COLUMN_NAMES:
+            raise BadParameter(f"unknown column role '{role}': choose from {', '.join(COLUMN_NAMES)}")
 
     user_columns = {role: name for role, name in named.items() if name not in (None, "none") and role != "stratum"}
     columns = {role: table.find(name) for role, name in user_columns.items() if name}
@@ -47,8 +47,8 @@ def find_columns(table: Table, named: Mapping[str, str | None]) -> dict[str, str
     if columns.keys() & set(OUTCOMES):
         closed_roles.update(OUTCOMES[:3])  # these roles would be judged in place of the outcome that was named
     by_key = _index_by_key(list_unused_columns(table, columns))
-    for role in USUAL.keys() - closed_roles:
-        match = next((by_key[key] for key in USUAL[role].split() if key in by_key), None)
+    for role in COLUMN_NAMES.keys() - closed_roles:
+        match = next((by_key[key] for key in COLUMN_NAMES[role].split() if key in by_key), None)
         if match:
             columns[role] = match
 
@@ -85,7 +85,7 @@ def _holds_lists(column: Any) -> bool:
 def variant_evidence(table: Table, name: str) -> int | None:
     """Score the evidence, from name and entries, that a column is the variant; None if it cannot be."""
     column = table.frame[name]
-    usual_names = USUAL["variant"].split()
+    usual_names = COLUMN_NAMES["variant"].split()
     evidence = 0
     if normalise_name(name) in usual_names:
         rank = usual_names.index(normalise_name(name))

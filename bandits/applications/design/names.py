@@ -9,7 +9,7 @@ from ...io.tables.layout import normalise_heading as normalise_heading
 from ...io.tables.layout import split_name as split_name
 
 # The names of each role, in order of preference, normalised by `normalise_name`.
-USUAL = {
+COLUMN_NAMES = {
     "variant": "variant variation variantname variationname variantid variationid testgroup experimentgroup abgroup "
     "group groupname arm version bucket treatment treated condition experience cohort branch cell option design "
     "creative landingpage page ad offer",
@@ -39,7 +39,7 @@ GOALS = (
 # words that `normalise_name` drops
 FILLERS = {"total", "number", "of", "unique", "the", "num", "no", "distinct", "all"}
 # Words for outcomes of which more is better
-GAINS = {*f"{GOALS} {USUAL['conversions']} {USUAL['revenue']} reward correct retained retention".split()}
+GAINS = {*f"{GOALS} {COLUMN_NAMES['conversions']} {COLUMN_NAMES['revenue']} reward correct retained retention".split()}
 VAGUE = {"value", "outcome", "sum", "rate", "amount"}  # these may measure anything
 # Words that do not change the direction of a gain: has_purchased, revenue_per_user_usd
 NEUTRAL = FILLERS | {
@@ -99,7 +99,7 @@ def normalise_name(name: str) -> str:
 def guess_role(name: str) -> str | None:
     """Return the role that a column of this name usually has; None if the name is not a usual one."""
     key = normalise_name(name)
-    roles = (role for role, names in (*USUAL.items(), ("conversions", GOALS)) if key in names.split())
+    roles = (role for role, names in (*COLUMN_NAMES.items(), ("conversions", GOALS)) if key in names.split())
     return next(roles, None)
 
 

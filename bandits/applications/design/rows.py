@@ -14,7 +14,7 @@ from ...io.tables.table import Table, as_text
 from ...numerics.arrays import FloatArray, IntArray
 from ...text.wording import count
 from .columns import MAX_VARIANTS, OUTCOMES, is_yes_no, list_unused_columns
-from .names import USUAL, find_positive_label
+from .names import COLUMN_NAMES, find_positive_label
 from .questions import Doubt, Reading
 
 
@@ -138,7 +138,7 @@ class Rows:
 
     def read(self) -> str:
         """Return a remark that says which column was read for which role."""
-        roles = ("variant", *(role for role in USUAL if role in self.used))
+        roles = ("variant", *(role for role in COLUMN_NAMES if role in self.used))
         return "read " + ", ".join(f"{role} from '{self.columns[role]}'" for role in roles)
 
 

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
 MOST_CHOICES = 1000  # distinct values of a categorical column
-PLAIN = r"[+-]?(?:[0-9]{1,15}|[0-9]{0,15}[.,][0-9]+)"  # digits with at most one mark, as most cells are
+SIMPLE_NUMBER = r"[+-]?(?:[0-9]{1,15}|[0-9]{0,15}[.,][0-9]+)"  # digits with at most one mark, as most cells are
 AMBIGUOUS = r"[+-]?[1-9][0-9]{0,2}%s[0-9]{3}"
 SPACES = "[\u00a0\u2000-\u200a\u202f]"  # Unicode spaces that look like an ASCII space
 # Plain cells have no mark, an ambiguous comma, an ambiguous point, a decimal comma or a decimal point.
@@ -162,7 +162,7 @@ def _parse_column(column: pd.Series) -> tuple[pd.Series, _NumericTexts | None, t
     if words.dtype == object:
         is_text = np.array([isinstance(cell, str) for cell in cells])
     plain = is_text.copy()
-    plain[is_text] = words[is_text].astype(str).str.fullmatch(PLAIN)
+    plain[is_text] = words[is_text].astype(str).str.fullmatch(SIMPLE_NUMBER)
 
     formatted = words[is_text & ~plain]
     if len(formatted):

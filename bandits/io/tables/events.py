@@ -16,7 +16,9 @@ from .sparse_columns import SparseColumn
 if TYPE_CHECKING:
     import pandas as pd
 
-RARE = 0.1  # share of the events below which a feature, such as a word, takes less memory as a sparse column
+MAX_SPARSE_SHARE = (
+    0.1  # share of the events below which a feature, such as a word, takes less memory as a sparse column
+)
 DENSE_RARE = 50  # this many rare features stay dense, since the default features are the first ten suitable columns
 
 
@@ -134,7 +136,7 @@ def tabulate_events(read: Callable[[], Iterator[Event | str]], costs: bool) -> E
     rare = [
         name
         for name, column in columns.items()
-        if len(column.rows) < RARE * n_rows and np.isfinite(column.values).all()
+        if len(column.rows) < MAX_SPARSE_SHARE * n_rows and np.isfinite(column.values).all()
     ]
     sparse = {name: columns.pop(name) for name in rare[DENSE_RARE:]}
     frame = pd.DataFrame({**frame, **{name: column.dense(n_rows) for name, column in columns.items()}})

@@ -1,9 +1,9 @@
 """Snapshot of a cached model, for undoing a trial's changes in place.
 
 A snapshot has a shallow copy of every container and object in the model, which covers submodules, hooks, train mode and
-configuration. Tensors are copied only up to `COPIED` bytes. Further tensors have a checksum, and are copied when their
-first gradient arrives, which is before an optimiser steps. So a large frozen model is held once. Copies are kept in
-the memory of the host.
+configuration. Tensors are copied only up to `MAX_COPIED_BYTES` bytes. Further tensors have a checksum, and are copied
+when their first gradient arrives, which is before an optimiser steps. So a large frozen model is held once. Copies are
+kept in the memory of the host.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-COPIED = 32 * 2**20  # bytes per model
+MAX_COPIED_BYTES = 32 * 2**20  # bytes per model
 _COLUMNS = 1021  # columns of the table that a checksum sums; a prime, so that swapped rows of weights are noticed
 _PLAIN = frozenset({str, int, float, bool, bytes, type(None)})
 _PROCESS_WIDE_TYPES = (type, ModuleType, logging.Logger, Thread)
@@ -52,7 +52,7 @@ class Snapshot:
         for part in _iter_parts(model, _PROCESS_WIDE_TYPES + outside):
             self._record(part)
 
-        free_bytes = COPIED
+        free_bytes = MAX_COPIED_BYTES
         for state in sorted(self.tensors, key=lambda state: (isinstance(state.tensor, nn.Parameter), state.size)):
             free_bytes -= state.size  # buffers first: they change without a gradient
             if free_bytes >= 0:
