@@ -17,8 +17,8 @@ from ...errors import PlayError
 from ...simulation.checking.used_names import list_reachable_names
 from .snapshots import copy_value, is_batched, is_same, list_data
 
-_MAX_COPIED = 2**18  # numbers in an attribute: to copy and compare more would take longer than a round
-_SAMPLED = 1024  # numbers of a larger attribute's arrays, by which a change is noticed
+_MAX_COPIED = 2**18  # most numbers in an attribute that is copied: comparing more would take longer than a round
+_SAMPLED = 1024  # entries sampled from each array of a larger attribute, to detect changes
 _UNSET = object()
 
 
@@ -76,7 +76,7 @@ class AgentAttributes:
                 self._copies[name] = copy_value(value)
 
     def visit(self, replications: Iterable[int]) -> Iterator[int]:
-        """Iterate over replications, and give the agent the attributes of each."""
+        """Yield each replication with its attribute values set on the agent, and record what the caller changes."""
         for b in replications:
             for name, values in self._own.items():
                 self._assign(name, values[b])
@@ -92,7 +92,10 @@ class AgentAttributes:
             self._assign(name, values[0] if is_common else PerReplication(name, values))
 
     def why_not_batched(self, skips_some: bool) -> str | None:
-        """After one batched call, return why the replications need separate calls; None if one call is enough."""
+        """After one batched call, return why the replications need separate calls; None if one call is enough.
+
+        ``skips_some`` says that the call was meant for only some of the replications.
+        """
         for name in (*self._own, *self._list_changed()):
             if skips_some or name in self._own or any(map(is_batched, list_data(self._attributes.get(name)))):
                 return f"each needs its own self.{name}"
@@ -155,7 +158,7 @@ def _count_numbers(value: object) -> int:
 
 
 def _sample_numbers(value: object) -> list[object]:
-    """Return what changes with a large value: torch's count of writes to each tensor, and a sample of each array."""
+    """Return a fingerprint of a large value: torch's count of writes to each tensor, and a sample of each array."""
     return [
         array._version if isinstance(array, Tensor) else array.flat[:: array.size // _SAMPLED + 1].tobytes()
         for array in _list_arrays(value)

@@ -30,7 +30,7 @@ class Result(NamedTuple):
 
 
 def inspect_module(module: nn.Module, weights: Sequence[Tensor]) -> str | None:
-    """Look for what batching gets wrong on some inputs only, which a comparison could miss."""
+    """Return why a module cannot be batched, or None. Checks for faults that comparing a few inputs could miss."""
     trainable_ids = {id(weight) for weight in weights if weight.requires_grad}
     for part in module.modules():
         if (
@@ -120,7 +120,7 @@ def compare_optimisers(
                     _step(plain_optimisers[b], rows[b], select(gradients, b))
         except torch.OutOfMemoryError:
             raise
-        except Exception as error:  # as for networks
+        except Exception as error:  # if the optimiser has a bug, the plain loop raises the error again
             return f"its optimiser cannot step on stacked weights ({in_one_line(error, 80)})"
 
     for b in range(2):
@@ -153,7 +153,7 @@ def list_settings(optimiser: torch.optim.Optimizer, weights: Sequence[Tensor]) -
 
 
 def _describe_attributes(modules: Sequence[nn.Module]) -> list[dict[str, object]]:
-    """Return what changes if a module assigns, counts in or appends to an ordinary attribute."""
+    """Return a fingerprint of the modules' ordinary attributes, to detect assignments, increments and appends."""
     descriptions = []
     for module in modules:
         for part in module.modules():

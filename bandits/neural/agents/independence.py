@@ -1,7 +1,8 @@
 """Pre-run check that the replications of a user's torch agent do not learn from each other.
 
-Other agents are played in batches of two sizes, but torch then rounds differently. So one batch is played twice, and
-the second time the neighbours of one replication get other contexts and rewards. That replication must not notice.
+For other agents, the engine compares batches of two sizes, but torch's rounding depends on the batch size. So one batch
+is played twice. The second time, all replications but one get different contexts and rewards, and the undisturbed
+replication must choose the same arms as before.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from ...protocol import Agent, Feedback, IntArray
 _SIZE = 4
 _WATCHED = 1  # neither the first nor the last lane, which an indexing bug tends to broadcast
 _MAX_ROUNDS = 64
-_MAX_SECONDS = 0.5  # of the first play
+_MAX_SECONDS = 0.5  # CPU time limit of the first, undisturbed play
 
 Play = Callable[[int, int, tuple[int, ...], Callable[[Agent], Agent]], object]
 
@@ -35,7 +36,7 @@ def check_independence(play: Play, horizon: int) -> None:
         horizon: Number of rounds of the cell.
 
     Raises:
-        PlayError: The replication chooses other arms.
+        PlayError: A replication chooses different arms when only the other replications' data change.
     """
     undisturbed_arms = _Watcher(disturbs=False).list_arms(play, min(horizon, _MAX_ROUNDS))
     disturbed = _Watcher(disturbs=True).list_arms(play, max(len(undisturbed_arms), 1))

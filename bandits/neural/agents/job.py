@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from ...simulation.cell import Cell
 
 _PILOT_ROUNDS = 32
-_GUESS_S = 1.0  # per replication, where nothing is measured
+_GUESS_S = 1.0  # assumed seconds per replication, if the job is not timed
 
 _independent: set[object] = set()  # the agents and problems that have passed `check_independence` in this process
 
@@ -86,7 +86,7 @@ class TorchJob(SimulationJob):
 
     @property
     def family(self) -> str:
-        """The agent's name, because agents of one name often load the same pre-trained model."""
+        """Key for grouping jobs: the agent's name, as agents of one name often load the same pre-trained model."""
         return self.cell.agent.name
 
     def prepare(self) -> None:
@@ -155,7 +155,10 @@ class TorchJob(SimulationJob):
         )
 
     def _probe(self) -> None:
-        """Play a user's agent twice, unless the fastest kernels were asked for: two plays may then differ anyway."""
+        """Check that a user's agent follows the protocol, and that its replications are independent.
+
+        With ``--determinism off`` both checks are skipped, because two plays may then differ anyway.
+        """
         if self.kernels.determinism == "off":
             return
         super()._probe()

@@ -27,7 +27,7 @@ class Hyperparameters:
         self._kept: list[_Groups] = []
 
     def follow(self, optimisers: Sequence[Optimizer], stacks: Mapping[int, int]) -> None:
-        """Follow new optimisers. ``stacks`` has the number of each weight's stack, by the id of the weight."""
+        """Track the optimisers that step from now on. ``stacks`` maps a weight's id to its stacked tensor's index."""
         self._stepping = [_Groups(optimiser, stacks) for optimiser in optimisers]
         self._kept = [*self._kept[:1], self._stepping[-1]]  # the constructor may have passed the first to a scheduler
 
@@ -36,7 +36,7 @@ class Hyperparameters:
         return any(groups.optimiser is optimiser for groups in (*self._kept, *self._stepping))
 
     def spread_changes(self) -> None:
-        """Copy the changes since the last `record` to the optimisers that the agent has not changed itself."""
+        """Copy the agent's changes since the last `record` to all optimisers. An optimiser's own changes prevail."""
         for kept_optimiser in self._kept:
             if changes := kept_optimiser.list_changes(kept_optimiser.recorded):
                 for groups in self._stepping:
@@ -48,7 +48,7 @@ class Hyperparameters:
             groups.recorded = groups.read()
 
     def list_changes_since_start(self) -> Settings:
-        """Return the hyperparameters in which a new optimiser would differ."""
+        """Return the hyperparameters that have changed since the latest optimiser was created."""
         self.spread_changes()
         return self._kept[-1].list_changes(self._kept[-1].initial)
 
@@ -60,7 +60,7 @@ class Hyperparameters:
 
 
 class _Groups:
-    """The parameter groups of one optimiser, each known by the stack of its first weight."""
+    """The parameter groups of one optimiser, each identified by the stacked tensor that holds its first weight."""
 
     def __init__(self, optimiser: Optimizer, stacks: Mapping[int, int]) -> None:
         self.optimiser = optimiser

@@ -41,7 +41,7 @@ class Loop:
         return State({}, tensors)
 
     def note(self, reason: str) -> None:
-        """Keep the first reason for the loop."""
+        """Record why the agent falls back to the loop. `announce` reports only the first reason."""
         self._reason = self._reason or reason
 
     def announce(self) -> None:

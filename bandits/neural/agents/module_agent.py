@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 class ModuleAgent(TorchAgent):
     """Base of neural contextual bandits. A subclass defines `network`, and may replace `loss`, `scores` and `explore`.
 
-    The first three are written for one replication, in plain torch, and so are `make_optimiser`, `parameter_groups` and
-    `make_scheduler`. The engine batches the replications where that changes nothing but rounding, and else loops.
+    Write `network`, `loss`, `scores`, `make_optimiser`, `parameter_groups` and `make_scheduler` for one replication, in
+    plain torch. The engine batches the replications where that changes nothing but rounding, and otherwise loops.
 
     Args:
         problem: The problem to play, which must have contexts.
@@ -37,7 +37,7 @@ class ModuleAgent(TorchAgent):
 
     Attributes:
         max_grad_norm: Set in the class: clip the gradient of each replication to this Euclidean norm.
-        nets: The `Networks`; ``nets[0]`` is a copy of the first as an ordinary module.
+        nets: The `Networks`; ``nets[0]`` is a copy of the first replication's network, as an ordinary module.
         memory: The replay buffer, with the fields ``context``, ``action`` and ``reward``.
 
     Example:
@@ -204,7 +204,7 @@ class ModuleAgent(TorchAgent):
                 "estimate_rewards(context)"
             )
 
-        nets = self.nets.copy() if self.nets.looped else self.nets  # a call may change such modules
+        nets = self.nets.copy() if self.nets.looped else self.nets  # in the loop, a call may change the modules
         with torch.no_grad(), nets.evaluating(), nets.watch_agent(self.scores).suppress_changes():
             scores = nets.apply(self.scores, [self._shaped(context)[:, None]], seeds=self.noise(0, "estimate").seeds)
         return np.asarray(scores[:, 0].double().cpu().numpy().T)

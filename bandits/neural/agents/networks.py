@@ -178,7 +178,7 @@ class AgentNetworks(Networks):
             reason = attributes.why_not_batched(skips_some=where is not None)
         except torch.OutOfMemoryError:
             raise
-        except (RuntimeError, PlayError) as error:  # in a branch that no comparison has met
+        except (RuntimeError, PlayError) as error:  # from a code path that `_compare` has not exercised
             reason = f"torch.func.vmap cannot run it ({in_one_line(error, 80)})"
 
         if reason is not None:
@@ -236,7 +236,7 @@ class AgentNetworks(Networks):
     ) -> Any:
         """Apply a function to member m of replication b. ``rows`` are the stacked weights, split by `_unbind`."""
         module = self.modules[b][m]
-        for name, stack in self.buffers.items():  # `follow` or a policy may have written there
+        for name, stack in self.buffers.items():  # `follow`, or loading a policy, may have changed the stack
             module.get_buffer(name).data.copy_(stack[self.index(b, m)])
         with in_mode(module, self._evaluating):
             if self.own_gradients:

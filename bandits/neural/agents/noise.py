@@ -37,7 +37,7 @@ class RoundNoise:
     def uniform(self, *shape: int) -> Tensor:
         """Return draws from [0, 1), float32 (B, *shape)."""
         draws = self._tensor(self._next_stream().uniforms(self._t, math.prod(shape)), shape, torch.float32)
-        return draws.clamp_(max=_BELOW_ONE)  # rounded, one in 2^25 would be 1
+        return draws.clamp_(max=_BELOW_ONE)  # in float32, one draw in 2^25 would round to 1
 
     def normal(self, *shape: int) -> Tensor:
         """Return standard normal draws, float32 (B, *shape)."""

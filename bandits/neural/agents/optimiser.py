@@ -3,6 +3,8 @@
 One optimiser steps on the stacked weights if its class comes with torch and stacking changes nothing, as for SGD and
 Adam. Otherwise, or once a step skips some replications, each replication gets a separate optimiser for its modules'
 weights.
+
+A *stack* is one weight tensor of all B replications, with shape (B, ...).
 """
 
 from __future__ import annotations
@@ -184,7 +186,7 @@ class Optimiser:
             for b in chosen:
                 stepper = self._steppers[b]
                 for weight, (i, index) in zip(stepper.weights, self._locate(b), strict=True):
-                    gradient = self._stacks[i].grad  # of the calls that were batched
+                    gradient = self._stacks[i].grad  # from calls under vmap; the loop writes to `weight.grad`
                     if gradient is not None:
                         if weight.grad is None:
                             weight.grad = gradient[index]

@@ -17,7 +17,7 @@ class State(NamedTuple):
 
     Attributes:
         tensors: The tensors that every saved policy has.
-        later: The tensors that files of releases up to 0.4.0 lack.
+        later: The tensors that were added after release 0.4.0, and so may be missing from a saved policy.
     """
 
     tensors: Mapping[str, Tensor]

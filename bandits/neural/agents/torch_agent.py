@@ -268,7 +268,7 @@ class TorchAgent:
             tensors = {name: weight for name, weight in value.named_parameters() if weight.requires_grad}
             tensors |= dict(value.named_buffers())
         elif isinstance(value, torch.Tensor):
-            tensors = {"tensor": value}  # one level down, so that no array is ever restored in the place of a tensor
+            tensors = {"tensor": value}  # wrapped, so that loading never replaces the tensor by an array
         else:
             return value
         return State(tensors, {}).as_arrays()
