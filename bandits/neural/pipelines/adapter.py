@@ -82,7 +82,7 @@ class Adapter:
     def encode(self, x: Tensor) -> Tensor:
         """Encode images (B, 3, H, W) in [-1, 1] as latents (B, C, h, w): the scaled mode of the VAE's posterior.
 
-        The authors' code of PSLD samples instead; the mode keeps the gluing term deterministic.
+        The authors' code of PSLD samples instead; the mode keeps PSLD's loss, which encodes images, deterministic.
         """
         mode = self.vae.encode(x.to(number_type(self.vae))).latent_dist.mode().to(x.dtype)
         z: Tensor = (mode - self.shift) * self.vae.config.scaling_factor

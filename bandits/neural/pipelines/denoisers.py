@@ -51,7 +51,7 @@ class Denoiser(Protocol):
         """Shape (C, H, W) of the images that the pipeline was trained on."""
 
     def first(self, steps: int) -> int:
-        """Return the schedule offset for a sampler of ``steps`` steps."""
+        """Return the schedule offset: the least noisy index at which a sampler of ``steps`` steps calls the model."""
 
     def prompt(self, text: str = "") -> Any:
         """Encode a text as a condition."""

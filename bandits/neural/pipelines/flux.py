@@ -41,7 +41,7 @@ class Flux(Adapter):
 
     @classmethod
     def look_at(cls, folder: Path) -> Pipeline:
-        """Check that transformer and VAE fit each other."""
+        """Check that transformer and VAE fit each other, and return the pipeline's metadata."""
         check_parts(folder, PARTS)
         vae, transformer = (read_settings(folder / part / "config.json") for part in ("vae", "transformer"))
         if transformer["in_channels"] != 4 * vae["latent_channels"]:

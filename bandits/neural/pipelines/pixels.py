@@ -29,7 +29,7 @@ class PixelDiffusion(Adapter):
 
     @classmethod
     def look_at(cls, folder: Path) -> Pipeline:
-        """Check that the network takes nothing but images."""
+        """Check that the network is unconditional and takes square images, and return the pipeline's metadata."""
         check_parts(folder, PARTS)
         unet = read_settings(locate_part(folder, "unet") / "config.json")
         channels, side = unet["in_channels"], unet["sample_size"]

@@ -80,7 +80,7 @@ class Schedule:
     def quadratic_steps(self, count: int) -> list[tuple[int, int]]:
         """Return pairs like `steps`, at the indices (N - 1) (i / count)^2 for i = count .. 1: dense at low noise.
 
-        Where indices would coincide, the steps take every index.
+        At low noise, where the formula would repeat an index, consecutive indices are used instead.
         """
         self.steps(count)  # checks the count
         indices = [max(i - 1, (len(self) - 1) * i**2 // count**2) for i in range(count, 0, -1)]

@@ -139,7 +139,7 @@ class StableCascade:
     def load(
         cls, model: str | Path, *, device: torch.device | str = "cpu", dtype: torch.dtype = torch.float32, **_: Any
     ) -> StableCascade:
-        """Load a pipeline as `Adapter.load` does, with its decoder, its previewer, and CSD if that is there."""
+        """Load a pipeline as `Adapter.load` does, with decoder, previewer and, if present, the style encoder CSD."""
         folder = locate(model)
         digest = cls.look_at(folder).digest
         prior = open_pipeline("StableCascadePriorPipeline", folder, dtype=dtype)

@@ -49,7 +49,7 @@ class StableDiffusion(Adapter):
 
     @classmethod
     def look_at(cls, folder: Path) -> Pipeline:
-        """Load the pipeline on the CPU to compute its digest, and check that a prompt can be encoded."""
+        """Return the pipeline's metadata. This loads the pipeline on the CPU, to hash it and to try a prompt."""
         loaded = cls.load(folder)
         loaded.prompt("")
         side = loaded.image_shape[-1]
@@ -62,7 +62,7 @@ class StableDiffusion(Adapter):
 
     @classmethod
     def open(cls, folder: Path, dtype: torch.dtype) -> tuple[Any, str]:
-        """Load the diffusers pipeline without its safety checker, and return it with its digest in float32."""
+        """Load the diffusers pipeline without its safety checker. Also return the digest, computed in float32."""
         check_parts(folder, PARTS)
         unused = dict.fromkeys(("safety_checker", "feature_extractor", "image_encoder"))
         pipeline = open_pipeline("StableDiffusionPipeline", folder, **unused, requires_safety_checker=False)
@@ -133,7 +133,7 @@ def read_scheduler(scheduler: Any) -> tuple[Schedule, int | None, str]:
     """Return the schedule, offset and prediction type of a scheduler, as ``DDIMScheduler`` interprets them.
 
     Where the last index is pure noise, its alpha of 0 becomes 2^-24, as in the library's Euler scheduler: samplers here
-    divide by the root. In float32 this costs least precision.
+    divide by sqrt(alpha). In float32, that value loses the least precision.
     """
     from diffusers import DDIMScheduler
 

@@ -26,7 +26,7 @@ class StableDiffusion3(Adapter):
 
     @classmethod
     def look_at(cls, folder: Path) -> Pipeline:
-        """Check that transformer and VAE fit each other."""
+        """Check that transformer and VAE fit each other, and return the pipeline's metadata."""
         check_parts(folder, PARTS)
         vae, transformer = (read_settings(folder / part / "config.json") for part in ("vae", "transformer"))
         if transformer["in_channels"] != vae["latent_channels"] or transformer["patch_size"] != 2:

@@ -1,6 +1,7 @@
 """Two networks that RB-Modulation needs beside Stable Cascade, from files as their authors distribute them.
 
-The previewer draws a small image of latents. CSD, a CLIP image encoder with another projection, describes styles.
+The previewer decodes latents to a small image. CSD (Contrastive Style Descriptors) is a CLIP image encoder with another
+projection, whose embeddings represent an image's style.
 
 References:
     [1] github.com/Stability-AI/StableCascade, ``modules/previewer.py``.
