@@ -1,4 +1,4 @@
-"""Baselines that learn nothing across contexts: least squares, and a window cross-validated in each context."""
+"""Baselines that learn nothing across contexts: least squares, and attention with a cross-validated bandwidth."""
 
 from __future__ import annotations
 

@@ -5,7 +5,7 @@
     reader(x, y, q)                             # as `Window` does
 
 A prompt has a token (x, y, 1) for each example, and (q, 0, 0) for the query, whose label is read from the last token.
-In [1] an example has two tokens, and every label a loss; small networks learn much more slowly from that.
+In [1] an example takes two tokens, and the loss covers every label; small networks learn much more slowly that way.
 
 References:
     [1] Garg, Tsipras, Liang and Valiant, "What Can Transformers Learn In-Context? A Case Study of Simple Function

@@ -6,7 +6,7 @@ left has the variance sigma^2 V(kappa) / n. A small kappa flattens, a large one 
     risk(kappa) = L^2 / (3 d) (1 - A)^2 + sigma^2 V / n,   least at kappa ~ (n L^2 / sigma^2)^(2 / (d + 3)) for large n
 
 This is this project's own approximation to leading order in 1 / n, without a proof. Reference [1] of `window` proves
-bounds on both sides.
+upper and lower bounds.
 """
 
 from __future__ import annotations

@@ -39,7 +39,7 @@ class LowRankAdapter(nn.Module):
 
 @dataclass(frozen=True)
 class FineTuning(ResidualRecipe):
-    """A way to fine-tune a denoiser: the recipe of its pre-training, from its weights.
+    """A recipe that fine-tunes a denoiser: the loss of its pre-training, starting from the pre-trained weights.
 
     Attributes:
         base: The pre-trained model, which stays as it is.

@@ -59,17 +59,17 @@ class MinimaxTraining:
 
     @cached_property
     def first_rule(self) -> nn.Module:
-        """The rule of step 1."""
+        """The rule that minimises the mean loss (step 1)."""
         return self._train(self.untrained, self.pool, self.steps, lr=_FIRST_LR)
 
     @cached_property
     def specialists(self) -> list[nn.Module]:
-        """The rules of step 2, one for each class."""
+        """For each class, the rule that minimises the largest loss in that class (step 2)."""
         steps = max(1, round(_SPECIALIST_SHARE * self.steps))
         return [self._train(self.first_rule, members, steps, allowed=0.0) for members in self._classes]
 
     def minimax_rule(self) -> nn.Module:
-        """Return the rule of step 3."""
+        """Train the rule that minimises the largest excess over the specialists' worst losses (step 3)."""
         minimax_losses = [self._worst_loss(*pair) for pair in zip(self.specialists, self._classes, strict=True)]
         allowed = torch.stack(minimax_losses)[smallest_class(self.pool)]
         return self._train(self.first_rule, self.pool, self.steps, allowed=allowed)

@@ -8,7 +8,7 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 
-WIDTH = 32  # of small transformers
+WIDTH = 32  # hidden size of small transformers
 PADDING = -1  # in place of a token, after the end of a text
 
 

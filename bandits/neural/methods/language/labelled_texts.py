@@ -16,7 +16,7 @@ from bandits.io.tables.files import read_table
 from .encoders import PADDING
 from .subjects import subjects
 
-_MIN_TEXTS = 4  # texts of a label: two to train on, and one each for validation and test
+_MIN_TEXTS = 4  # fewest texts per label: two to train on, and one each for validation and test
 
 
 class Examples(NamedTuple):

@@ -2,7 +2,7 @@
 
 At time t a token is still there with probability alpha_t = 1 - t; else the mask m stands in its place. From t back to
 an earlier s, a hidden token is revealed with probability (t - s) / t, and drawn from what the network predicts. The
-likelihood of a text x is bounded by
+negative log-likelihood of a text x is at most the negative evidence lower bound (NELBO),
 
     -log p(x) <= NELBO(x) = sum over steps of (t - s) / t E[ sum over hidden tokens l of -log p_l(x_l | z_t) ]
 

@@ -24,7 +24,7 @@ _MASK_STRIDE = 4  # one token in this many is masked
 
 
 class Predictor(nn.Module):
-    """A language model of the library transformers as a function of tokens, which answers `make_inputs_and_targets`.
+    """A transformers language model that maps the inputs of `make_inputs_and_targets` to logits for the targets.
 
     Args:
         model: A causal or masked language model.

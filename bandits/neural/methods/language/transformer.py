@@ -12,7 +12,7 @@ HEADS = 4  # attention heads of the small networks
 
 
 class Block(nn.Module):
-    """Attention and a perceptron, each added to the stream after a norm, as in GPT-2.
+    """A pre-norm transformer block, as in GPT-2: attention and a perceptron, each added to the residual stream.
 
     Args:
         width: Width of the stream.
@@ -42,7 +42,7 @@ class Block(nn.Module):
 
 
 class Blocks(nn.Module):
-    """Blocks as in GPT-2 and a last layer.
+    """A transformer without token embeddings: position embeddings, GPT-2 blocks, and an output layer.
 
     Args:
         length: Tokens of a text, L.

@@ -1,7 +1,8 @@
 """Response selection in persona dialogues, as in ConvAI2: which of several replies was the speaker's.
 
 Each speaker is one task; `personas` has the format of the file. The model does not read the persona: that is what is
-to be learnt. It reads a candidate reply after as much of the most recent context as fits.
+to be learnt. It reads a candidate reply after as much of the most recent context as fits. A *question* is one turn
+of a dialogue with its C candidate replies.
 
 References:
     [1] convai/conv_utils.py in https://github.com/jacob-block/peft-ml, the code of "Meta-Learning Adaptable Foundation

@@ -1,6 +1,6 @@
 """Retraining a small network on many tasks so that it adapts well: LoRA-ML and its controls.
 
-Paper: "Meta-Learning Adaptable Foundation Models". Every function takes base networks, one for each replication, and
+Paper: "Meta-Learning Adaptable Foundation Models". Each method takes base networks, one for each replication, and
 tasks, and returns retrained networks, which ``fine_tune`` then adapts to new tasks. The base that is not
 retrained at all is itself a control: a set-up where it does best shows nothing about retraining.
 
@@ -175,7 +175,7 @@ class Adapters:
 
 
 def accuracy(nets: Networks, tasks: TaskSet, own: Weights = _SHARED) -> Tensor:
-    """Return the share of each task's samples that are classified correctly, (B, T)."""
+    """Return the accuracy on each task, (B, T). ``own`` holds task-specific weights that replace shared weights."""
     with torch.no_grad():
         return _average_per_task(nets, tasks, own, lambda logits, labels: (logits.argmax(-1) == labels).to(logits))
 

@@ -61,7 +61,7 @@ class Workers:
 
     Args:
         initial: Weights that every replica starts from, (d,).
-        network: A network of N learners and one replication, without delay.
+        network: A communication network of N learners and one replication, without delay.
         lr: Learning rate.
         one_byte: Whether gradients are sent as one byte, or else as float32.
         rejoin: Outages (worker, first step, last step) after which the worker copies the weights of a peer.
@@ -85,7 +85,7 @@ class Workers:
         self._lr = lr
         self._one_byte = one_byte
         self._rejoin = rejoin
-        self._stale: set[int] = set()  # workers that have had an outage, and no weights since
+        self._stale: set[int] = set()  # workers that have not copied a peer's weights since their outage
 
     def step(self, t: int, gradients: Sequence[float], directions: Sequence[Tensor]) -> None:
         """Exchange the projected gradients of step t, and update every replica with the gradients it receives.

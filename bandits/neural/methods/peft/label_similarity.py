@@ -22,9 +22,9 @@ from torch.nn.functional import cross_entropy, normalize
 from bandits.errors import BadParameter
 from bandits.neural.methods.language.encoders import PADDING
 
-SCALE = 20.0  # of cosine similarities, as in the training of sentence transformers
+SCALE = 20.0  # factor on cosine similarities, as in the training of sentence transformers
 _CHUNK = 64  # texts in a forward pass, outside training
-_ATTENTION = re.compile("attention|attn", re.IGNORECASE)  # in the names of modules
+_ATTENTION = re.compile("attention|attn", re.IGNORECASE)  # matches the names of attention modules
 
 
 class Encoded(NamedTuple):

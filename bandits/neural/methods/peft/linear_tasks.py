@@ -43,7 +43,7 @@ class LinearTasks:
 
 @dataclass(frozen=True)
 class Statistics:
-    """Sufficient statistics of tasks, (B, ..., d, d), and the mean of |y|^2, (B, ...)."""
+    """Sufficient statistics of tasks: S and C, (B, ..., d, d), and ``power``, the mean of |y|^2, (B, ...)."""
 
     S: Tensor
     C: Tensor

@@ -69,8 +69,9 @@ def read_speakers(text: str) -> Speakers:
 def identify(personas: Iterable[Persona]) -> dict[Persona, Persona]:
     """Map each set of persona lines to all lines of its speaker. Sets that fit several speakers are left out.
 
-    Sets with three lines in common, or two of three, are one speaker. Any other set belongs to the only speaker who
-    has all its lines, or is a speaker of its own if there is none. So one common line never joins two speakers.
+    Two sets are one speaker if they share three lines, or if both have three lines and share two. Any other set belongs
+    to the only speaker who has all its lines, or is a speaker of its own if there is none. So one common line never
+    joins two speakers.
     """
     ordered = sorted(set(personas) - {Persona()}, key=lambda lines: (-len(lines), sorted(lines)))
     clusters = DisjointSet(ordered)

@@ -76,7 +76,7 @@ class Readers:
         shared_lr: float = 0.0,
         head_lr: float | None = None,
     ) -> None:
-        """Take steps of AdamW on passages and likes that ``draw`` returns, (T, N, L) and (T, N).
+        """Take steps of AdamW on the passages (T, N, L) and binary labels (T, N) that ``draw`` returns.
 
         Args:
             draw: Called at each step.

@@ -20,7 +20,7 @@ _TURN, _ZOOM, _SHIFT = 0.3, 0.2, 1.0  # radians, a share of the size, pixels; at
 def images(data: str) -> tuple[Tensor, IntArray]:
     """Load all images of a set, (N, side, side) in [0, 1], and their digits: "digits" (side 8), or "mnist" (side 16).
 
-    MNIST's pixels are means of 2 x 2.
+    MNIST is downsampled by averaging blocks of 2 x 2 pixels.
     """
     image_set = load_images(data)
     x = torch.cat([image_set.train, image_set.validation, image_set.test])

@@ -18,12 +18,12 @@ from .request import Labels, Request, steps_before
 
 
 def gradient_descent(request: Request, t: int) -> Tensor:
-    """Return the loss of GD, J_k. Applied to fresh networks, this is Retrain."""
+    """Return the loss of gradient descent (GD): J_k. Applied to fresh networks, this is Retrain."""
     return request.loss(request.kept)
 
 
 def gradient_ascent(request: Request, t: int) -> Tensor:
-    """Return the loss of GA: -J_f."""
+    """Return the loss of gradient ascent (GA): -J_f."""
     return -request.loss(request.forgotten)
 
 
@@ -33,7 +33,7 @@ def neg_grad_plus(request: Request, t: int, *, weight: float = 0.1) -> Tensor:
 
 
 def noisy_descent(request: Request, t: int, *, noise_std: float = 0.1) -> Tensor:
-    """Return the loss of NGD: J_k + noise . theta, which adds noise to every entry of the gradient."""
+    """Return the loss of noisy gradient descent (NGD): J_k + noise . theta, which adds noise to the gradient."""
     theta = request.theta()
     return request.loss(request.kept) + noise_std * (request.noise.normal(theta.shape[1]) * theta).sum(1)
 
@@ -70,7 +70,7 @@ def scrub(request: Request, t: int, *, weight: float = 0.1, near: float = 1.0, l
 
 
 def npo(request: Request, t: int, *, beta: float = 1.0) -> Tensor:
-    """Return the loss of NPO: 2 / beta mean log(1 + (p / p_before)^beta).
+    """Return the loss of negative preference optimisation (NPO): 2 / beta mean log(1 + (p / p_before)^beta).
 
     Here p is the joint probability of all labels of a sample in the forget set.
     """
@@ -85,7 +85,7 @@ def npo(request: Request, t: int, *, beta: float = 1.0) -> Tensor:
 
 
 def salun(request: Request, t: int, *, weight: float = 1.0) -> Tensor:
-    """Return the loss of SalUn: J_k + weight J_f, with random wrong labels in J_f.
+    """Return the loss of saliency unlearning (SalUn): J_k + weight J_f, with random wrong labels in J_f.
 
     Only the half of the weights with the largest gradient of J_f is updated.
     """

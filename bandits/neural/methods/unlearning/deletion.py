@@ -39,7 +39,7 @@ class UnlearningScores(NamedTuple):
 
 
 class Deletion:
-    """A request, with adapters that were trained for it.
+    """A deletion request, with adapters trained on the retain and forget sets, and reference adapters for scoring.
 
     Args:
         base: Language models with adapters.

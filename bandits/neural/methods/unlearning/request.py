@@ -30,7 +30,7 @@ class Readout(Protocol):
         """Return the mean loss."""
 
     def outputs(self, output: Tensor) -> Tensor:
-        """Return the numbers that decide the predictions, (K,)."""
+        """Return the outputs (K,) that decide the predictions. MinNorm-OG preserves these outputs to first order."""
 
 
 class Numbers:

@@ -1,7 +1,8 @@
 """Hyperparameters that `unlearning_tuning` chose for each method and study, with their measured scores.
 
-Each entry is the best of twenty candidates, on 4 networks of the quick size. The scores of the four studies are
-``distance``, ``mean_error``, ``distance`` and ``by_colour``. Higher is better only for ``by_colour``.
+Each entry is the best of twenty candidates, on 4 networks of size `unlearning_study.QUICK`. The trailing comments give
+the scores: ``distance``, ``mean_error``, ``distance`` and ``by_colour`` for the four studies in order. Higher is better
+only for ``by_colour``.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Projection on any convex set with cvxpy, sample by sample, and diagnosis of infeasible constraints.
 
-One parametrised problem serves a whole structure: the point and the numbers that differ between samples are parameters
+One parametrised problem serves the whole batch: the point and the numbers that differ between samples are parameters
 (disciplined parametrised programming), so that cvxpy compiles the problem once. CLARABEL, OSQP and SCS are tried in
 turn until one reports ``optimal``. A solution counts only if it satisfies the constraints within 1e-6.
 """
@@ -79,7 +79,7 @@ class ConvexProgram:
         assert self._problem.is_dcp(dpp=True), "compiled once for all samples"
 
     def solve(self, flat: Tensor, lanes: Sequence[int] | None = None) -> Tensor:
-        """Project B' of the samples in ``flat`` (B, n), by default all. The result is (B', n).
+        """Project the samples ``lanes`` of ``flat`` (B, n), by default all. The result is (len(lanes), n).
 
         Args:
             flat: Points, in the order of the batch that the constraints are for.

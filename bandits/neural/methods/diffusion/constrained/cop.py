@@ -3,9 +3,11 @@
     COP       minimise  -mean (x - seed)^2 - realism * critic(x)   over  x in C,   from a real series
     COP-FT    minimise  +mean (x - seed)^2 - realism * critic(x)   over  x in C,   from a generated one
 
-So COP makes new series out of real ones by moving away from them (``away``), and COP-FT repairs generated ones. The
-authors' critic is a discriminator that was trained with their generator. The default critic here uses the model: the
-score is minus the squared change that denoising makes to x at a low noise level, which is small for likely series.
+So COP makes new series out of real ones by moving away from them (``away``), and COP-FT (fine-tuning) repairs generated
+series. C is the feasible set, and the seed is the starting series.
+
+The authors' critic is a discriminator that was trained with their generator. The default critic here uses the model:
+the score is minus the squared change that denoising makes to x at a low noise level, which is small for likely series.
 
 Solved by projected gradient descent with Nesterov's momentum, restarted whenever it points uphill (O'Donoghue and
 Candes, 2015), for each sample on its own.

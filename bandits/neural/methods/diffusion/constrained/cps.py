@@ -7,6 +7,8 @@ again:
     w    = argmin_w  |w - zhat0|^2 + gamma(t) * violations of w         (gamma infinite: projection)
     z    = sqrt(alpha_p) w + sqrt(1 - alpha_p - sig^2) e + sig xi       (e of the unprojected z)
 
+Here alpha_p is the alpha that the step leads to, sig is the step's noise scale, and xi is standard normal noise.
+
 Penalty, weights and steps are those of the authors' code. There, the index of the last step wraps round to the noisiest
 alpha, so the last weight is small and the constraints hold only approximately. ``exact=False`` reproduces that. By
 default the last step projects, so that the samples satisfy the constraints up to rounding.

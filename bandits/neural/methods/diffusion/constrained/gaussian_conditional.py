@@ -2,8 +2,8 @@
 
 The prior must be Gaussian and the constraints linear. Equalities condition the Gaussian. Inequalities truncate the
 conditional Gaussian, which a Markov chain then samples exactly
-(`bandits.neural.methods.diffusion.constrained.truncated_gaussian`). A measure on which a method beats this control,
-such as the distance to one reference, rewards something else than sampling, or punishes the prior.
+(`bandits.neural.methods.diffusion.constrained.truncated_gaussian`). If a method beats this control on a metric, such as
+the distance to one reference, then the metric rewards something other than faithful sampling, or the prior fits badly.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ def gaussian_conditional(
         constraints: Linear constraints.
         noise: One stream per sample.
         schedule: Not used.
-        trajectories: Length of the chain in quarter periods. The chain starts at the centre of the feasible set.
+        trajectories: Number of Hamiltonian Monte Carlo trajectories, starting from the centre of the feasible set.
         sampler: Not used.
 
     Raises:
@@ -80,12 +80,12 @@ def gaussian_conditional(
 
 @dataclass(frozen=True)
 class _FeasibleSet:
-    """The feasible set of z in ``mean + root @ (start + z)``: the null space of the equalities, within walls.
+    """The feasible set of z in ``mean + root @ (start + z)``: the equalities' null space, cut by inequalities.
 
     Attributes:
         start: The minimum-norm point that satisfies the equalities, (n,).
         within: Projection on their null space, (n, n).
-        walls, bounds: ``walls @ z <= bounds``.
+        walls, bounds: The inequalities, ``walls @ z <= bounds``.
         middle: A z far from all walls, (n,).
     """
 
@@ -96,7 +96,7 @@ class _FeasibleSet:
     middle: FloatArray
 
     def draw(self, draws: FloatArray) -> FloatArray:
-        """Return ``start + z`` for a standard normal z, after one quarter period for each row of draws."""
+        """Return ``start + z`` for a truncated standard normal z. Each row of ``draws`` drives one trajectory."""
         z = self.middle.copy()
         bounce(self.walls, self.bounds, z, np.ascontiguousarray(draws @ self.within))
         point: FloatArray = self.start + z

@@ -1,6 +1,6 @@
 """PDM: projected diffusion models (Christopher, Baek and Fioretto, NeurIPS 2024), as a baseline of CPS.
 
-The noisy state itself is projected after every step:
+The noisy state itself is projected on the feasible set C after every step. In the notation of `cps`:
 
     z = P_C(sqrt(alpha_p) zhat0 + sqrt(1 - alpha_p - sig^2) e + sig xi)
 

@@ -50,8 +50,8 @@ def nearest_penalised(
     """Return the minimiser for one sample.
 
     Args:
-        rows: (m, n), of norm 1 or not: violations are in their units.
-        bounds: (m,).
+        rows: Constraint matrix, (m, n). Rows are not normalised, so scaling a row scales its violation.
+        bounds: Right-hand sides, (m,).
         equal: Whether a row is an equality, (m,).
         groups: See `group_rows`, (m,).
         point: x, (n,).
@@ -97,8 +97,8 @@ def penalised_on_planes(x: Tensor, rows: Tensor, values: Tensor, weight: float) 
 
     Args:
         x: Points.
-        rows: (G, m, n), G being 1 or B.
-        values: (G, m).
+        rows: Constraint matrices, (G, m, n), where G is 1 or B.
+        values: Right-hand sides, (G, m).
         weight: Weight of the violations.
     """
     squared_norms = rows.square().sum(-1)

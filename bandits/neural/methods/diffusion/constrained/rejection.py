@@ -30,7 +30,7 @@ def rejection(
     tolerance: float = 1e-6,
     **sampler: Any,
 ) -> Restored:
-    """Sample freely up to ``tries`` times, and keep each sample's first draw within the tolerance.
+    """Sample without constraints ``tries`` times, and keep each sample's first draw within the tolerance.
 
     Args:
         model: Noise model of series.

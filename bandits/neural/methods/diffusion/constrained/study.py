@@ -58,7 +58,7 @@ def pick_windows(windows: Tensor, noise: Noise, count: int) -> Tensor:
 
 
 def build_constraints(series: RealSeries, reference: Tensor, device: torch.device, *, many: bool) -> Constraints:
-    """Build the natural constraints of a series, and the constraints derived from the references (N, L, C).
+    """Build the constraints that every series of this kind obeys, and constraints from the references (N, L, C).
 
     A reference fixes the mean of every channel, and the mean change and final value of the last channel. With ``many``
     it also fixes the positions and values of the last channel's maximum and minimum.
@@ -79,7 +79,7 @@ def build_constraints(series: RealSeries, reference: Tensor, device: torch.devic
 
 
 def gaussian_prior(series: RealSeries, schedule: Schedule, device: torch.device) -> GaussianEps:
-    """Fit a Gaussian to the training windows, add 1 % of the mean variance, and return its exact noise model."""
+    """Fit a Gaussian to the training windows, with a ridge of 1 % of the mean variance; return its noise model."""
     flat = series.train.flatten(1)
     covariance = torch.cov(flat.T)
     ridge = 0.01 * covariance.diagonal().mean() * torch.eye(len(covariance), dtype=flat.dtype, device=flat.device)
@@ -89,7 +89,7 @@ def gaussian_prior(series: RealSeries, schedule: Schedule, device: torch.device)
 def score_series(series: RealSeries, constraints: Constraints, x: Tensor, reference: Tensor) -> dict[str, Tensor]:
     """Score series x (B, S, L, C) against their references. Each metric is (B,), averaged over the S series.
 
-    Distances are in units of the scaler; violations below 1e-9 are rounding and count as none. ``frechet`` is between
+    Distances are in standardised units; violations below 1e-9 are rounding and count as none. ``frechet`` is between
     the features of the S series and the features of their references, and depends on S.
     """
     flat, real = x.flatten(0, 1), reference.flatten(0, 1)

@@ -21,7 +21,7 @@ _MAX_BOUNCES = 20_000  # per quarter period
 
 
 def bounce(walls: FloatArray, bounds: FloatArray, z: FloatArray, velocities: FloatArray) -> int:
-    """Move one particle for several quarter periods, in place.
+    """Run the Markov chain in place: move one particle for a quarter period (time pi / 2) per velocity.
 
     Args:
         walls: Rows f, (m, n), none of them zero.

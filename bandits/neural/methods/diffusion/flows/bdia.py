@@ -1,6 +1,7 @@
 """BDIA: exact inversion by steps that can be undone (Zhang, Lewis and Kleijn, ECCV 2024), for a rectified flow.
 
-A step from y_i to the next point looks at the point before, too, and integrates from y_i both ways. With the mix g,
+BDIA stands for bidirectional integration approximation. A step from y_i also uses the previous point, and integrates
+from y_i in both directions. With the mixing weight g,
 
     y_next = g (y_before - y_i - (t_before - t_i) u(y_i, t_i)) + y_i + (t_next - t_i) u(y_i, t_i)
 

@@ -34,7 +34,7 @@ class ByVectors:
         return self.model.label.weight.detach()[classes]
 
     def u(self, y: Tensor, t: Tensor, cond: Tensor) -> Tensor:
-        """Return the velocity at y (B, ...): row i of the conditions is the class of sample i."""
+        """Return the velocity at y (B, ...): row i of ``cond`` replaces the class embedding of sample i."""
         rows = torch.arange(len(y), device=y.device)
         velocity: Tensor = functional_call(self.model, {"label.weight": cond.to(y)}, (y, t, rows))
         return velocity

@@ -12,7 +12,7 @@ from .flow import Flow
 
 
 def ode_inversion(flow: Flow, image: Tensor, noise: Noise, *, depth: float = 1.0) -> Tensor:
-    """Edit images (B, ...); nothing is drawn.
+    """Edit images (B, ...) deterministically.
 
     Args:
         flow: Network, times and conditions.

@@ -12,7 +12,7 @@ Both pulls are the optimal control `pull` of a linear quadratic regulator. With 
 plain ODE; with eta = 1 in every step the image comes back, whatever the network says.
 
 The paper proves that the controlled ODE and SDE have the same marginals. For 0 < gamma < 1 that needs the score of the
-controlled process; the algorithm has the network's own, and then the marginals differ (a test says by how much).
+controlled process; the algorithm uses the network's score, so the marginals differ (see test_rf_inversion.py).
 """
 
 from __future__ import annotations

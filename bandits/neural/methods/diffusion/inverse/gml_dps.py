@@ -2,6 +2,8 @@
 
     omega l(A D(zhat_0) - y) + gamma l(zhat_0 - E(D(zhat_0)))
 
+This loss guides each step. E is the encoder, and the other symbols are as in `latent_dps`.
+
 The second term pulls towards latents that the codec maps to themselves, whatever was measured (Rout et al., NeurIPS
 2023, "goodness modified latent"). Where E D = I it is 0 and the method is latent DPS.
 """

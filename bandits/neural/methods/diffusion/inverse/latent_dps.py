@@ -4,6 +4,8 @@ Minimises, with the gradient taken through the noise model and the decoder,
 
     omega l(A D(zhat_0) - y)
 
+Here zhat_0 is the estimate of the clean latents, D the decoder, A the operator, and l the norm or the squared norm.
+
 Many latents decode to an image that fits y, and nothing here chooses among them (Rout et al., "Solving Linear Inverse
 Problems Provably via Posterior Sampling with Latent Diffusion Models", NeurIPS 2023, where it is called LDPS).
 """

@@ -1,6 +1,7 @@
 """MCG: DPS on pixels with a hard projection after each step (Chung et al., NeurIPS 2022).
 
-After the guided step to the earlier alpha, what is measured is overwritten by the measurement, noised to that alpha:
+MCG stands for manifold constrained gradient. After the guided step to the noise level alpha_p, the measured part of x
+is overwritten by the measurement, noised to that level with standard normal xi:
 
     x <- A^T y_p + (I - A^T A) x,   y_p = sqrt(alpha_p) y + sqrt(1 - alpha_p) A xi
 """

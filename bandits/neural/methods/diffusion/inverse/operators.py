@@ -123,7 +123,7 @@ class Blur:
     Args:
         kernel: Odd square kernels (1 or B, n, n), n at most the image's sides.
         in_shape: Shape (C, H, W) of one x.
-        cutoff: Singular values below this share of the largest count as 0, here and in the pseudo-inverse.
+        cutoff: Singular values below this share of the largest count as 0, in A and in its pseudo-inverse.
     """
 
     def __init__(self, kernel: Tensor, in_shape: tuple[int, ...], cutoff: float = 1e-3) -> None:

@@ -2,6 +2,8 @@
 
     omega l(A D(zhat_0) - y) + gamma l(zhat_0 - E(A^T y + (I - A^T A) D(zhat_0)))
 
+This loss guides each step. E is the encoder, and the other symbols are as in `latent_dps`.
+
 The second term, the gluing, asks the latents to be a fixed point of decoding, overwriting what was measured, encoding.
 With fixed weights the method converges to a point that fits the measurement: it does not sample the posterior of a
 noisy one.

@@ -101,7 +101,7 @@ def restore(
     """Apply the method of that name, with the models that it needs; ``codec_ceiling`` alone sees the truth.
 
     Unless ``offset`` is given, samplers that start from noise do so at the noisiest index. STSL starts from the
-    measurement, and with few steps restores better from one stride below.
+    measurement, and with few steps restores better without an offset, which starts about one step lower.
     """
     if method == "zero_fill":
         return zero_fill(operator, y, **parameters)

@@ -1,6 +1,6 @@
 """STSL: a second-order Tweedie correction by a surrogate loss (Rout et al., CVPR 2024), and its first-order control.
 
-Each inner step minimises
+In the notation of `latent_dps`, each inner step minimises
 
     omega l(A D(zhat_0) - y) + (w / n) xi^T (s(z + delta xi) - s(z)) / delta,   xi ~ N(0, I)
 
@@ -76,7 +76,7 @@ def stsl(
         eta: Weight of the trace; 0 skips the term and its network evaluations.
         loss: "norm" ``||r||`` or "sq" ``||r||^2``.
         inner: Gradient steps K before each step of the sampler.
-        start_from: "ddim_forward" leads ``E(A^T y)`` to the last index by deterministic steps; "gaussian" draws.
+        start_from: "ddim_forward" starts from the DDIM inversion of ``E(A^T y)``, and "gaussian" from normal noise.
         trace_mode: "paper" perturbs by delta = 1, far beyond where a network was trained when little noise is left;
             "small_delta" by ``0.1 sqrt(1 - alpha_t)``.
         trace_weight: "const" or "kappa", see above.

@@ -22,7 +22,7 @@ from ..models.sampler import Restored, check_weights
 from .operators import check_adjoint, check_measurement
 
 _TOLERANCE = 1e-6  # of the residual, relative to the right-hand side
-_ITERATIONS = 30  # at most, for each pixel of a side: a hole is filled from its border inwards
+_ITERATIONS = 30  # iteration limit per pixel of the image's longest side: a hole is filled from its border inwards
 
 
 def tikhonov(operator: LinearOp, y: Tensor, *, weight: float = 0.01, order: int = 1, chroma: float = 10.0) -> Restored:

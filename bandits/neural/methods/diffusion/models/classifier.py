@@ -54,7 +54,7 @@ class ConvClassifier(nn.Sequential):
 
 @dataclass(frozen=True, eq=False)
 class Classifying:
-    """A classifier of digits: cross-entropy, with noise on the images."""
+    """Training recipe of a digit classifier: cross-entropy, with pixel noise of standard deviation ``blur``."""
 
     name: str = "digit_classifier"
     uses: tuple[Any, ...] = (Classifier, ConvClassifier, networks, augmentation, load_images)
@@ -87,7 +87,7 @@ class Classifying:
         """Leave the model as it is."""
 
     def gates(self, model: nn.Module, settings: Mapping[str, Any], seed: int) -> dict[str, tuple[float, float]]:
-        """Return the error rate on held-out digits, which must be at most 0.05."""
+        """Return the error rate on held-out digits, with its upper limit of 0.05."""
         images = load_images(settings["data"])
         wrong = model(images.test).argmax(1) != images.test_labels
         return {"error_rate": (float(wrong.float().mean()), 0.05)}

@@ -20,7 +20,7 @@ _MAX_ERROR = {"ae16": 0.03, "vae16": 0.03, "mnist_codec": 0.03}  # limits of the
 
 @dataclass(frozen=True, eq=False)
 class CodecRecipe:
-    """An autoencoder; ``network`` is "mlp" or "conv"."""
+    """Training recipe of an autoencoder. The setting ``network`` is "mlp" or "conv"."""
 
     name: str = "ae16"
     uses: tuple[Any, ...] = (networks, codecs, augmentation, load_images)
@@ -56,7 +56,7 @@ class CodecRecipe:
         model.standardise(data)
 
     def gates(self, model: nn.Module, settings: Mapping[str, Any], seed: int) -> dict[str, tuple[float, float]]:
-        """Return the mean square error of held-out images after a round trip."""
+        """Return the mean squared reconstruction error of held-out images, with its upper limit."""
         assert isinstance(model, Autoencoder | ConvCodec)
         x = load_images(settings["data"]).test
         error = float((model.decode(model.encode(x)) - x).square().mean())
@@ -65,7 +65,7 @@ class CodecRecipe:
 
 @dataclass(frozen=True, eq=False)
 class VAERecipe(CodecRecipe):
-    """A variational autoencoder: squared error, and ``beta`` times the divergence from the standard normal."""
+    """Training recipe of a VAE: squared error, plus ``beta`` times the KL divergence from the standard normal."""
 
     name: str = "vae16"
 

@@ -136,7 +136,7 @@ class FlowUNet(EpsUNet):
 
 
 class _Block(nn.Module):
-    """Two convolutions with group normalisation, shifted by the time, around a residual connection."""
+    """A residual block of two convolutions with group normalisation. The time embedding is added between the two."""
 
     def __init__(self, before: int, after: int, time: int) -> None:
         super().__init__()
@@ -188,7 +188,7 @@ class EpsSeries(nn.Module):
 
 
 class _SeriesBlock(nn.Module):
-    """Two convolutions around a residual connection; the time scales and shifts the second one's input."""
+    """A residual block of two convolutions; the time embedding scales and shifts the second one's input."""
 
     def __init__(self, width: int, time: int, reach: int) -> None:
         super().__init__()

@@ -97,7 +97,7 @@ class Encoded:
 
 
 class Stacked:
-    """Images as one array, read with 256 levels.
+    """Images as one array, quantised to 8 bits when read.
 
     Args:
         values: (N, C, H, W) or (N, H, W, C) with 1 or 3 channels, or (N, H, W): uint8, or floats from 0 to 1 or from -1

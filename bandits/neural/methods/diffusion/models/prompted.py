@@ -21,7 +21,7 @@ __all__ = ["Prompt", "PromptedFlow"]
 
 COLOURS = 6  # RGB values of the digit and the background
 TOKENS = 4  # per reference image
-PATCH = 2  # latents on the side of a token
+PATCH = 2  # side of the block of latents that forms one token
 FEATURES = 32  # size of the sinusoidal time embedding
 
 
@@ -31,7 +31,7 @@ class Prompt(NamedTuple):
     Attributes:
         digit: Classes, int64 (B,); the number of classes stands for an unknown one.
         reference: Rows (B, size), in the format of the network's samples; zeros stand for no reference.
-        mix: How the network attends to both.
+        mix: How attention combines digit and reference: `together` or `aggregate` of `styles.aggregation`.
     """
 
     digit: Tensor
@@ -86,7 +86,7 @@ class PromptedFlow(nn.Module):
 
 
 class _Block(nn.Module):
-    """Attention of an image's tokens to themselves and to a prompt's, then a perceptron; the time shifts both."""
+    """Attention of an image's tokens to themselves and to a prompt's, then a perceptron, both modulated by time."""
 
     def __init__(self, width: int, heads: int = 4) -> None:
         super().__init__()

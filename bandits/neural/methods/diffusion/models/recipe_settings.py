@@ -1,4 +1,18 @@
-"""Names and settings of the recipes of `bandits.neural.methods.diffusion.models.recipes`. Nothing here needs torch."""
+"""Names and settings of the recipes of `bandits.neural.methods.diffusion.models.recipes`. Nothing here needs torch.
+
+Settings whose names need explaining:
+
+    rate            learning rate
+    rises, falls    fractions of the steps for the warm-up and the decay of the learning rate
+    average         decay of the weights' moving average
+    times           number of noise levels
+    spread          whether the noise levels of a batch are stratified
+    blur            standard deviation of the noise added to a codec's latents or a classifier's pixels
+    shift           largest random translation of an image, in pixels
+    unlabelled      probability of dropping a sample's class label
+    hidden          probability of dropping a sample's reference image
+    seen            size of the bottleneck through which the network sees a reference
+"""
 
 from __future__ import annotations
 

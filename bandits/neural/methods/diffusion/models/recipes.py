@@ -86,7 +86,7 @@ def _labels_hidden(x: Any, draws: Draws, settings: Mapping[str, Any]) -> tuple[T
 
 @dataclass(frozen=True, eq=False)
 class _Eps:
-    """A noise predictor: squared error of the noise, at random times.
+    """Training recipe of a noise predictor: squared error of the noise, at random times.
 
     With ``spread``, the times of a batch are stratified (Kingma et al., 2021). With ``classes``, the model is
     conditioned on labels, of which the fraction ``unlabelled`` is hidden.
@@ -152,7 +152,7 @@ class _Eps:
 
 
 class _Flow(_Eps):
-    """A rectified flow (Liu et al., 2023): squared error of ``noise - data`` on the lines between them."""
+    """Training recipe of a rectified flow (Liu et al., 2023): squared error of the velocity ``noise - data``."""
 
     _unet = FlowUNet
 
@@ -165,7 +165,7 @@ class _Flow(_Eps):
 
 
 class _Prompted(_Flow):
-    """A rectified flow of digits and their colours, conditioned on the digit and on a reference image.
+    """Training recipe of a rectified flow of digits and their colours, given the digit and a reference image.
 
     Each image is its own reference, which is dropped for a fraction of the images, as in the training of Stable Cascade
     (`get_conditions` in the authors' train/base.py, which drops nine in ten).
@@ -218,8 +218,9 @@ def mmd(x: Tensor, y: Tensor) -> float:
     return float(within(x) + within(y) - 2 * kernel(x, y).mean())
 
 
-# when trained: lat_eps -0.002, pix_eps 0.002 and 0.003 (linear: 0.047), unet_eps -0.0002; ts_conv 0.001, its changes as
-# large as real ones; ts_eps 0.06 (scaled_linear: 0.023), its samples too rough by 2.4
+# Upper limits of the MMD. Measured after training: lat_eps -0.002; pix_eps 0.002 and 0.003 (0.047 with the schedule
+# "linear"); unet_eps -0.0002; ts_conv 0.001, with samples as rough as real series; ts_eps 0.06 (0.023 with
+# "scaled_linear"), with samples 2.4 times too rough.
 _MAX_MMD = {"lat_eps": 0.02, "pix_eps": 0.06, "unet_eps": 0.02, "ts_eps": 0.1, "ts_conv": 0.02}
 
 _ALL: tuple[Any, ...] = (

@@ -57,7 +57,7 @@ def _shrunk(images: Tensor) -> Tensor:
 
 
 class ResidualRecipe:
-    """Squared error of the clean image, at random times."""
+    """Training recipe of `ResidualDenoiser`: squared error of the clean image, at random times."""
 
     name = "mnist_residual"
     uses = (networks, ResidualDenoiser, scaled_linear, load_images, _shrunk)
@@ -85,6 +85,6 @@ class ResidualRecipe:
         """Leave the model as it is."""
 
     def gates(self, model: nn.Module, settings: Mapping[str, Any], seed: int) -> dict[str, tuple[float, float]]:
-        """Return the loss on held-out images, which shows that the model has not memorised MNIST."""
+        """Return the loss on held-out images with its upper limit, to check that the model has not memorised MNIST."""
         held_out = _shrunk(load_images("mnist").test)
         return {"held_out_loss": held_out_gate(self, model, self.data(settings, seed), held_out, settings)}

@@ -44,7 +44,7 @@ class SamplingProcess(Protocol):
 
     @property
     def times(self) -> Sequence[tuple[float, float]]:
-        """Pairs (index, earlier index), or of times, from noise to data."""
+        """The steps from noise to data: pairs (index, earlier index), or for a flow (time, earlier time)."""
 
 
 @dataclass(frozen=True)
@@ -74,7 +74,7 @@ class Diffusion:
         schedule: The model's noise schedule.
         noise: One stream per sample.
         steps: Number of steps.
-        offset: First index of the schedule that is used, with even spacing.
+        offset: Lowest, least noisy index at which the model is evaluated. Only for even spacing.
         spacing: Spacing of the indices: "even", or "quadratic", which spends more steps at little noise.
         eta_d: Share of fresh noise in each step: 0 deterministic, 1 ancestral.
         cond: What the model is conditioned on.

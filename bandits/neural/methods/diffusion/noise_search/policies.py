@@ -78,7 +78,7 @@ def cross_entropy(rollouts: Rollouts, calls: int, *, learning_rate: float, group
 
 
 # Samplers expect noise of variance 1, and every coordinate drifts. At these rates, the mean square of a noise of 3,072
-# coordinates grows by about a tenth in 600 calls. A small noise learns faster at ten times the rate.
+# coordinates grows by about a tenth in 600 calls. With few coordinates, ten times the rate learns faster.
 METHODS: dict[str, Callable[..., Normal]] = {
     "find": partial(policy_gradient, learning_rate=0.01, group_size=10, epochs=4, clip=0.2),
     "find_unclipped": partial(policy_gradient, learning_rate=0.003, group_size=10, epochs=4, clip=math.inf),

@@ -30,7 +30,7 @@ def features_cost(features: Callable[[Tensor], Tensor], reference: Tensor) -> Ca
 def generate_in_style(
     method: str, diffusion: Diffusion, z: Tensor, cost: Callable[[Tensor], Tensor], **options: Any
 ) -> Tensor:
-    """Generate from noise by the named method."""
+    """Generate from noise z by a method: "none", "guidance" as in DPS, or RB-Modulation's "proximal" or "exact"."""
     if method == "none":
         return rb_modulation(diffusion, z, cost, until=0.0)
     if method == "guidance":
