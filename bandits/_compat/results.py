@@ -26,7 +26,7 @@ def _facts(cell: str) -> SimpleNamespace:
     source = SimpleNamespace(cell=cell, offset=0)
     labels = {"agent": f"cell {cell}", "environment": "its environment"}
     plain: dict[str, Any] = {"block": 1, "checkpoints": None, "n_learners": None, "instances": {}}
-    return SimpleNamespace(cell=cell, sources=[source], **plain, **labels)
+    return SimpleNamespace(cell=cell, key=cell, sources=[source], **plain, **labels)
 
 
 def tables(self: Any, cell: str, columns: Sequence[str] | None = None) -> Any:

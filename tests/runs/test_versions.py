@@ -157,7 +157,7 @@ def test_an_exported_table_names_its_release(bandits, tmp_path):
 
 
 def test_the_list_explains_each_version(bandits):
-    assert "version 2, up to release 0.4.0: It counts on faint edges" in bandits("list", "agents", "lp_tracking").out
+    assert "version 2, up to release 0.4.0: Relies even on" in bandits("list", "agents", "lp_tracking").out
 
 
 @pytest.mark.parametrize(("source", "commit"), [({"vcs_info": {"commit_id": "abc"}}, "abc"), ({"dir_info": {}}, None)])

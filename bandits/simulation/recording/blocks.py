@@ -4,7 +4,7 @@ Blocks have a fixed size and are counted from replication 0, and their replicati
 be split between any two blocks, and played in batches of any size, without changing a bit.
 
 For each quantity, a row has the block's mean, standard deviation and one quantile. The level of the quantile changes
-from block to block: block k uses the fractional part of (k + 1/2) g, where g is the golden ratio, on its first
+from block to block: block k uses the fractional part of (k + 1/2) g, where g = (sqrt(5) - 1) / 2, on its first
 `choose_sample_size` replications. These levels fill the unit interval evenly. So the quantiles of all blocks together
 follow the distribution of single replications, more evenly than a random sample of the same size would.
 """
