@@ -43,7 +43,7 @@ def resolve_reward_table(parameters: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _refuse_ambiguous_first_line(path: str) -> None:
-    """Refuse a first line that is like the rewards below it, but also like a list of prices or doses."""
+    """Refuse a first line of numbers that could be either rewards or a header, such as prices or doses."""
     names = find_doubtful_names(content_of(path))
     if looks_like_prices(names):
         raise ValueError(
@@ -60,7 +60,7 @@ def read_reward_columns(
     table = read_table(data, digest, decimal)
     names = [*map(table.find, columns)] or list(table.frame.columns)
     if not columns and len(table) > 2:
-        counters = [name for name in names if _may_number_rows(table, name, digest)]
+        counters = [name for name in names if _may_be_row_number(table, name, digest)]
         if counters:
             raise ValueError(
                 f"column '{counters[0]}' may number the rows: name the columns of the arms with columns=[...]"
@@ -70,11 +70,11 @@ def read_reward_columns(
     if (blank := np.flatnonzero(np.isnan(values).all(axis=0))).size:
         raise ValueError(f"column '{names[blank[0]]}' is empty: leave it out of columns")
 
-    shown = names if len(names) <= 10 else [*names[:3], "...", names[-1]]
-    return values, " ".join(filter(None, (table.note, f"The arms are the columns {', '.join(shown)}.")))
+    listed_names = names if len(names) <= 10 else [*names[:3], "...", names[-1]]
+    return values, " ".join(filter(None, (table.note, f"The arms are the columns {', '.join(listed_names)}.")))
 
 
-def _may_number_rows(table: Table, name: str, digest: str | None) -> bool:
+def _may_be_row_number(table: Table, name: str, digest: str | None) -> bool:
     if not is_former(digest) and is_key(table, name):
         return True
     column = table.frame[name]
@@ -91,10 +91,12 @@ def validate_interval(interval: Sequence[float]) -> tuple[float, float]:
 def choose_reward_range(low: float, high: float, interval: Sequence[float] | None) -> tuple[float, float] | None:
     """Choose `Problem.reward_range`: ``interval``, else [0, 1] if that contains the rewards, else [low, high]."""
     if interval is not None:
-        least, most = validate_interval(interval)
-        if low < least or high > most:
-            raise ValueError(f"interval is [{least:g}, {most:g}], but rewards range from {low:g} to {high:g}: widen it")
-        return least, most
+        lower_limit, upper_limit = validate_interval(interval)
+        if low < lower_limit or high > upper_limit:
+            raise ValueError(
+                f"interval is [{lower_limit:g}, {upper_limit:g}], but rewards range from {low:g} to {high:g}: widen it"
+            )
+        return lower_limit, upper_limit
 
     if low >= 0.0 and high <= 1.0:
         return 0.0, 1.0

@@ -32,8 +32,8 @@ as played, with the mean of the low rewards. After any other reward, the rival's
 
 A choice takes time O(non-zeros of x times those of all arms), an update O(non-zeros of x times those of one arm).
 
-Provenance: the rule is this project's own and has no regret bound. Its constants were chosen on other tables than
-those on which `benchmarks/bakeoff` measures it.
+Provenance: the rule is this project's own and has no regret bound. The results for contextual bandits say on which
+tables its constants were chosen.
 
 References:
     [1] Graepel, Quinonero Candela, Borchert and Herbrich, "Web-Scale Bayesian Click-Through Rate Prediction for
@@ -61,7 +61,7 @@ from bandits.registry import register_agent
 from .._requirements import require_context
 from ._hashed.model import (
     COUNT,
-    FEW,
+    FEW_NONZEROS,
     FIRST,
     LEVEL_VARIANCE,
     TALLY_ROWS,
@@ -115,13 +115,13 @@ def draw(
 
     n_best = 0
     n_available = 0
-    all_forced = 0.0
+    p_forced = 0.0
     for a in range(scores.size):
         n_best += scores[a] == best
         n_available += scores[a] > -np.inf
-        all_forced += forced[a]
+        p_forced += forced[a]
 
-    greedy = (1.0 - epsilon) * max(1.0 - all_forced, 0.0)
+    greedy = (1.0 - epsilon) * max(1.0 - p_forced, 0.0)
     arm = 0
     for a in range(scores.size):
         p = greedy / n_best if scores[a] == best else 0.0
@@ -213,12 +213,12 @@ def learn_where(
     models = Models(*state[2])
 
     n_lanes, n_rows = table.slots.shape
-    needed = 0
+    rows_needed = 0
     for b in range(n_lanes):
         if seen[b]:
-            needed = max(needed, 2 * (table.n_filled[b] + count_needed_rows(context, b, action[b])))
-    if min(needed, table.mask + 1) > n_rows:
-        return needed
+            rows_needed = max(rows_needed, 2 * (table.n_filled[b] + count_needed_rows(context, b, action[b])))
+    if min(rows_needed, table.mask + 1) > n_rows:
+        return rows_needed
 
     scratch = allocate_scratch(context, 1)
     for b in range(n_lanes):
@@ -304,7 +304,7 @@ class HashedUCB:
             per_arm=bool(context.per_arm),
             pooled=bool(context.per_arm and context.sparse),
             epsilon=epsilon,
-            few=FEW,
+            few=FEW_NONZEROS,
             forces=not context.per_arm,
         )
 
@@ -315,7 +315,10 @@ class HashedUCB:
 
     def act(self, t: int, context: Any = None) -> IntArray:
         self._context = self._as_sparse(context)
-        absent = self._nobody_absent if self._problem.absent is None else self._problem.absent(t)
+        if self._problem.absent is None:
+            absent = self._nobody_absent
+        else:
+            absent = self._problem.absent(t)
         launch(
             choose, self._state(), self._context, absent, self._stream.uniform(t),
             self._probabilities, self._leader, self._runner_up, self._action,
@@ -352,8 +355,8 @@ class HashedUCB:
         recapture_if(partial(learn_where, self._state(), *outcome), partial(self._grow_and_learn, outcome))
 
     def _grow_and_learn(self, outcome: tuple[Any, ...]) -> None:
-        while needed := learn_where(self._state(), *outcome):
-            self.weights.grow(needed)
+        while rows_needed := learn_where(self._state(), *outcome):
+            self.weights.grow(rows_needed)
 
     def is_capturable(self) -> bool:
         return True

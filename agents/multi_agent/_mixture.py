@@ -25,12 +25,12 @@ from ..stochastic._rewards import noise_or_unit_interval
 from ..stochastic._thinning import BetaRace
 from ..stochastic.thompson_beta import all_binary
 from ..stochastic.thompson_gaussian import choose
-from ._clusters import MOST_ODDS
+from ._clusters import MAX_ODDS
 from ._evidence import compute_log_beta, likelihood_ratio
 
 __all__ = ["MixtureThompson"]
 
-_LEAST_SD = 1e-9  # replaces a noise level of 0, by which rewards could not be divided
+_MIN_SD = 1e-9  # replaces a noise level of 0, by which rewards could not be divided
 
 
 @lean_kernel
@@ -72,13 +72,13 @@ def draw_components(
         uniform = uniforms[k % 2]
         for p in range(chosen.shape[0]):
             for lane in range(size):  # both are loaded first, so that the loop has no branch
-                without, with_borrowed = robust[p, k, lane], informative[p, k, lane]
-                chosen[p, k, lane] = with_borrowed if uniform[lane] * (1.0 + odds[k, lane]) > 1.0 else without
+                own_only, with_borrowed = robust[p, k, lane], informative[p, k, lane]
+                chosen[p, k, lane] = with_borrowed if uniform[lane] * (1.0 + odds[k, lane]) > 1.0 else own_only
 
 
 @kernel
 def update_posteriors(
-    own: FloatArray,
+    own_samples: FloatArray,
     borrowed: FloatArray,
     moments: FloatArray,
     odds: FloatArray,
@@ -93,16 +93,16 @@ def update_posteriors(
     for play in range(action.size):
         lane = lane_of(play, lanes)
         k = unsigned(action[play])
-        pulls, total = own[lane, 0, k], own[lane, 1, k]
+        pulls, total = own_samples[lane, 0, k], own_samples[lane, 1, k]
         pooled_pulls = pulls + borrowed[lane, 0, k]
         pooled_total = total + borrowed[lane, 1, k]
         if odds[k, lane] > 0.0:
             mean, variance = moments[lane, 0], moments[lane, 1]
             ratio = likelihood_ratio(reward[play], pooled_pulls, pooled_total, pulls, total, mean, variance, gaussian)
-            odds[k, lane] = min(odds[k, lane] * ratio, MOST_ODDS)
+            odds[k, lane] = min(odds[k, lane] * ratio, MAX_ODDS)
             write_posterior(informative, k, lane, pooled_pulls + 1.0, pooled_total + reward[play], gaussian)
-        own[lane, 0, k] = pulls + 1.0
-        own[lane, 1, k] = total + reward[play]
+        own_samples[lane, 0, k] = pulls + 1.0
+        own_samples[lane, 1, k] = total + reward[play]
         write_posterior(robust, k, lane, pulls + 1.0, total + reward[play], gaussian)
 
 
@@ -124,7 +124,7 @@ class MixtureThompson:
         n_arms, size = problem.n_arms, streams.size
         sd = noise_or_unit_interval(problem)
         self.gaussian = sd is not None
-        self.unit = 1.0 if sd is None else max(float(sd.max()), _LEAST_SD)
+        self.unit = 1.0 if sd is None else max(float(sd.max()), _MIN_SD)
         self.own = np.zeros((size, 2, n_arms))
         self.borrowed = np.zeros_like(self.own)
         self.odds = zeros((n_arms, size))

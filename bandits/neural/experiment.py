@@ -69,7 +69,8 @@ class NeuralExperiment:
         trials: Trials, from `trial`.
         replications: Number of independent replications R of each trial.
         seed: Seed of all randomness; replication r uses (seed, r).
-        smoke: Changes for the small version: fields, and parameters as ``name.parameter`` or ``*.parameter``.
+        smoke: Changes for ``--smoke``, the small version: fields, and parameters as ``name.parameter`` or
+            ``*.parameter``.
         keep: The report shows tensors of this many replications.
         against: For each task, the trial that the others are compared with. By default, every pair is compared.
         claim: The claim to test, in a sentence that names its source. The report starts with the claim and the result.
@@ -123,13 +124,13 @@ class NeuralExperiment:
         return dataclasses.replace(self, **changes)
 
     def smoked(self) -> NeuralExperiment:
-        """Return the small version, by default with at most 2 replications."""
+        """Return the small version that ``--smoke`` runs, by default with at most 2 replications."""
         fields = {name: value for name, value in self.smoke.items() if name in _SMOKE_FIELDS}
-        small = self.replace(**(fields or {"replications": min(2, self.replications)}))
+        smoke_experiment = self.replace(**(fields or {"replications": min(2, self.replications)}))
         for target, value in self.smoke.items():
             if target not in _SMOKE_FIELDS:
-                small = small.override(target, value)
-        return small
+                smoke_experiment = smoke_experiment.override(target, value)
+        return smoke_experiment
 
     def override(self, target: str, value: Any) -> NeuralExperiment:
         """Return a copy with another value for ``name.parameter``, or ``*.parameter`` for all trials that have it.
@@ -161,7 +162,7 @@ class NeuralExperiment:
             new = expand_specs(specs, rows)
             return list({compute_key({spec.name: spec.identity}): spec for spec in new}.values())
 
-        # A sweep leaves no single trial to mark.
+        # After a sweep, ``against`` and ``about`` would name several trials of a task, so both are cleared.
         chosen: dict[str, Sequence[Spec]] = dict.fromkeys(_MARKED_TRIAL_FIELDS, ())
         if len(rows) == 1:
             chosen = {name: changed(getattr(self, name)) for name in _MARKED_TRIAL_FIELDS}
@@ -217,17 +218,17 @@ class NeuralExperiment:
         Raises:
             BadParameter: The experiment has no trials for a pipeline, or the pipeline cannot be used.
         """
-        from .pipelines.pretrained import examine, location_of
+        from .pipelines.pretrained import examine, resolve_model_path
 
         if self.pretrained is None and (model_trials := [spec for spec in self.trials if spec.takes("model")]):
             if len({str(spec.parameters["model"]) for spec in model_trials}) > 1:
                 raise BadParameter(f"'{self.name}' compares several models: --sweep '*.model=[A,B]' replaces them")
             if TrialCell(model_trials[0], 0, 1).attribute("where", {}).get("model") == "weights":
                 weights = examine(model).digest
-                return self.on(location_of(model), weights)
+                return self.on(resolve_model_path(model), weights)
             if (model.startswith(".") or Path(model).is_absolute()) and not Path(model).exists():
                 raise BadParameter(f"there is no model at '{model}': give a folder, or a name on the Hugging Face Hub")
-            return self.placed(model=location_of(model))
+            return self.placed(model=resolve_model_path(model))
 
         if self.pretrained is None:
             supported = [e.name for e in entries("experiment") if getattr(e.target, "pretrained", None) is not None]
@@ -240,7 +241,7 @@ class NeuralExperiment:
         chosen = self.pretrained
         if pipeline.family == "pixels" and self.on_pixels is not None:
             chosen = self.on_pixels
-        return chosen.on(location_of(model), pipeline.digest)
+        return chosen.on(resolve_model_path(model), pipeline.digest)
 
     def moved(self, *, model: str | None = None, **data: str) -> NeuralExperiment:
         """Return a copy with new paths for the pipeline, and for images or text. The content must be unchanged.
@@ -252,7 +253,7 @@ class NeuralExperiment:
         placed = self.placed(**{name: str(Path(path).absolute()) for name, path in data.items()})
         if model is None:
             return placed
-        from .pipelines.pretrained import examine, location_of
+        from .pipelines.pretrained import examine, resolve_model_path
 
         digest = next((str(s.parameters["weights"]) for s in self.trials if s.parameters.get("weights")), "")
         if not digest and (names := [s.parameters["model"] for s in self.trials if s.parameters.get("model")]):
@@ -261,10 +262,10 @@ class NeuralExperiment:
                 "same: leave out --model, or start a new run"
             )
         examine(model, digest)
-        return placed.on(location_of(model), digest)
+        return placed.on(resolve_model_path(model), digest)
 
     def options_for(self, declared: Mapping[str, Any]) -> dict[str, Any] | None:
-        """Return the options of ``bandits run`` that repeat a declared experiment; None if there are none."""
+        """Return the ``bandits run`` options that reproduce ``declared``, an output of `as_json`; None if none do."""
         sizes = {size: declared[size] for size in ("replications", "seed")}
         candidates = [self]
         paths = {}
@@ -319,11 +320,11 @@ class NeuralExperiment:
         return [*trainings.values(), *cells.values()], left_out
 
     def _build_checked_cell(self, spec: Spec) -> TrialCell:
-        built = spec.build()
-        if not supports(built, SupportsRun):
+        instance = spec.build()
+        if not supports(instance, SupportsRun):
             raise BadParameter(f"trial {spec.label} has no method run(batch)")
-        if supports(built, SupportsCheck):
-            built.check()
+        if supports(instance, SupportsCheck):
+            instance.check()
         read_trial_properties(spec)
         return TrialCell(spec, self.seed, self.replications, self.keep)
 
@@ -399,5 +400,5 @@ class NeuralExperiment:
         return NeuralExperiment(**fields, claim=data.get("claim", ""))
 
 
-_MARKED_TRIAL_FIELDS = ("against", "about")  # some of the trials
+_MARKED_TRIAL_FIELDS = ("against", "about")  # fields that list a subset of ``trials``
 _SMOKE_FIELDS = ("replications", "trials", "seed", "keep", *_MARKED_TRIAL_FIELDS)

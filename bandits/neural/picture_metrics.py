@@ -32,11 +32,11 @@ if TYPE_CHECKING:
     from ..analysis.results.trial_log import NeuralLog
 
 
-MADE, REAL = ("restored", "edited", "drawn"), ("truth", "given", "reference")  # tensors of the trials, in this order
-FEWEST = 3  # images: the jackknife leaves one out, and KID needs two
-AT_ONCE = 32
-SMALLEST = 64  # pixels on a side that AlexNet takes; smaller images are enlarged
-USUAL = {  # networks that papers use, each with its package and the URL of its weights
+MADE, REAL = ("restored", "edited", "drawn"), ("truth", "given", "reference")  # tensor names; the first found is used
+MIN_IMAGES = 3  # minimum number of images: the jackknife leaves one out, and KID needs two
+BATCH_SIZE = 32  # images per forward pass of the feature network
+MIN_SIDE = 64  # minimum side in pixels for AlexNet; smaller images are enlarged
+STANDARD_NETWORKS = {  # networks that papers use, each with its package and the URL of its weights
     "lpips": ("torchvision", "https://download.pytorch.org/models/alexnet-owt-7be5be79.pth"),
     "inception": (
         "torch_fidelity",
@@ -47,7 +47,7 @@ Images = NDArray[np.uint8]  # (n, 3, H, W)
 
 
 def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
-    """Compare the images of each trial with the real images: one row per trial.
+    """Compute LPIPS or KID between each trial's images and the real images: one row per trial.
 
     Args:
         log: Log of a run whose trials kept images and their ground truth.
@@ -55,7 +55,8 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
             cache of the hub.
 
     Returns:
-        Columns trial, metric ("lpips" or "kid"), mean, low, high (a 95 % interval over images) and pictures.
+        Columns trial, metric ("lpips" or "kid"), mean, low, high (a 95 % interval over images) and pictures (the number
+        of images).
 
     Raises:
         NotLogged: No trial kept as many images as are needed.
@@ -73,21 +74,23 @@ def judge_pictures(log: NeuralLog, judge: str) -> pd.DataFrame:
 
     rows = []
     white = find_white_levels(map(log.kept, log.trials))
-    for facts in log.trials:
-        tensors = standardise_images(log.kept(facts), white)
+    for trial_record in log.trials:
+        tensors = standardise_images(log.kept(trial_record), white)
         generated, real = (next((tensors[name] for name in names if name in tensors), {}) for names in (MADE, REAL))
         paired = sorted(generated.keys() & real.keys())
-        if len(paired) < FEWEST or generated[paired[0]].ndim != 3:
+        if len(paired) < MIN_IMAGES or generated[paired[0]].ndim != 3:
             continue
         interval = mean_interval(
             compare(*(np.stack([_to_rgb_bytes(part[r]) for r in paired]) for part in (generated, real)))
         )
         metric = "lpips" if judge == "lpips" else "kid"
-        rows.append((facts.trial, metric, float(interval.mean), float(interval.low), float(interval.high), len(paired)))
+        rows.append(
+            (trial_record.trial, metric, float(interval.mean), float(interval.low), float(interval.high), len(paired))
+        )
 
     if not rows:
         raise NotLogged(
-            f"no trial of this run kept {FEWEST} images and their real counterparts: 'bandits run ... --keep 100' "
+            f"no trial of this run kept {MIN_IMAGES} images and their real counterparts: 'bandits run ... --keep 100' "
             "keeps those of 100 replications"
         )
     return pd.DataFrame(rows, columns=["trial", "metric", "mean", "low", "high", "pictures"])
@@ -115,7 +118,7 @@ def _make_kid(features: Callable[[Images], FloatArray]) -> Callable[[Images, Ima
     real_features: dict[bytes, FloatArray] = {}
 
     def extract_features(images: Images) -> FloatArray:
-        parts = [features(images[first : first + AT_ONCE]) for first in range(0, len(images), AT_ONCE)]
+        parts = [features(images[first : first + BATCH_SIZE]) for first in range(0, len(images), BATCH_SIZE)]
         return np.concatenate(parts).astype(np.float64)
 
     def compare(generated: Images, real: Images) -> FloatArray:
@@ -133,10 +136,10 @@ def _load_feature_model(model: str) -> Callable[[Images], FloatArray]:
 
     from .errors import AdapterError
     from .pipelines.encoder import INDEX
-    from .pipelines.folder import from_transformers, locate, quiet
+    from .pipelines.folder import from_transformers, locate, silence_libraries
 
     folder = locate(model, INDEX)
-    with quiet():
+    with silence_libraries():
         network, prepare = (from_transformers(kind, folder) for kind in ("AutoModel", "AutoImageProcessor"))
     network.eval()
 
@@ -170,8 +173,8 @@ def _load_lpips() -> Callable[[Images, Images], FloatArray]:
 
     def compare(generated: Images, real: Images) -> FloatArray:
         pairs = [torch.from_numpy(images).float() / 255 for images in (generated, real)]
-        if generated.shape[-1] < SMALLEST:
-            pairs = [interpolate(images, SMALLEST) for images in pairs]
+        if generated.shape[-1] < MIN_SIDE:
+            pairs = [interpolate(images, MIN_SIDE) for images in pairs]
         distances: FloatArray = lpips(*pairs, net_type="alex", reduction="none", normalize=True).double().numpy()
         return distances
 
@@ -186,7 +189,7 @@ def _find_weights(judge: str) -> Path:
     """
     import torch
 
-    package, address = USUAL[judge]
+    package, address = STANDARD_NETWORKS[judge]
     for name in ("torchmetrics", package):
         if find_spec(name) is None:
             raise UsageError(f"--judge {judge} needs {name}: pip install {name.replace('_', '-')}")

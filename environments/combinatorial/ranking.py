@@ -75,11 +75,14 @@ class Ranking(Lists):
                 )
 
         self._clicks = clicks
-        self._looks = _validate_position_probabilities("looks", looks, n_places)
-        leaves = np.ones(n_places) if stays is None else 1.0 - np.array(stays, dtype=np.float64)
-        self._leaves = _validate_position_probabilities("1 - stays", leaves.tolist(), n_places)
+        self._examination = _validate_position_probabilities("looks", looks, n_places)
+        if stays is None:
+            termination = np.ones(n_places)
+        else:
+            termination = 1.0 - np.array(stays, dtype=np.float64)
+        self._termination = _validate_position_probabilities("1 - stays", termination.tolist(), n_places)
         self._best = best_arms(self.means, n_places)
-        self._most = self._value(self._best)
+        self._best_mean = self._value(self._best)
 
         self._noise = streams.reward
         self._draws = empty((2 * n_places, streams.size))
@@ -87,19 +90,19 @@ class Ranking(Lists):
             n_arms=len(self.means),
             n_places=n_places,
             reward_range=(0.0, 1.0),
-            looks=self._looks if clicks == "anywhere" else None,
+            looks=self._examination if clicks == "anywhere" else None,
         )
 
     def _value(self, action: IntArray) -> FloatArray:
         """Return the expected reward (B,) of slates (M, B)."""
         attractive = look_up_slate(self.means, action)
         if self._clicks == "anywhere":
-            value: FloatArray = (self._looks[:, None] * attractive).sum(axis=0)
+            value: FloatArray = (self._examination[:, None] * attractive).sum(axis=0)
             return value
         # probability of leaving satisfied, given that the position is examined
-        leaves = self._leaves[:, None] * attractive
-        stayed = np.cumprod(1.0 - leaves, axis=0)[:-1]
-        satisfied: FloatArray = leaves[0] + (leaves[1:] * stayed).sum(axis=0)
+        termination = self._termination[:, None] * attractive
+        reach_probability = np.cumprod(1.0 - termination, axis=0)[:-1]
+        satisfied: FloatArray = termination[0] + (termination[1:] * reach_probability).sum(axis=0)
         return satisfied
 
     def step(self, t: int, action: IntArray) -> Feedback:
@@ -108,15 +111,15 @@ class Ranking(Lists):
         n = len(action)
         attractive = draws[:n] < look_up_slate(self.means, action)
         if self._clicks == "anywhere":
-            shown = (attractive & (draws[n:] < self._looks[:, None])).astype(np.float64)
-            return self._feedback(action, self._value(action), shown.sum(axis=0), shown)
+            clicks = (attractive & (draws[n:] < self._examination[:, None])).astype(np.float64)
+            return self._feedback(action, self._value(action), clicks.sum(axis=0), clicks)
 
-        satisfied = attractive & (draws[n:] < self._leaves[:, None])
+        satisfied = attractive & (draws[n:] < self._termination[:, None])
         has_left = np.cumsum(satisfied, axis=0) - satisfied > 0  # the user was satisfied at an earlier position
-        shown = (attractive & ~has_left).astype(np.float64)
-        last_click = np.where(shown.any(axis=0), n - 1 - shown[::-1].argmax(axis=0), n)
-        shown[np.arange(n)[:, None] > last_click] = np.nan
-        return self._feedback(action, self._value(action), np.asarray(satisfied.any(axis=0), np.float64), shown)
+        clicks = (attractive & ~has_left).astype(np.float64)
+        last_click = np.where(clicks.any(axis=0), n - 1 - clicks[::-1].argmax(axis=0), n)
+        clicks[np.arange(n)[:, None] > last_click] = np.nan
+        return self._feedback(action, self._value(action), np.asarray(satisfied.any(axis=0), np.float64), clicks)
 
     def bound(self) -> Bound | None:
         """Return a lower bound with a term for each article outside the best slate; None for "several" or a prior.
@@ -135,24 +138,25 @@ class Ranking(Lists):
             return Bound("cascade bound", terms.sum(keepdims=True))
 
         total = 0.0
-        for other in descending[n:][descending[n:] < descending[n - 1]]:
+        for attraction in descending[n:][descending[n:] < descending[n - 1]]:
             costs = []
-            for place, look in enumerate(self._looks):
-                shown = np.insert(descending[: n - 1], place, other)
-                regret = (self._looks * (descending[:n] - shown)).sum()
-                costs.append(regret * _compute_reciprocal_kl(look * other, look * descending[n - 1]))
+            for position, examination_rate in enumerate(self._examination):
+                slate = np.insert(descending[: n - 1], position, attraction)
+                regret = (self._examination * (descending[:n] - slate)).sum()
+                n_plays = _compute_reciprocal_kl(examination_rate * attraction, examination_rate * descending[n - 1])
+                costs.append(regret * n_plays)
             total += min(costs)
         return Bound("position bound", np.array([total]))
 
 
 def _validate_position_probabilities(name: str, values: Sequence[float] | None, n_places: int) -> FloatArray:
     """Validate a non-increasing probability for each position, (M,); 1 everywhere by default."""
-    probabilities = np.ones(n_places) if values is None else np.array(values, dtype=np.float64)
-    if (
-        probabilities.shape != (n_places,)
-        or not ((probabilities > 0) & (probabilities <= 1)).all()
-        or (np.diff(probabilities) > 0).any()
-    ):
+    if values is None:
+        probabilities = np.ones(n_places)
+    else:
+        probabilities = np.array(values, dtype=np.float64)
+    is_valid = probabilities.shape == (n_places,) and ((probabilities > 0) & (probabilities <= 1)).all()
+    if not is_valid or (np.diff(probabilities) > 0).any():
         raise ValueError(
             f"{name} must be {n_places} probabilities above 0, one for each position and non-increasing, got "
             f"{[*(values or [])]}"

@@ -71,16 +71,18 @@ class SeveralArms(Lists):
 
         self.problem = Problem(n_arms=len(self.means), n_places=slate_size, lists=allowed, reward_range=(0.0, 1.0))
         self._best = self.problem.best_list(self.means)
-        self._most = look_up_slate(self.means, self._best).sum(axis=0)
+        self._best_mean = look_up_slate(self.means, self._best).sum(axis=0)
         self._noise = streams.reward
         self._draws = empty((slate_size, streams.size))
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play a slate (M, B). The reward is the sum of the rewards of its arms."""
         mean = look_up_slate(self.means, action)
-        shown = (draw_position_uniforms(self._noise, t, self._draws) < mean).astype(np.float64)
-        return self._feedback(action, mean.sum(axis=0), shown.sum(axis=0), shown)
+        observations = (draw_position_uniforms(self._noise, t, self._draws) < mean).astype(np.float64)
+        return self._feedback(action, mean.sum(axis=0), observations.sum(axis=0), observations)
 
     def bound(self) -> Bound | None:
         """Return the lower bound of [1]; None if slates are restricted by ``lists``, or means are drawn."""
-        return compute_multiple_plays_bound(self.means, len(self._best)) if self.problem.lists is None else None
+        if self.problem.lists is None:
+            return compute_multiple_plays_bound(self.means, len(self._best))
+        return None

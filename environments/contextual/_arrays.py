@@ -16,19 +16,19 @@ from bandits.io.tables.frames import convert_to_pandas, is_frame
 from bandits.io.tables.hashing import HASHING
 from bandits.io.tables.named_features import RowBuilder, name_dict_features
 from bandits.io.tables.sparse_files import cache_sparse_rows
-from bandits.numerics.sparse_rows import MOST_FEATURES, SparseRows, is_scipy
+from bandits.numerics.sparse_rows import MAX_FEATURES, SparseRows, is_scipy
 from bandits.text.wording import one_line
 
 if TYPE_CHECKING:
     import pandas as pd
 
-__all__ = ["MOST_CELLS", "MOST_COLUMNS", "convert_arrays"]
+__all__ = ["MAX_CELLS", "MAX_COLUMNS", "convert_arrays"]
 
 # A sparse matrix with up to this many columns becomes a dense table. Linear agents then need 400 MB for each arm.
-MOST_COLUMNS = 5000
-# So does a wider matrix with up to this many cells, which may be playable once its empty columns are dropped.
-MOST_CELLS = 2**25
-_WIDEST_FRAME = 2**16  # a data frame of more columns takes too long to prepare
+MAX_COLUMNS = 5000
+# A wider matrix becomes dense up to this many cells: it may be playable once its empty columns are dropped.
+MAX_CELLS = 2**25
+_MAX_FRAME_COLUMNS = 2**16  # a data frame of more columns takes too long to prepare
 
 
 def convert_arrays(parameters: dict[str, Any]) -> dict[str, Any]:
@@ -60,21 +60,25 @@ def convert_arrays(parameters: dict[str, Any]) -> dict[str, Any]:
     if getattr(features, "ndim", 2) > 2:
         parameters.setdefault("shape", tuple(features.shape[1:]))
         features = _as_column_of_lists(np.asarray(features))
-    frame = convert_to_pandas(features) if is_frame(features) else pd.DataFrame(features).infer_objects()
+    if is_frame(features):
+        frame = convert_to_pandas(features)
+    else:
+        frame = pd.DataFrame(features).infer_objects()
     frame = frame.rename(columns=lambda name: name if isinstance(name, str) else f"x{name}")
     frame = frame.astype(
-        {name: kind.subtype for name, kind in frame.dtypes.items() if isinstance(kind, pd.SparseDtype)}
+        {name: dtype.subtype for name, dtype in frame.dtypes.items() if isinstance(dtype, pd.SparseDtype)}
     )
 
-    used = parameters.get("features") or frame.columns
+    feature_names = parameters.get("features") or frame.columns
     categorical = frame.select_dtypes("category")
-    if codes := [name for name in categorical if name in used and is_number(frame[name].cat.categories)]:
-        parameters.setdefault("categories", codes)
+    numeric = [name for name in categorical if name in feature_names and is_number(frame[name].cat.categories)]
+    if numeric:
+        parameters.setdefault("categories", numeric)
 
     _check_labels(labels, len(frame))
-    taken = {column.strip().lower() for column in frame.columns}
+    used_names = {column.strip().lower() for column in frame.columns}
     candidates = (f"y{i or ''}" for i in count())
-    label = next(name for name in candidates if name not in taken)
+    label = next(name for name in candidates if name not in used_names)
     return parameters | {
         "data": pd.concat([frame, pd.Series(labels.ravel(), frame.index, name=label)], axis=1),
         "label": label,
@@ -102,7 +106,7 @@ def _as_sparse_rows(features: Any, parameters: Mapping[str, Any]) -> SparseRows 
     """Return X as sparse rows if it must not become a table: a wide matrix, or any matrix or dicts for hashing."""
     hashing = isinstance(parameters.get("encoder"), str) and parameters["encoder"] == HASHING
     if is_scipy(features) and features.ndim == 2 and (hashing or not _becomes_table(features.shape, parameters)):
-        if features.shape[1] > MOST_FEATURES:
+        if features.shape[1] > MAX_FEATURES:
             raise ValueError(f"X may have at most 2**32 columns, got {features.shape[1]:,}: hash them into fewer")
         return SparseRows.of_matrix(features)
     if hashing and isinstance(features, list | tuple) and all(isinstance(row, Mapping) for row in features):
@@ -116,9 +120,9 @@ def _as_sparse_rows(features: Any, parameters: Mapping[str, Any]) -> SparseRows 
 def _becomes_table(shape: tuple[int, int], parameters: Mapping[str, Any]) -> bool:
     """Return whether a sparse matrix is made dense: if columns are named, or if the matrix is narrow or small."""
     n_rows, n_columns = shape
-    if parameters.get("features") or parameters.get("categories") or n_columns <= MOST_COLUMNS:
+    if parameters.get("features") or parameters.get("categories") or n_columns <= MAX_COLUMNS:
         return True
-    return n_columns <= _WIDEST_FRAME and n_rows * n_columns <= MOST_CELLS
+    return n_columns <= _MAX_FRAME_COLUMNS and n_rows * n_columns <= MAX_CELLS
 
 
 def _check_labels(labels: Any, n_rows: int) -> None:

@@ -11,7 +11,7 @@ from bandits.io.tables.sparse_files import read_events
 from bandits.protocol import IntArray
 from bandits.text.wording import join_first_names
 
-from ._click_features import MOST_WORDS, encode_column, explain_exclusion
+from ._click_features import MAX_WORDS, encode_column, explain_exclusion
 from ._clicks import ClickLog, build_click_log, find_roles
 from ._features import Encoding, read_words
 from ._forms import Features, choose_hashed_columns, make_hashed_features, make_sparse_features
@@ -25,7 +25,7 @@ class HashedLog(NamedTuple):
     Attributes:
         log: The arms and rewards, and the few dense features of the reward model.
         features: The sparse contexts.
-        position: The position of the arm shown in each row's pool, (n,); None if the arms have no features.
+        position: The position of the shown arm among each row's candidates, (n,); None if the arms have no features.
     """
 
     log: ClickLog
@@ -53,7 +53,9 @@ def read_hashed_log(
         contexts = make_sparse_features(data, events.rows)
         has_pools = contexts.context.per_arm
         log = build_click_log(events.table, action, reward, propensity, (), changing_pool or has_pools)
-        return HashedLog(log, contexts, events.table.frame["action"].to_numpy("int64") if has_pools else None)
+        if has_pools:
+            return HashedLog(log, contexts, events.table.frame["action"].to_numpy("int64"))
+        return HashedLog(log, contexts)
 
     table = read_table(data, digest, decimal)
     roles = find_roles(table, action, reward, propensity)
@@ -72,16 +74,14 @@ def read_hashed_log(
     kinds = choose_hashed_columns(table, without_times, Encoding(encoder=HASHING))
     numbers = [encode_column(table, name, table.column(name)) for name in features if name not in kinds]
     raw = [part for column in numbers for parts in column.values() for part in parts.items()]
-    contexts = make_hashed_features(
-        data, len(table), raw, {name: read_words(table, name) for name in kinds}, kinds, "all"
-    )
+    cells = {name: read_words(table, name) for name in kinds}
+    contexts = make_hashed_features(data, len(table), raw, cells, kinds, "all")
     if left_out:
-        contexts = contexts._replace(
-            note=f"{contexts.note} Left out: {join_first_names([f'{n} ({r})' for n, r in left_out.items()], 'and')}."
-        )
+        exclusions = [f"{name} ({reason})" for name, reason in left_out.items()]
+        contexts = contexts._replace(note=f"{contexts.note} Left out: {join_first_names(exclusions, 'and')}.")
 
     if model_features is not None:
         model_features = tuple(
-            name for name in model_features if name not in kinds or table.column(name).nunique() <= MOST_WORDS
+            name for name in model_features if name not in kinds or table.column(name).nunique() <= MAX_WORDS
         )
     return HashedLog(build_click_log(table, action, reward, propensity, model_features, changing_pool), contexts)

@@ -31,7 +31,8 @@ from .._base import BaseEnvironment
 __all__ = ["Wheel"]
 
 MEANS = np.array([1.0, 1.0, 1.0, 1.0, 1.2])
-SAFE, LARGE = 4, 50.0
+SAFE = 4  # the best arm inside the rim
+RIM_MEAN = 50.0  # the mean of the best arm on the rim
 
 
 @kernel
@@ -53,7 +54,7 @@ def write_rewards(
 ) -> None:
     """Write the reward and regret of the arms played. All arrays are (B,)."""
     for b in range(action.size):
-        largest = MEANS[SAFE] if best[b] == SAFE else LARGE
+        largest = MEANS[SAFE] if best[b] == SAFE else RIM_MEAN
         mean = largest if action[b] == best[b] else MEANS[action[b]]
         reward[b] = mean + sigma * noise[b]
         regret[b] = largest - mean
@@ -84,11 +85,11 @@ class Wheel(BaseEnvironment):
         self._best = np.full(streams.size, SAFE)
 
         rim_probability = 1 - delta * delta
-        overall_means = MEANS + rim_probability / 4 * (LARGE - MEANS) * (np.arange(5) != SAFE)
-        self._single = np.full(streams.size, overall_means.argmax())
+        overall_means = MEANS + rim_probability / 4 * (RIM_MEAN - MEANS) * (np.arange(5) != SAFE)
+        self._best_single_arm = np.full(streams.size, overall_means.argmax())
         self._gaps = overall_means.max() - overall_means
         self.uniform_regret = (
-            rim_probability * LARGE + (1 - rim_probability) * float(MEANS[SAFE]) - math.fsum(overall_means) / 5
+            rim_probability * RIM_MEAN + (1 - rim_probability) * float(MEANS[SAFE]) - math.fsum(overall_means) / 5
         )
 
         context = Context(
@@ -111,7 +112,7 @@ class Wheel(BaseEnvironment):
     def outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
         """Return the means and independent rewards of all arms for the last observed context, both (K, B)."""
         is_large = (np.arange(MEANS.size)[:, None] == self._best) & (self._best != SAFE)
-        means = np.where(is_large, LARGE, MEANS[:, None])
+        means = np.where(is_large, RIM_MEAN, MEANS[:, None])
         return means, means + self._sigma * self._streams.reward.normals(t, MEANS.size)
 
     def is_capturable(self) -> bool:
@@ -123,7 +124,7 @@ class Wheel(BaseEnvironment):
 
     def best_single_arm(self, t: int) -> IntArray:
         """Return the arm with the best mean over the disc, shape (B,)."""
-        return self._single
+        return self._best_single_arm
 
     def gap_of(self, t: int, action: IntArray) -> FloatArray:
         """Return the gap between the best mean over the disc and the mean of each lane's arm, shape (B,)."""

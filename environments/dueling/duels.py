@@ -58,9 +58,9 @@ def condorcet_winner(wins: FloatArray) -> IntArray:
 def compute_evidence(wins: FloatArray) -> FloatArray:
     """Return the evidence against i from a duel with j: ``kl(P[i, j], 1/2)`` if i is worse, else 0; (K, K)."""
     with np.errstate(divide="ignore", invalid="ignore"):
-        lost = np.where(wins > 0, wins * np.log(2 * wins), 0.0)
-        won = np.where(wins < 1, (1 - wins) * np.log(2 * (1 - wins)), 0.0)
-    return np.where(wins < 0.5, lost + won, 0.0)
+        win_term = np.where(wins > 0, wins * np.log(2 * wins), 0.0)
+        loss_term = np.where(wins < 1, (1 - wins) * np.log(2 * (1 - wins)), 0.0)
+    return np.where(wins < 0.5, win_term + loss_term, 0.0)
 
 
 def dueling_bound(wins: FloatArray, winner: int) -> float:
@@ -83,9 +83,9 @@ def fewest_duels(wins: FloatArray, winner: int, delta: float) -> float:
 
         sum over i != c of   kl(delta, 1 - delta) / (max over j of kl(P[i, j], 1/2) where i loses)
     """
-    most = np.delete(compute_evidence(wins).max(axis=1), winner)
+    best_evidence = np.delete(compute_evidence(wins).max(axis=1), winner)
     with np.errstate(divide="ignore"):
-        return float(information_needed(delta) * (1.0 / most).sum())
+        return float(information_needed(delta) * (1.0 / best_evidence).sum())
 
 
 @register_environment("duels", source="Yue et al. (2012)")
@@ -118,7 +118,7 @@ class Duels(Arms):
         data: str | None = None,
         digest: str | None = None,
     ) -> None:
-        if sum(way is not None for way in (ratings, wins, n_options, data)) != 1:
+        if sum(source is not None for source in (ratings, wins, n_options, data)) != 1:
             raise ValueError(
                 "Pass exactly one of ratings=[1200, 1100], wins (a preference matrix), n_options and data (a table of "
                 "votes)."
@@ -176,11 +176,11 @@ def _validate_preferences(wins: Sequence[Sequence[float]]) -> FloatArray:
         raise ValueError(f"wins must be a square matrix, such as [[0.5, 0.7], [0.3, 0.5]], got shape {table.shape}")
     if not ((table >= 0) & (table <= 1)).all():
         raise ValueError("wins must hold probabilities, from 0 to 1")
-    wrong = np.argwhere(np.abs(table + table.T - 1) > 1e-6)  # the tolerance admits float32
-    if len(wrong):
-        i, j = wrong[0]
-        raise ValueError(
-            f"wins[{i}][{j}] and wins[{j}][{i}] must add up to 1, got {table[i, j]:g} and {table[j, i]:g}"
-            + (": an option wins half of the comparisons with itself" if i == j else "")
-        )
+    inconsistent = np.argwhere(np.abs(table + table.T - 1) > 1e-6)  # the tolerance admits float32
+    if len(inconsistent):
+        i, j = inconsistent[0]
+        message = f"wins[{i}][{j}] and wins[{j}][{i}] must add up to 1, got {table[i, j]:g} and {table[j, i]:g}"
+        if i == j:
+            message += ": an option wins half of the comparisons with itself"
+        raise ValueError(message)
     return table[:, :, None]

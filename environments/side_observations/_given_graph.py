@@ -24,10 +24,10 @@ __all__ = ["MAX_ARMS", "BuiltIn", "resolve"]
 
 MAX_ARMS = 200_000  # a run stores every edge as text
 # Up to this size, a weighted graph is stored as a noise matrix. The keys of cells depend on that form.
-_MOST_ARMS_AS_MATRIX = 1000
+_MAX_ARMS_AS_MATRIX = 1000
 
 _MEANINGS = {"sigma": "'sigma' (standard deviations)", "precision": "'precision' (1 / variance)", "ignore": "'ignore'"}
-_OTHER_NAMES = {"ring": "cycle", "complete": "full"}  # aliases from the names of multi-agent networks
+_ALIASES = {"ring": "cycle", "complete": "full"}  # aliases from the names of multi-agent networks
 
 BuiltIn = Literal["standard", "full", "cycle", "star", "revealing", "random", "barabasi_albert"]
 Names = tuple[str, ...] | None
@@ -51,34 +51,35 @@ def resolve(
         ValueError: The file holds no square matrix, the graph's nodes are not the arms, or the meaning of weights
             or self-loops is not given.
     """
-    plain = dict(parameters)
-    if isinstance(name := plain.get("graph"), str):
-        plain["graph"] = _OTHER_NAMES.get(name, name)
-    if plain.get("graphs") is not None:
-        return _resolve_graphs(plain, meanings, for_layer)
-    if plain.get("edge_sd") is not None:
-        _check_edge_sd(plain)
+    normalised = dict(parameters)
+    if isinstance(name := normalised.get("graph"), str):
+        normalised["graph"] = _ALIASES.get(name, name)
+    if normalised.get("graphs") is not None:
+        return _resolve_graphs(normalised, meanings, for_layer)
+    if normalised.get("edge_sd") is not None:
+        _check_edge_sd(normalised)
 
-    if is_matrix_file(plain.get("means")):
-        plain["means"] = read_values(plain["means"], "means")
-    means = plain.get("means")
-    n_arms = len(means) if isinstance(means, Sized) else plain.get("n_arms")
+    if is_matrix_file(normalised.get("means")):
+        normalised["means"] = read_values(normalised["means"], "means")
+    means = normalised.get("means")
+    n_arms = len(means) if isinstance(means, Sized) else normalised.get("n_arms")
     if isinstance(means, str) or not (n_arms is None or _is_whole(n_arms)):
-        return plain  # the type check will refuse these parameters
+        return normalised  # the type check will refuse these parameters
 
     arms = Nodes("graph", "arm", MAX_ARMS, None if n_arms is None else int(n_arms))
     arms.check_size(arms.n or 0)
-    names = check_node_names(plain.get("arm_names"), arms)
+    names = check_node_names(normalised.get("arm_names"), arms)
     if names is not None:
         arms = replace(arms, n=len(names))
     means_by_name = index_by_label(means, "means")
 
-    sigma = plain.get("sigma")
+    sigma = normalised.get("sigma")
     if isinstance(sigma, str | os.PathLike) or is_frame(sigma):
-        plain["sigma"], names = _load_noise_matrix(sigma, arms, names, means)
+        normalised["sigma"], names = _load_noise_matrix(sigma, arms, names, means)
 
-    if is_given_graph(plain.get("graph"), get_args(BuiltIn)) and not _is_plain(plain, arms, means_by_name):
-        graph = read_graph(plain["graph"], arms, weighted=plain.get("weights") != "ignore")
+    is_user_graph = is_given_graph(normalised.get("graph"), get_args(BuiltIn))
+    if is_user_graph and not _is_stored_form(normalised, arms, means_by_name):
+        graph = read_graph(normalised["graph"], arms, weighted=normalised.get("weights") != "ignore")
         if for_layer and names is None and not graph.lists_nodes and not are_whole(graph.labels):
             raise ValueError(
                 "the graph has edges between names, but the arms have none. Pass their order as arm_names."
@@ -86,16 +87,16 @@ def resolve(
         graph = match_nodes(graph, arms, names, "means", means)
         names = graph.names
         if n_arms is None:
-            plain["n_arms"] = graph.n
-        plain = _store_edges(plain, graph, meanings, as_edges=for_layer)
+            normalised["n_arms"] = graph.n
+        normalised = _store_edges(normalised, graph, meanings, as_edges=for_layer)
 
     if means_by_name is not None:
         names = names or keys_as_names(means_by_name)
-        plain["means"] = values_in_order(means_by_name, names or make_number_labels(len(means_by_name)), "means")
-    plain.pop("arm_names", None)
+        normalised["means"] = values_in_order(means_by_name, names or make_number_labels(len(means_by_name)), "means")
+    normalised.pop("arm_names", None)
     if names is not None:
-        plain["arm_names"] = list(names)
-    return plain
+        normalised["arm_names"] = list(names)
+    return normalised
 
 
 def _resolve_graphs(parameters: dict[str, Any], meanings: Collection[str], for_layer: bool) -> dict[str, Any]:
@@ -135,8 +136,8 @@ def _check_edge_sd(parameters: Mapping[str, Any]) -> None:
     """Refuse noise levels of edges unless the graph lists as many pairs of arms."""
     graph: Any = parameters.get("graph")
     levels = parameters["edge_sd"]
-    listed = isinstance(graph, list | tuple | np.ndarray) and parameters.get("weights") is None
-    if not listed or not all(isinstance(pair, Sized) and len(pair) == 2 for pair in graph):
+    is_list = isinstance(graph, list | tuple | np.ndarray) and parameters.get("weights") is None
+    if not is_list or not all(isinstance(pair, Sized) and len(pair) == 2 for pair in graph):
         raise ValueError("edge_sd needs a list of pairs [i, j] of arms as graph, and no weights. Remove edge_sd.")
     if isinstance(levels, Sized) and len(levels) != len(graph):
         raise ValueError(f"edge_sd has {len(levels)} levels, expected one for each of the {len(graph)} edges of graph")
@@ -164,7 +165,7 @@ def _load_noise_matrix(source: Any, arms: Nodes, names: Names, means: Any) -> tu
     return [[levels[position[i]][position[j]] for j in order] for i in order], order
 
 
-def _is_plain(parameters: Mapping[str, Any], arms: Nodes, means_by_name: Mapping[str, Any] | None) -> bool:
+def _is_stored_form(parameters: Mapping[str, Any], arms: Nodes, means_by_name: Mapping[str, Any] | None) -> bool:
     """Return whether the graph can be stored unchanged: as edges or cliques that list arms by position."""
     if parameters.get("edge_sd") is not None:  # the levels are in the order of these pairs
         return True
@@ -182,7 +183,7 @@ def _is_plain(parameters: Mapping[str, Any], arms: Nodes, means_by_name: Mapping
 
 
 def _are_cliques(graph: Any, directed: bool, n_arms: int) -> bool:
-    """Return whether a graph lists arms, and cannot be a matrix: no row repeats an arm, except a self-loop [i, i]."""
+    """Return whether the rows are edges or cliques, and not a matrix: only a self-loop [i, i] may repeat an arm."""
     rows = graph.tolist() if isinstance(graph, np.ndarray) else graph
     if not isinstance(rows, list | tuple) or not all(issubclass(kind, Collection) for kind in set(map(type, rows))):
         return False
@@ -194,10 +195,10 @@ def _are_cliques(graph: Any, directed: bool, n_arms: int) -> bool:
         pairs = [list(row) for row in rows]
         return pairs == [[0, 1], [1, 0]] or (directed and pairs == [[1, 0], [0, 1]])
 
-    large = [row for row in rows if len(row) > 2]
-    if not large and len(set(arms)) == n_arms:
-        return set(arms) == set(range(n_arms))  # else all nodes are there, under other numbers
-    return all(len(set(row)) == len(row) for row in large) and len(set(map(frozenset, large))) == len(large)
+    cliques = [row for row in rows if len(row) > 2]
+    if not cliques and len(set(arms)) == n_arms:
+        return set(arms) == set(range(n_arms))  # else the numbers are node labels, not arm indices
+    return all(len(set(row)) == len(row) for row in cliques) and len(set(map(frozenset, cliques))) == len(cliques)
 
 
 def _is_whole(value: Any) -> bool:
@@ -211,14 +212,14 @@ def _store_edges(parameters: dict[str, Any], graph: Graph, meanings: Collection[
     if directed and graph.form == "matrix" and not graph.directed:  # a symmetric matrix lists each edge once
         edges += [(j, i, weight) for i, j, weight in edges if i != j]
 
-    looped = {i for i, j, _ in edges if i == j}
+    arms_with_loop = {i for i, j, _ in edges if i == j}
     self_loops = parameters.get("self_loops")
-    if self_loops is None and graph.form == "matrix" and 0 < len(looped) < graph.n:
+    if self_loops is None and graph.form == "matrix" and 0 < len(arms_with_loop) < graph.n:
         raise ValueError(
-            f"only {len(looped)} of the {graph.n} arms have a self-loop in the adjacency matrix. Pass self_loops=True "
-            "if every arm observes itself, or self_loops=False if only these do."
+            f"only {len(arms_with_loop)} of the {graph.n} arms have a self-loop in the adjacency matrix. Pass "
+            "self_loops=True if every arm observes itself, or self_loops=False if only these do."
         )
-    if self_loops is None and graph.form == "matrix" and graph.directed and not looped:
+    if self_loops is None and graph.form == "matrix" and graph.directed and not arms_with_loop:
         warnings.warn(
             "the directed adjacency matrix has no self-loops, and one was added at every arm. Pass self_loops=True to "
             "confirm that, or self_loops=False if no arm observes itself.",
@@ -236,10 +237,10 @@ def _store_edges(parameters: dict[str, Any], graph: Graph, meanings: Collection[
     else:
         pairs = {(min(pair), max(pair)) for pair in pairs}
 
-    listed = [[i, j] for i, j in sorted(pairs)]
-    if graph.n == 2 and len(listed) == 2 and self_loops is False:
-        listed.append(listed[-1])  # two pairs of two arms would look like a matrix
-    return {**parameters, "graph": listed}
+    edge_list = [[i, j] for i, j in sorted(pairs)]
+    if graph.n == 2 and len(edge_list) == 2 and self_loops is False:
+        edge_list.append(edge_list[-1])  # two pairs of two arms would look like a matrix
+    return {**parameters, "graph": edge_list}
 
 
 def _is_directed(graph: Graph, stated: bool | None) -> bool:
@@ -269,11 +270,14 @@ def _store_levels(
     parameters: dict[str, Any], n_arms: int, edge_levels: Levels, directed: bool, as_edges: bool
 ) -> dict[str, Any]:
     """Return the parameters with a weighted graph as a noise matrix, or a large graph as pairs with ``edge_sd``."""
-    loop_sd = math.inf if parameters.get("self_loops") is False else parameters.get("sigma", 1.0)
+    if parameters.get("self_loops") is False:
+        loop_sd = math.inf
+    else:
+        loop_sd = parameters.get("sigma", 1.0)
     if not isinstance(loop_sd, Real):
         raise ValueError("sigma must be one number beside a weighted graph: the level at which an arm observes itself")
 
-    if as_edges or n_arms > _MOST_ARMS_AS_MATRIX:
+    if as_edges or n_arms > _MAX_ARMS_AS_MATRIX:
         pairs = sorted((i, j) for i, j in edge_levels if directed or i <= j)
         edges = {"graph": [list(pair) for pair in pairs], "edge_sd": [edge_levels[pair] for pair in pairs]}
         return parameters | edges | {"directed": directed}
@@ -282,8 +286,10 @@ def _store_levels(
     np.fill_diagonal(levels, float(loop_sd))
     for pair, level in edge_levels.items():
         levels[pair] = level
-    kept = {name: value for name, value in parameters.items() if name not in ("graph", "directed", "self_loops")}
-    return kept | {"sigma": levels.tolist()}
+    other_parameters = {
+        name: value for name, value in parameters.items() if name not in ("graph", "directed", "self_loops")
+    }
+    return other_parameters | {"sigma": levels.tolist()}
 
 
 def _collect_levels(graph: Graph, edges: Sequence[tuple[int, int, float]], directed: bool, weights: str) -> Levels:

@@ -20,10 +20,10 @@ from ._feedback_graph import Instance
 from ._kernels import DenseRound, Law, draw_along_edges, draw_reward, pick_played, play_round, reveal
 from ._on_graph import OnGraph
 
-# Share of all pairs from which a graph is dense: agents then get a table of all arms, for a vectorised update.
+# A graph with this edge density or more is dense: agents then get a table of all arms, for a vectorised update.
 _DENSE_SHARE = 1 / 8
-# Observations in a round of a batch up to which a dense graph is faster in the compiled loop, which passes lists.
-_MOST_COMPILED_OBSERVATIONS = 512
+# Up to this many observations per round and batch, the compiled loop's sparse lists are faster even on a dense graph.
+_MAX_COMPILED_OBSERVATIONS = 512
 
 
 class GraphBandit(OnGraph):
@@ -122,7 +122,7 @@ class GraphBandit(OnGraph):
     def revealing_kernel(self, revealed: Revealed) -> partial[None] | None:
         """Return a round as a kernel that fills an agent's lists; None if the graph varies, or `step` is faster."""
         observations = self._lanes.size * self.graphs[0].seen.size / self.problem.n_arms
-        if len(self.graphs) > 1 or (self.draws_all_arms and observations > _MOST_COMPILED_OBSERVATIONS):
+        if len(self.graphs) > 1 or (self.draws_all_arms and observations > _MAX_COMPILED_OBSERVATIONS):
             return None
         return partial(draw_along_edges, self._key, self._law, self._edges[0], self._draws, revealed)
 
@@ -135,7 +135,7 @@ class GraphBandit(OnGraph):
         gap: FloatArray = self._gaps[action, self._lanes]
         return gap
 
-    def _bound_of(self, lane: int, graphs: Sequence[FeedbackGraph]) -> Bound | None:
+    def _compute_lane_bound(self, lane: int, graphs: Sequence[FeedbackGraph]) -> Bound | None:
         means = np.broadcast_to(self._law.means, self._gaps.shape)[:, lane].copy()
         if not self._law.bernoulli:
             return compute_gaussian_bound(means, graphs, self._edge_probability, self._law.noise_factor)

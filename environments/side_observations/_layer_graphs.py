@@ -51,17 +51,25 @@ def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
     Only this step needs the inner environment's arms, so a stored declaration can be read without that environment's
     data.
     """
-    given = dict(parameters)
-    graphs = given["graphs"] if isinstance(given.get("graphs"), list | tuple) else [given.get("graph")]
-    is_sigma_stored = isinstance(given.get("sigma"), int | float | list | tuple | None)
-    n_names = len(given["arm_names"]) if isinstance(given.get("arm_names"), list | tuple | np.ndarray) else math.inf
-    if "of" in given and not (is_sigma_stored and all(_is_stored(graph, n_names) for graph in graphs)):
-        return _fit_to_arms(given, build_inner(given["of"], Streams(0, 2)).problem)
+    arguments = dict(parameters)
+    if isinstance(arguments.get("graphs"), list | tuple):
+        graphs = arguments["graphs"]
+    else:
+        graphs = [arguments.get("graph")]
+    is_sigma_stored = isinstance(arguments.get("sigma"), int | float | list | tuple | None)
+    if isinstance(arguments.get("arm_names"), list | tuple | np.ndarray):
+        n_names: float = len(arguments["arm_names"])
+    else:
+        n_names = math.inf
+    if "of" in arguments and not (is_sigma_stored and all(_is_stored(graph, n_names) for graph in graphs)):
+        return _fit_to_arms(arguments, build_inner(arguments["of"], Streams(0, 2)).problem)
 
     renamed = [resolve({"graph": graph})["graph"] if isinstance(graph, str) else graph for graph in graphs]
-    if graphs is given.get("graphs"):
-        return given | {"graphs": renamed}
-    return given | {"graph": renamed[0]} if "graph" in given else given
+    if graphs is arguments.get("graphs"):
+        return arguments | {"graphs": renamed}
+    if "graph" in arguments:
+        return arguments | {"graph": renamed[0]}
+    return arguments
 
 
 def _is_stored(graph: object, n_arms: float) -> bool:
@@ -74,20 +82,20 @@ def _is_stored(graph: object, n_arms: float) -> bool:
 
 
 def _fit_to_arms(parameters: Mapping[str, Any], problem: Problem) -> dict[str, Any]:
-    """Return `resolve` of the layer's parameters, with the nodes of the graph as the arms of a problem."""
-    given = {name: value for name, value in parameters.items() if value is not None}
+    """Resolve the layer's parameters, matching the nodes of the graph to the arms of a problem."""
+    arguments = {name: value for name, value in parameters.items() if value is not None}
     if problem.arm_names is not None:
         names = list(problem.arm_names)
-        if list(map(str, given.setdefault("arm_names", names))) != names:
-            raise ValueError(f"the graph is for the arms {given['arm_names']!r:.80}, but they are {names!r:.80}")
+        if list(map(str, arguments.setdefault("arm_names", names))) != names:
+            raise ValueError(f"the graph is for the arms {arguments['arm_names']!r:.80}, but they are {names!r:.80}")
 
-    resolved = resolve(given | {"n_arms": problem.n_arms}, for_layer=True)
+    resolved = resolve(arguments | {"n_arms": problem.n_arms}, for_layer=True)
     del resolved["n_arms"]
     return resolved
 
 
 def is_computed(parameters: Mapping[str, Any]) -> bool:
-    """Return whether the graph follows from the instance."""
+    """Return whether the graph is computed from the inner environment's means or ``adjacency()``."""
     is_left_out = parameters["graph"] is None and parameters["graphs"] is None
     return parameters["graph"] == SIMILAR or (is_left_out and get_matrix_rows(parameters["sigma"] or 0.0) is None)
 
@@ -132,7 +140,10 @@ class LayerGraphs:
                 "graph; scale= tells agents the noise level of other rewards."
             )
 
-        first, of_replication = self._compute_graphs() if is_computed(self._parameters) else self._read_graphs()
+        if is_computed(self._parameters):
+            first, of_replication = self._compute_graphs()
+        else:
+            first, of_replication = self._read_graphs()
         if of_replication is None:
             return Graphs(self._set_levels(first))
         return Graphs(self._set_levels(first), partial(self._build_replication, of_replication))
@@ -144,8 +155,8 @@ class LayerGraphs:
         keeps_levels = has_edge_levels(self._parameters)
         result = []
         for graph in graphs:
-            is_kept = keeps_levels & (graph.played != graph.seen)
-            result.append(replace(graph, sd=np.where(is_kept, graph.sd, self._reward_sd[graph.seen])))
+            has_own_level = keeps_levels & (graph.played != graph.seen)
+            result.append(replace(graph, sd=np.where(has_own_level, graph.sd, self._reward_sd[graph.seen])))
         return result
 
     def _find_lane(self, replication: int) -> tuple[Streams, int]:
@@ -168,7 +179,10 @@ class LayerGraphs:
         graphs = build_graphs(resolved | {"n_arms": problem.n_arms}, self._streams.first, self._draw_key)
 
         own_sd = graphs.first[0].own_sd
-        stated_loops = [i for i, j in resolved["graph"] if i == j] if resolved["edge_sd"] is not None else []
+        if resolved["edge_sd"] is not None:
+            stated_loops = [i for i, j in resolved["graph"] if i == j]
+        else:
+            stated_loops = []
         if get_matrix_rows(resolved["sigma"]) is not None:
             stated_loops = np.flatnonzero(np.isfinite(own_sd)).tolist()
         for arm in stated_loops:
@@ -246,5 +260,7 @@ class LayerGraphs:
             adjacent = (np.abs(np.subtract.outer(instance, instance)) < self._parameters["radius"]) & ~loops
         else:
             adjacent = instance
-        played, seen = np.nonzero(adjacent if self._parameters["self_loops"] is False else adjacent | loops)
+        if self._parameters["self_loops"] is not False:
+            adjacent = adjacent | loops
+        played, seen = np.nonzero(adjacent)
         return FeedbackGraph.of_edges(len(instance), played, seen, self._parameters["sigma"] or 0.0)

@@ -30,7 +30,7 @@ class OnGraph(BaseEnvironment):
         problem: The problem without its graph.
         graphs: The feedback graphs.
         edge_probability: Probability that an edge between different arms fires.
-        draws_means: Whether the bound's means differ between replications.
+        draws_means: Whether each replication has its own means, and so its own bound.
 
     Attributes:
         graphs: The feedback graphs that take turns. With random graphs, all lanes have the first replication's graphs
@@ -60,13 +60,13 @@ class OnGraph(BaseEnvironment):
         self._edges = [
             Edges(graph.start, graph.seen, graph.sd, n_arms, graph.stride, self._edge_probability) for graph in graphs
         ]
-        room = size * max(1, union.max_degree)
-        self._draws = Draws(np.empty(room, np.int64), np.empty(room, np.int64), np.empty(room))
+        capacity = size * max(1, union.max_degree)
+        self._draws = Draws(np.empty(capacity, np.int64), np.empty(capacity, np.int64), np.empty(capacity))
         self._lists = Revealed.nothing(union.max_degree, size)
         self._sparse = SparseFeedback(empty(size), empty(size), lists=self._lists, n_arms=n_arms)
 
     def set_problem(self, problem: Problem) -> None:
-        """Tell agents this problem, with the graphs added."""
+        """Set ``self.problem`` to this problem with the feedback graphs added."""
         self.problem = problem.replace(
             noise_sd=problem.noise_sd if np.isfinite(self._union.own_sd).all() else None,
             observation_sd=self._union,
@@ -93,7 +93,9 @@ class OnGraph(BaseEnvironment):
         return self.graphs[(t - 1) % len(self.graphs)]
 
     def _get_edges(self, t: int) -> Edges:
-        return self._edges[(t - 1) % len(self._edges) if len(self._edges) > 1 else 0]  # t is not a number in a capture
+        if len(self._edges) == 1:  # t is only a placeholder while a round is captured for the compiled loop
+            return self._edges[0]
+        return self._edges[(t - 1) % len(self._edges)]
 
     def bound(self) -> Bound | None:
         """Return the Graves-Lai lower bound: the least asymptotic regret per log T of a consistent policy.
@@ -104,17 +106,17 @@ class OnGraph(BaseEnvironment):
         """
         constants = self.bound_constants(self._lanes.size)
         if constants is None:
-            return self._bound_of(0, self.graphs)
+            return self._compute_lane_bound(0, self.graphs)
         return Bound("Graves-Lai bound", constants[None])
 
     def bound_constants(self, count: int) -> FloatArray | None:
         """Return the constant of `bound` in each of the first lanes, (count,); None if lanes share one instance."""
         if not self._is_drawn:
             return None
-        bounds = [self._bound_of(b, self._find_graphs(self._first + b)) for b in range(count)]
+        bounds = [self._compute_lane_bound(b, self._find_graphs(self._first + b)) for b in range(count)]
         return np.array([np.nan if bound is None else bound.constant for bound in bounds])
 
-    def _bound_of(self, lane: int, graphs: Sequence[FeedbackGraph]) -> Bound | None:
+    def _compute_lane_bound(self, lane: int, graphs: Sequence[FeedbackGraph]) -> Bound | None:
         """Return the lower bound of one lane's instance; None if it is unknown."""
         return None
 

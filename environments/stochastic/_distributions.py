@@ -75,7 +75,10 @@ class Pareto(Distributions):
 
     def __init__(self, means: FloatArray, minimum: float, shape: float | None) -> None:
         self.means = means
-        self._minimum = np.full(means.size, minimum) if shape is None else means * (shape - 1.0) / shape
+        if shape is None:
+            self._minimum = np.full(means.size, minimum)
+        else:
+            self._minimum = means * (shape - 1.0) / shape
         self._log_mean = (means - self._minimum) / means  # 1 / shape: log(X / minimum) is exponential with this mean
         self.support = (float(self._minimum.min()), math.inf)
         if shape is None:
@@ -86,7 +89,9 @@ class Pareto(Distributions):
         return self._minimum[action] * exponentials(self._log_mean[action] * stream.exponential(t))
 
     def divergences(self, best: int) -> FloatArray | None:
-        return _compute_exponential_kl(self._log_mean, self._log_mean[best]) if self.family else None
+        if self.family:
+            return _compute_exponential_kl(self._log_mean, self._log_mean[best])
+        return None
 
 
 @kernel
@@ -156,11 +161,17 @@ def _obeys_markov(mean: float, quantile: Any, low: float, high: float) -> bool:
 
     Some formulas of SciPy return a number where the mean is infinite, as for the Frechet distribution.
     """
-    if math.isfinite(low) == math.isfinite(high):  # bounded, so the mean exists; or without an end to measure from
+    if math.isfinite(low) == math.isfinite(high):  # bounded, so the mean exists; or unbounded on both sides
         return True
 
-    sign = 1.0 if math.isfinite(low) else -1.0  # the direction of the unbounded tail
-    end, levels = (low, 1.0 - _TAILS) if sign > 0 else (high, _TAILS)
+    if math.isfinite(low):  # the upper tail is unbounded
+        sign = 1.0
+        end = low
+        levels = 1.0 - _TAILS
+    else:
+        sign = -1.0
+        end = high
+        levels = _TAILS
     try:
         tails = sign * (quantile(levels) - end)
     except RuntimeError:  # SciPy's search for a quantile gave up, as it does for zipf: nothing is known

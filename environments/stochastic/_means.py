@@ -39,7 +39,7 @@ def build_means(
     list_name: str = "means",
     takes_gap: bool = False,
 ) -> FloatArray:
-    """Build the means from the one way in which the user described them.
+    """Build the means from exactly one of: a list, a best mean and a gap, or a prior.
 
     Args:
         streams: Streams of the batch; a prior draws from ``streams.instance``.
@@ -85,14 +85,14 @@ def build_means(
 
 def _describe_ways(list_name: str, *, takes_gap: bool, takes_prior: bool) -> str:
     """Return the message that lists an environment's ways to describe an instance."""
-    ways = [f"{list_name}=[...]"]
+    alternatives = [f"{list_name}=[...]"]
     if takes_gap:
-        ways.append("best=, gap= and n_arms=")
+        alternatives.append("best=, gap= and n_arms=")
     if takes_prior:
-        ways.append("prior= and n_arms=")
-    if len(ways) == 1:
-        return f"describe the instance with {ways[0]}"
-    return f"describe the instance in one way: {', or '.join(ways)}"
+        alternatives.append("prior= and n_arms=")
+    if len(alternatives) == 1:
+        return f"describe the instance with {alternatives[0]}"
+    return f"describe the instance in one way: {', or '.join(alternatives)}"
 
 
 def _check_means(means: Sequence[float] | FloatArray) -> FloatArray:

@@ -68,7 +68,9 @@ class DigitDDIM:
     def needs(self) -> Sequence[Training]:
         """List the network to train; nothing if ``training`` is 0."""
         steps = max(1, round(_STEPS[self.network] * self.training))
-        return [Training(self.network, self.model_seed, {"steps": steps})] if self.training else []
+        if self.training:
+            return [Training(self.network, self.model_seed, {"steps": steps})]
+        return []
 
     def run(self, batch: Batch) -> None:
         """Log the root mean square distance to the nearest test digit, and the network evaluations; keep the digits."""
@@ -83,8 +85,8 @@ class DigitDDIM:
         digits = load_digits()
         dtype = torch.float64 if self.precision == "float64" else torch.float32
         if self.training:
-            (need,) = self.needs()
-            model = batch.trained(need.recipe, need.seed, dtype=dtype, **need.settings)
+            (training,) = self.needs()
+            model = batch.trained(training.recipe, training.seed, dtype=dtype, **training.settings)
         else:
             key = ("untrained", self.network, self.precision)
             model = batch.model(key, lambda: untrained(recipe, recipe.settings, digits.train).to(dtype))

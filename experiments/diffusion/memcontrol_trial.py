@@ -23,7 +23,7 @@ SPLIT = (100, 700, 700)  # sizes of the training, validation and test sets
 REPEATED = 5  # training images that are duplicated
 ADAPTER_RATES = [0.004, 0.01, 0.02]  # methods without a search use the last rate
 FULL_RATES = [0.0002, 0.0006, 0.002]
-SHOWN = 4  # samples on a side of the picture
+SHOWN = 4  # the report shows a grid of SHOWN x SHOWN samples
 
 
 @register_trial(
@@ -119,8 +119,8 @@ class MemControl:
         from bandits.neural.methods.diffusion.memorisation import FineTuning, copy_rate, sample_images
         from bandits.neural.methods.diffusion.models.data import load_digits
 
-        (need,) = self.needs()
-        base = batch.trained(need.recipe, need.seed, **need.settings)
+        (training,) = self.needs()
+        base = batch.trained(training.recipe, training.seed, **training.settings)
         digits = load_digits().train.flatten(1).to(batch.device)
         train, validation, test = digits[batch.noise("split").permutation(len(digits))[0]].split(SPLIT)
         images = torch.cat([train[REPEATED:], train[:REPEATED].repeat(self.repeats, 1)])

@@ -55,7 +55,10 @@ class NoiseSearch(ABC):
         self.calls = checks.count("calls", calls, samples + 2, f"they include the {samples} samples that are delivered")
         self.steps = checks.whole("steps", steps, 1, 1000)
         self.learning_rate = checks.within("learning_rate", learning_rate, "(0, 1]", optional=True)
-        self.group_size = None if group_size is None else checks.count("group_size", group_size, 2)
+        if group_size is None:
+            self.group_size = None
+        else:
+            self.group_size = checks.count("group_size", group_size, 2)
 
     @property
     def control(self) -> bool:
@@ -156,7 +159,9 @@ class NoiseDigits(NoiseSearch):
         from bandits.neural.methods.diffusion.models.recipes import schedule_of
         from bandits.neural.methods.diffusion.noise_search.rollouts import Rollouts, ddim_sampler
 
-        model, classifier = (batch.trained(need.recipe, need.seed, **need.settings) for need in self.needs())
+        model, classifier = (
+            batch.trained(training.recipe, training.seed, **training.settings) for training in self.needs()
+        )
         ddim = ddim_sampler(model, schedule_of(SETTINGS["pix_eps"]), self.steps)
         return Rollouts(
             lambda z: ddim(z).clamp(-1, 1), lambda x: classifier(x).softmax(1)[:, replication % 10], (1, 8, 8), noise
@@ -171,10 +176,10 @@ class NoiseDigits(NoiseSearch):
         among_real = _compute_distances(real, real)
 
         pairs = scores.outer(scores).fill_diagonal_(0)
-        between = (pairs * _compute_distances(images, images)).sum() / pairs.sum()
+        mean_distance = (pairs * _compute_distances(images, images)).sum() / pairs.sum()
         nearest = (scores * _compute_distances(images, real).amin(1)).sum() / scores.sum()
         return {
-            "diversity": float(between) / super().measure(replication, real, scores)["diversity"],
+            "diversity": float(mean_distance) / super().measure(replication, real, scores)["diversity"],
             "distance": float(nearest / among_real.fill_diagonal_(math.inf).amin(1).mean()),
         }
 

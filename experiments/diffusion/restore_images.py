@@ -29,7 +29,8 @@ class Images:
 
     Attributes:
         data: The data set's name in `bandits.neural.methods.diffusion.models.data`.
-        codec, latent, pixel, judge: Recipes: a codec, noise predictors on latents and on pixels, and a classifier.
+        codec, latent, pixel, judge: Recipes: an autoencoder, noise predictors on latents and on pixels, and a
+            classifier.
         counts: Numbers of validation and test images.
         factor: Pixels on a side of the blocks of super-resolution.
     """
@@ -87,7 +88,7 @@ class RestoreImages(Restore):
 
     @property
     def items(self) -> int:
-        """The number of images in ``part``. Replication r uses image r, with a separate mask and start."""
+        """The number of images in ``part``. Replication r uses image r, with its own mask and initial noise."""
         return self.images.counts[self.part]
 
     def needs(self) -> Sequence[Training]:
@@ -136,8 +137,8 @@ class RestoreImages(Restore):
         y = measure(operator, truth, self.sigma_y, batch.noise("measurement", dtype=dtype))
 
         models: dict[str, Any] = {
-            role: batch.trained(need.recipe, need.seed, dtype=dtype, **need.settings)
-            for role, need in self._plan_networks().items()
+            role: batch.trained(training.recipe, training.seed, dtype=dtype, **training.settings)
+            for role, training in self._plan_networks().items()
         }
         judge = models.pop("judge")
         noise = batch.noise("sampling", dtype=dtype)

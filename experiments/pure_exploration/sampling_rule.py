@@ -89,7 +89,10 @@ class SamplingRule:
         """Train the rule if the method is learned, and log the regrets."""
         folder = batch.folder()  # refuses a batch of several replications, also for the known rules
         with reading_from(None):  # on a cluster, the new weights are on this node, not on the driver
-            rules = self._train(batch, folder) if self.method in LEARNED else [KNOWN[self.method]]
+            if self.method in LEARNED:
+                rules = self._train(batch, folder)
+            else:
+                rules = [KNOWN[self.method]]
             self._evaluate(rules, batch)
 
     def _train(self, batch: Batch, folder: Path) -> list[Spec]:
@@ -121,9 +124,9 @@ class SamplingRule:
         """Log the worst regret in each class, and the mean regret."""
         from bandits.neural.methods.exploration.instances import draw_instances, smallest_class
 
-        drawn = draw_instances(batch.noise("test instances"), self.instances, self.n_arms)
-        means = drawn.double().cpu().numpy()
-        smallest = smallest_class(drawn).cpu().numpy()
+        instances = draw_instances(batch.noise("test instances"), self.instances, self.n_arms)
+        means = instances.double().cpu().numpy()
+        smallest = smallest_class(instances).cpu().numpy()
         seeds = [batch.noise("episodes", stage).seeds()[0] for stage in range(3)]
 
         @cache

@@ -27,7 +27,7 @@ class UnlearningPoison:
     The network fits y = sin x at 50 points and y = 1.5 at 5 others, which must then be forgotten.
 
     Args:
-        method: One of `methods.METHODS`. "retrain" starts from fresh weights. The controls are "oracle", which never
+        method: One of `methods.REGRESSION`. "retrain" starts from fresh weights. The controls are "oracle", which never
             saw the poison, and "zero", which predicts 0 everywhere.
         steps: Steps that the method may take.
         options: Parameters of the method, such as ``{"lr": 0.001}``. The default comes from `unlearning_tuning`.
@@ -59,21 +59,22 @@ class UnlearningPoison:
 
     @property
     def control(self) -> bool:
-        """Whether this is the control, which forgets nothing."""
+        """Whether the method is a control that never sees the poisoned points."""
         return self.method.name in ("oracle", "zero")
 
     def run(self, batch: Batch) -> None:
-        """Log the ``largest_error`` and the root ``mean_error`` on a grid, and the ``training_loss`` before.
+        """Log the ``largest_error`` and the root mean square error (``mean_error``) on a grid.
 
-        The largest error alone does not show much: predicting 0 gives 1.
+        ``training_loss`` is the loss before unlearning. The largest error alone says little, because the constant
+        prediction 0 already achieves 1.
         """
         import torch
 
         from bandits.neural.methods.unlearning.request import Numbers, Request
 
-        kept, forgotten = self._draw_samples(batch)
-        nets = self._prepare_networks(batch, kept, forgotten)
-        request = Request(nets, kept, forgotten, Numbers(), batch.noise("method"), steps=self.steps)
+        retained, forgotten = self._draw_samples(batch)
+        nets = self._prepare_networks(batch, retained, forgotten)
+        request = Request(nets, retained, forgotten, Numbers(), batch.noise("method"), steps=self.steps)
         batch.log(0, "loss_gradient", request.loss_gradient())
         self.method(request)
         if self.method.name == "zero":
@@ -87,8 +88,8 @@ class UnlearningPoison:
 
     def _draw_samples(self, batch: Batch) -> tuple[Samples, Samples]:
         noise = batch.noise("data")
-        kept, poisoned = (_HALF_WIDTH * (2 * noise.uniform(count, 1) - 1) for count in (_KEPT, _POISONED))
-        return (kept, kept.sin()), (poisoned, 1.5 + 0 * poisoned)
+        retained, poisoned = (_HALF_WIDTH * (2 * noise.uniform(count, 1) - 1) for count in (_KEPT, _POISONED))
+        return (retained, retained.sin()), (poisoned, 1.5 + 0 * poisoned)
 
     def _prepare_networks(self, batch: Batch, kept: Samples, poisoned: Samples) -> Networks:
         """Return the networks before unlearning: trained on all data, except for the controls."""

@@ -53,7 +53,7 @@ SMALLER_IS_BETTER = frozenset(
     {"regret", "simple_regret", "worst_regret", "error", "lowest", "messages", "bits", "samples", "wrong", "unsolved"}
     | {"bad_episodes", "episodes_to_solve"}
 )
-TOGETHER = 10_000  # with more replications, one test at a time is as fast, and needs less memory
+MAX_VECTORISED_REPLICATIONS = 10_000  # with more replications, one test at a time is as fast, and needs less memory
 
 
 @dataclass(frozen=True)
@@ -91,7 +91,10 @@ class Sample:
         if self.networks is not None:
             return self
         items = self.replications if self.crossed is None else self.crossed[0]
-        numbers = np.zeros(1, dtype=np.int64) if networks is None else np.unique(networks)
+        if networks is None:
+            numbers = np.zeros(1, dtype=np.int64)
+        else:
+            numbers = np.unique(networks)
         n = len(numbers)
         return replace(
             self,
@@ -139,7 +142,7 @@ class Comparison:
         p_holm: The same, corrected by Holm for all pairs of the family.
         family: Number of pairs compared on this environment: the family over which p_holm is corrected.
         alpha: Bound on the probability of separating any equal pair of the family.
-        separated: Whether p_holm is at most alpha.
+        separated: Whether the difference is significant: p_holm is at most alpha.
         replications: Pairs of replications; the smaller sample if not paired. For replays of one log, the number of
             halves.
         paired: Whether the agents share their noise.
@@ -321,7 +324,7 @@ def _compute_p_values(samples: Sequence[Sample], sign: float) -> FloatArray:
     """Return the p-values of all pairs."""
     if (
         samples
-        and len(samples[0].values) <= TOGETHER
+        and len(samples[0].values) <= MAX_VECTORISED_REPLICATIONS
         and all(_are_directly_paired(sample, samples[0]) for sample in samples)
     ):
         values = sign * np.stack([sample.values for sample in samples])
@@ -351,21 +354,25 @@ def _test_pair(a: Sample, b: Sample, level: float, sign: float) -> _Test:
         result = independent_test(sign * a.values, sign * b.values, level)
 
     if result.difference < 0:
-        a, b, result = b, a, _swap_agents(result)
+        a, b = b, a
+        result = _swap_agents(result)
     return _Test(a.agent, b.agent, crossed or a.noise == b.noise, pairs, result)
 
 
-def _add_shared_noise(result: TestResult, both: Margins, level: float) -> tuple[TestResult, str | None]:
+def _add_shared_noise(result: TestResult, pair: Margins, level: float) -> tuple[TestResult, str | None]:
     """Widen the paired test of two agents' means on instances by the noise that the instances share."""
-    if both.noise is None or math.isnan(result.low):
+    if pair.noise is None or math.isnan(result.low):
         return result, None
 
-    gap = both.apply(lambda values: gaps(values[:, 0], values[:, 1]))
+    gap = pair.apply(lambda values: gaps(values[:, 0], values[:, 1]))
     estimate = gap.estimate_mean(level)
     half = float(estimate.high - estimate.mean)
     p = math.nan
     if not math.isnan(half):
-        p = gap.find_p_value() if half > ROUNDING * np.abs(both.values).max() else result.p
+        if half > ROUNDING * np.abs(pair.values).max():
+            p = gap.find_p_value()
+        else:
+            p = result.p
     result = replace(result, low=result.difference - half, high=result.difference + half, p=p)
     return result, count(len(gap), "paired instance")
 

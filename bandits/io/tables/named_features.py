@@ -1,6 +1,6 @@
 """Named features as sparse rows: from dicts, and from the features of Vowpal Wabbit's formats.
 
-Both spell a feature alike: ``{"user": {"city": "Graz", "age": 0.3}}`` is ``|user city=Graz age:0.3``.
+Both give the same feature names: ``{"user": {"city": "Graz", "age": 0.3}}`` is ``|user city=Graz age:0.3``.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
-from ...numerics.sparse_rows import MOST_FEATURES, SHARED, SparseRows
+from ...numerics.sparse_rows import MAX_FEATURES, SHARED, SparseRows
 from .events import Arm, Feature
 from .hashing import hash_feature_name
 from .table import as_text
@@ -39,8 +39,9 @@ def name_dict_features(features: Mapping[Any, Any], namespace: str = "") -> Iter
         elif isinstance(value, Mapping):
             yield from name_dict_features(value, str(key))
         elif isinstance(value, list | tuple | np.ndarray):
-            for i, item in enumerate(value):  # words keep no position
-                yield from name_dict_features({key if isinstance(item, str) else f"{key} {i}": item}, namespace)
+            for i, item in enumerate(value):
+                item_key = key if isinstance(item, str) else f"{key} {i}"  # only numbers are named by position
+                yield from name_dict_features({item_key: item}, namespace)
         elif value is not None:
             raise BadParameter(
                 f"feature {key!r} must be a number, a word, or a list or dict of them, got {value!r:.60}"
@@ -84,10 +85,10 @@ class RowBuilder:
     """Collects features into `SparseRows`, one row after the other.
 
     Args:
-        n_features: Number of features. Names are hashed, which needs all `MOST_FEATURES`.
+        n_features: Number of features. Names are hashed, which needs all `MAX_FEATURES`.
     """
 
-    def __init__(self, n_features: int = MOST_FEATURES) -> None:
+    def __init__(self, n_features: int = MAX_FEATURES) -> None:
         self._n_features = n_features
         self._n_rows = 0
         self._rows = array("q")
@@ -106,7 +107,7 @@ class RowBuilder:
         self._n_rows += 1
 
     def _find_index(self, key: Any) -> int:
-        if isinstance(key, str) and self._n_features == MOST_FEATURES:
+        if isinstance(key, str) and self._n_features == MAX_FEATURES:
             return hash_feature_name(key)
         if isinstance(key, int | np.integer) and 0 <= key < self._n_features:
             return int(key)

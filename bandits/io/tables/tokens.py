@@ -12,7 +12,7 @@ from ...numerics.arrays import FloatArray
 from .encoders import load_sentence_transformer
 
 PADDING = -1  # in place of a token, after the end of a text
-MOST_TOKENS = 512  # every context has room for the longest text, and some models read tens of thousands
+MAX_TOKENS = 512  # every context has room for the longest text, and some models read tens of thousands
 _BATCH_SIZE = 1024  # texts for the tokeniser
 
 
@@ -39,7 +39,7 @@ def load_transformer_encoder(name: str) -> Any:
 def tokenise_texts(name: str, texts: Sequence[str]) -> FloatArray:
     """Return the token ids (n, L) of n texts, each followed by `PADDING`. L depends on the encoder alone."""
     model = load_transformer_encoder(name)
-    length = min(model.max_seq_length or MOST_TOKENS, MOST_TOKENS)
+    length = min(model.max_seq_length or MAX_TOKENS, MAX_TOKENS)
     prompt = model.prompts.get(model.default_prompt_name)
 
     tokens = np.full((len(texts), length), float(PADDING))
@@ -47,6 +47,6 @@ def tokenise_texts(name: str, texts: Sequence[str]) -> FloatArray:
         batch = model.preprocess(list(texts[first : first + _BATCH_SIZE]), prompt=prompt)
         masks = batch["attention_mask"].numpy().astype(bool)
         for row, ids, mask in zip(tokens[first:], batch["input_ids"].numpy(), masks, strict=False):
-            kept = ids[mask][:length]  # a tokeniser may pad on either side
-            row[: len(kept)] = kept
+            unpadded = ids[mask][:length]  # a tokeniser may pad on either side
+            row[: len(unpadded)] = unpadded
     return tokens

@@ -17,8 +17,8 @@ from ...errors import PlayError
 from ...simulation.checking.used_names import list_reachable_names
 from .snapshots import copy_value, is_batched, is_same, list_data
 
-_MOST_COPIED = 2**18  # numbers in an attribute: to copy and compare more would take longer than a round
-_SAMPLED = 1024  # numbers of a larger attribute's arrays, by which a change is noticed
+_MAX_COPIED = 2**18  # most numbers in an attribute that is copied: comparing more would take longer than a round
+_SAMPLED = 1024  # entries sampled from each array of a larger attribute, to detect changes
 _UNSET = object()
 
 
@@ -70,13 +70,13 @@ class AgentAttributes:
             value = self._before[name]
             if isinstance(value, PerReplication):
                 self._own[name] = value.by_replication
-            elif _count_numbers(value) > _MOST_COPIED:
+            elif _count_numbers(value) > _MAX_COPIED:
                 self._samples[name] = _sample_numbers(value)
             else:
                 self._copies[name] = copy_value(value)
 
     def visit(self, replications: Iterable[int]) -> Iterator[int]:
-        """Iterate over replications, and give the agent the attributes of each."""
+        """Yield each replication with its attribute values set on the agent, and record what the caller changes."""
         for b in replications:
             for name, values in self._own.items():
                 self._assign(name, values[b])
@@ -92,7 +92,10 @@ class AgentAttributes:
             self._assign(name, values[0] if is_common else PerReplication(name, values))
 
     def why_not_batched(self, skips_some: bool) -> str | None:
-        """After one batched call, return why the replications need separate calls; None if one call is enough."""
+        """After one batched call, return why the replications need separate calls; None if one call is enough.
+
+        ``skips_some`` says that the call was meant for only some of the replications.
+        """
         for name in (*self._own, *self._list_changed()):
             if skips_some or name in self._own or any(map(is_batched, list_data(self._attributes.get(name)))):
                 return f"each needs its own self.{name}"
@@ -104,7 +107,7 @@ class AgentAttributes:
             self._assign(name, self._recall(name))
 
     @contextmanager
-    def rehearsing(self) -> Iterator[None]:
+    def suppress_changes(self) -> Iterator[None]:
         """Return a context in which calls of the function leave no trace on the agent."""
         for name, values in self._own.items():
             self._assign(name, PerReplication(name, copy_value(values)))
@@ -123,7 +126,7 @@ class AgentAttributes:
             if _sample_numbers(self._before[name]) != sample:
                 raise PlayError(
                     f"code for one replication has changed self.{name}, which all replications share, as it has over "
-                    f"{_MOST_COPIED:,} numbers: keep it in the network, with register_buffer"
+                    f"{_MAX_COPIED:,} numbers: keep it in the network, with register_buffer"
                 )
 
         changed = []
@@ -135,7 +138,9 @@ class AgentAttributes:
 
     def _recall(self, name: str) -> object:
         """Return an attribute as it was before the call."""
-        return copy_value(self._copies[name]) if name in self._copies else self._before.get(name, _UNSET)
+        if name in self._copies:
+            return copy_value(self._copies[name])
+        return self._before.get(name, _UNSET)
 
     def _assign(self, name: str, value: object) -> None:
         if value is _UNSET:
@@ -153,7 +158,7 @@ def _count_numbers(value: object) -> int:
 
 
 def _sample_numbers(value: object) -> list[object]:
-    """Return what changes with a large value: torch's count of writes to each tensor, and a sample of each array."""
+    """Return a fingerprint of a large value: torch's count of writes to each tensor, and a sample of each array."""
     return [
         array._version if isinstance(array, Tensor) else array.flat[:: array.size // _SAMPLED + 1].tobytes()
         for array in _list_arrays(value)

@@ -22,7 +22,7 @@ from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
 from ...scheduler.jobs import Estimate, Output, Replayed
 from ...simulation.job import Progress, SimulationJob
 from ...simulation.playing.loop import MIN_LANES
-from ..devices import choose_device, computing, describe, deterministic, torch_device
+from ..devices import choose_device, configure_torch, describe, deterministic, torch_device
 from .independence import check_independence
 from .placement import Placement, use_placement
 
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from ...simulation.cell import Cell
 
 _PILOT_ROUNDS = 32
-_GUESS_S = 1.0  # per replication, where nothing is measured
+_GUESS_S = 1.0  # assumed seconds per replication, if the job is not timed
 
 _independent: set[object] = set()  # the agents and problems that have passed `check_independence` in this process
 
@@ -86,7 +86,7 @@ class TorchJob(SimulationJob):
 
     @property
     def family(self) -> str:
-        """The agent's name, because agents of one name often load the same pre-trained model."""
+        """Key for grouping jobs: the agent's name, as agents of one name often load the same pre-trained model."""
         return self.cell.agent.name
 
     def prepare(self) -> None:
@@ -109,10 +109,10 @@ class TorchJob(SimulationJob):
         with collected_warnings():
             seconds, _, _ = timed._time_batch(timed._batch, halves, self.cell.horizon, time.perf_counter)
 
-        rough = replace(guess, seconds=seconds / timed._batch, measured=True)
+        rough_estimate = replace(guess, seconds=seconds / timed._batch, measured=True)
         if not patience:
-            return rough
-        return timed._refine_estimate(replace(rough, once=time.process_time() - start), patience)
+            return rough_estimate
+        return timed._refine_estimate(replace(rough_estimate, once=time.process_time() - start), patience)
 
     def rows(self, first: int, count: int, progress: Progress = lambda share: None) -> pa.Table:
         """Play replications, and give each warning once, not once per batch."""
@@ -128,7 +128,7 @@ class TorchJob(SimulationJob):
             rows = self.rows(first, count, progress)
         batches = [list(batch) for batch in self._batches(first, count)]
         notes = [f"{self.label}: {line}" for line in warned]
-        return Output(rows, facts={**self._setup(), **self.kernels.as_facts(), "batches": batches, "notes": notes})
+        return Output(rows, facts={**self._setup(), **self.kernels.as_metadata(), "batches": batches, "notes": notes})
 
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
         """Play the batch that holds a replication again, and compare the rows with the log, to the bit.
@@ -139,7 +139,7 @@ class TorchJob(SimulationJob):
         metadata = read_table_metadata(logged)
         recorded = tuple((first, size) for first, size in metadata["batches"])
         end = next(first + size for first, size in recorded if first <= replication < first + size)
-        job = replace(self, recorded=recorded, kernels=Kernels.from_facts(metadata))
+        job = replace(self, recorded=recorded, kernels=Kernels.from_metadata(metadata))
         replayed = SimulationJob.replay(job, logged, replication, min(beside, end - 1 - replication))
 
         if not replayed.same and job.kernels.determinism == "off":
@@ -155,7 +155,10 @@ class TorchJob(SimulationJob):
         )
 
     def _probe(self) -> None:
-        """Play a user's agent twice, unless the fastest kernels were asked for: two plays may then differ anyway."""
+        """Check that a user's agent follows the protocol, and that its replications are independent.
+
+        With ``--determinism off`` both checks are skipped, because two plays may then differ anyway.
+        """
         if self.kernels.determinism == "off":
             return
         super()._probe()
@@ -179,9 +182,9 @@ class TorchJob(SimulationJob):
             yield from ((start, size) for start, size in self.recorded if start < stop and first < start + size)
             return
         while first < stop:
-            following = min(stop, (first // self._batch + 1) * self._batch)
-            yield first, following - first
-            first = following
+            batch_end = min(stop, (first // self._batch + 1) * self._batch)
+            yield first, batch_end - first
+            first = batch_end
 
     def _play(self, first: int, size: int, *arguments: Any, **options: Any) -> dict[str, Any]:
         """Play one batch on the device, with one thread, and with deterministic kernels where there are any."""
@@ -190,7 +193,7 @@ class TorchJob(SimulationJob):
         device = torch_device(self.device)
         play: Callable[[], dict[str, Any]] = partial(super()._play, first, size, *arguments, **options)
         try:
-            with computing(device, self.gpus, self.kernels), use_placement(Placement(self.device, self.gpus)):
+            with configure_torch(device, self.gpus, self.kernels), use_placement(Placement(self.device, self.gpus)):
                 return deterministic(device, play, self.cell.agent.name, self.kernels)
         except (PlayError, torch.OutOfMemoryError) as error:
             if not isinstance(error.__cause__ or error, torch.OutOfMemoryError):

@@ -156,7 +156,10 @@ class AgentNetworks(Networks):
             if not self.looped:
                 return values
 
-        chosen = range(len(self.modules)) if where is None else where.nonzero()[:, 0].tolist()
+        if where is None:
+            chosen: Sequence[int] = range(len(self.modules))
+        else:
+            chosen = where.nonzero()[:, 0].tolist()
         with randomness_kept(self._device):
             values = self._apply_in_loop(function, inputs, chosen, (seeds or self.loop.noise.seeds)())
         if [tensor._version for tensor in self._shared] != self._shared_versions:
@@ -175,7 +178,7 @@ class AgentNetworks(Networks):
             reason = attributes.why_not_batched(skips_some=where is not None)
         except torch.OutOfMemoryError:
             raise
-        except (RuntimeError, PlayError) as error:  # in a branch that no comparison has met
+        except (RuntimeError, PlayError) as error:  # from a code path that `_compare` has not exercised
             reason = f"torch.func.vmap cannot run it ({in_one_line(error, 80)})"
 
         if reason is not None:
@@ -233,7 +236,7 @@ class AgentNetworks(Networks):
     ) -> Any:
         """Apply a function to member m of replication b. ``rows`` are the stacked weights, split by `_unbind`."""
         module = self.modules[b][m]
-        for name, stack in self.buffers.items():  # `follow` or a policy may have written there
+        for name, stack in self.buffers.items():  # `follow`, or loading a policy, may have changed the stack
             module.get_buffer(name).data.copy_(stack[self.index(b, m)])
         with in_mode(module, self._evaluating):
             if self.own_gradients:
@@ -263,7 +266,10 @@ class AgentNetworks(Networks):
 
     def _stack_alike(self, rows: Mapping[str, Sequence[Tensor | float]]) -> dict[str, Tensor]:
         """Stack the values of each name that every module has, with equal shapes."""
-        axes = (len(self.modules),) if self._members is None else (len(self.modules), self._members)
+        if self._members is None:
+            axes: tuple[int, ...] = (len(self.modules),)
+        else:
+            axes = (len(self.modules), self._members)
         stacks = {}
         for name, values in rows.items():
             tensors = [as_tensor(value) for value in values]
@@ -290,17 +296,17 @@ class AgentNetworks(Networks):
             {name: stack.detach()[ends].requires_grad_(stack.requires_grad) for name, stack in self.weights.items()},
             ends,
         )
-        plain = copy(batched)  # the loop replaces these buffers instead of writing in place
+        looped = copy(batched)  # the loop replaces these buffers instead of writing in place
 
         def apply_plain() -> Result:
-            with self.watch_agent(function).rehearsing():
-                return plain._collect_result(plain._apply_in_loop(function, inputs, range(len(ends)), seeds=None))
+            with self.watch_agent(function).suppress_changes():
+                return looped._collect_result(looped._apply_in_loop(function, inputs, range(len(ends)), seeds=None))
 
         def apply_batched() -> Result:
-            with self.watch_agent(function).rehearsing():
+            with self.watch_agent(function).suppress_changes():
                 return batched._collect_result(Networks.each_module(batched, function, *inputs))
 
-        modules = [module for members in plain.modules for module in members]
+        modules = [module for members in looped.modules for module in members]
         return compare_networks(modules, apply_plain, apply_batched, self._device)
 
     def _collect_result(self, values: Any) -> Result:
@@ -343,7 +349,9 @@ class AgentNetworks(Networks):
     def __getitem__(self, index: int | tuple[int, int]) -> nn.Module:
         """Return a copy of one network as an ordinary module; in ensembles, ``nets[b, member]``."""
         self._attributes.close()
-        return self._copy_module(*index) if isinstance(index, tuple) else self._copy_module(index, 0)
+        if isinstance(index, tuple):
+            return self._copy_module(*index)
+        return self._copy_module(index, 0)
 
     def _copy_module(self, b: int, m: int) -> nn.Module:
         stacks = self.tensors()

@@ -15,7 +15,7 @@ from ..devices import number_type
 from ..errors import AdapterError, ScheduleError
 from ..training.model_files import hash_weights
 from .adapter import Adapter
-from .folder import INDEX, Pipeline, check_parts, locate_part, open_pipeline, quiet, read_settings
+from .folder import INDEX, Pipeline, check_parts, locate_part, open_pipeline, read_settings, silence_libraries
 from .schedule import PREDICTIONS, Schedule, noise_of
 
 PARTS = ("unet", "vae", "scheduler", "text_encoder", "tokenizer")
@@ -49,7 +49,7 @@ class StableDiffusion(Adapter):
 
     @classmethod
     def look_at(cls, folder: Path) -> Pipeline:
-        """Load the pipeline on the CPU to compute its digest, and check that a prompt can be encoded."""
+        """Return the pipeline's metadata. This loads the pipeline on the CPU, to hash it and to try a prompt."""
         loaded = cls.load(folder)
         loaded.prompt("")
         side = loaded.image_shape[-1]
@@ -62,13 +62,13 @@ class StableDiffusion(Adapter):
 
     @classmethod
     def open(cls, folder: Path, dtype: torch.dtype) -> tuple[Any, str]:
-        """Load the diffusers pipeline without its safety checker, and return it with its digest in float32."""
+        """Load the diffusers pipeline without its safety checker. Also return the digest, computed in float32."""
         check_parts(folder, PARTS)
         unused = dict.fromkeys(("safety_checker", "feature_extractor", "image_encoder"))
         pipeline = open_pipeline("StableDiffusionPipeline", folder, **unused, requires_safety_checker=False)
         _check_networks(pipeline, folder)
 
-        with quiet():  # the library warns of every cast
+        with silence_libraries():  # the library warns of every cast
             digest = _hash_pipeline(folder, pipeline.to(torch.float32))
             pipeline.unet.to(dtype)
             pipeline.vae.to(dtype)
@@ -90,8 +90,8 @@ class StableDiffusion(Adapter):
     @torch.no_grad()
     def prompt(self, text: str = "") -> Any:
         """Encode a text as a condition (1, tokens, width)."""
-        otherwise = ", or in Python pass embeddings (1 or B, tokens, width) as the condition"
-        self._need_for_prompts("tokenizer", "text_encoder", otherwise=otherwise)
+        alternative = ", or in Python pass embeddings (1 or B, tokens, width) as the condition"
+        self._need_for_prompts("tokenizer", "text_encoder", otherwise=alternative)
         return self.pipeline.encode_prompt(text, self.unet.device, 1, False)[0]
 
     def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
@@ -133,7 +133,7 @@ def read_scheduler(scheduler: Any) -> tuple[Schedule, int | None, str]:
     """Return the schedule, offset and prediction type of a scheduler, as ``DDIMScheduler`` interprets them.
 
     Where the last index is pure noise, its alpha of 0 becomes 2^-24, as in the library's Euler scheduler: samplers here
-    divide by the root. In float32 this costs least precision.
+    divide by sqrt(alpha). In float32, that value loses the least precision.
     """
     from diffusers import DDIMScheduler
 

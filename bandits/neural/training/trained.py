@@ -27,7 +27,7 @@ from torch import Tensor, nn
 from ...errors import PlayError
 from ...io.store.cache import cache_folder, write_whole
 from ...registry import lookup
-from ..devices import computing, deterministic
+from ..devices import configure_torch, deterministic
 from ..errors import WeightsNotFound
 from ..randomness import randomness_kept
 from .declared import resolve_settings
@@ -45,7 +45,8 @@ class Trained:
     Attributes:
         model: The model, frozen, with averaged weights.
         key: Hash of the code, data, settings and seed.
-        facts: Recipe, settings, seed, curve as [step, loss] pairs, gates, seconds, torch and digest of the weights.
+        facts: Metadata of the training: ``recipe``, ``settings``, ``seed``, ``curve`` ([step, loss] pairs), ``gates``
+            (quality checks), ``seconds``, ``torch`` (the version), ``device`` and ``digest`` (of the weights).
     """
 
     model: nn.Module
@@ -118,7 +119,7 @@ class _CacheEntry:
         self.recipe = recipe
         self.seed = seed
         self.settings = {**recipe.settings, **changes}
-        with randomness_kept(CPU, seed):  # the same data in every process, even if they are drawn without a generator
+        with randomness_kept(CPU, seed):  # the same data in every process, even if drawn from the global generators
             self.data = recipe.data(self.settings, seed)
         self.key = _content_key(recipe, self.settings, seed, self.data)
         self.facts_file = cache_folder() / "weights" / f"{recipe.name}-{self.key}.json"
@@ -153,10 +154,10 @@ class _CacheEntry:
             with randomness_kept(device, seed):  # a loss may use the global generators, as dropout does
                 return train(recipe, settings, seed, self.data, device, checkpoint, report)
 
-        with computing(device):
+        with configure_torch(device):
             model, curve = deterministic(device, learn, recipe.name)
 
-        with computing(CPU), torch.no_grad(), randomness_kept(CPU, seed):
+        with configure_torch(CPU), torch.no_grad(), randomness_kept(CPU, seed):
             model.requires_grad_(False)
             recipe.finish(model, self.data)
             gates = recipe.gates(model, settings, seed)

@@ -14,7 +14,7 @@ from ...io.store.cache import cache_folder
 from ...io.store.run_folder import SCHEMA
 from ...registry import lookup
 from ...scheduler.jobs import Estimate, Job, Output, Replayed
-from ..devices import computing, describe, torch_device
+from ..devices import configure_torch, describe, torch_device
 from ..trials.cells import TrainingCell
 from .declared import resolve_settings
 
@@ -62,8 +62,8 @@ class TrainingJob(Job):
         from .trained import trained
 
         training = self.cell.training
-        facts = trained(training.recipe, training.seed, torch_device(self.device), **training.settings).facts
-        return float(facts["seconds"] / facts["settings"]["steps"])
+        metadata = trained(training.recipe, training.seed, torch_device(self.device), **training.settings).facts
+        return float(metadata["seconds"] / metadata["settings"]["steps"])
 
     def is_cached(self) -> bool:
         """Return whether the model has been trained before."""
@@ -80,7 +80,7 @@ class TrainingJob(Job):
         training = self.cell.training
         cached = self.is_cached()
         try:
-            with computing(device, self.gpus):
+            with configure_torch(device, self.gpus):
                 model = trained(training.recipe, training.seed, device, self._write_news, **training.settings)
         except BanditsError as error:
             raise PlayError(f"replication 0: {error}") from error
@@ -112,7 +112,7 @@ class TrainingJob(Job):
             self._news_file.write_text(line, encoding="utf-8")
 
     def progress_note(self, since: float) -> str | None:
-        """Describe the progress of the training, if a process on this machine runs it."""
+        """Return the training's last progress line, if written on this machine after the Unix time ``since``."""
         try:
             fresh = self._news_file.stat().st_mtime >= since
             return self._news_file.read_text(encoding="utf-8") if fresh else None

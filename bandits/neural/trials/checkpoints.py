@@ -34,7 +34,7 @@ from .cells import TrialCell
 from .early_stopping import Until
 
 EVERY_S = 10.0  # least time between two checkpoints
-_MAX_TIME_SHARE = 0.05  # of the time that checkpoints may take
+_MAX_TIME_SHARE = 0.05  # largest fraction of the run time that is spent on checkpoints
 _STALE_S = 30 * 86_400.0  # age at which an abandoned checkpoint is removed
 
 
@@ -46,7 +46,8 @@ class Checkpoint:
         first: First replication of the batch.
         size: Number of replications.
         device: The torch device.
-        until: When the batch is stopped; a checkpoint from beyond that, which another search has left, is ignored.
+        until: The batch's early-stopping rule. A checkpoint that has already reached the stop, as another
+            hyperparameter search may leave behind, is ignored.
         kernels: The choice of kernels on a GPU.
 
     Attributes:
@@ -63,7 +64,7 @@ class Checkpoint:
         kernels: Kernels = DEFAULT_KERNELS,
     ) -> None:
         identity: list[Any] = [cell.key, first, size, describe(device), torch.__version__, _read_trial_code(cell)]
-        identity += kernels.as_facts().values()
+        identity += kernels.as_metadata().values()
         name = hashlib.sha256(repr(identity).encode()).hexdigest()[:16]
         self._path = cache_folder() / "trials" / f"{cell.key}-{name}.checkpoint"
         self.folder = self._path.with_suffix(".files")
@@ -88,7 +89,7 @@ class Checkpoint:
         Raises:
             BadParameter: The state holds other types.
         """
-        begun = time.monotonic()
+        start_time = time.monotonic()
         generators, other_generators = get_generator_states(self._device)
         devices = [tensor.get_device() for tensor in tensors_in(state)]
         state = state | {
@@ -120,7 +121,7 @@ class Checkpoint:
             warnings.warn(f"no checkpoint was written to {self._path.parent}: {error.strerror}", stacklevel=3)
 
         now = time.monotonic()
-        self._due_at = now + max(EVERY_S, (now - begun) / _MAX_TIME_SHARE)
+        self._due_at = now + max(EVERY_S, (now - start_time) / _MAX_TIME_SHARE)
 
     def load(self) -> dict[str, Any] | None:
         """Return the last checkpoint, and restore the global generators; None if there is none.

@@ -10,7 +10,7 @@ from __future__ import annotations
 import gc
 import time
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import asdict, dataclass, replace
 from functools import cached_property
 from importlib import metadata
@@ -28,7 +28,7 @@ from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
 from ...scheduler.jobs import Estimate, Output, Replayed
 from ...scheduler.replay import compare_rows
 from ...simulation.declaring.definitions import SpecifiedJob
-from ..devices import computing, describe, deterministic, torch_device
+from ..devices import configure_torch, describe, deterministic, torch_device
 from .batch_tables import build_metric_table, build_tensor_table, set_large_folders_aside
 from .cells import TrialCell
 from .early_stopping import Stopped, Until
@@ -40,9 +40,9 @@ if TYPE_CHECKING:
 
 
 AT_ONCE = 64  # replications per batch of a trial that declares none
-TOLERANCE = 1e-5  # of a metric, relative, between devices and versions of torch
-_GUESS_S = 1.0  # per replication, where a trial has no pilot
-_QUICK_S = 1.0  # a faster batch is run twice as a check, once for each of the user's trials
+TOLERANCE = 1e-5  # relative tolerance of a metric that is replayed on another device or version of torch
+_GUESS_S = 1.0  # assumed seconds per replication of a trial without ``pilot`` parameters (see `Trial`)
+_QUICK_S = 1.0  # the first batch of a user's trial that takes fewer seconds is rerun, to check reproducibility
 
 _fits: dict[str, int] = {}  # by job: the size of batch that was left after halving, in this process
 _repeated: set[str] = set()  # names of the trials that this process has run twice
@@ -96,13 +96,13 @@ class TrialJob(SpecifiedJob):
 
     def prepare(self) -> None:
         """Import what the trial needs: torch, and a device that works."""
-        with computing(torch_device(self.device), self.gpus):
+        with configure_torch(torch_device(self.device), self.gpus):
             pass
 
     def estimate(self) -> Estimate:
-        """Time one batch of the trial's pilot, and extrapolate to the full trial."""
+        """Time one batch with the trial's reduced ``pilot`` parameters, and extrapolate to the full trial."""
         seconds = None
-        with suppress(Exception, SystemExit):  # the GPUs are in the cluster, or the trial breaks: the run says how
+        with suppress(Exception, SystemExit):  # no local GPU, or an error that the real run will report
             seconds = self._time_pilot()
         if self.device == "cuda":  # this process may be the driver, whose workers need the memory
             _free_memory()
@@ -152,7 +152,7 @@ class TrialJob(SpecifiedJob):
         tensors = outputs[0].tensors
         batches = -(-self.replications // size)
         row_bytes = len(encode(outputs[0].rows)) - len(encode(outputs[0].rows.slice(0, 1)))
-        file_bytes = 0  # bytes of every batch
+        file_bytes = 0  # bytes of the files, which every batch saves
         tensor_bytes = 0  # bytes of the tensors, which only the first replications keep
         if tensors is not None:
             file_bytes = tensors["file"].nbytes if "file" in tensors.column_names else 0
@@ -165,7 +165,7 @@ class TrialJob(SpecifiedJob):
             rows=256,
             chunk=self.at_once,
             grain=self.at_once,
-            measured=bool(self.cell.attribute("pilot", None)),  # in the run
+            measured=bool(self.cell.attribute("pilot", None)),  # a real run can time only a trial with a pilot
             warm_up=max(0.0, times[1] - start - seconds),
             size=((row_bytes + file_bytes) * batches + tensor_bytes) / self.replications,
         )
@@ -174,7 +174,8 @@ class TrialJob(SpecifiedJob):
         """Run replications ``first .. first + count - 1``, batch by batch.
 
         Returns:
-            Rows sorted by (replication, step, metric), tensors kept, and as facts: device, torch, batches and notes.
+            Rows sorted by (replication, step, metric), the saved tensors, and metadata such as device, torch, batches
+            and notes.
 
         Raises:
             PlayError: The trial failed; the message names the replications.
@@ -189,12 +190,12 @@ class TrialJob(SpecifiedJob):
         batches: list[Batch] = []
         notes: list[str] = []
         listeners = Listeners(notes) if live else None
-        with computing(device, self.gpus, self.kernels):
+        with configure_torch(device, self.gpus, self.kernels):
             with collected_warnings() as warned:
                 for start, size in ranges:
-                    begun = time.perf_counter()
+                    start_time = time.perf_counter()
                     batches += self._run_within_memory(start, size, notes, listeners)
-                    if live and time.perf_counter() - begun < _QUICK_S:
+                    if live and time.perf_counter() - start_time < _QUICK_S:
                         notes += self._check_repeatable(batches[-1])
 
             left_out = set_large_folders_aside(batches) if live else []
@@ -205,7 +206,7 @@ class TrialJob(SpecifiedJob):
                 "batches": [[batch.replications[0], batch.size] for batch in batches],
                 "weights": sorted({weights for batch in batches for weights in batch.weights}),
                 "notes": notes,
-                **self.kernels.as_facts(),
+                **self.kernels.as_metadata(),
             }
 
         if self.cell.libraries:
@@ -223,18 +224,18 @@ class TrialJob(SpecifiedJob):
         elsewhere, and if determinism was off. The replay uses the run's kernels.
         """
         recorded = read_table_metadata(logged)
-        until = Until(**recorded["stopped"]) if "stopped" in recorded else None
-        kernels = Kernels.from_facts(recorded)
-        job = replace(self, until=until, kernels=kernels)
+        stopping_rule = Until(**recorded["stopped"]) if "stopped" in recorded else None
+        kernels = Kernels.from_metadata(recorded)
+        job = replace(self, until=stopping_rule, kernels=kernels)
         output = job._run([(first, size) for first, size in recorded["batches"] if first <= replication < first + size])
 
         recorded_weights = _index_by_digest(recorded["weights"])
         current_weights = _index_by_digest(output.facts["weights"])
         if not current_weights.keys() <= recorded_weights.keys():  # other batches may have used more
-            lacking = ", ".join(
+            missing = ", ".join(
                 sorted(recorded_weights[digest] for digest in recorded_weights.keys() - current_weights.keys())
             )
-            return Replayed(False, why=f"the weights here differ from those of the run ({lacking})")
+            return Replayed(False, why=f"the weights here differ from those of the run ({missing})")
 
         same_setup = all(output.facts.get(name) == recorded.get(name) for name in ("device", "torch", "libraries"))
         is_wanted = pc.equal(output.rows["replication"], replication)
@@ -248,18 +249,18 @@ class TrialJob(SpecifiedJob):
         return replayed
 
     def _check_repeatable(self, done: Batch) -> list[str]:
-        """Run a quick batch of a user's trial again, and return a note if `replay` would find a difference."""
+        """Run a finished batch of a user's trial again, and return a note if `replay` would find a difference."""
         name = self.cell.trial.name
         if self.built_in or name in _repeated or self.kernels.determinism == "off":
             return []
         _repeated.add(name)
 
         try:
-            again = self._run_batch(done.replications[0], done.size, None)
+            replayed = self._run_batch(done.replications[0], done.size, None)
         except (PlayError, RuntimeError, MemoryError) as error:
             return [f"{name} cannot be run twice, as 'bandits verify' does: {in_one_line(error, 200)}"]
 
-        logged, repeated = ({(step, metric): v.tobytes() for step, metric, v in run.rows} for run in (done, again))
+        logged, repeated = ({(step, metric): v.tobytes() for step, metric, v in run.rows} for run in (done, replayed))
         differing = sorted({metric for step, metric in logged if logged[step, metric] != repeated.get((step, metric))})
         if not differing:
             return []
@@ -276,22 +277,22 @@ class TrialJob(SpecifiedJob):
 
         job = f"{self.key} {self.device}"
         stop = first + size
-        emptied = False
+        cache_was_emptied = False
         while first < stop:
             size = min(_fits.get(job, size), stop - first)
-            can_free_models = not emptied and holds_models()
+            can_free_models = not cache_was_emptied and holds_models()
             try:
                 batch = self._run_batch(first, size, listeners)
             except (RuntimeError, MemoryError) as error:
                 if not _is_out_of_memory(error):
                     raise
                 if size == 1 and not can_free_models:
-                    why = in_one_line(error, 120) + suggest_memory_remedy(self.gpus)
-                    raise PlayError(f"replication {first}: out of memory even with a batch of one: {why}") from error
+                    reason = in_one_line(error, 120) + suggest_memory_remedy(self.gpus)
+                    raise PlayError(f"replication {first}: out of memory even with a batch of one: {reason}") from error
             else:
                 yield batch
                 first += size
-                emptied = False
+                cache_was_emptied = False
                 continue
 
             if not can_free_models:
@@ -300,7 +301,7 @@ class TrialJob(SpecifiedJob):
                     f"{self.label}: out of memory with {size} replications at once, continuing with {size // 2}"
                 )
             _free_memory()  # outside ``except``, where the exception no longer holds any tensors
-            emptied = True
+            cache_was_emptied = True
 
     def _run_batch(self, first: int, size: int, listeners: Listeners | None) -> Batch:
         """Run one batch, with deterministic kernels where there are any. Pilots and replays have no listeners."""
@@ -312,7 +313,7 @@ class TrialJob(SpecifiedJob):
         device = torch_device(self.device)
         replications = range(first, first + size)
 
-        def tell(batch: Batch, step: int, metric: str, values: FloatArray) -> None:
+        def report(batch: Batch, step: int, metric: str, values: FloatArray) -> None:
             batch.stopped |= self.until is not None and self.until.is_reached(step, metric, values)
             if listeners is not None:
                 listeners(batch, step, metric, values)
@@ -331,21 +332,24 @@ class TrialJob(SpecifiedJob):
                 models,
                 label=self.label,
                 kept=checkpoint,
-                tell=tell,
+                tell=report,
                 parameters=self.cell.trial.declared,
             )
 
             followed = nullcontext() if listeners is None else listeners.following(batch)
             # built-in trials only read their models
-            restored = nullcontext() if self.built_in else models.restoring(size, outside=(Batch,))
+            if self.built_in:
+                restored: AbstractContextManager[None] = nullcontext()
+            else:
+                restored = models.restoring(size, outside=(Batch,))
             try:
                 with followed, randomness_kept(device, batch.torch_seeds[0]), restored, _catch_stop(batch):
                     self.cell.trial.build().run(batch)
             except (Exception, SystemExit) as error:
                 if _is_out_of_memory(error):
                     raise
-                why = error if isinstance(error, BanditsError) else in_one_line(error)
-                raise PlayError(f"replications {first}-{replications[-1]}: {why}") from error
+                reason = error if isinstance(error, BanditsError) else in_one_line(error)
+                raise PlayError(f"replications {first}-{replications[-1]}: {reason}") from error
 
             if checkpoint is not None and not batch.stopped:  # else a search may resume the batch later
                 checkpoint.remove()
@@ -395,6 +399,6 @@ def _free_memory() -> None:
 def _split_at_multiples(first: int, stop: int, size: int) -> Iterator[tuple[int, int]]:
     """Cut a range at the multiples of a size."""
     while first < stop:
-        following = min(stop, (first // size + 1) * size)
-        yield first, following - first
-        first = following
+        batch_end = min(stop, (first // size + 1) * size)
+        yield first, batch_end - first
+        first = batch_end

@@ -1,9 +1,9 @@
 """Snapshot of a cached model, for undoing a trial's changes in place.
 
 A snapshot has a shallow copy of every container and object in the model, which covers submodules, hooks, train mode and
-configuration. Tensors are copied only up to `COPIED` bytes. Further tensors have a checksum, and are copied when their
-first gradient arrives, which is before an optimiser steps. So a large frozen model is held once. Copies are kept in
-the memory of the host.
+configuration. Tensors are copied only up to `MAX_COPIED_BYTES` bytes. Further tensors have a checksum, and are copied
+when their first gradient arrives, which is before an optimiser steps. So a large frozen model is held once. Copies are
+kept in the memory of the host.
 """
 
 from __future__ import annotations
@@ -24,14 +24,14 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-COPIED = 32 * 2**20  # bytes per model
-_COLUMNS = 1021  # of a checksum; a prime, so that rows of weights that change places are noticed
+MAX_COPIED_BYTES = 32 * 2**20  # bytes per model
+_COLUMNS = 1021  # columns of the table that a checksum sums; a prime, so that swapped rows of weights are noticed
 _PLAIN = frozenset({str, int, float, bool, bytes, type(None)})
 _PROCESS_WIDE_TYPES = (type, ModuleType, logging.Logger, Thread)
 
 
 class Snapshot:
-    """The state of a model: of all that can be reached through containers and attributes.
+    """The saved state of a model, including everything reachable through its containers and attributes.
 
     Args:
         model: A module, a tensor, or any object that holds modules or tensors, such as a pipeline.
@@ -52,10 +52,10 @@ class Snapshot:
         for part in _iter_parts(model, _PROCESS_WIDE_TYPES + outside):
             self._record(part)
 
-        room = COPIED
+        free_bytes = MAX_COPIED_BYTES
         for state in sorted(self.tensors, key=lambda state: (isinstance(state.tensor, nn.Parameter), state.size)):
-            room -= state.size  # buffers first: they change without a gradient
-            if room >= 0:
+            free_bytes -= state.size  # buffers first: they change without a gradient
+            if free_bytes >= 0:
                 state.keep()
         for position in copied:
             if position < len(self.tensors):
@@ -158,7 +158,7 @@ class TensorState:
         """Until `restore`, `keep` the values when a gradient arrives."""
         tensor = self.tensor
         if self.copy is None and tensor.is_leaf and tensor.is_floating_point() and not tensor.is_inference():
-            required = tensor.requires_grad  # only such a tensor takes a hook, which then stays
+            required = tensor.requires_grad  # adding a hook needs requires_grad; the hook survives the reset
             tensor.requires_grad_().register_hook(torch.utils.hooks.unserializable_hook(lambda _: self.keep()))
             tensor.requires_grad_(required)
 
@@ -189,7 +189,7 @@ def _list_hooks(tensor: Tensor) -> list[dict[int, Any]]:
 
 
 def _compute_checksum(tensor: Tensor) -> Tensor:
-    """Return the column sums, modulo 2^64, of the bytes as a table of words.
+    """Return the column sums, modulo 2^64, of the bytes as a table of 64-bit integers.
 
     This takes one pass over the memory, on the tensor's device.
     """
@@ -197,14 +197,20 @@ def _compute_checksum(tensor: Tensor) -> Tensor:
         entries = tensor.to_sparse().coalesce()
         return torch.cat([_compute_checksum(entries.indices()), _compute_checksum(entries.values())])
 
-    plain = tensor.int_repr() if tensor.is_quantized else tensor.resolve_conj().resolve_neg()
-    plain = plain.contiguous()
-    octets = plain.as_strided((plain.numel(),), (1,)).view(torch.uint8)
-    whole = len(octets) - len(octets) % (8 * _COLUMNS)
-    if not whole:
+    if tensor.is_quantized:
+        resolved = tensor.int_repr()
+    else:
+        resolved = tensor.resolve_conj().resolve_neg()
+    resolved = resolved.contiguous()
+    octets = resolved.as_strided((resolved.numel(),), (1,)).view(torch.uint8)
+    n_aligned_bytes = len(octets) - len(octets) % (8 * _COLUMNS)
+    if not n_aligned_bytes:
         return octets.clone()
-    table = octets[:whole].clone() if octets.storage_offset() % 8 else octets[:whole]
-    return torch.cat([table.view(torch.int64).view(-1, _COLUMNS).sum(0).view(torch.uint8), octets[whole:]])
+    if octets.storage_offset() % 8:
+        table = octets[:n_aligned_bytes].clone()
+    else:
+        table = octets[:n_aligned_bytes]
+    return torch.cat([table.view(torch.int64).view(-1, _COLUMNS).sum(0).view(torch.uint8), octets[n_aligned_bytes:]])
 
 
 def _iter_parts(model: Any, outside: tuple[type, ...]) -> Iterator[Any]:
@@ -226,7 +232,9 @@ def _iter_parts(model: Any, outside: tuple[type, ...]) -> Iterator[Any]:
             waiting.append(part.grad)
         elif isinstance(part, FunctionType):  # the rest of a closure may be the state of a library
             waiting += (
-                held for held in gc.get_referents(*part.__closure__ or ()) if isinstance(held, nn.Module | Tensor)
+                referent
+                for referent in gc.get_referents(*part.__closure__ or ())
+                if isinstance(referent, nn.Module | Tensor)
             )
             continue
         elif isinstance(part, MethodType | partial) or getattr(type(part), "__slots__", None):

@@ -41,7 +41,10 @@ class MetricCell(CellInfo):
 
     def list_names(self, kind: str) -> set[str]:
         """Return the names that select the metric or the variant, including the label in `NeuralLog.summary`."""
-        return super().list_names(kind) | ({self.variant.label} if kind == "agent" else set())
+        names = super().list_names(kind)
+        if kind == "agent":
+            names.add(self.variant.label)
+        return names
 
     def list_targets(self, kind: str, path: str) -> set[str]:
         """Return the ways to name a parameter, which may be a task parameter."""
@@ -54,7 +57,9 @@ class MetricCell(CellInfo):
     def name_quantity(self, column: str) -> str:
         """Return the label of the metric, without the task."""
         title, _, task = self.environment.partition("(")
-        return title if self.variant.task and task else self.environment
+        if self.variant.task and task:
+            return title
+        return self.environment
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -94,21 +99,22 @@ class MetricLog(LogView):
             check_metric(metric, list_metrics(trials, *variants))
             for task in (task for task in group_by_task(variants) if metric in list_metrics(trials, *task)):
                 cells = [
-                    self._describe(variant, names[variant.key], metric, direction(metric, task)) for variant in task
+                    self._build_cell(variant, names[variant.key], metric, direction(metric, task)) for variant in task
                 ]
-                self._cells |= {cell.cell: cell for cell in cells}
+                self._cells |= {cell.key: cell for cell in cells}
 
         super().__init__(list(self._cells.values()), Reader(trials.folders))
         if not any(map(self._find_values, self.cells)):
             raise NotLogged(self.why_empty() if at is None else f"nothing was logged at step {at}")
 
-    def _describe(self, variant: Variant, name: str, metric: str, better: str | None) -> MetricCell:
+    def _build_cell(self, variant: Variant, name: str, metric: str, better: str | None) -> MetricCell:
         first = variant.first
         steps = self._trials.list_steps(variant, metric)
         if self._at is not None or not steps.size:
             steps = np.array([self._at or 0])
 
-        label = as_call(metric, [variant.task] if variant.task else [])
+        task_labels = [variant.task] if variant.task else []
+        label = as_call(metric, task_labels)
         task = {name: first.parameters.get(name) for name in first.task}
         return MetricCell(
             cell=f"{variant.key} {metric}",
@@ -130,34 +136,35 @@ class MetricLog(LogView):
         )
 
     def find_titles(self, labels: Mapping[str, str]) -> dict[str, str]:
-        """Return what `relabel` changes, as ``titles`` of the trials."""
+        """Return the labels that `relabel` would change, in the form of `TrialRecords.titles`."""
         titles = {}
-        before = self._round_labels()
-        for old, new in zip(before.cells, before.relabel(labels).cells, strict=True):
+        original = self._round_labels()
+        for old, new in zip(original.cells, original.relabel(labels).cells, strict=True):
             if new.agent != old.agent or new.agent in labels.values():
-                titles[self._cells[old.cell].variant.key] = new.agent
+                titles[self._cells[old.key].variant.key] = new.agent
             if new.environment != old.environment:
                 titles[old.declared_as["environment"]] = new.environment
         return titles
 
-    def _find_values(self, facts: CellInfo) -> Values | None:
+    def _find_values(self, cell: CellInfo) -> Values | None:
         try:
-            return self._trials.variant_values(self._cells[facts.cell].variant, facts.environment_name, self._at)
+            return self._trials.variant_values(self._cells[cell.key].variant, cell.environment_name, self._at)
         except NotLogged:
             return None
 
-    def _read(self, facts: CellInfo, column: str, at: int | None) -> tuple[IntArray, FloatArray]:
-        if (logged := self._find_values(facts)) is None:
-            return np.zeros(0, dtype=np.int64), np.zeros((0, 1) if at is None else 0)
+    def _read(self, cell: CellInfo, column: str, at: int | None) -> tuple[IntArray, FloatArray]:
+        if (metric_values := self._find_values(cell)) is None:
+            shape = (0, 1) if at is None else (0,)
+            return np.zeros(0, dtype=np.int64), np.zeros(shape)
         if at is not None:
-            return logged.replications, logged.values
-        variant = self._cells[facts.cell].variant
-        return logged.replications, self._trials.read_curves(variant, facts.environment_name, facts.checkpoints)
+            return metric_values.replications, metric_values.values
+        variant = self._cells[cell.key].variant
+        return metric_values.replications, self._trials.read_curves(variant, cell.environment_name, cell.checkpoints)
 
     def margins(
         self, facts: CellInfo, column: str, at: int | None = None, units: Sequence[int] | IntArray | None = None
     ) -> Margins:
-        """Return the values of all replications, with the items and networks that they share."""
+        """Return the values of all replications of the cell ``facts``, with the items and networks that they share."""
         values = self._read(facts, column, at)[1]
         if facts.shares_noise and (design := self._find_values(facts)):
             return _CrossedValues(values, noise=values[:0], design=design)
@@ -167,27 +174,28 @@ class MetricLog(LogView):
         """Compare the variants of each metric and task, except controls and diverged variants."""
         pairs = []
         for environment, cells in by_environment(self.cells).items():
-            finite = [
-                facts for facts in cells if (logged := self._find_values(facts)) and np.isfinite(logged.values).all()
+            finite_cells = [
+                cell
+                for cell in cells
+                if (metric_values := self._find_values(cell)) and np.isfinite(metric_values.values).all()
             ]
-            variants = [replace(self._cells[facts.cell].variant, label=facts.agent) for facts in finite]
-            if rivals := [variant for variant in variants if not variant.first.control]:
-                comparisons = compare_variants(
-                    self._trials, rivals, cells[0].environment_name, at, None, alpha, 1 - alpha
-                )
+            variants = [replace(self._cells[cell.key].variant, label=cell.agent) for cell in finite_cells]
+            if candidates := [variant for variant in variants if not variant.first.control]:
+                metric = cells[0].environment_name
+                comparisons = compare_variants(self._trials, candidates, metric, at, None, alpha, 1 - alpha)
                 pairs += [replace(pair, environment=environment) for pair in comparisons]
         return pairs
 
 
-def choose_metrics(trials: TrialRecords, asked: str | None, *, curves: bool = False) -> list[str]:
-    """Return the comma-separated metrics in ``asked``; else the headline, else metrics with a direction, else all.
+def choose_metrics(trials: TrialRecords, names: str | None, *, curves: bool = False) -> list[str]:
+    """Return the comma-separated ``names``; by default the headline, else metrics with a direction, else all.
 
     Raises:
         NotLogged: ``curves`` is true, but every metric was logged at one step.
     """
     variants = trials.variants()
-    if asked:
-        return split_names([asked], list_metrics(trials, *variants))
+    if names:
+        return split_names([names], list_metrics(trials, *variants))
 
     metrics = rank_metrics(trials, variants)
     if curves and metrics:
@@ -200,8 +208,7 @@ def list_curves(trials: TrialRecords) -> list[str]:
     """Return the metrics that were logged at several steps, the most important first; `NotLogged` if there is none."""
     variants = trials.variants()
     metrics = dict.fromkeys([*rank_metrics(trials, variants), *list_metrics(trials, *variants)])
-    if curves := [
-        metric for metric in metrics if any(trials.list_steps(variant, metric).size > 1 for variant in variants)
-    ]:
+    curves = [metric for metric in metrics if any(trials.list_steps(variant, metric).size > 1 for variant in variants)]
+    if curves:
         return curves
     raise NotLogged("every metric was logged at one step only, so there is no curve: use --against or --kind overview")

@@ -40,9 +40,9 @@ class TrialFacts:
         run: Run folder.
         larger_is_better: Metrics of which more is better.
         smaller_is_better: Metrics of which less is better.
-        counts: Metrics that count work.
-        headline: Metrics that reports begin with, the most telling first.
-        pooled: Parameters that only choose among networks.
+        counts: Metrics that measure computational cost, such as network calls.
+        headline: Metrics that reports begin with, the most important first.
+        pooled: Parameters that only select a trained network, such as its seed.
         task: Parameters that define the task.
         items: Replication r uses item r mod items; None if each replication has its own item.
         networks: Replication r uses network r mod networks; None if all replications use one network.
@@ -71,6 +71,11 @@ class TrialFacts:
     control: bool = False
     reference: bool = False
     claimed: bool = False
+
+    @property
+    def key(self) -> str:
+        """The trial's key, which is stored as ``cell``."""
+        return self.cell
 
     @property
     def crossed(self) -> bool:
@@ -146,13 +151,19 @@ class Values:
             items = estimate.items
             networks = estimate.networks
 
+        sd = median = np.nan
+        if len(self.values) > 1:
+            sd = float(self.values.std(ddof=1))
+        if len(self.values):
+            median = float(np.median(self.values))
+
         return {
             "replications": n,
             "items": items,
             "networks": networks,
             **dict(zip(("mean", "low", "high"), ends, strict=True)),
-            "sd": float(self.values.std(ddof=1)) if len(self.values) > 1 else float("nan"),
-            "median": float(np.median(self.values)) if len(self.values) else float("nan"),
+            "sd": sd,
+            "median": median,
             "shared": self.items is not None,
         }
 
@@ -176,7 +187,7 @@ class Variant:
     @property
     def key(self) -> str:
         """A key that no other variant of any run has."""
-        return f"{self.first.run} {self.first.cell}"
+        return f"{self.first.run} {self.first.key}"
 
     @property
     def title(self) -> str:
@@ -191,45 +202,45 @@ class Variant:
     @property
     def seconds(self) -> float:
         """Worker seconds per replication of one trial."""
-        return float(np.mean([facts.seconds for facts in self.trials]))
+        return float(np.mean([trial.seconds for trial in self.trials]))
 
 
 def group_variants(trials: Sequence[TrialFacts]) -> list[Variant]:
     """Group trials into variants, in order of declaration."""
-    groups = group_by(trials, lambda facts: _make_variant_key(facts, trials))
+    groups = group_by(trials, lambda trial: _make_variant_key(trial, trials))
     labels = _label_variants([group[0] for group in groups.values()])
     return [Variant(tuple(group), *names) for group, names in zip(groups.values(), labels, strict=True)]
 
 
-def _make_variant_key(facts: TrialFacts, trials: Sequence[TrialFacts]) -> tuple[str, ...]:
+def _make_variant_key(trial: TrialFacts, trials: Sequence[TrialFacts]) -> tuple[str, ...]:
     """Return the key of a trial's variant. A repeated trial, or a trial that pools nothing, is its own variant."""
-    if not facts.pooled:
-        return (facts.run, facts.cell)
-    earlier = sum(other.cell == facts.cell for other in trials[: trials.index(facts)])
-    return (facts.trial_name, facts.seed, facts.asked, _to_json(facts.own), str(earlier))
+    if not trial.pooled:
+        return (trial.run, trial.key)
+    n_repeats = sum(other.key == trial.key for other in trials[: trials.index(trial)])
+    return (trial.trial_name, trial.seed, trial.asked, _to_json(trial.own), str(n_repeats))
 
 
-def _label_variants(heads: Sequence[TrialFacts]) -> list[tuple[str, str]]:
+def _label_variants(first_trials: Sequence[TrialFacts]) -> list[tuple[str, str]]:
     """Return the label and task of each variant, given one trial of each. Both name the parameters that vary."""
     labels = []
-    by_name = group_by(heads, lambda facts: facts.trial_name)
+    by_name = group_by(first_trials, lambda trial: trial.trial_name)
     differing = {name: _find_differing(group) for name, group in by_name.items()}
-    several = len({facts.trial_name for facts in heads if facts.task}) > 1
-    for facts in heads:
-        varying = (differing[facts.trial_name] & facts.parameters.keys()) - set(facts.pooled)
-        task_label = format_parameters({name: facts.parameters[name] for name in facts.task if name in varying})
-        variant_label = format_parameters({name: value for name, value in facts.own.items() if name in varying})
-        task = [facts.trial_name, task_label] if several else [task_label]
-        if not facts.task:
+    several_names = len({trial.trial_name for trial in first_trials if trial.task}) > 1
+    for trial in first_trials:
+        varying = (differing[trial.trial_name] & trial.parameters.keys()) - set(trial.pooled)
+        task_label = format_parameters({name: trial.parameters[name] for name in trial.task if name in varying})
+        variant_label = format_parameters({name: value for name, value in trial.own.items() if name in varying})
+        task = [trial.trial_name, task_label] if several_names else [task_label]
+        if not trial.task:
             task = []
-        label = variant_label or facts.trial_name
-        if facts.plain or facts.titled:
-            label = facts.trial
+        label = variant_label or trial.trial_name
+        if trial.plain or trial.titled:
+            label = trial.trial
         labels.append((label, ", ".join(filter(None, task))))
 
     if len(set(labels)) == len(labels):
         return labels
-    return [(f"{facts.trial} of {facts.run}", task) for facts, (_, task) in zip(heads, labels, strict=True)]
+    return [(f"{trial.trial} of {trial.run}", task) for trial, (_, task) in zip(first_trials, labels, strict=True)]
 
 
 def name_variants(variants: Sequence[Variant]) -> dict[str, str]:
@@ -253,8 +264,8 @@ def name_variants(variants: Sequence[Variant]) -> dict[str, str]:
 
 def _find_differing(group: Sequence[TrialFacts]) -> set[str]:
     """Return the parameters that have several values."""
-    known = {name for facts in group for name in facts.parameters}
-    return {name for name in known if len({_to_json(facts.parameters.get(name)) for facts in group}) > 1}
+    names = {name for trial in group for name in trial.parameters}
+    return {name for name in names if len({_to_json(trial.parameters.get(name)) for trial in group}) > 1}
 
 
 def find_references(variants: Sequence[Variant], against: str | None) -> set[int]:
@@ -271,21 +282,23 @@ def find_references(variants: Sequence[Variant], against: str | None) -> set[int
     if against == "all":
         return set()
     if against is None:
-        return {i for i, variant in enumerate(variants) if any(facts.reference for facts in variant.trials)}
+        return {i for i, variant in enumerate(variants) if any(trial.reference for trial in variant.trials)}
 
-    chosen = set()
+    references = set()
     for members in group_by(range(len(variants)), lambda i: variants[i].first.asked).values():
-        named = [i for i in members if variants[i].label == against] or [
-            i for i in members if against in variants[i].label
-        ]
-        if len(named) != 1:
-            known = [variants[i].label for i in members]
-            where = f" where {variants[members[0]].task}" if variants[members[0]].task else ""
+        matches = [i for i in members if variants[i].label == against]
+        if not matches:
+            matches = [i for i in members if against in variants[i].label]
+        if len(matches) != 1:
+            names = [variants[i].label for i in members]
+            task = variants[members[0]].task
+            where = f" where {task}" if task else ""
             raise BadParameter(
-                f"{len(named)} variants are called '{against}'{where}.{did_you_mean(against, known)} There are: {known}"
+                f"{len(matches)} variants are called '{against}'{where}.{did_you_mean(against, names)} "
+                f"There are: {names}"
             )
-        chosen.add(named[0])
-    return chosen
+        references.add(matches[0])
+    return references
 
 
 def flatten_parameters(variant: Variant) -> dict[str, Any]:
@@ -311,5 +324,6 @@ def _to_json(data: Any) -> str:
     return json.dumps(data, sort_keys=True)
 
 
+# The fields of `TrialFacts` that cells.parquet stores as lists.
 LISTS = ("larger_is_better", "smaller_is_better", "counts", "headline", "pooled", "task")
 READINGS = (*LISTS, "control")  # fields that say how to interpret a log; a later version of a trial may add to them

@@ -60,7 +60,10 @@ def fit(trial: TrainingConfig, texts: Texts, batch: Batch) -> Networks:
             return compute_token_nll(net(x).log_softmax(-1), x).mean()
         output = net(z)
         logits, y = output if isinstance(output, tuple) else (output, output)
-        current_gamma = warm_up_gamma(gamma, next(part_counter) // parts, trial.steps) if trial.released else gamma
+        if trial.released:
+            current_gamma = warm_up_gamma(gamma, next(part_counter) // parts, trial.steps)
+        else:
+            current_gamma = gamma
         return anchored_loss(logits, y, x, weight, anchors, current_gamma, hidden_only=not trial.released)
 
     def compute_batch_loss() -> Tensor:
@@ -135,8 +138,8 @@ def _get_mask_token(nets: Networks) -> int:
 
 
 def _build_network(trial: TrainingConfig, tokens: int, length: int) -> torch.nn.Module:
-    near = trial.data != "rare_word"  # in the synthetic language, word order carries no information
-    attention = {"near": near, "heads": trial.heads}
+    order_matters = trial.data != "rare_word"  # in the synthetic language, word order carries no information
+    attention = {"near": order_matters, "heads": trial.heads}
     if trial.method in ("mdlm", "autoregressive"):
         network_class = Denoising if trial.method == "mdlm" else Autoregressive
         return network_class(tokens, length, trial.width, trial.blocks, **attention)

@@ -20,7 +20,7 @@ _TURN, _ZOOM, _SHIFT = 0.3, 0.2, 1.0  # radians, a share of the size, pixels; at
 def images(data: str) -> tuple[Tensor, IntArray]:
     """Load all images of a set, (N, side, side) in [0, 1], and their digits: "digits" (side 8), or "mnist" (side 16).
 
-    MNIST's pixels are means of 2 x 2.
+    MNIST is downsampled by averaging blocks of 2 x 2 pixels.
     """
     image_set = load_images(data)
     x = torch.cat([image_set.train, image_set.validation, image_set.test])
@@ -42,5 +42,5 @@ def augment_images(x: Tensor, noise: Noise, strength: float) -> Tensor:
 
     maps = torch.stack([torch.stack(row, -1) for row in rows], -2).flatten(0, 1)
     grid = functional.affine_grid(maps, [B * N, 1, side, side], align_corners=False)
-    moved = functional.grid_sample(x.reshape(-1, 1, side, side), grid, align_corners=False)
-    return moved.reshape(x.shape) + 0.15 * noise.normal(N, side, side)
+    transformed = functional.grid_sample(x.reshape(-1, 1, side, side), grid, align_corners=False)
+    return transformed.reshape(x.shape) + 0.15 * noise.normal(N, side, side)

@@ -1,6 +1,6 @@
 """Projection on any convex set with cvxpy, sample by sample, and diagnosis of infeasible constraints.
 
-One parametrised problem serves a whole structure: the point and the numbers that differ between samples are parameters
+One parametrised problem serves the whole batch: the point and the numbers that differ between samples are parameters
 (disciplined parametrised programming), so that cvxpy compiles the problem once. CLARABEL, OSQP and SCS are tried in
 turn until one reports ``optimal``. A solution counts only if it satisfies the constraints within 1e-6.
 """
@@ -57,7 +57,10 @@ class ConvexProgram:
 
         conditions: list[Any] = []
         if m:
-            rows = csr_array(constraints.rows[0].cpu().numpy()) if self._rows is None else self._rows
+            if self._rows is None:
+                rows = csr_array(constraints.rows[0].cpu().numpy())
+            else:
+                rows = self._rows
             excess = rows @ flat - self._bounds
             equal = constraints.equal.cpu().numpy()
             for indices in (equal.nonzero()[0], (~equal).nonzero()[0]):
@@ -67,14 +70,16 @@ class ConvexProgram:
         for centre, radius in self._balls:
             conditions.append(cp.norm(flat - centre) <= radius)
         self._built = [_build_constraints(member, self._x) for member in constraints.convex]
-        self._hold = conditions + [constraint for built in self._built for constraint in built]
+        self._hold = conditions + [
+            constraint for member_constraints in self._built for constraint in member_constraints
+        ]
 
         self._point = cp.Parameter(constraints.size)
         self._problem = cp.Problem(cp.Minimize(cp.sum_squares(flat - self._point)), self._hold)
         assert self._problem.is_dcp(dpp=True), "compiled once for all samples"
 
     def solve(self, flat: Tensor, lanes: Sequence[int] | None = None) -> Tensor:
-        """Project B' of the samples in ``flat`` (B, n), by default all. The result is (B', n).
+        """Project the samples ``lanes`` of ``flat`` (B, n), by default all. The result is (len(lanes), n).
 
         Args:
             flat: Points, in the order of the batch that the constraints are for.
@@ -111,8 +116,8 @@ class ConvexProgram:
         table = np.zeros((len(points), len(self._built)))
         for lane, point in enumerate(points):
             self._x.value = point.reshape(self._owner.shape)
-            for column, built in enumerate(self._built):
-                table[lane, column] = max(float(np.max(constraint.violation())) for constraint in built)
+            for column, member_constraints in enumerate(self._built):
+                table[lane, column] = max(float(np.max(constraint.violation())) for constraint in member_constraints)
         return torch.from_numpy(table).to(flat.device)
 
     def _set(self, lane: int) -> None:
@@ -141,12 +146,15 @@ def explain_conflict(constraints: System, lane: int) -> str | None:
         The message; None if the constraints can hold together.
     """
     phase_one = _PhaseOne(constraints, lane)
-    everything = list(range(len(constraints.names)))
-    total, binding = phase_one.least_violation(everything)
+    all_indices = list(range(len(constraints.names)))
+    total, binding = phase_one.least_violation(all_indices)
     if total <= _TOLERANCE:
         return None
 
-    subset = binding if phase_one.least_violation(binding)[0] > _TOLERANCE else everything
+    if phase_one.least_violation(binding)[0] > _TOLERANCE:
+        subset = binding
+    else:
+        subset = all_indices
     for item in list(subset):
         rest = [other for other in subset if other != item]
         if rest and phase_one.least_violation(rest)[0] > _TOLERANCE:
@@ -199,8 +207,11 @@ class _PhaseOne:
 
 def _build_constraints(member: Convex, x: Any) -> list[Any]:
     """Build and validate a member's cvxpy constraints on the variable x."""
-    built = member.build(x)
-    constraints = list(built) if isinstance(built, list | tuple) else [built]
+    member_constraints = member.build(x)
+    if isinstance(member_constraints, list | tuple):
+        constraints = list(member_constraints)
+    else:
+        constraints = [member_constraints]
     for constraint in constraints:
         if not isinstance(constraint, cp.constraints.constraint.Constraint):
             raise ConstraintError(
@@ -244,4 +255,6 @@ def _try_solvers(problem: Any, excess: Callable[[], float]) -> str:
             return str(cp.OPTIMAL)
         if status == cp.INFEASIBLE:
             return status
-    return status if status != cp.OPTIMAL else "a solution that violates the constraints"
+    if status != cp.OPTIMAL:
+        return status
+    return "a solution that violates the constraints"

@@ -123,7 +123,7 @@ class Blur:
     Args:
         kernel: Odd square kernels (1 or B, n, n), n at most the image's sides.
         in_shape: Shape (C, H, W) of one x.
-        cutoff: Singular values below this share of the largest count as 0, here and in the pseudo-inverse.
+        cutoff: Singular values below this share of the largest count as 0, in A and in its pseudo-inverse.
     """
 
     def __init__(self, kernel: Tensor, in_shape: tuple[int, ...], cutoff: float = 1e-3) -> None:
@@ -276,8 +276,8 @@ def check_adjoint(operator: LinearOp, like: Tensor, tolerance: float = 1e-5) -> 
     """
     generator = torch.Generator("cpu").manual_seed(0)
     shapes = ((len(like), *operator.in_shape), like.shape)
-    drawn = (torch.randn(shape, generator=generator, dtype=torch.float64, device="cpu") for shape in shapes)
-    x, y = (part.to(like) for part in drawn)
+    samples = (torch.randn(shape, generator=generator, dtype=torch.float64, device="cpu") for shape in shapes)
+    x, y = (part.to(like) for part in samples)
 
     Ax, Aty = operator.A(x), operator.At(y)
     if Ax.shape != y.shape or Aty.shape != x.shape:

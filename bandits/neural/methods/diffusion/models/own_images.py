@@ -97,7 +97,7 @@ class Encoded:
 
 
 class Stacked:
-    """Images as one array, read with 256 levels.
+    """Images as one array, quantised to 8 bits when read.
 
     Args:
         values: (N, C, H, W) or (N, H, W, C) with 1 or 3 channels, or (N, H, W): uint8, or floats from 0 to 1 or from -1
@@ -254,8 +254,8 @@ def _read_arrays(path: Path) -> Mapping[str, NDArray[Any]]:
 
     if isinstance(loaded, tuple | list):  # such as images and labels
         loaded = dict(enumerate(loaded))
-    named = loaded.items() if isinstance(loaded, Mapping) else [("", loaded)]
-    tensors = {str(name): value.detach() for name, value in named if isinstance(value, Tensor)}
+    named_tensors = loaded.items() if isinstance(loaded, Mapping) else [("", loaded)]
+    tensors = {str(name): value.detach() for name, value in named_tensors if isinstance(value, Tensor)}
     return {name: (x.float() if x.dtype == torch.bfloat16 else x).numpy() for name, x in tensors.items()}
 
 
