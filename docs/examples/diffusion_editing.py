@@ -78,7 +78,7 @@ def main():
     study = NeuralExperiment(name="variations", trials=trials, replications=REPLICATIONS)
 
     log = run(study, out="results/variations")
-    print(log.table())
+    print(log)
     draw_images(log, trials).savefig("diffusion_editing.png")
 
 

@@ -84,7 +84,7 @@ def main():
     study = NeuralExperiment(name="sentiment", trials=trials, replications=4)
 
     log = run(study, out="results/sentiment")
-    print(log.table())
+    print(log)
     log.plot().savefig("lora_sentiment.png")
 
 

@@ -65,6 +65,10 @@ def logs(shared):
         return {one.name: load(start(one, here.path / one.name, Settings(backend="serial"))) for one in studies}
 
 
+def test_printing_a_log_shows_its_table(logs):
+    assert str(logs["adapt"]) == str(logs["adapt"].table())
+
+
 def test_the_table_has_final_values_and_each_metric_its_own_best(logs):
     table = logs["adapt"].table().to_pandas()
     summary = logs["adapt"].summary(metric="loss")

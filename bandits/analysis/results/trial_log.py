@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ...errors import BadParameter, NotLogged, did_you_mean
+from ...errors import BadParameter, BanditsError, NotLogged, did_you_mean
 from ...io.store.run_folder import RunFolder, explain_empty_runs
 from ...text.labels import round_labels
 from .cells import seconds_each
@@ -53,6 +53,12 @@ class NeuralLog(TrialRecords):
         skip_damaged: Whether to skip damaged files.
         damaged: Damaged files skipped so far.
     """
+
+    def __str__(self) -> str:
+        try:
+            return str(self.table())
+        except BanditsError as error:  # such as a run without finished replications
+            return f"Log of a neural run, without a table: {error}"
 
     def short_labels(self) -> tuple[dict[str, str], list[str]]:
         """Return a short label for each cell, and lines with the parameters that all trials of a name share.
