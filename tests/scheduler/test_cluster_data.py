@@ -132,7 +132,7 @@ def test_a_file_is_read_and_stored_once_and_goes_only_with_the_jobs_that_read_it
     files = ray_relay._SharedFiles(put)
     for task, name in zip(tasks, ("a.csv", "a.csv", "copy.csv"), strict=False):
         unfinished = ray_relay.Unfinished(task, request_for(tmp_path / name))
-        files.note(unfinished)
+        files.record_request(unfinished)
         pipe.send_with_file(unfinished)
     sent = [call.args[0] for call in connection.send.call_args_list]
     deliveries = [message for message in sent if isinstance(message, ray_relay.Delivery)]
