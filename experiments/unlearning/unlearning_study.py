@@ -8,7 +8,7 @@ Results: the smoke size with 20 networks (``bandits run unlearning --smoke --rep
 interval):
 
                     linear model            poisoned sine         colours              wrong colours
-                    distance                mean error            distance             named by colour
+                    distance                mean error            distance             labelled by colour
     MinNorm-OG      0.0006 [0.0005, 0.0006] 0.36 [0.32, 0.40]     0.15 [0.14, 0.16]    0.80 [0.78, 0.82]
     NegGrad+        0.72 [0.64, 0.80]       0.70 [0.65, 0.76]     0.15 [0.14, 0.16]    0.77 [0.73, 0.81]
     GD              0.70 [0.62, 0.79]       0.64 [0.60, 0.69]     0.19 [0.18, 0.21]    0.71 [0.68, 0.74]
@@ -16,6 +16,9 @@ interval):
     SalUn           -                       -                     0.13 [0.12, 0.13]    0.64 [0.61, 0.67]
     training again  7e-14                   0.61 [0.52, 0.69]     0.28 [0.26, 0.29]    0.99 [0.98, 1.00]
     never saw it    0                       0.20 [0.14, 0.25]     0.10 [0.09, 0.10]    0.96 [0.96, 0.97]
+
+"Labelled by colour" is the share of test images for which a network predicts the digit that belongs to the image's
+colour, whichever digit is drawn. Larger is better in that column, and smaller in the others.
 
 On the poisoned sine the error of MinNorm-OG is 40 % smaller than that of the next best. With wider networks that learnt
 for longer (width 100, 20,000 steps, 10 networks) the error is 0.38 [0.25, 0.51], and that of Ridge 0.60 [0.53, 0.68].

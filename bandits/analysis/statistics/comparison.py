@@ -143,8 +143,8 @@ class Comparison:
         family: Number of pairs compared on this environment: the family over which p_holm is corrected.
         alpha: Bound on the probability of separating any equal pair of the family.
         separated: Whether the difference is significant: p_holm is at most alpha.
-        replications: Pairs of replications; the smaller sample if not paired. For replays of one log, the number of
-            halves.
+        replications: Pairs of replications; the smaller sample if not paired. Replays of one click log are not
+            independent, so their test resamples random halves of the log, and this field counts those halves.
         paired: Whether the agents share their noise.
         when: The step in words, such as "step 100", if ``t`` is not a round.
         judged: Whether the column's direction is known. If not, the first agent has the lower mean.

@@ -1,4 +1,4 @@
-"""Contexts of users and items, made in the same way for a table of ratings and for the requests of a service."""
+"""Build the context of each pair of a user and an item. Training on ratings and serving share this code."""
 
 from __future__ import annotations
 
