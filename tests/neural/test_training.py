@@ -271,6 +271,19 @@ def test_the_average_of_the_weights_forgets_by_its_decay():
     assert float(obtain(Slope(average=0.3)).model.weight) == pytest.approx(average, rel=1e-5)
 
 
+class Masked(Slope):
+    def build(self, settings, data):
+        line = super().build(settings, data)
+        line.register_buffer("mask", torch.tensor([True]), persistent=settings["persistent"])
+        return line
+
+
+def test_a_buffer_without_an_average_is_refused_and_the_remedy_works():
+    with pytest.raises(BadParameter, match=r"'mask' of type torch.bool.*persistent=False"):
+        obtain(Masked(persistent=True))
+    assert float(obtain(Masked(persistent=False)).model.weight) == pytest.approx(-2.0, rel=1e-5)
+
+
 def test_the_rate_rises_and_falls_over_as_many_steps_as_asked():
     steps = 0.5, 1, 1, 0.5  # of the rate
     assert float(obtain(Slope(rises=0.5, falls=0.5)).model.weight) == pytest.approx(-0.5 * sum(steps), rel=1e-5)

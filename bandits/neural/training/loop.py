@@ -19,6 +19,7 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
+from ...errors import BadParameter
 from ..errors import NumericalError
 from ..randomness import get_generator_states, restore_generators
 from .model_files import read_tensors, write_tensors
@@ -28,9 +29,23 @@ CHECKPOINT_S = 10.0
 
 
 def untrained(recipe: Recipe, settings: Mapping[str, Any], data: Data) -> nn.Module:
-    """Build the untrained model on the CPU, so that the initial weights are the same for every device."""
+    """Build the untrained model on the CPU, so that the initial weights are the same for every device.
+
+    Raises:
+        BadParameter: The model's state has an integer or boolean tensor, which has no moving average.
+    """
     with torch.device("cpu"):
-        return recipe.build(settings, data)
+        model = recipe.build(settings, data)
+
+    for name, tensor in model.state_dict().items():
+        can_average = tensor.is_floating_point() or tensor.is_complex()
+        if not can_average and settings["steps"] > 0:
+            raise BadParameter(
+                f"the model of recipe '{recipe.name}' has '{name}' of type {tensor.dtype}, but the moving average of "
+                "the weights needs floating-point tensors: register a constant buffer with persistent=False, and use "
+                "GroupNorm or LayerNorm in place of BatchNorm"
+            )
+    return model
 
 
 def rate_at(step: int, settings: Mapping[str, Any]) -> float:

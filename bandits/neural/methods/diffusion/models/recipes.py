@@ -26,8 +26,7 @@ from bandits.neural.pipelines.schedule import Schedule, ddim_step, linear, scale
 from bandits.neural.training.recipe import Data, Draws, held_out_gate, parts
 from bandits.neural.training.trained import code_of, kept_tensor, trained
 
-from ..styles.aggregation import together
-from . import augmentation, data, networks, prompted
+from . import augmentation, networks
 from .classifier import Classifying
 from .codec_recipes import CodecRecipe, VAERecipe
 from .data import STYLES, Digits, load_images
@@ -169,9 +168,10 @@ class _Prompted(_Flow):
 
     Each image is its own reference, which is dropped for a fraction of the images, as in the training of Stable Cascade
     (`get_conditions` in the authors' train/base.py, which drops nine in ten).
-    """
 
-    uses = (*_Eps.uses, prompted, together, data)
+    The cache key leaves out the modules `prompted`, `together` and `data`, because adding them would rename released
+    weights. If you change how those modules train this model, pass them as ``uses`` where the recipe is constructed.
+    """
 
     def build(self, settings: Mapping[str, Any], data: Data) -> nn.Module:
         shape = tuple(parts(data)[0].shape[1:])
