@@ -15,7 +15,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
 
-import snippets  # type: ignore[import-not-found]
+import snippets  # type: ignore[import-not-found]  # found through the path above
 
 
 def redraw_figures(page: Path) -> None:

@@ -72,13 +72,13 @@ def reproducibly(seed: int) -> Iterator[None]:
             with backend:
                 yield
         finally:
-            np.random.set_state(numpy_state)  # noqa: NPY002
+            np.random.set_state(numpy_state)  # noqa: NPY002 - the global generator is the subject
             random.setstate(python_state)
 
 
 def reseed(seed: int) -> None:
     """Reseed the global generators inside `reproducibly`, which is faster than entering a new ``with`` block."""
-    np.random.seed(seed % 2**32)  # noqa: NPY002
+    np.random.seed(seed % 2**32)  # noqa: NPY002 - the global generator is the subject
     random.seed(int(seed))
 
 
