@@ -81,7 +81,7 @@ def fingerprint(function: Any, on_dispatcher: Callable[[Any], object] = lambda d
         on_dispatcher: Called with each numba dispatcher that the function reaches, callees first.
 
     Raises:
-        _Unknown: The function uses an object whose value cannot be hashed.
+        _NoFingerprint: The function uses an object whose value cannot be hashed.
     """
     digest = hashlib.sha256()
     seen: dict[int, int] = {}  # functions, in the order in which they are met
