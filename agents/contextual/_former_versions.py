@@ -16,8 +16,9 @@ from bandits.registry import former_version
 
 from ._hashed.model import Setting
 from ._regression.stakes import FORMER_ROWS
+from ._self_tuning import Rule
 from .hashed_ucb import HashedUCB
-from .linear_auto import LinTSAuto, LinUCBAuto, Rule
+from .linear_auto import LinTSAuto, LinUCBAuto
 
 _FIRST_RULE = Rule(fading=math.inf, fewest=1.0, most=1.0, widening=0.25)
 

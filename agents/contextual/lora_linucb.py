@@ -40,7 +40,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, Problem
 from bandits.registry import register_agent
 
-from .linear_auto import SelfTuningUCB
+from ._self_tuning import SelfTuningUCB
 
 if TYPE_CHECKING:
     from torch import Tensor

@@ -47,11 +47,11 @@ from .._estimates import where_observed
 from .._policy import leave_out
 from ._linear import as_arm_features
 from ._regression.packed import take
+from ._self_tuning import Rule, SelfTuningUCB, lacks_rewards
 from ._stacked.experts import Experts, Lane, is_due, learn, predict, remember
 from ._stacked.forest import MAX_NODES, TREES
 from ._stacked.sparse_process import LANDMARKS, add_deviations
 from ._stacked.stack import mean_squared_error, restack
-from .linear_auto import Rule, SelfTuningUCB, lacks_rewards
 
 __all__ = ["StackedUCB"]
 

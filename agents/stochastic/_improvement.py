@@ -20,7 +20,7 @@ import numpy as np
 from bandits.numerics.kernels import HUGE, exp, inline, log
 from bandits.protocol import FloatArray, IntArray
 
-from .gp_ucb import SmoothPolicy
+from ._gaussian_process import SmoothPolicy
 
 __all__ = ["ImprovingPolicy", "compute_expected_excess", "compute_knowledge_gradient", "compute_log_expected_excess"]
 

@@ -43,6 +43,96 @@ from ._rewards import noise_or_unit_interval
 
 __all__ = ["BayesUCB"]
 
+
+@register_agent("bayes_ucb", source="Kaufmann, Cappe and Garivier (2012), Alg. 1")
+class BayesUCB(IndexPolicy):
+    """Bayes-UCB: upper confidence bounds from posterior quantiles.
+
+    Args:
+        c: Power of log(T) in the order of the quantile.
+        tie: Among equal indices play the "first" arm, or a "random" one.
+    """
+
+    uses_horizon = True
+
+    def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.0, tie: Tie = "first") -> None:
+        checks.at_least("c", c, 0, "0 is the usual choice, 5 the proved one")
+        if c > 0 and problem.horizon is None:
+            raise UnsupportedProblem(f"needs the horizon for c={c}, got none: use c=0")
+        super().__init__(problem, streams, tie)
+        self.sd = noise_or_unit_interval(problem)
+        horizon = problem.horizon or 1
+        if c > 0 and horizon > 2:
+            self._extra = c * log(log(horizon))
+        else:
+            self._extra = 0.0
+        self.known = make_initial_bounds(*self.mean.shape)  # cached bounds on the indices
+        self._leaders = Leaders(Lead, *self.mean.shape)
+        if self.sd is None and tie == "first" and self._leaders.follow_arms(problem, self.known):
+            self._needs_every_index = False
+
+    def index(self, t: int, out: FloatArray) -> None:
+        """Write every arm's index."""
+        if self.sd is None:
+            beta_indices(self.reward_sum, self.pulls, self._extra, t, out)
+        else:
+            gaussian_indices(self.mean, self.pulls, self.sd, self._extra, t, out)
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        if self.sd is not None or not self._can_skip_index():
+            return super().act(t)
+        _act(*self._leaders.state(self), None, self._leaders.scratch, self._extra, t, self._action)
+        return self._action
+
+    def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
+        if self.sd is not None:
+            super().learn_each(t, action, reward, lanes)
+        else:
+            launch(_learn, *self._leaders.state(self), self._action, 0, t, action, reward, lanes)
+
+    def round_kernels(self, last: int) -> RoundKernels | None:
+        """Return kernels that write the leader's statistics back only in round ``last``; captured kernels cannot."""
+        if self.sd is not None:
+            return self._kernels(self._largest(partial(gaussian_indices, self.mean, self.pulls, self.sd, self._extra)))
+        state = self._leaders.state(self)
+        act = partial(_act, *state, None, self._leaders.scratch, self._extra)
+        learn = partial(_learn, *state, self._action, last)
+        if self._can_skip_index():
+            return RoundKernels(act, learn, self._action)
+        return None
+
+
+@inline
+def compute_level(t: int, level_offset: float) -> float:
+    """Return the level: minus the logarithm of the probability above the quantile."""
+    level: float = log(t) + level_offset
+    return level if level > 1e-9 else 1e-9
+
+
+@kernel
+def beta_indices(reward_sum: FloatArray, pulls: FloatArray, level_offset: float, t: int, out: FloatArray) -> None:
+    """Write the posterior quantile of every arm, shapes (K, B)."""
+    level = compute_level(t, level_offset)
+    z = normal_upper_quantile(level)
+    for k in range(pulls.shape[0]):
+        for b in range(pulls.shape[1]):
+            s, n = reward_sum[k, b], pulls[k, b]
+            out[k, b], _, _ = beta_upper_quantile(1.0 + s, 1.0 + n - s, level, z)
+
+
+@kernel
+def gaussian_indices(
+    mean: FloatArray, pulls: FloatArray, sd: FloatArray, level_offset: float, t: int, out: FloatArray
+) -> None:
+    """Write the posterior quantile ``mean + sd z / sqrt(pulls)`` of every arm, shapes (K, B), sd is (K,)."""
+    z = normal_upper_quantile(compute_level(t, level_offset))
+    for k in range(mean.shape[0]):
+        for b in range(mean.shape[1]):
+            out[k, b] = mean[k, b] + sd[k] * z / np.sqrt(pulls[k, b])
+
+
+# --- lazy evaluation of Beta quantiles
+
 _MARK_LIFETIME = 1024  # plays after which a mark is renewed, before rounding errors add up
 _ROUNDING = 1e-11  # bound on the accumulated rounding error of a tail probability
 _MAX_LOG_ERROR = 0.1  # largest error of a log tail probability that is still compared
@@ -66,13 +156,6 @@ class Lead(NamedTuple):
     tail: FloatArray
     tail_error: FloatArray
     change: FloatArray
-
-
-@inline
-def compute_level(t: int, level_offset: float) -> float:
-    """Return the level: minus the logarithm of the probability above the quantile."""
-    level: float = log(t) + level_offset
-    return level if level > 1e-9 else 1e-9
 
 
 @inline
@@ -147,83 +230,3 @@ _act, _learn = build_lazy_kernels(
     _begin_lead,
     _end_lead,
 )
-
-
-@register_agent("bayes_ucb", source="Kaufmann, Cappe and Garivier (2012), Alg. 1")
-class BayesUCB(IndexPolicy):
-    """Bayes-UCB: upper confidence bounds from posterior quantiles.
-
-    Args:
-        c: Power of log(T) in the order of the quantile.
-        tie: Among equal indices play the "first" arm, or a "random" one.
-    """
-
-    uses_horizon = True
-
-    def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.0, tie: Tie = "first") -> None:
-        checks.at_least("c", c, 0, "0 is the usual choice, 5 the proved one")
-        if c > 0 and problem.horizon is None:
-            raise UnsupportedProblem(f"needs the horizon for c={c}, got none: use c=0")
-        super().__init__(problem, streams, tie)
-        self.sd = noise_or_unit_interval(problem)
-        horizon = problem.horizon or 1
-        if c > 0 and horizon > 2:
-            self._extra = c * log(log(horizon))
-        else:
-            self._extra = 0.0
-        self.known = make_initial_bounds(*self.mean.shape)  # cached bounds on the indices
-        self._leaders = Leaders(Lead, *self.mean.shape)
-        if self.sd is None and tie == "first" and self._leaders.follow_arms(problem, self.known):
-            self._needs_every_index = False
-
-    def index(self, t: int, out: FloatArray) -> None:
-        """Write every arm's index."""
-        if self.sd is None:
-            beta_indices(self.reward_sum, self.pulls, self._extra, t, out)
-        else:
-            gaussian_indices(self.mean, self.pulls, self.sd, self._extra, t, out)
-
-    def act(self, t: int, context: Any = None) -> IntArray:
-        if self.sd is not None or not self._can_skip_index():
-            return super().act(t)
-        _act(*self._leaders.state(self), None, self._leaders.scratch, self._extra, t, self._action)
-        return self._action
-
-    def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        if self.sd is not None:
-            super().learn_each(t, action, reward, lanes)
-        else:
-            launch(_learn, *self._leaders.state(self), self._action, 0, t, action, reward, lanes)
-
-    def round_kernels(self, last: int) -> RoundKernels | None:
-        """Return kernels that write the leader's statistics back only in round ``last``; captured kernels cannot."""
-        if self.sd is not None:
-            return self._kernels(self._largest(partial(gaussian_indices, self.mean, self.pulls, self.sd, self._extra)))
-        state = self._leaders.state(self)
-        act = partial(_act, *state, None, self._leaders.scratch, self._extra)
-        learn = partial(_learn, *state, self._action, last)
-        if self._can_skip_index():
-            return RoundKernels(act, learn, self._action)
-        return None
-
-
-@kernel
-def beta_indices(reward_sum: FloatArray, pulls: FloatArray, level_offset: float, t: int, out: FloatArray) -> None:
-    """Write the posterior quantile of every arm, shapes (K, B)."""
-    level = compute_level(t, level_offset)
-    z = normal_upper_quantile(level)
-    for k in range(pulls.shape[0]):
-        for b in range(pulls.shape[1]):
-            s, n = reward_sum[k, b], pulls[k, b]
-            out[k, b], _, _ = beta_upper_quantile(1.0 + s, 1.0 + n - s, level, z)
-
-
-@kernel
-def gaussian_indices(
-    mean: FloatArray, pulls: FloatArray, sd: FloatArray, level_offset: float, t: int, out: FloatArray
-) -> None:
-    """Write the posterior quantile ``mean + sd z / sqrt(pulls)`` of every arm, shapes (K, B), sd is (K,)."""
-    z = normal_upper_quantile(compute_level(t, level_offset))
-    for k in range(mean.shape[0]):
-        for b in range(mean.shape[1]):
-            out[k, b] = mean[k, b] + sd[k] * z / np.sqrt(pulls[k, b])

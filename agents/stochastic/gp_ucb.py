@@ -12,12 +12,6 @@ at most ``sqrt(C T beta gamma)`` with a probability of 1 - delta, for c = 1 and 
 
 If ``length`` is too long, both agents can be sure of arms that they hardly played, and stay on a wrong arm.
 
-The covariance is kept as a square root S with ``S S' = covariance``. A reward of arm a changes S by Potter's update,
-so that rounding never makes a variance negative:
-
-    phi = S[a],  s = noise^2 + phi' phi,  gain = S phi / s
-    mean += gain (r - mean[a]),    S -= gain phi' / (1 + noise / sqrt(s))
-
 The time of a round is quadratic in the number of arms, because a reward changes the covariance of every pair.
 
 References:
@@ -32,129 +26,15 @@ import math
 from collections.abc import Sequence
 from typing import Any
 
-import numpy as np
-
 from bandits import checks
-from bandits.errors import UnsupportedProblem
-from bandits.numerics.arrays import empty, full
-from bandits.numerics.correlations import positions_in_a_row, root_of_correlations
-from bandits.numerics.kernels import kernel, log, unsigned
+from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
-from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
+from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
-from .._policy import ScorePolicy, Tie
-from ._rewards import NoiseLevel, noise_scale
+from ._gaussian_process import SmoothPolicy, add_draw, add_widths
 
 __all__ = ["GPUCB", "GPThompson"]
-
-
-class SmoothPolicy(ScorePolicy):
-    """The posterior of a Gaussian process over the arms.
-
-    A learnt noise level is also the spread of the prior, whose center is the first reward. The posterior then describes
-    the differences from that reward, and the covariance is in units of the squared level.
-
-    Args:
-        positions: Positions of the arms, such as prices. Default: the arms' numeric values, if any, or equal steps.
-        length: Length scale of the kernel: the distance over which means are similar, as a share of the range of the
-            positions.
-        center: Mean of the prior. Default: the middle of the rewards' interval.
-        spread: Standard deviation of the prior. Default: half the width of the interval.
-        scale: Standard deviation of one reward. Default: the noise level, or half the width of the interval. If the
-            interval is not 1 to 2 wide, the defaults of center, spread and scale are learnt from the rewards.
-
-    Attributes:
-        mean: Mean of the posterior, shape (K, B).
-        root: A square root of the posterior covariance, shape (K, K, B).
-    """
-
-    noise: NoiseLevel | None = None  # None unless the noise level is learnt
-    examples = ({"center": 0.5, "spread": 0.5},)
-    knows_neighbours = True
-    leaves_out_arms = True
-    ignores_context = True
-    remembers = ()
-
-    def __init__(
-        self,
-        problem: Problem,
-        streams: Streams,
-        *,
-        positions: Sequence[float] | Sequence[Sequence[float]] | None = None,
-        length: float = 0.2,
-        center: float | None = None,
-        spread: float | None = None,
-        scale: float | None = None,
-        tie: Tie = "first",
-    ) -> None:
-        super().__init__(problem, streams, tie)
-        n_arms, size = problem.n_arms, streams.size
-        if (center is None or spread is None) and problem.reward_range is None:
-            raise UnsupportedProblem(
-                "needs a prior, because the rewards are unbounded: pass center= (the typical mean of an arm) "
-                "and spread= (the standard deviation of the means)"
-            )
-
-        if center is None and spread is None:
-            noise = NoiseLevel(problem, scale, size)
-            if noise.learnt:
-                self.noise = noise
-                center = 0.0
-                spread = 1.0
-                scale = 1.0
-
-        low, high = problem.reward_range or (0.0, 0.0)
-        if center is None:
-            center = 0.5 * (low + high)
-        if spread is None:
-            spread = 0.5 * (high - low)
-        if not (0 < spread < math.inf and math.isfinite(center)):
-            raise ValueError(f"center must be finite, and spread positive and finite, got {center} and {spread}")
-
-        self._noise = noise_scale(problem, scale)
-        self.mean = full((n_arms, size), center)
-        root = spread * root_of_correlations(normalise_positions(positions, problem), length)
-        self.root = empty((n_arms, n_arms, size))
-        self.root[:] = root[..., None]
-        self._scores = empty((n_arms, size))
-
-    @staticmethod
-    def state_size(problem: Problem) -> int:
-        """Return the bytes of ``root`` for each replication."""
-        return 8 * problem.n_arms**2
-
-    def score(self, t: int, out: FloatArray) -> None:
-        """Add the exploration term to the means in ``out``, (K, B)."""
-        raise TypeError(f"{type(self).__name__} does not define score(t, out)")
-
-    def act(self, t: int, context: Any = None) -> IntArray:
-        self._scores[:] = self.mean if self.noise is None else 0.0
-        self.score(t, self._scores)
-        if self.noise is not None:
-            self._scores *= self.noise.level
-            self._scores += self.mean
-        return self.largest(t, self._scores)
-
-    def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
-        self.update_some(t, action, feedback, np.ones(action.size, dtype=np.bool_))
-
-    def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
-        reward = feedback.reward
-        if self.noise is not None:
-            reward = self.noise.centred(reward, seen)
-            self.noise.see(reward, seen)
-        update_posterior(self.root, self.mean, self._noise, action, reward, seen)
-
-    def leading(self) -> IntArray:
-        """Return the arm that looks best so far, int64 (B,)."""
-        best: IntArray = self.mean.argmax(axis=0)
-        return best
-
-    def estimate_rewards(self, context: Any = None) -> FloatArray:
-        """Return the posterior means, (K, B)."""
-        offset = 0.0 if self.noise is None else self.noise.first
-        return self.mean + offset
 
 
 @register_agent("gp_ucb", source="Srinivas et al. (2010), Alg. 1")
@@ -206,87 +86,3 @@ class GPThompson(SmoothPolicy):
     def score(self, t: int, out: FloatArray) -> None:
         """Add a draw of the posterior's deviation from its mean."""
         add_draw(self.root, self._stream.normals(t, len(out)), out)
-
-
-@kernel
-def update_posterior(
-    root: FloatArray, mean: FloatArray, noise: FloatArray, action: IntArray, reward: FloatArray, seen: BoolArray
-) -> None:
-    """Apply Potter's update to root (K, K, B) and mean (K, B), where ``seen`` (B,) is true.
-
-    ``noise`` (K,) is the standard deviation of one reward of each arm.
-    """
-    n_arms = mean.shape[0]
-    phi = np.empty(mean.shape)
-    gain = np.zeros(mean.shape)
-    total = np.empty(action.size)
-
-    for b in range(action.size):
-        a = unsigned(action[b])
-        total[b] = noise[a] * noise[a]
-        for j in range(n_arms):
-            phi[j, b] = root[a, j, b]
-            total[b] += phi[j, b] * phi[j, b]
-
-    for k in range(n_arms):
-        for j in range(n_arms):
-            for b in range(action.size):
-                gain[k, b] += root[k, j, b] * phi[j, b]
-
-    for b in range(action.size):
-        a = unsigned(action[b])
-        s = total[b]
-        error = reward[b] - mean[a, b]
-        weight = 1.0 / s if seen[b] and s > 0.0 else 0.0
-        for k in range(n_arms):
-            mean[k, b] += weight * gain[k, b] * error if weight > 0.0 else 0.0
-        total[b] = weight / (1.0 + noise[a] / np.sqrt(s)) if weight > 0.0 else 0.0
-
-    for k in range(n_arms):
-        for j in range(n_arms):
-            for b in range(action.size):
-                root[k, j, b] -= total[b] * gain[k, b] * phi[j, b]
-
-
-@kernel
-def add_widths(root: FloatArray, factor: float, out: FloatArray) -> None:
-    """Add ``factor`` times the standard deviation of every arm to out (K, B)."""
-    variance = np.empty(out.shape[1])
-    for k in range(out.shape[0]):
-        for b in range(variance.size):
-            variance[b] = 0.0
-        for j in range(out.shape[0]):
-            for b in range(variance.size):
-                variance[b] += root[k, j, b] * root[k, j, b]
-        for b in range(variance.size):
-            out[k, b] += factor * np.sqrt(variance[b])
-
-
-@kernel
-def add_draw(root: FloatArray, normals: FloatArray, out: FloatArray) -> None:
-    """Add the product ``root @ normals`` to ``out``; ``normals`` and ``out`` are (K, B)."""
-    for k in range(out.shape[0]):
-        for j in range(out.shape[0]):
-            for b in range(out.shape[1]):
-                out[k, b] += root[k, j, b] * normals[j, b]
-
-
-def normalise_positions(positions: Sequence[float] | Sequence[Sequence[float]] | None, problem: Problem) -> FloatArray:
-    """Return the arms' positions, (K, n), with each coordinate rescaled to [0, 1]."""
-    if positions is None and problem.arm_values is None:
-        return positions_in_a_row(problem.n_arms)
-
-    try:
-        coordinates = np.array(problem.arm_values if positions is None else positions, dtype=np.float64)
-    except ValueError:
-        coordinates = np.empty(0)
-    if len(coordinates) != problem.n_arms or not coordinates.size or not (np.abs(coordinates) < 1e100).all():
-        raise ValueError(
-            f"positions must have one number, or one vector of equal length, for each of the {problem.n_arms} arms, "
-            f"got {positions}"
-        )
-
-    rows = coordinates.reshape(len(coordinates), -1) - coordinates.min(axis=0)
-    widths = rows.max(axis=0)
-    normalised: FloatArray = rows / np.where(widths > 0.0, widths, 1.0)
-    return normalised

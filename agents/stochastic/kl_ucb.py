@@ -49,11 +49,164 @@ _MAX_Q = 1.0 - 1e-15  # largest q whose logarithms are taken
 _MAX_STEPS = 200  # never reached: a dozen steps suffice
 
 
+@register_agent("kl_ucb", source="Garivier and Cappe (2011), Alg. 1")
+class KLUCB(IndexPolicy):
+    """KL-UCB: upper confidence bounds from the Kullback-Leibler divergence.
+
+    Args:
+        c: Weight of log(log(t)). [1] recommends 0, and proves its bound for 3.
+        tie: Among equal indices play the "first" arm, or a "random" one.
+    """
+
+    def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.0, tie: Tie = "first") -> None:
+        checks.at_least("c", c, 0, "0 is the usual choice")
+        super().__init__(problem, streams, tie)
+        self.c = c
+        self._family = find_family(problem)
+        self.sd = None if self._family else noise_or_unit_interval(problem)
+
+        self.offset = np.zeros_like(self.mean)  # each arm's budget minus the common part
+        self.known = make_initial_bounds(*self.mean.shape)  # cached bounds on the indices
+        self._leaders = Leaders(Lead, *self.mean.shape)
+        if self._family:
+            self._needs_every_index = True
+        elif self.sd is None and tie == "first" and self._leaders.follow_arms(problem, self.known):
+            self._needs_every_index = False
+
+    def base(self, t: int) -> float:
+        """Return the part of the budget that depends on the round only."""
+        return common_budget(t, self.c)
+
+    def index(self, t: int, out: FloatArray) -> None:
+        """Write every arm's index."""
+        if self._family:
+            family_indices(self.mean, self.pulls, self.offset, self.base(t), self._family.shape, out)
+        elif self.sd is None:
+            bernoulli_indices(self.mean, self.pulls, self.offset, self.base(t), out)
+        else:
+            gaussian_indices(self.mean, self.pulls, self.offset, self.base(t), self.sd, out)
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        if self.sd is not None or not self._can_skip_index():
+            return super().act(t)
+        state = self._leaders.state(self)
+        _act(*state, self.offset, self._leaders.scratch, (0.0, float(self.base(t))), t, self._action)
+        return self._action
+
+    def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
+        if self.sd is not None or not self._can_skip_index():
+            if self._family:
+                reward = self._family.statistic(reward)
+            super().learn_each(t, action, reward, lanes)
+        else:
+            launch(_learn, *self._leaders.state(self), self._action, 0, t, action, reward, lanes)
+        self.refresh_offset(action, lanes)
+
+    def round_kernels(self, last: int) -> RoundKernels | None:
+        """Return kernels that write the leader's statistics back only in round ``last``; captured kernels cannot."""
+        if self.sd is not None:
+            write = partial(_write_gaussian_indices, self.mean, self.pulls, self.offset, self.c, self.sd)
+            return self._kernels(self._largest(write))
+        state = self._leaders.state(self)
+        act = partial(_act, *state, self.offset, self._leaders.scratch, (float(self.c), np.nan))
+        learn = partial(_learn, *state, self._action, last)
+        if self._can_skip_index():
+            return RoundKernels(act, learn, self._action)
+        return None
+
+    def refresh_offset(self, action: IntArray, lanes: IntArray | None) -> None:
+        """Recompute the offset of the arm that was played."""
+
+    def estimate_rewards(self, context: Any = None) -> FloatArray:
+        """Return the maximum likelihood estimates of the mean rewards, (K, B)."""
+        means = super().estimate_rewards()
+        if self._family is None:
+            return means
+        return self._family.mean_reward(means)
+
+
+@register_agent("kl_ucb_plus", source="Garivier and Cappe (2011), Sect. 5")
+class KLUCBPlus(KLUCB):
+    """KL-UCB+: KL-UCB with the smaller exploration level ``log(t / pulls)``.
+
+    Args:
+        tie: Among equal indices play the "first" arm, or a "random" one.
+    """
+
+    def __init__(self, problem: Problem, streams: Streams, *, tie: Tie = "first") -> None:
+        super().__init__(problem, streams, tie=tie)
+
+    def refresh_offset(self, action: IntArray, lanes: IntArray | None) -> None:
+        """Recompute the offset of the arm that was played."""
+        minus_log_pulls(self.offset, self.pulls, action, lanes)
+
+
+@register_agent("kl_ucb_plus_plus", source="Menard and Garivier (2017), Sect. 3")
+class KLUCBPlusPlus(KLUCB):
+    """KL-UCB++: minimax and asymptotically optimal KL-UCB; the bonus vanishes after T / K pulls.
+
+    Args:
+        tie: Among equal indices play the "first" arm, or a "random" one.
+    """
+
+    uses_horizon = True
+
+    def __init__(self, problem: Problem, streams: Streams, *, tie: Tie = "first") -> None:
+        if problem.horizon is None:
+            raise UnsupportedProblem("needs the horizon, got none: use kl_ucb or kl_ucb_plus")
+        super().__init__(problem, streams, tie=tie)
+        self.share = problem.horizon / problem.n_arms
+
+    def base(self, t: int) -> float:
+        """Return 0: the budget depends on the pulls only."""
+        return 0.0
+
+    def refresh_offset(self, action: IntArray, lanes: IntArray | None) -> None:
+        """Recompute the offset of the arm that was played."""
+        plus_plus_offset(self.offset, self.pulls, action, self.share, lanes)
+
+
+# --- budgets
+
+
 @inline
 def common_budget(t: int, c: float) -> float:
     """Return ``log(t) + c log(log(t))``, without the second term where it would be negative."""
     log_t = log(t)
     return log_t + c * log(log_t) if c != 0.0 and log_t > 1.0 else log_t
+
+
+@kernel
+def minus_log_pulls(offset: FloatArray, pulls: FloatArray, action: IntArray, lanes: IntArray | None) -> None:
+    """Set the played arm's offset for KL-UCB+: ``-log(pulls)``."""
+    for i in range(action.size):
+        a = unsigned(action[i])
+        b = lane_of(i, lanes)
+        offset[a, b] = -log(pulls[a, b])
+
+
+@inline
+def plus_plus_budget(share: float, pulls: float) -> float:
+    """Return ``log+(y (1 + log+(y)^2))`` with ``y = share / pulls``; share is T / K."""
+    y = share / pulls
+    log_y = log(y) if y > 1.0 else 0.0
+    budget = log(y * (1.0 + log_y * log_y))
+    return budget if budget > 0.0 else 0.0
+
+
+@kernel
+def plus_plus_offset(
+    offset: FloatArray, pulls: FloatArray, action: IntArray, share: float, lanes: IntArray | None
+) -> None:
+    """Set the played arm's offset for KL-UCB++; -HUGE stands for a budget of 0."""
+    for i in range(action.size):
+        a = unsigned(action[i])
+        b = lane_of(i, lanes)
+        budget = plus_plus_budget(share, pulls[a, b])
+        offset[a, b] = budget if budget > 0.0 else -HUGE
+
+
+# --- indices
 
 
 @inline
@@ -101,6 +254,36 @@ def kl_ucb_index(mean: float, pulls: float, budget: float) -> float:
 
     q = q if q > mean else mean
     return q if q < 1.0 else 1.0
+
+
+@kernel
+def bernoulli_indices(mean: FloatArray, pulls: FloatArray, offset: FloatArray, base: float, out: FloatArray) -> None:
+    """Write the index of every arm, shapes (K, B); the budget is ``base + offset``."""
+    for k in range(mean.shape[0]):
+        for b in range(mean.shape[1]):
+            n = pulls[k, b] if pulls[k, b] > 0.0 else 1.0
+            out[k, b] = kl_ucb_index(mean[k, b], n, base + offset[k, b])
+
+
+@kernel
+def gaussian_indices(
+    mean: FloatArray, pulls: FloatArray, offset: FloatArray, base: float, sd: FloatArray, out: FloatArray
+) -> None:
+    """Write ``mean + sd sqrt(2 budget / pulls)`` for every arm, shapes (K, B), sd is (K,)."""
+    for k in range(mean.shape[0]):
+        for b in range(mean.shape[1]):
+            budget = base + offset[k, b]
+            out[k, b] = mean[k, b] + sd[k] * np.sqrt(2.0 * (budget if budget > 0.0 else 0.0) / pulls[k, b])
+
+
+@kernel
+def _write_gaussian_indices(
+    mean: FloatArray, pulls: FloatArray, offset: FloatArray, c: float, sd: FloatArray, t: int, out: FloatArray
+) -> None:
+    gaussian_indices(mean, pulls, offset, common_budget(t, c), sd, out)
+
+
+# --- lazy evaluation of Bernoulli indices
 
 
 class Lead(NamedTuple):
@@ -212,177 +395,3 @@ _act, _learn = build_lazy_kernels(
     _begin_lead,
     _end_lead,
 )
-
-
-@register_agent("kl_ucb", source="Garivier and Cappe (2011), Alg. 1")
-class KLUCB(IndexPolicy):
-    """KL-UCB: upper confidence bounds from the Kullback-Leibler divergence.
-
-    Args:
-        c: Weight of log(log(t)). [1] recommends 0, and proves its bound for 3.
-        tie: Among equal indices play the "first" arm, or a "random" one.
-    """
-
-    def __init__(self, problem: Problem, streams: Streams, *, c: float = 0.0, tie: Tie = "first") -> None:
-        checks.at_least("c", c, 0, "0 is the usual choice")
-        super().__init__(problem, streams, tie)
-        self.c = c
-        self._family = find_family(problem)
-        self.sd = None if self._family else noise_or_unit_interval(problem)
-
-        self.offset = np.zeros_like(self.mean)  # each arm's budget minus the common part
-        self.known = make_initial_bounds(*self.mean.shape)  # cached bounds on the indices
-        self._leaders = Leaders(Lead, *self.mean.shape)
-        if self._family:
-            self._needs_every_index = True
-        elif self.sd is None and tie == "first" and self._leaders.follow_arms(problem, self.known):
-            self._needs_every_index = False
-
-    def base(self, t: int) -> float:
-        """Return the part of the budget that depends on the round only."""
-        return common_budget(t, self.c)
-
-    def index(self, t: int, out: FloatArray) -> None:
-        """Write every arm's index."""
-        if self._family:
-            family_indices(self.mean, self.pulls, self.offset, self.base(t), self._family.shape, out)
-        elif self.sd is None:
-            bernoulli_indices(self.mean, self.pulls, self.offset, self.base(t), out)
-        else:
-            gaussian_indices(self.mean, self.pulls, self.offset, self.base(t), self.sd, out)
-
-    def act(self, t: int, context: Any = None) -> IntArray:
-        if self.sd is not None or not self._can_skip_index():
-            return super().act(t)
-        state = self._leaders.state(self)
-        _act(*state, self.offset, self._leaders.scratch, (0.0, float(self.base(t))), t, self._action)
-        return self._action
-
-    def learn_each(self, t: int, action: IntArray, reward: FloatArray, lanes: IntArray | None = None) -> None:
-        if self.sd is not None or not self._can_skip_index():
-            if self._family:
-                reward = self._family.statistic(reward)
-            super().learn_each(t, action, reward, lanes)
-        else:
-            launch(_learn, *self._leaders.state(self), self._action, 0, t, action, reward, lanes)
-        self.refresh_offset(action, lanes)
-
-    def round_kernels(self, last: int) -> RoundKernels | None:
-        """Return kernels that write the leader's statistics back only in round ``last``; captured kernels cannot."""
-        if self.sd is not None:
-            write = partial(_write_gaussian_indices, self.mean, self.pulls, self.offset, self.c, self.sd)
-            return self._kernels(self._largest(write))
-        state = self._leaders.state(self)
-        act = partial(_act, *state, self.offset, self._leaders.scratch, (float(self.c), np.nan))
-        learn = partial(_learn, *state, self._action, last)
-        if self._can_skip_index():
-            return RoundKernels(act, learn, self._action)
-        return None
-
-    def refresh_offset(self, action: IntArray, lanes: IntArray | None) -> None:
-        """Recompute the offset of the arm that was played."""
-
-    def estimate_rewards(self, context: Any = None) -> FloatArray:
-        """Return the maximum likelihood estimates of the mean rewards, (K, B)."""
-        means = super().estimate_rewards()
-        if self._family is None:
-            return means
-        return self._family.mean_reward(means)
-
-
-@kernel
-def minus_log_pulls(offset: FloatArray, pulls: FloatArray, action: IntArray, lanes: IntArray | None) -> None:
-    """Set the played arm's offset for KL-UCB+: ``-log(pulls)``."""
-    for i in range(action.size):
-        a = unsigned(action[i])
-        b = lane_of(i, lanes)
-        offset[a, b] = -log(pulls[a, b])
-
-
-@register_agent("kl_ucb_plus", source="Garivier and Cappe (2011), Sect. 5")
-class KLUCBPlus(KLUCB):
-    """KL-UCB+: KL-UCB with the smaller exploration level ``log(t / pulls)``.
-
-    Args:
-        tie: Among equal indices play the "first" arm, or a "random" one.
-    """
-
-    def __init__(self, problem: Problem, streams: Streams, *, tie: Tie = "first") -> None:
-        super().__init__(problem, streams, tie=tie)
-
-    def refresh_offset(self, action: IntArray, lanes: IntArray | None) -> None:
-        """Recompute the offset of the arm that was played."""
-        minus_log_pulls(self.offset, self.pulls, action, lanes)
-
-
-@inline
-def plus_plus_budget(share: float, pulls: float) -> float:
-    """Return ``log+(y (1 + log+(y)^2))`` with ``y = share / pulls``; share is T / K."""
-    y = share / pulls
-    log_y = log(y) if y > 1.0 else 0.0
-    budget = log(y * (1.0 + log_y * log_y))
-    return budget if budget > 0.0 else 0.0
-
-
-@kernel
-def plus_plus_offset(
-    offset: FloatArray, pulls: FloatArray, action: IntArray, share: float, lanes: IntArray | None
-) -> None:
-    """Set the played arm's offset for KL-UCB++; -HUGE stands for a budget of 0."""
-    for i in range(action.size):
-        a = unsigned(action[i])
-        b = lane_of(i, lanes)
-        budget = plus_plus_budget(share, pulls[a, b])
-        offset[a, b] = budget if budget > 0.0 else -HUGE
-
-
-@register_agent("kl_ucb_plus_plus", source="Menard and Garivier (2017), Sect. 3")
-class KLUCBPlusPlus(KLUCB):
-    """KL-UCB++: minimax and asymptotically optimal KL-UCB; the bonus vanishes after T / K pulls.
-
-    Args:
-        tie: Among equal indices play the "first" arm, or a "random" one.
-    """
-
-    uses_horizon = True
-
-    def __init__(self, problem: Problem, streams: Streams, *, tie: Tie = "first") -> None:
-        if problem.horizon is None:
-            raise UnsupportedProblem("needs the horizon, got none: use kl_ucb or kl_ucb_plus")
-        super().__init__(problem, streams, tie=tie)
-        self.share = problem.horizon / problem.n_arms
-
-    def base(self, t: int) -> float:
-        """Return 0: the budget depends on the pulls only."""
-        return 0.0
-
-    def refresh_offset(self, action: IntArray, lanes: IntArray | None) -> None:
-        """Recompute the offset of the arm that was played."""
-        plus_plus_offset(self.offset, self.pulls, action, self.share, lanes)
-
-
-@kernel
-def bernoulli_indices(mean: FloatArray, pulls: FloatArray, offset: FloatArray, base: float, out: FloatArray) -> None:
-    """Write the index of every arm, shapes (K, B); the budget is ``base + offset``."""
-    for k in range(mean.shape[0]):
-        for b in range(mean.shape[1]):
-            n = pulls[k, b] if pulls[k, b] > 0.0 else 1.0
-            out[k, b] = kl_ucb_index(mean[k, b], n, base + offset[k, b])
-
-
-@kernel
-def gaussian_indices(
-    mean: FloatArray, pulls: FloatArray, offset: FloatArray, base: float, sd: FloatArray, out: FloatArray
-) -> None:
-    """Write ``mean + sd sqrt(2 budget / pulls)`` for every arm, shapes (K, B), sd is (K,)."""
-    for k in range(mean.shape[0]):
-        for b in range(mean.shape[1]):
-            budget = base + offset[k, b]
-            out[k, b] = mean[k, b] + sd[k] * np.sqrt(2.0 * (budget if budget > 0.0 else 0.0) / pulls[k, b])
-
-
-@kernel
-def _write_gaussian_indices(
-    mean: FloatArray, pulls: FloatArray, offset: FloatArray, c: float, sd: FloatArray, t: int, out: FloatArray
-) -> None:
-    gaussian_indices(mean, pulls, offset, common_budget(t, c), sd, out)
