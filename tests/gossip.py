@@ -1,11 +1,12 @@
-"""What tests of gossiping agents share: populations to play, and a slow simulation of one replication.
+"""Problems, helpers and reference implementations for the tests of gossip agents.
 
-The simulation has dictionaries and lists, and reads like the pseudo-code of the papers.
+A reference plays one replication with lists and dictionaries, and takes the parameters of the agent.
 """
 
 from __future__ import annotations
 
 import math
+from collections import Counter
 
 import numpy as np
 
@@ -16,29 +17,41 @@ from bandits.registry import entries, lookup
 from bandits.simulation.declaring.experiment import Cell
 from bandits.simulation.specs import Spec
 
-SEED, SIZE, HORIZON = 3, 3, 400
-TWO = environment("collaborative", n_learners=6, n_bandits=2, n_arms=12)
-ONE = environment("collaborative", n_learners=5, n_bandits=1, n_arms=15)
-RING = environment("collaborative", n_learners=6, n_bandits=3, n_arms=12, network="ring", rewards="gaussian", sd=0.4)
+SEED = 3
+SIZE = 3  # replications
+HORIZON = 400
+STREAMS = Streams(SEED, SIZE)  # the random numbers of the references
+
+TWO_BANDITS = environment("collaborative", n_learners=6, n_bandits=2, n_arms=12)
+ONE_BANDIT = environment("collaborative", n_learners=5, n_bandits=1, n_arms=15)
+GAUSSIAN_RING = environment(
+    "collaborative", n_learners=6, n_bandits=3, n_arms=12, network="ring", rewards="gaussian", sd=0.4
+)
+UNEVEN_TEAMS = environment(
+    "collaborative", n_learners=9, n_bandits=2, n_arms=17, assignment=[1, 0, 0, 1, 1, 0, 1, 0, 1]
+)
 
 
 def build(env_spec: Spec, spec: Spec, size: int = SIZE):
+    """Return the environment and the agent."""
     cell = Cell(env_spec, spec, SEED, (HORIZON,), size)
     env = cell.build_environment(Streams(SEED, size))
     return env, cell.build_agent(env, Streams(SEED, size))
 
 
-def talks(name: str) -> bool:
-    """Whether it plays several bandits over a network; others are for players who collide, or average rewards."""
+def plays_several_bandits(name: str) -> bool:
+    """Return whether an agent accepts several bandits. Collision, consensus and linear agents do not."""
     try:
-        build(TWO, agent(name))
+        build(TWO_BANDITS, agent(name))
     except UnsupportedProblem:
         return False
     return True
 
 
 POPULATION_AGENTS = [
-    entry.name for entry in entries("agent") if getattr(entry.target, "plays_population", False) and talks(entry.name)
+    entry.name
+    for entry in entries("agent")
+    if getattr(entry.target, "plays_population", False) and plays_several_bandits(entry.name)
 ]
 CENTRALISED = ["centralised_ucb", "full_sharing"]
 DECENTRALISED = [name for name in POPULATION_AGENTS if name not in (*CENTRALISED, "centralised")]
@@ -46,7 +59,7 @@ GOSSIP = [name for name in DECENTRALISED if issubclass(lookup("agent", name).tar
 
 
 def play(env, player, horizon: int = HORIZON, change=lambda t, reward: None):
-    """Actions, int64 (T, N, B); ``change`` may alter what the agent is told it earned."""
+    """Return the actions, (T, N, B). ``change`` may alter the rewards before the agent learns."""
     actions = []
     for t in range(1, horizon + 1):
         action = player.act(t, None)
@@ -57,168 +70,215 @@ def play(env, player, horizon: int = HORIZON, change=lambda t, reward: None):
     return np.array(actions)
 
 
-class Learner:
-    def __init__(self, arms: list[int], n_sticky: int) -> None:
-        self.arms, self.n_sticky = list(arms), n_sticky
-        self.pulls: dict[int, int] = {}
-        self.sum: dict[int, float] = {}
-        self.plays: dict[int, int] = {}  # in this phase
-        self.offer = arms[0]
+def draw_reward(env, t: int, lane: int, learner: int, arm: int) -> float:
+    """Return the reward that `collaborative` must pay."""
+    stream = STREAMS.reward
+    mean = env.means[env.bandit[learner], arm]
+    if env.problem.noise_sd is None:
+        return float(stream.uniforms(t, len(env.bandit))[learner, lane] < mean)
+    return mean + env.problem.noise_sd[arm] * stream.normals(t, len(env.bandit))[learner, lane]
 
-    def choose(self, t: int, scale: float) -> int:
-        def index(arm: int) -> float:
-            n = self.pulls.get(arm, 0)
-            return self.sum[arm] / n + scale * math.sqrt(4.0 * math.log(t) / n) if n else math.inf
 
-        return max(self.arms, key=index)  # the first of equals
+def draw_partner(weights: np.ndarray, uniform: float) -> int:
+    return int(np.searchsorted(np.cumsum(weights), uniform * weights.sum(), side="right"))
+
+
+class ReferenceUCB:
+    """UCB(alpha) on a list of arms. Ties go to the first arm of the list."""
+
+    def __init__(self, env, arms, alpha: float) -> None:
+        self.arms = list(arms)
+        self.alpha = alpha
+        self.scale = 1.0 if env.problem.noise_sd is None else 2.0 * env.problem.noise_sd[0]
+        self.pulls = Counter()
+        self.reward_sum = Counter()
+        self.phase_pulls = Counter()
+
+    def choose(self, t: int) -> int:
+        def compute_index(arm: int) -> float:
+            n = self.pulls[arm]
+            if n == 0:
+                return math.inf
+            return self.reward_sum[arm] / n + self.scale * math.sqrt(self.alpha * math.log(t) / n)
+
+        return max(self.arms, key=compute_index)
 
     def learn(self, arm: int, reward: float) -> None:
-        self.pulls[arm] = self.pulls.get(arm, 0) + 1
-        self.sum[arm] = self.sum.get(arm, 0.0) + reward
-        self.plays[arm] = self.plays.get(arm, 0) + 1
+        self.pulls[arm] += 1
+        self.reward_sum[arm] += reward
+        self.phase_pulls[arm] += 1
 
-    def end_phase(self) -> None:
-        self.offer = max(self.arms, key=lambda arm: self.plays.get(arm, 0))
-        dynamic = self.arms[self.n_sticky :]
-        winner = max(dynamic, key=lambda arm: self.plays.get(arm, 0))
-        at = self.arms.index(winner)
-        self.arms[self.n_sticky], self.arms[at] = self.arms[at], self.arms[self.n_sticky]
-        self.plays = {}
+    def find_most_played(self, arms) -> int:
+        return max(arms, key=lambda arm: self.phase_pulls[arm])
+
+    def keep_winner(self, n_sticky: int) -> None:
+        """Swap the most played dynamic arm into the first dynamic slot."""
+        slot = self.arms.index(self.find_most_played(self.arms[n_sticky:]))
+        self.arms[n_sticky], self.arms[slot] = self.arms[slot], self.arms[n_sticky]
 
     def adopt(self, arm: int, slot: int) -> None:
         if arm not in self.arms:
             self.arms[slot] = arm
-            self.plays.pop(arm, None)
+            self.phase_pulls[arm] = 0
 
 
-class Slow:
-    """One replication of a gossiping population; subclasses say who asks whom."""
+class ReferenceGossip:
+    """`gosine_context_unaware`: sticky arms, and the dynamic slots U and L."""
 
-    def __init__(self, env, lane: int, n_sticky: int, dynamic: int = 2) -> None:
-        self.env, self.lane, self.bandit = env, lane, env.bandit
-        self.n_learners, self.n_arms = len(env.bandit), env.means.shape[1]
-        self.streams = Streams(SEED, SIZE)
-        self.scale = 2.0 * env.problem.noise_sd[0] if env.problem.noise_sd is not None else 1.0
-        self.learners = [
-            Learner([(q * n_sticky + s) % self.n_arms for s in range(n_sticky + dynamic)], n_sticky)
-            for q in self.ranks()
-        ]
+    n_dynamic = 2
 
-    def ranks(self) -> list[int]:
-        return [int((self.bandit[:i] == m).sum()) for i, m in enumerate(self.bandit)]
+    def __init__(self, env, lane, *, alpha=4.0, beta=3.0, sticky="oracle", sticky_size=None, gamma=0.05):
+        self.env = env
+        self.lane = lane
+        self.n_learners = len(env.bandit)
+        self.n_bandits, self.n_arms = env.means.shape
+        self.rank = [int((env.bandit[:i] == m).sum()) for i, m in enumerate(env.bandit)]
+        self.phase_ends = [math.ceil(j**beta) for j in range(HORIZON)]
 
-    def network_uniforms(self, t: int) -> np.ndarray:
-        return self.streams.network.uniforms(t, 4 * self.n_learners)[:, self.lane]
+        self.n_sticky = sticky_size or self.compute_sticky_size(sticky, gamma)
+        self.learners = [ReferenceUCB(env, self.list_first_arms(i, sticky), alpha) for i in range(self.n_learners)]
+        self.offers = [learner.arms[0] for learner in self.learners]
 
-    def partner(self, weights: np.ndarray, uniform: float) -> int:
-        return int(np.searchsorted(np.cumsum(weights), uniform * weights.sum(), side="right"))
+    def compute_sticky_size(self, sticky: str, gamma: float) -> int:
+        smallest_team = np.bincount(self.env.bandit).min()
+        sizes = {
+            "oracle": self.n_arms / smallest_team,
+            "random": self.n_arms / smallest_team * math.log(self.n_bandits / gamma),
+            "global": self.n_arms / self.n_learners,
+        }
+        return math.ceil(sizes[sticky])
+
+    def list_first_arms(self, i: int, sticky: str) -> list[int]:
+        """Return learner i's sticky arms, and then the arms that follow the learner's block."""
+        block = i if sticky == "global" else self.rank[i]
+        sticky_arms = [(block * self.n_sticky + k) % self.n_arms for k in range(self.n_sticky)]
+        if sticky == "random":
+            sticky_arms = sorted(STREAMS.agent.permutation(i, self.n_arms)[: self.n_sticky, self.lane])
+
+        following = [((block + 1) * self.n_sticky + k) % self.n_arms for k in range(self.n_arms)]
+        return sticky_arms + [arm for arm in following if arm not in sticky_arms][: self.n_dynamic]
+
+    def form_groups(self, r: int) -> list[list[int]]:
+        """Return each learner's peer group: r learners of one bandit, in order of rank."""
+        labels = [(m, rank // r) for m, rank in zip(self.env.bandit, self.rank, strict=True)]
+        return [[j for j, other in enumerate(labels) if other == label] for label in labels]
 
     def play(self, horizon: int) -> np.ndarray:
-        actions = []
+        """Return the actions, (T, N)."""
+        actions = np.zeros((horizon, self.n_learners), dtype=int)
         for t in range(1, horizon + 1):
-            if self.scale == 1.0:
-                noise = self.streams.reward.uniforms(t, self.n_learners)[:, self.lane]
-            else:
-                noise = self.streams.reward.normals(t, self.n_learners)[:, self.lane]
-            row = []
             for i, learner in enumerate(self.learners):
-                arm = learner.choose(t, self.scale)
-                mean = self.env.means[self.bandit[i], arm]
-                sd = 0.5 * self.scale
-                learner.learn(arm, float(noise[i] < mean) if self.scale == 1.0 else mean + sd * noise[i])
-                row.append(arm)
-            self.after(t)
-            actions.append(row)
-        return np.array(actions)
+                arm = actions[t - 1, i] = learner.choose(t)
+                learner.learn(arm, draw_reward(self.env, t, self.lane, i, arm))
 
-    def after(self, t: int) -> None:
-        if round(t ** (1 / 3)) ** 3 == t:
-            self.end_phases(t)
+            if askers := self.list_askers(t):
+                self.gossip(t, askers)
+        return actions
 
-    def end_phases(self, t: int) -> None:
-        for learner in self.learners:
-            learner.end_phase()
-        u = self.network_uniforms(t)
+    def list_askers(self, t: int) -> list[int]:
+        """Return the learners whose phase ends in round t."""
+        return list(range(self.n_learners)) if t in self.phase_ends else []
+
+    def gossip(self, t: int, askers: list[int]) -> None:
+        for i in askers:
+            self.end_phase(i)
+        for i in askers:
+            self.learners[i].adopt(self.offers[self.find_partner(t, i)], slot=-1)
+
+    def end_phase(self, i: int) -> None:
+        learner = self.learners[i]
+        self.offers[i] = learner.find_most_played(learner.arms)
+        learner.keep_winner(self.n_sticky)
+        learner.phase_pulls.clear()
+
+    def find_partner(self, t: int, i: int) -> int:
+        return draw_partner(self.env.gossip[i], self.draw_network_uniform(t, i))
+
+    def draw_network_uniform(self, t: int, slot: int) -> float:
+        return STREAMS.network.uniforms(t, 4 * self.n_learners)[slot, self.lane]
+
+
+class ReferenceSameBandit(ReferenceGossip):
+    """`same_bandit_gosine`: partners share the asker's bandit."""
+
+    def find_partner(self, t, i):
+        weights = self.env.gossip[i] * (self.env.bandit == self.env.bandit[i])
+        return draw_partner(weights, self.draw_network_uniform(t, i))
+
+
+class ReferenceGosine(ReferenceGossip):
+    """`gosine`. With ``sequential``, a partner answers from the list that the partner has at that moment."""
+
+    def __init__(self, env, lane, *, sequential=False, **shared):
+        super().__init__(env, lane, sticky="global", **shared)
+        self.sequential = sequential
+
+    def gossip(self, t, askers):
+        if not self.sequential:
+            super().gossip(t, askers)
+            return
+
         for i, learner in enumerate(self.learners):
-            learner.adopt(self.learners[self.partner(self.weights(i), u[i])].offer, -1)
+            learner.keep_winner(self.n_sticky)
+            partner = self.learners[self.find_partner(t, i)]
+            learner.adopt(partner.find_most_played(partner.arms), slot=-1)
 
-    def weights(self, i: int) -> np.ndarray:
-        return self.env.gossip[i]
-
-
-class SlowGlobal(Slow):
-    def ranks(self):
-        return list(range(self.n_learners))
-
-
-class SlowSequential(SlowGlobal):
-    """As the authors' code: one after the other; the partner's list is that of the moment, its plays the phase's."""
-
-    def end_phases(self, t):
-        plays = [dict(learner.plays) for learner in self.learners]
-        u = self.network_uniforms(t)
-        for i, learner in enumerate(self.learners):
-            a, b = learner.arms[-2:]
-            if plays[i].get(a, 0) < plays[i].get(b, 0):
-                learner.arms[-2:] = [b, a]
-            q = self.partner(self.weights(i), u[i])
-            learner.adopt(max(self.learners[q].arms, key=lambda arm: plays[q].get(arm, 0)), -1)
         for learner in self.learners:
-            learner.plays = {}
+            learner.phase_pulls.clear()
 
 
-class SlowSameBandit(Slow):
-    def weights(self, i):
-        return np.where(self.bandit == self.bandit[i], self.env.gossip[i], 0.0)
+class ReferenceAsync(ReferenceGosine):
+    """`gosine_async`: each learner has phases of random length."""
 
+    def __init__(self, env, lane, *, slack=0.5, **shared):
+        super().__init__(env, lane, **shared)
+        self.slack = slack
+        self.phase = [1] * self.n_learners
+        self.last_round = [self.draw_phase_length(i) for i in range(self.n_learners)]
 
-class SlowAsync(SlowGlobal):
-    def play(self, horizon):
-        self.phase, self.end = [0] * self.n_learners, [0] * self.n_learners
-        for i in range(self.n_learners):
-            self.draw(i)
-        return super().play(horizon)
-
-    def draw(self, i: int) -> None:
-        self.phase[i] += 1
+    def draw_phase_length(self, i: int) -> int:
         j = self.phase[i]
-        low = j**3 - (j - 1) ** 3
-        uniform = self.streams.agent.uniforms(j, self.n_learners)[i, self.lane]
-        self.end[i] += low + int(uniform * (math.ceil(1.5 * low) - low + 1))
+        shortest = self.phase_ends[j] - self.phase_ends[j - 1]
+        longest = math.ceil((1 + self.slack) * shortest)
+        uniform = STREAMS.agent.uniforms(j, self.n_learners)[i, self.lane]
+        return shortest + int(uniform * (longest - shortest + 1))
 
-    def after(self, t):
-        ending = [i for i in range(self.n_learners) if self.end[i] == t]
-        for i in ending:
-            self.learners[i].end_phase()
-            self.draw(i)
-        u = self.network_uniforms(t)
-        for i in ending:
-            self.learners[i].adopt(self.learners[self.partner(self.weights(i), u[i])].offer, -1)
+    def list_askers(self, t):
+        return [i for i in range(self.n_learners) if self.last_round[i] == t]
+
+    def end_phase(self, i):
+        super().end_phase(i)
+        self.phase[i] += 1
+        self.last_round[i] += self.draw_phase_length(i)
 
 
-class SlowAware(Slow):
-    def __init__(self, env, lane, n_sticky, r):
-        super().__init__(env, lane, n_sticky, dynamic=3)
-        ranks = self.ranks()
-        label = [(self.bandit[i], ranks[i] // r) for i in range(self.n_learners)]
-        self.group = [[n for n in range(self.n_learners) if label[n] == label[i]] for i in range(self.n_learners)]
+class ReferenceContextAware(ReferenceGossip):
+    """`gosine_context_aware`, with the dynamic slots U, L and B. The steps are numbered as in the agent's module."""
 
-    def end_phases(self, t):
-        for learner in self.learners:
-            learner.end_phase()
-        u = self.network_uniforms(t)
-        inbox = [[] for _ in self.learners]
-        for i, group in enumerate(self.group):
-            q = self.partner(self.weights(i), u[i])
-            arm = self.learners[q].offer
-            to = i if q in group else group[arm % len(group)]
-            inbox[to].append((i, arm))
-        for i, group in enumerate(self.group):
-            if len(group) > 1:
-                among = np.array([float(n in group and n != i) for n in range(self.n_learners)])
-                p = self.partner(among, u[2 * self.n_learners + i])
-                self.learners[i].adopt(self.learners[p].offer, -1)
-        pick = self.streams.agent.uniforms(t, self.n_learners)[:, self.lane]
-        for i, messages in enumerate(inbox):
-            if messages:
-                self.learners[i].adopt(messages[int(pick[i] * len(messages))][1], -2)
+    n_dynamic = 3
+
+    def __init__(self, env, lane, *, r=2, **shared):
+        super().__init__(env, lane, **shared)
+        self.groups = self.form_groups(r)
+
+    def gossip(self, t, askers):
+        for i in askers:  # steps 1 and 2
+            self.end_phase(i)
+
+        replies = [[] for _ in askers]
+        for i, group in enumerate(self.groups):  # step 3
+            partner = self.find_partner(t, i)
+            arm = self.offers[partner]
+            receiver = i if partner in group else group[arm % len(group)]
+            replies[receiver].append(arm)
+
+        for i, group in enumerate(self.groups):  # step 4
+            if peers := [j for j in group if j != i]:
+                uniform = self.draw_network_uniform(t, 2 * self.n_learners + i)
+                peer = peers[int(uniform * len(peers))]
+                self.learners[i].adopt(self.offers[peer], slot=-1)
+
+        for i, arms in enumerate(replies):  # step 5
+            if arms:
+                uniform = STREAMS.agent.uniforms(t, self.n_learners)[i, self.lane]
+                self.learners[i].adopt(arms[int(uniform * len(arms))], slot=-2)

@@ -6,7 +6,7 @@ import math
 
 import numpy as np
 import pytest
-from gossip import HORIZON, RING, SIZE, TWO, Learner, Slow, build, play
+from gossip import GAUSSIAN_RING, HORIZON, SIZE, TWO_BANDITS, UNEVEN_TEAMS, ReferenceGossip, build, play
 
 from bandits import agent, environment, simulate
 from bandits.registry import lookup
@@ -14,58 +14,65 @@ from bandits.registry import lookup
 THREE_BANDITS = environment("collaborative", n_learners=15, n_bandits=3, n_arms=10)  # groups of 2, 2 and 1
 
 
-class ReferenceChawla(Slow):
-    """With r = None, the context-unaware algorithm."""
+class ReferenceChawla(ReferenceGossip):
+    """`chawla_context_aware`; without r, `chawla_context_unaware`."""
 
-    def __init__(self, env, lane, n_sticky, r=None, always=True):
-        super().__init__(env, lane, n_sticky, dynamic=0)
-        self.r = r
-        self.always = always
-        self.n_bandits = len(env.means)
-        self.sticky = [list(learner.arms) for learner in self.learners]
-        label = [(m, q // (r or 1)) for m, q in zip(self.bandit, self.ranks(), strict=True)]
-        self.group = [[n for n, other in enumerate(label) if other == own] for own in label]
-        self.recent: list[list[int]] = [[] for _ in label]
+    n_dynamic = 0
 
-    def end_phases(self, t):
-        uniforms = self.network_uniforms(t)
-        most_played = [max(sorted(learner.plays), key=learner.plays.get) for learner in self.learners]
-        recommended = [most_played[self.partner(self.weights(i), uniforms[i])] for i in range(self.n_learners)]
+    def __init__(self, env, lane, *, r=None, recommendation="always", **shared):
+        super().__init__(env, lane, **shared)
+        self.has_peers = r is not None
+        self.recommendation = recommendation
+        self.groups = self.form_groups(r or 1)
+        self.recent = [[] for _ in self.learners]  # the M most recent distinct recommendations to the group
 
-        for i, group in enumerate(self.group):
-            active = {most_played[n] for n in group}
-            if self.always or recommended[i] not in self.recent[i]:
+    def gossip(self, t, askers):
+        most_played = [learner.find_most_played(sorted(learner.arms)) for learner in self.learners]
+        recommended = [most_played[self.find_partner(t, i)] for i in askers]
+
+        for i, group in enumerate(self.groups):
+            active = {most_played[peer] for peer in group}
+            if self.recommendation == "always" or recommended[i] not in self.recent[i]:
                 active.add(recommended[i])
 
-            if self.r is not None:
-                latest = sorted({recommended[n] for n in group})
+            if self.has_peers:
+                latest = sorted({recommended[peer] for peer in group})
                 self.recent[i] = list(dict.fromkeys(latest + self.recent[i]))[: self.n_bandits]
                 share = math.ceil(self.n_bandits / len(group))
                 rank = group.index(i)
                 active |= set(sorted(self.recent[i])[rank * share : (rank + 1) * share])
 
-            learner: Learner = self.learners[i]
-            learner.arms = self.sticky[i] + sorted(active - set(self.sticky[i]))
-            learner.plays = {}
+            learner = self.learners[i]
+            sticky = learner.arms[: self.n_sticky]
+            learner.arms = sticky + sorted(active - set(sticky))
+            learner.phase_pulls.clear()
 
 
 @pytest.mark.parametrize(
-    ("env_spec", "r", "rule"),
-    [(TWO, None, ""), (RING, None, ""), (TWO, 3, "always"), (THREE_BANDITS, 2, "always"), (THREE_BANDITS, 2, "if_new")],
+    ("env_spec", "parameters"),
+    [
+        (TWO_BANDITS, {}),
+        (GAUSSIAN_RING, {"alpha": 0.7, "beta": 1.7, "sticky_size": 5}),
+        (TWO_BANDITS, {"r": 3}),
+        (THREE_BANDITS, {"r": 2}),
+        (THREE_BANDITS, {"r": 2, "recommendation": "if_new"}),
+        (UNEVEN_TEAMS, {"r": 3, "alpha": 0.7, "beta": 1.7, "sticky": "random", "gamma": 0.6}),
+    ],
+    ids=lambda value: getattr(value, "name", str(value)),
 )
-@pytest.mark.filterwarnings("ignore:.*linear regret")
-def test_actions_match_the_recalled_pseudo_code(env_spec, r, rule):
-    spec = agent("chawla_context_aware", r=r, recommendation=rule) if r else agent("chawla_context_unaware")
-    env, player = build(env_spec, spec)
+def test_actions_match_the_recalled_pseudo_code(env_spec, parameters):
+    name = "chawla_context_aware" if "r" in parameters else "chawla_context_unaware"
+    env, player = build(env_spec, agent(name, **parameters))
+
     actions = play(env, player)
 
     for lane in range(SIZE):
-        reference = ReferenceChawla(env, lane, player.n_sticky, r, rule != "if_new")
+        reference = ReferenceChawla(env, lane, **parameters)
         assert (actions[:, :, lane] == reference.play(HORIZON)).all()
 
 
 def test_peers_exchange_two_arms_in_each_phase():
-    env, player = build(TWO, agent("chawla_context_aware", r=3))
+    env, player = build(TWO_BANDITS, agent("chawla_context_aware", r=3))
     play(env, player, 130)  # five phases
 
     # one recommendation, and two arms from each of two peers
@@ -75,7 +82,7 @@ def test_peers_exchange_two_arms_in_each_phase():
 
 def test_favourite_of_a_peer_that_is_away_is_dropped():
     """Learners 0 and 2 are peers, and phases end in rounds 8 and 27."""
-    spec = TWO.with_parameters(away=[[2, 20, 30]])
+    spec = TWO_BANDITS.with_parameters(away=[[2, 20, 30]])
 
     for horizon, known in ((26, True), (27, False)):
         env, player = build(spec, agent("chawla_context_aware", r=2))
@@ -109,6 +116,8 @@ def compute_upper_bound(env_spec, spec):
         (agent("chawla_context_aware", recommendation="if_new"), 0),  # arm 0 is the share of 0 and 1, arm 7 of 2 and 3
         (agent("gosine_context_unaware"), 2 + 2.5 + (4 + 2) + 10 + 10 + (2 + 2)),  # and two free slots, or one
         (agent("same_bandit_gosine"), (4 + 2) + 10 + 10 + (2.5 + 2)),
+        # Each learner is in charge of a sticky arm only, and has three free slots, or two.
+        (agent("gosine_context_aware"), (4 + 2 + 2) + (10 + 5) + (10 + 5) + (2.5 + 2 + 2)),
     ],
     ids=lambda x: getattr(x, "label", ""),
 )
@@ -121,6 +130,22 @@ def test_upper_bound_is_4_alpha_over_the_gaps_of_recurrent_arms(spec, beyond_sti
 
 
 @pytest.mark.parametrize(
+    ("env_options", "beyond_sticky"),
+    [
+        ({"loss": 0.2}, 2 + 2.5),  # the peers' lists may differ, so shares save nothing
+        ({"network": "same_bandit"}, 2 + 2.5 + (4 + 10 + 10 + 2)),  # also, the costliest other arm may stay in a share
+    ],
+    ids=str,
+)
+def test_upper_bound_with_shares_needs_a_reliable_complete_network(env_options, beyond_sticky):
+    spec = agent("chawla_context_aware", recommendation="if_new")
+
+    bound = compute_upper_bound(SMALL.with_parameters(**env_options), spec)
+
+    assert bound == pytest.approx(16 * (STICKY + beyond_sticky))
+
+
+@pytest.mark.parametrize(
     ("env_options", "agent_options"),
     [
         ({}, {"alpha": 3.0}),
@@ -128,15 +153,16 @@ def test_upper_bound_is_4_alpha_over_the_gaps_of_recurrent_arms(spec, beyond_sti
         ({}, {"sticky_size": 1}),
         ({"budget": 9}, {}),
         ({"loss": 1.0}, {}),
+        ({"active_links": 0.7}, {}),
+        ({"means": None, "prior": "uniform", "n_bandits": 2}, {}),
         ({"network": "ring"}, {}),
     ],
     ids=str,
 )
 def test_upper_bound_is_none_without_a_guarantee(env_options, agent_options):
-    assert (
-        compute_upper_bound(SMALL.with_parameters(**env_options), agent("chawla_context_unaware", **agent_options))
-        is None
-    )
+    spec = agent("chawla_context_unaware", **agent_options)
+
+    assert compute_upper_bound(SMALL.with_parameters(**env_options), spec) is None
 
 
 @pytest.mark.slow

@@ -11,9 +11,9 @@ import pytest
 from gossip import (
     GOSSIP,
     HORIZON,
-    ONE,
+    ONE_BANDIT,
     SEED,
-    TWO,
+    TWO_BANDITS,
     build,
     play,
 )
@@ -214,7 +214,7 @@ FAULTS = [{"loss": 0.5}, {"loss": 1.0}, {"delay": 100}, {"budget": 2}, {"away": 
 @pytest.mark.parametrize("fault", FAULTS, ids=str)
 @pytest.mark.parametrize("name", GOSSIP)
 def test_log_under_faults_is_complete_and_independent_of_the_batch(name, fault):
-    cell = Cell(TWO.with_parameters(**fault), agent(name), SEED, (1, 50, HORIZON), 6, ("learners",))
+    cell = Cell(TWO_BANDITS.with_parameters(**fault), agent(name), SEED, (1, 50, HORIZON), 6, ("learners",))
 
     log = SimulationJob(cell, 6).run(0, 6)
 
@@ -224,7 +224,7 @@ def test_log_under_faults_is_complete_and_independent_of_the_batch(name, fault):
 
 
 def test_gosine_without_replies_keeps_the_initial_arms():
-    env, player = build(ONE.with_parameters(loss=1.0), agent("gosine"))
+    env, player = build(ONE_BANDIT.with_parameters(loss=1.0), agent("gosine"))
 
     assert isinstance(player, Gosine)
     arms = np.sort(player.arms, axis=1)
@@ -254,7 +254,7 @@ def test_non_adjacent_peers_give_a_warning(name):
     (line,) = list_remarks(environment("collaborative", n_learners=8, n_arms=16, network="ring"), name)
 
     assert line.startswith("peers talk outside the graph, such as learners 0 and 4")
-    assert list_remarks(TWO, name) == []
+    assert list_remarks(TWO_BANDITS, name) == []
 
 
 @pytest.mark.parametrize(
@@ -267,7 +267,7 @@ def test_non_adjacent_peers_give_a_warning(name):
     ids=str,
 )
 def test_too_few_messages_give_a_warning(fault, message):
-    (line,) = list_remarks(TWO.with_parameters(**fault), "gossip")
+    (line,) = list_remarks(TWO_BANDITS.with_parameters(**fault), "gossip")
 
     assert message in line
 
@@ -317,7 +317,7 @@ def test_best_arm_in_no_sticky_set_gives_a_warning():
 @pytest.mark.parametrize("name", GOSSIP)
 def test_phase_length_does_not_overflow(name):
     cells = [
-        SimulationJob(Cell(TWO, agent(name, beta=beta), SEED, (60,), 2)).run(0, 2).to_pandas()
+        SimulationJob(Cell(TWO_BANDITS, agent(name, beta=beta), SEED, (60,), 2)).run(0, 2).to_pandas()
         for beta in (11.0, 40.0, 1e6)
     ]
 
@@ -327,6 +327,6 @@ def test_phase_length_does_not_overflow(name):
 
 
 def test_asynchronous_phase_length_does_not_overflow():
-    table = SimulationJob(Cell(TWO, agent("gosine_async", slack=1e300), SEED, (60,), 2)).run(0, 2).to_pandas()
+    table = SimulationJob(Cell(TWO_BANDITS, agent("gosine_async", slack=1e300), SEED, (60,), 2)).run(0, 2).to_pandas()
 
     assert (table["messages"] == 0).all()
