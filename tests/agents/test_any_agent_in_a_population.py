@@ -87,10 +87,11 @@ def test_copies_have_independent_random_numbers(spec):
     assert same[~np.eye(5 * SIZE, dtype=bool)].max() < 0.35  # 1/8 by chance, with a standard deviation of 0.04
 
 
-def test_centralised_copy_matches_one_agent_with_all_rewards_of_the_bandit():
-    actions, rewards, _ = play_team(agent("centralised", learner="moss"))
+@pytest.mark.parametrize(("parameters", "groups"), [({}, [[0, 2, 4], [1, 3]]), ({"pooled": True}, [[0, 1, 2, 3, 4]])])
+def test_centralised_copy_matches_one_agent_with_all_rewards_of_the_group(parameters, groups):
+    actions, rewards, _ = play_team(agent("centralised", learner="moss", **parameters))
 
-    for learners in ([0, 2, 4], [1, 3]):
+    for learners in groups:
         problem = replace(COINS, horizon=len(learners) * HORIZON)
         expected = play_alone(agent("moss"), problem, rewards[:, learners].reshape(-1, SIZE))
         assert (actions[:, learners].reshape(-1, SIZE) == expected).all()
@@ -114,6 +115,44 @@ def test_gossip_learner_plays_only_sticky_and_recommended_arms(learner):
                 active[t + 1 :, favourite, b] = True
         problem = replace(COINS, absent=lambda t, active=active: ~active[t])
         assert (actions[:, i] == play_alone(agent(learner), problem, rewards[:, i])).all()
+
+
+def test_gossip_asks_from_round_60_at_intervals_of_3_percent():
+    _, _, messages = play_team(agent("gossip"))
+
+    assert [t for t in messages if messages[t]] == [60, 62, 64, 66, 68, 71, 74, 77, 80]
+
+
+def build_gossip(size, **parameters):
+    """Return the agent, and whether each arm is sticky, (K, N, B)."""
+    player = agent("gossip", **parameters).build(TEAM.build(Streams(4, size)).problem, Streams(4, size))
+    return player, np.array([player.keeps(np.full(5, arm)) for arm in range(8)])
+
+
+@pytest.mark.parametrize(
+    ("sticky", "blocks"),
+    [
+        ("oracle", [[0, 1, 2], [0, 1, 2, 3], [3, 4, 5], [4, 5, 6, 7], [0, 6, 7]]),
+        ("global", [[0, 1], [2, 3], [4, 5], [6, 7], [0, 1]]),
+    ],
+)
+def test_gossip_sticky_sets_are_consecutive_blocks(sticky, blocks):
+    _, is_sticky = build_gossip(SIZE, sticky=sticky)
+
+    assert [np.flatnonzero(arms).tolist() for arms in is_sticky[:, :, 0].T] == blocks
+
+
+def test_gossip_random_sticky_sets_are_independent_with_sizes_from_gamma():
+    sizes = np.array([4, 5, 4, 5, 4])  # ceil(8 / N_m * log(2 / 0.6)), for teams of 3 and 2
+    miss_probability = (1 - 4 / 8) ** 3 + (1 - 5 / 8) ** 2
+
+    player, is_sticky = build_gossip(1000, sticky="random", gamma=0.6)
+
+    assert (is_sticky.sum(axis=0) == sizes[:, None]).all()
+    assert (is_sticky[:, 0] & is_sticky[:, 1]).mean(axis=1) == pytest.approx(4 / 8 * 5 / 8, abs=0.05)
+    assert (player.holds(np.arange(5)) == is_sticky[range(5), range(5)]).all()
+    assert player.sticky_share == pytest.approx(sizes / 8)
+    assert player.remarks[0].endswith(f"at most {miss_probability}")
 
 
 def test_thompson_sampling_on_growing_arms_draws_from_the_right_posteriors():
@@ -142,9 +181,12 @@ def test_gossip_lies_between_independent_and_centralised_learners():
 @pytest.mark.parametrize("rewards", ["bernoulli", "gaussian"])
 def test_isolated_ucb_plays_as_independent_copies_of_ucb_alpha(rewards):
     """Two implementations that share no loop. The scale is the range of rewards, or twice their standard deviation."""
-    on = TEAM.with_parameters(rewards=rewards, sd=0.5)
+    team = TEAM.with_parameters(rewards=rewards, sd=0.5)
 
-    assert (play_team(agent("isolated_ucb"), on)[0] == play_team(agent("ucb_alpha", alpha=4, scale=1), on)[0]).all()
+    isolated, _, _ = play_team(agent("isolated_ucb"), team)
+    copies, _, _ = play_team(agent("ucb_alpha", alpha=4, scale=1), team)
+
+    assert (isolated == copies).all()
 
 
 def test_oracle_takes_the_best_channels_without_collisions():
@@ -198,11 +240,8 @@ def test_learner_has_one_key_as_name_text_or_spec():
     ways = ["ucb1", "ucb1(c=2)", agent("ucb1"), agent("ucb1", c=2.0).named("UCB")]
 
     assert len({compute_key(agent("gossip", learner=way)) for way in ways}) == 1
-    assert (
-        compute_key(agent("gossip"))
-        == compute_key(agent("gossip", learner="imed"))
-        != compute_key(agent("gossip", learner="ucb1"))
-    )
+    assert compute_key(agent("gossip")) == compute_key(agent("gossip", learner="imed"))
+    assert compute_key(agent("gossip")) != compute_key(agent("gossip", learner="ucb1"))
     assert compute_key(agent("gossip", learner="ucb1(c=1)")) != compute_key(agent("gossip", learner="ucb1"))
 
 

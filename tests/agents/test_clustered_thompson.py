@@ -10,6 +10,7 @@ from gossip import SIZE, build, play
 from scipy import special, stats
 
 from bandits import Feedback, Problem, Streams, agent, environment, simulate
+from bandits.agents.multi_agent._bit_strings import read_statistics, write_statistics
 from bandits.agents.multi_agent._clusters import Learner, borrow
 from bandits.agents.multi_agent._evidence import (
     build_prior,
@@ -69,6 +70,42 @@ def test_fitted_prior_excludes_the_sampling_noise():
     assert moments == pytest.approx([1 / 3, 1 / 45], rel=0.08)  # mean and variance of Beta(3, 6)
 
 
+@pytest.mark.parametrize("gaussian", [False, True])
+def test_prior_is_fitted_by_two_steps_of_fisher_scoring(gaussian):
+    pulls = np.array([[30.0, 0.0, 80.0], [1.0, 200.0, 45.0]])
+    sums = np.array([[3.0, 0.0, 50.0], [1.0, 40.0, 20.0]])
+    mean, variance = moments = np.array([0.3, 0.02])
+
+    fit_moments(pulls, sums, gaussian, moments)
+
+    n = pulls[pulls > 0]
+    averages = sums[pulls > 0] / n
+    for _ in range(2):
+        sampling_variance = (1.0 if gaussian else mean * (1 - mean) - variance) / n
+        precision = 1 / (variance + sampling_variance)
+        variance = np.average((averages - mean) ** 2 - sampling_variance, weights=precision**2)
+        mean = np.average(averages, weights=precision)
+    assert moments == pytest.approx([mean, variance])
+
+
+@pytest.mark.parametrize(
+    ("averages", "gaussian", "expected"),
+    [
+        ([3.0, 3.0], True, [3.0, 0.001]),
+        ([0.0, 0.0, 0.0, 1.0], False, [0.25, 0.25 * 0.75 / 3]),  # a + b = 2
+        ([0.0, 0.0], False, [0.01, 0.01**2]),
+        ([1.0, 1.0], False, [0.99, 0.01**2]),
+    ],
+)
+def test_fitted_prior_is_proper_for_extreme_samples(averages, gaussian, expected):
+    pulls = np.full((1, len(averages)), 1e9)
+    moments = np.array([0.3, 0.02])
+
+    fit_moments(pulls, pulls * averages, gaussian, moments)
+
+    assert moments == pytest.approx(expected)
+
+
 # --- messages
 
 
@@ -86,6 +123,121 @@ def test_request_and_reply_have_the_documented_encoding():
 
     assert "".join(map(str, written)).rstrip("0") == expected.rstrip("0")
     assert network.bits[:, 0].tolist() == [3 + len(expected), 3 + 2]
+
+
+@pytest.mark.parametrize(
+    ("total", "code", "decoded"), [(-2.1, "1 00111", -2.25), (0.8, "0 011", 0.75), (0.1, "0 1", 0)]
+)
+def test_gaussian_sum_is_sent_in_eighths_of_a_standard_error(total, code, decoded):
+    """Nine pulls have the code 0001001, and steps of 3/8."""
+    message = np.zeros(4, dtype=np.uint8)
+
+    length = write_statistics(message, 0, 9.0, total, True)
+
+    written = np.unpackbits(message, bitorder="little")[:length]
+    assert "".join(map(str, written)) == "0001001" + code.replace(" ", "")
+    assert read_statistics(message, 0, True) == (9, decoded, length)
+
+
+def make_listening_records(n_learners, most_slots=None):
+    """Return a network in which only learner 0 asks, and always asks learner 1, and the records of two arms."""
+    gossip = np.zeros((n_learners, n_learners))
+    gossip[0, 1] = 1
+    network = Network(Streams(0, 1).network, gossip, 2)
+    return network, Records(network, 2, gaussian=False, factor=1.0, most_slots=most_slots)
+
+
+@pytest.mark.parametrize(
+    ("most_slots", "request_code", "reply_code"),
+    [
+        (None, "010 011 011 011", "010 1 010 1 1 010 1 011 00 0 0"),
+        (4, "011 010 010 010", "010 1 010 1 0 1 010 1 011 00 0 0"),
+    ],
+    ids=["unbounded", "bounded"],
+)
+def test_second_reply_has_only_the_changed_entry(most_slots, request_code, reply_code):
+    network, records = make_listening_records(5, most_slots)
+    pulls, sums = np.zeros((2, 5, 2, 1))
+
+    for t, pulls_of_partner in (1, [5, 1]), (2, [5, 3]):
+        network.bits[:] = 0
+        pulls[1, :, 0] = pulls_of_partner
+        records.request(t, pulls, sums)
+        records.receive(t)
+
+    assert network.bits[0, 0] == len((request_code + reply_code).replace(" ", ""))
+    assert records.tables.pulls[0, 0, 1].tolist() == [5, 3]
+
+
+@pytest.mark.parametrize(("cluster_size", "wanted"), [(0, 12), (8, 8), (26, 2)])
+def test_freshest_records_replace_the_oldest_outside_the_cluster(cluster_size, wanted):
+    """A learner wants 3/8 of 32 slots, less half a slot for each member of the cluster, but at least 1/16."""
+    _, records = make_listening_records(70, most_slots=32)
+    tables = records.tables
+    held = list(range(2, 33))  # the authors, from the oldest record to the freshest
+    offered = list(range(33, 64))
+    records.epoch = 31
+    tables.author[0, :2, 1:] = [held[::-1], offered[::-1]]
+    tables.version[0, :2, 1:] = np.arange(31, 0, -1)
+    tables.in_cluster[0, 0] = np.isin(tables.author[0, 0], held[:cluster_size])
+
+    records.request(1, *np.zeros((2, 70, 2, 1)))
+    records.receive(1)
+
+    survivors = held[:cluster_size] + held[cluster_size + wanted :]
+    assert sorted(tables.author[0, 0]) == [0, *survivors, *offered[-wanted:]]
+
+
+@pytest.mark.parametrize(("n_learners", "n_slots"), [(8, 8), (70, 64)])
+def test_table_holds_at_most_64_records(n_learners, n_slots):
+    env, player = build(COINS.with_parameters(n_learners=n_learners), AGENT)
+
+    assert player.in_cluster.shape == (SIZE, n_learners, n_slots)
+    assert player.state_size(env.problem) == 8 * n_learners * 12 * (3 * n_slots + 24)  # three tables of 12 arms
+
+
+@pytest.mark.parametrize(
+    ("parameters", "request_rounds"),
+    [
+        ({}, [10, 12, 14, 16, 18, 21, 24, 27, 31, 35, 40]),
+        ({"first_phase": 3, "growth": 1.7, "republish": 2.5}, [3, 6, 11, 19, 33]),
+    ],
+    ids=str,
+)
+def test_learners_publish_grown_entries_at_geometric_times(parameters, request_rounds):
+    env, player = build(NOISY, AGENT.with_parameters(**parameters))
+    tables = player.records.tables
+    sample, published = np.zeros((2, 2, 12))  # pulls and sums of learner 5 in replication 1
+
+    for t in range(1, 41):
+        action = player.act(t)
+        feedback = env.step(t, action)
+        player.update(t, action, feedback)
+
+        sample[:, action[5, 1]] += 1, feedback.reward[5, 1] / 0.5  # in units of the standard deviation
+        if t in request_rounds:
+            has_grown = sample[0] >= parameters.get("republish", 1.5) * published[0]
+            published[:, has_grown] = sample[:, has_grown]
+
+        assert (env.network.messages == sum(s <= t for s in request_rounds)).all()
+        assert (tables.pulls[1, 5, 5] == published[0]).all()
+        assert tables.sums[1, 5, 5] == pytest.approx(published[1])
+
+
+def test_forger_with_a_bounded_table_impersonates_all_learners_in_turn():
+    env, _ = build(COINS.with_parameters(n_learners=7, malicious=[2], attack="forge"), AGENT)
+    records = Records(env.network, 12, gaussian=False, factor=1.0, most_slots=4)
+    pulls = np.random.default_rng(0).integers(1, 9, (7, 12, SIZE)).astype(float)
+    victims = []
+
+    for t in (1, 2):
+        records.request(t, pulls, pulls // 2)
+        victims += records.tables.author[0, 2, 1:].tolist()
+
+    assert sorted(victims) == [0, 1, 3, 4, 5, 6]
+    assert (records.tables.pulls[0, 2] == pulls[2, :, 0]).all()
+    assert (records.tables.sums[0, 2] == pulls[2, :, 0] // 2).all()
+    assert (records.tables.changed[0, 2] == 2).all()
 
 
 @pytest.mark.parametrize("gaussian", [False, True])
@@ -112,9 +264,8 @@ def test_every_known_record_was_published_by_the_author(faults, gaussian):
         for (b, i, author), version in np.ndenumerate(tables.version):
             published_pulls, published_sums = history[version][:, b, author]
             assert (tables.pulls[b, i, author] == published_pulls).all()
-            assert (
-                np.abs(tables.sums[b, i, author] - published_sums) <= gaussian * np.sqrt(published_pulls) / 16
-            ).all()
+            rounding_error = np.sqrt(published_pulls) / 16 if gaussian else 0
+            assert (np.abs(tables.sums[b, i, author] - published_sums) <= rounding_error).all()
 
     assert (tables.version == tables.version[:, own, own][:, None]).all(), "in the end, all know the newest"
 
@@ -168,18 +319,35 @@ def test_large_population_gains_with_few_more_bits_per_learner():
 MEANS = np.linspace(0.1, 0.9, 9)
 
 
+def make_first_learner(pulls, sums):
+    """Return the state and the table of learner 0, who knows the pulls and sums (N, K) of all learners."""
+    n_learners, n_arms = pulls.shape
+    learner = Learner(
+        own=np.array([pulls[0], sums[0]]),
+        moments=np.array([0.5, 1 / 12]),
+        borrowed=np.zeros((2, n_arms)),
+        odds=np.zeros(n_arms),
+    )
+    table = Table(
+        pulls,
+        sums,
+        changed=np.ones(pulls.shape, dtype=np.int64),
+        version=np.ones(n_learners, dtype=np.int64),
+        author=np.arange(n_learners),
+        in_cluster=np.zeros(n_learners, dtype=np.bool_),
+        own=0,
+    )
+    return learner, table
+
+
 def borrow_from_means(means, own_pulls=100.0, pulls=100.0):
-    """Cluster, borrowed sample and odds of learner 0, from records without noise."""
+    """Return the cluster, the borrowed sample and the odds of learner 0, from records without noise."""
     counts = np.full(np.shape(means), pulls)
     counts[0] = own_pulls
-    sums = np.rint(counts * means)
-    cluster = np.zeros(len(means), dtype=np.bool_)
-    borrowed = np.zeros((2, 9))
-    odds = np.zeros(9)
-    slots = np.arange(len(means))
-    table = Table(counts, sums, np.ones(counts.shape, dtype=np.int64), np.ones_like(slots), slots, cluster, own=0)
-    borrow(Learner(np.array([counts[0], sums[0]]), np.array([0.5, 1 / 12]), borrowed, odds), table, False, 0.01)
-    return cluster, borrowed, odds
+    learner, table = make_first_learner(counts, np.rint(counts * means))
+
+    borrow(learner, table, False, 0.01)
+    return table.in_cluster, learner.borrowed, learner.odds
 
 
 def test_learner_borrows_only_within_the_same_bandit():
@@ -187,7 +355,7 @@ def test_learner_borrows_only_within_the_same_bandit():
 
     assert cluster.tolist() == [False, False, True, True]
     assert borrowed == pytest.approx(np.array([np.full(9, 200), 200 * MEANS]))
-    assert ((odds > 99) & (odds < 99 * 20)).all()
+    assert ((odds > 99) & (odds < 99 * 20)).all()  # the prior odds, times a Bayes factor below 20
 
 
 def test_member_lends_at_most_four_pulls_for_each_pull_of_the_borrower():
@@ -206,9 +374,110 @@ def test_nothing_is_borrowed_of_an_arm_on_which_the_cluster_disagrees():
 
 def test_less_is_borrowed_from_a_heterogeneous_cluster():
     shift = np.eye(9)[0] * 0.05
+
     _, borrowed, _ = borrow_from_means([MEANS, MEANS + shift, MEANS - shift], own_pulls=1000.0, pulls=1000.0)
 
     assert 10 < borrowed[0, 4] < 100
+
+
+def estimate_heterogeneity(own, members, gaussian):
+    """Return the DerSimonian-Laird estimate, minus two standard errors, on the learner's most played arm."""
+    k = own[0].argmax()
+    n, sums = np.array([sample[:, k] for sample in (own, *members) if sample[0, k] >= own[0, k] / 4]).T
+    dof = len(n) - 1
+    if dof == 0:
+        return 0.0
+
+    smoothed_mean = (sums.sum() + 1) / (n.sum() + 2)
+    reward_variance = 1.0 if gaussian else smoothed_mean * (1 - smoothed_mean)
+    cochran_q = (n * (sums / n - sums.sum() / n.sum()) ** 2).sum() / reward_variance
+    return max(0.0, cochran_q - dof - 2 * math.sqrt(2 * dof)) / (n.sum() - (n**2).sum() / n.sum())
+
+
+def borrow_by_reference(own, records, prior, robust_weight):
+    """Take the six steps of `_clusters` on samples (2, K). Return the cluster, the borrowed sample and the odds."""
+
+    def compute_evidence(first, second):
+        return np.array([evidence(*a, *b, prior) for a, b in zip(first.T, second.T, strict=True)])
+
+    def compute_similarity(first, second):
+        return np.maximum(compute_evidence(first, second), -4).sum()
+
+    similarity = {j: compute_similarity(own, record) for j, record in records.items()}  # step 1
+    log_odds = special.logit(1 / (len(records) + 1))
+    for _ in range(5):
+        expected_members = sum(special.expit(similarity[j] + log_odds) for j in records)
+        log_odds = special.logit((expected_members + 0.5) / (len(records) + 2))
+
+    pool = own.copy()  # step 2
+    cluster = {}
+    for j in sorted(records, key=similarity.get, reverse=True):
+        if similarity[j] >= -4 and compute_similarity(pool, records[j]) + log_odds > 0:
+            cluster[j] = records[j]
+            pool += records[j]
+    if not cluster:
+        return [], 0.0, 0.0
+
+    members = cluster.values()  # step 3
+    least_evidence = np.min([compute_evidence(member, pool - member) for member in members], axis=0)
+    contested = least_evidence < -2 - math.log(len(cluster))
+
+    wrong_cluster = special.expit(-compute_similarity(own, pool - own) - log_odds)  # step 4
+    d = min(1.0, robust_weight + wrong_cluster + 4 * contested.mean() ** 2)
+
+    most_pulls = 4 * (1 + own[0])  # step 5
+    n, sums = ~contested * sum(member * (most_pulls / np.maximum(member[0], most_pulls)) for member in members)
+    discounted = np.rint(n / (1 + n * estimate_heterogeneity(own, members, prior.gaussian)))
+    borrowed = np.array([discounted, sums * (discounted / np.maximum(n, 1))])
+    if not prior.gaussian:
+        borrowed = np.rint(borrowed)
+
+    odds = (discounted > 0) * np.exp(compute_evidence(own, borrowed)) * (1 - d) / d  # step 6
+    return sorted(cluster), borrowed, odds
+
+
+def assert_borrowing_matches_the_reference(learner, table, gaussian, robust_weight):
+    samples = np.stack([table.pulls, table.sums], axis=1)
+    records = {j: samples[j] for j in np.flatnonzero(table.version) if j != table.own}
+    prior = build_prior(*learner.moments, gaussian)
+
+    cluster, borrowed, odds = borrow_by_reference(learner.own, records, prior, robust_weight)
+
+    assert np.flatnonzero(table.in_cluster).tolist() == cluster
+    assert learner.borrowed == pytest.approx(borrowed)
+    assert learner.odds == pytest.approx(odds)
+
+
+@pytest.mark.parametrize("gaussian", [False, True])
+def test_borrowing_from_random_records_matches_the_reference(gaussian):
+    """Seven learners, whose means deviate more or less from the same five means, have 0 to 1,000 pulls of each arm."""
+    rng = np.random.default_rng(4)
+
+    for deviation in np.linspace(0.0, 0.2, 60):
+        means = rng.normal(MEANS[::2], deviation, (7, 5)).clip(0, 1)
+        counts = (1000 ** rng.random((7, 5))).astype(int) - 1
+        sums = rng.normal(3 * counts * means, np.sqrt(counts)) if gaussian else rng.binomial(counts, means)
+        learner, table = make_first_learner(1.0 * counts, 1.0 * sums)
+
+        borrow(learner, table, gaussian, 0.07)
+
+        assert_borrowing_matches_the_reference(learner, table, gaussian, 0.07)
+
+
+@pytest.mark.parametrize(
+    ("spec", "parameters"), [(COINS, {}), (NOISY, {"robust_weight": 0.2})], ids=["bernoulli", "gaussian"]
+)
+def test_agent_borrows_with_the_robust_weight_at_the_end_of_a_phase(spec, parameters):
+    env, player = build(spec, AGENT.with_parameters(first_phase=30, growth=2, **parameters))
+
+    play(env, player, 120)
+
+    assert player.in_cluster.any()
+    state = player._learners
+    for lane, (b, i) in enumerate(np.ndindex(SIZE, 8)):
+        learner = Learner(state.own[lane], state.moments[lane], state.borrowed[lane], state.odds[:, lane])
+        table = Table(*(field[b, i] for field in player.records.tables), own=i)
+        assert_borrowing_matches_the_reference(learner, table, spec is NOISY, parameters.get("robust_weight", 0.01))
 
 
 @pytest.mark.parametrize("spec", [COINS, NOISY], ids=["bernoulli", "gaussian"])
@@ -231,6 +500,31 @@ def test_arm_is_played_with_the_mixture_probability():
     learners.borrow(np.tile([[0.0, 8.0], [0.0, 8.0]], (size, 1, 1)), np.tile([0.0, 3.0], (size, 1)))
 
     assert learners.act(1).mean() == pytest.approx(0.75 * 0.9 + 0.25 * 0.5, abs=0.012)
+
+
+def test_arms_choose_mixture_components_independently():
+    """The informative posteriors are near 1, and put the arms in order. The robust posteriors are uniform."""
+    size = 10_000
+    learners = MixtureThompson(Problem(n_arms=3, reward_range=(0.0, 1.0)), Streams(1, size))
+    learners.borrow(np.tile([[1e5] * 3, [1e5, 1e5 - 20, 1e5 - 90]], (size, 1, 1)), np.full((size, 3), 1.5))
+
+    shares = np.bincount(learners.act(1)) / size
+
+    first_informative = 0.6 * 0.4 ** np.arange(3)
+    assert shares == pytest.approx(first_informative + 0.4**3 / 3, abs=0.015)
+
+
+@pytest.mark.parametrize(("odds", "posterior_mean"), [(0.0, (1 + 0.8) / (2 + 1)), (1e9, (1 + 1 + 0.8) / (2 + 3 + 1))])
+def test_fractional_reward_updates_both_posteriors(odds, posterior_mean):
+    """Arm 1 has borrowed one success in three pulls, and beats a uniform draw as often as the posterior mean."""
+    size = 10_000
+    learners = MixtureThompson(Problem(n_arms=2, reward_range=(0.0, 1.0)), Streams(1, size))
+    learners.borrow(np.tile([[0.0, 3.0], [0.0, 1.0]], (size, 1, 1)), np.tile([0.0, odds], (size, 1)))
+
+    learners.update(1, np.ones(size, dtype=np.int64), Feedback(np.full(size, 0.8), np.zeros(size)))
+
+    assert set(learners.own[:, 1, 1]) == {0, 1}
+    assert learners.act(2).mean() == pytest.approx(posterior_mean, abs=0.015)
 
 
 @pytest.mark.parametrize("gaussian", [False, True])

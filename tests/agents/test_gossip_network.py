@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import warnings
 from dataclasses import replace
+from functools import partial
 
 import numpy as np
 import pytest
@@ -32,6 +33,7 @@ def make_complete_graph(n: int) -> np.ndarray:
 
 
 def make_offers(n: int, size: int) -> np.ndarray:
+    """Return offers in which learner i recommends arm i."""
     return np.repeat(np.arange(n)[:, None], size, axis=1)
 
 
@@ -68,6 +70,7 @@ def test_partners_follow_the_gossip_matrix():
     gossip = np.array([[0.0, 0.3, 0.7], [0.5, 0.0, 0.5], [0.0, 0.0, 0.0]])
     size = 20_000
     network = Network(Streams(1, size).network, gossip, 8)
+
     network.pull(5, make_offers(3, size))
     (reply,) = network.arrivals(5)
 
@@ -81,8 +84,83 @@ def test_partners_follow_the_gossip_matrix():
     assert network.messages.tolist() == [[1] * size, [1] * size, [0] * size]
 
 
+def test_active_partners_are_asked_in_proportion_to_the_gossip_matrix():
+    size = 5000
+    gossip = np.zeros((5, 5))
+    gossip[2] = [0.1, 0.2, 0.0, 0.4, 0.3]
+    gossip[0, 1] = 1.0
+    network = Network(Streams(1, size).network, gossip, 8, active_links=[[[0, 2], [2, 3], [2, 4]]])
+
+    network.pull(1, make_offers(5, size))
+
+    (reply,) = network.arrivals(1)
+    assert np.bincount(reply.sender[2]) / size == pytest.approx([1 / 8, 0, 0, 4 / 8, 3 / 8], abs=0.025)
+
+
+def test_random_pair_is_uniform_over_the_links():
+    size = 4000
+    network = Network(Streams(1, size).network, 3, 8, active_links="random_pair")
+
+    network.pull(1, make_offers(3, size))
+
+    assert network.messages.mean(axis=1) == pytest.approx([2 / 3] * 3, abs=0.03)
+
+
+def test_losses_are_independent_between_all_kinds_of_message():
+    size = 3000
+    network = Network(Streams(1, size).network, 3, 8, loss=0.3)
+    offers = make_offers(3, size)
+    group = np.tile(np.arange(3), (3, 1))
+
+    network.pull(1, offers)
+    network.pull_peer(1, offers, group)
+    network.pull_all_peers(1, offers, group)
+    network.send(1, offers)
+
+    senders = np.vstack([message.sender.reshape(-1, size) for message in network.arrivals(1) + network.received(1)])
+    senders = senders[senders.max(axis=1) >= 0]  # no learner is a peer of itself
+    assert (senders < 0).mean(axis=1) == pytest.approx([0.3] * (3 + 3 + 6 + 6), abs=0.04)
+    assert np.corrcoef(senders) == pytest.approx(np.eye(18), abs=4.5 / math.sqrt(size))
+
+
+def test_peers_talk_over_inactive_links():
+    network = Network(Streams(1, 2).network, 4, 8, active_links=[[[0, 1]]])
+
+    network.pull_peer(1, make_offers(4, 2), Design(np.arange(4) % 2).groups(2))
+
+    assert network.arrivals(1)[0].arm[:, 0].tolist() == [2, 3, 0, 1]
+
+
+@pytest.mark.parametrize(("n_arms", "bits"), [(1, 1), (8, 3), (9, 4)])
+def test_arm_costs_log2_bits_and_no_reply_costs_nothing(n_arms, bits):
+    network = Network(Streams(1, 1).network, 2, n_arms)
+
+    network.pull(1, np.array([[-1], [n_arms - 1]]))
+
+    assert network.bits[:, 0].tolist() == [bits, 0]
+
+
+def test_next_arrival_is_the_earliest_message_in_transit():
+    network = Network(Streams(1, 2).network, 4, 8, delay=3)
+
+    for t in (7, 8):
+        network.pull(t, make_offers(4, 2))
+
+    assert [network.find_next_arrival(latest) for latest in (9, 20)] == [9, 10]
+
+
+def test_forwarded_reply_can_be_charged_to_the_asker():
+    network = Network(Streams(0, 3).network, 12, 8)
+    groups = Design(np.arange(12) % 2).groups(6)
+
+    network.pull(1, np.zeros((12, 3), dtype=np.int64), hand_over=groups, charge_asker=True)
+
+    assert (network.messages == 1).all()
+
+
 def test_delayed_reply_holds_the_offer_of_the_request_round():
     network = Network(Streams(1, 50).network, make_complete_graph(4), 8, delay=3)
+
     network.pull(7, make_offers(4, 50))
     network.pull(8, make_offers(4, 50) + 4)
 
@@ -96,6 +174,7 @@ def test_lost_replies_are_counted_and_do_not_arrive():
     size = 5000
     loss = 0.3
     network = Network(Streams(1, size).network, make_complete_graph(4), 8, loss=loss)
+
     network.pull(7, make_offers(4, size))
     (reply,) = network.arrivals(7)
     lost = (reply.arm == -1).mean()
@@ -103,9 +182,9 @@ def test_lost_replies_are_counted_and_do_not_arrive():
     assert abs(lost - loss) <= 4.5 * math.sqrt(loss * (1 - loss) / (4 * size))
     assert (network.messages == 1).all()
 
-    whole = Network(Streams(1, size).network, make_complete_graph(4), 8)
-    whole.pull(7, make_offers(4, size))
-    (other,) = whole.arrivals(7)
+    lossless = Network(Streams(1, size).network, make_complete_graph(4), 8)
+    lossless.pull(7, make_offers(4, size))
+    (other,) = lossless.arrivals(7)
     assert (other.arm == reply.arm)[reply.arm >= 0].all(), "loss moves no partner"
 
 
@@ -135,6 +214,7 @@ def test_absent_learner_neither_asks_nor_replies():
 @pytest.mark.parametrize("fault", [{"away": [[0, 5, 20]]}, {"splits": [[5, 20, 1]]}], ids=str)
 def test_message_is_lost_if_the_link_is_down_on_arrival(fault):
     network = Network(Streams(1, 1).network, make_complete_graph(2), 4, delay=3, **fault)
+
     for t in (1, 2):
         network.pull(t, make_offers(2, 1))
         network.send(t, make_offers(2, 1))
@@ -176,6 +256,7 @@ def test_arrays_and_arms_are_pulled_from_the_same_partner():
 
 def test_reply_function_sets_the_values_and_the_size():
     network = Network(Streams(1, 9).network, make_complete_graph(4), 8, budget=1)
+
     for t in (1, 2):
         network.pull_array(t, lambda partner: (10 * partner, partner + 1))
     (first,) = network.received(1)
@@ -225,28 +306,51 @@ def test_log_under_faults_is_complete_and_independent_of_the_batch(name, fault):
 
 def test_gosine_without_replies_keeps_the_initial_arms():
     env, player = build(ONE_BANDIT.with_parameters(loss=1.0), agent("gosine"))
+    arms = np.sort(player.arms, axis=1)
+
+    play(env, player)
 
     assert isinstance(player, Gosine)
-    arms = np.sort(player.arms, axis=1)
-    play(env, player)
     assert (np.sort(player.arms, axis=1) == arms).all()
+
+
+# --- warnings
+
+
+def list_remarks(env_spec, name, **parameters):
+    env, player = build(env_spec, agent(name, **parameters))
+    return env.remarks(player)
+
+
+def test_best_arm_spreads_against_the_arrows():
+    """Learner i keeps arm i, and asks learner i + 1. Only learner 0 can hear of arm 1."""
+    chain = environment("collaborative", means=[[0.1, 0.9] + [0.1] * 27], network=np.eye(29, k=1))
+
+    (line,) = list_remarks(chain, "gosine")
+
+    assert line.endswith(f"learners {', '.join(map(str, range(2, 26)))} and 3 more (no path of gossip)")
+
+
+@pytest.mark.parametrize(("sticky_size", "is_warned"), [(15, True), (16, False)])
+def test_component_with_random_sticky_sets_may_miss_the_best_arm_in_5_percent(sticky_size, is_warned):
+    """A pair misses the best arm with probability (5 / 20)^2 = 0.0625, or (4 / 20)^2 = 0.04."""
+    two_pairs = environment("collaborative", n_bandits=1, n_arms=20, network=np.eye(4)[[1, 0, 3, 2]])
+
+    lines = list_remarks(two_pairs, "gosine_context_unaware", sticky="random", sticky_size=sticky_size)
+
+    assert ("learners 0, 1, 2, 3 (no path of gossip)" in lines[-1]) == is_warned
 
 
 def test_missing_gossip_path_gives_a_warning():
     ring = environment("collaborative", n_learners=8, n_bandits=4, n_arms=16, network="ring")
+    plan = partial(Experiment, name="x", environments=[ring], horizon=9, replications=2)
+
     with pytest.warns(UserWarning, match=r"bandit 0: learners 4 \(no path of gossip\); bandit 1: learners 5"):
-        Experiment(
-            name="x", environments=[ring], agents=[agent("gosine_context_unaware")], horizon=9, replications=2
-        ).cells()
+        plan(agents=["gosine_context_unaware"]).cells()
+
     with warnings.catch_warnings():
-        warnings.simplefilter("error")  # no communication needs no path
-        Experiment(
-            name="x",
-            environments=[ring],
-            agents=[agent("clustered_thompson"), agent("isolated_ucb"), agent("centralised_ucb")],
-            horizon=9,
-            replications=2,
-        ).cells()
+        warnings.simplefilter("error")  # agents without sticky sets need no path
+        plan(agents=["clustered_thompson", "isolated_ucb", "centralised_ucb"]).cells()
 
 
 @pytest.mark.parametrize("name", ["gosine_context_aware", "chawla_context_aware"])
@@ -301,17 +405,15 @@ def test_path_warning_follows_the_agent_gossip_matrix_and_tied_best_arms():
     assert list_remarks(tied, "gosine") == []
 
 
-def list_remarks(spec, name):
-    env, player = build(spec, agent(name))
-    return env.remarks(player)
-
-
 def test_best_arm_in_no_sticky_set_gives_a_warning():
     means = [[0.1, 0.2, 0.3, 0.9, 0.1, 0.1, 0.1, 0.1], [0.9, 0.1, 0.1, 0.1, 0.2, 0.2, 0.1, 0.1]]
     spec = agent("gosine_context_unaware", sticky_size=1)
     env = environment("collaborative", n_learners=4, means=means)
     with pytest.warns(UserWarning, match=r"bandit 0: learners 0, 2 \(no honest learner keeps arm 3\)"):
         Experiment(name="x", environments=[env], agents=[spec], horizon=9, replications=2).cells()
+
+
+# --- very long phases
 
 
 @pytest.mark.parametrize("name", GOSSIP)

@@ -5,15 +5,31 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from bandits import Experiment, Feedback, Problem, Streams, agent, environment, simulate
+from bandits import Experiment, Feedback, Problem, Streams, agent, environment, simulate, step_through
 from bandits.errors import BanditsError
 from bandits.registry import entries
 
 COINS = environment("bernoulli", means=[0.2, 0.7])
 
 
-def play(where, who, horizon, **options):
-    return simulate(where, who, horizon=horizon, replications=3, checkpoints=1, **options).to_pandas()
+def play(env_spec, agent_spec, horizon, **options):
+    return simulate(env_spec, agent_spec, horizon=horizon, replications=3, checkpoints=1, **options).to_pandas()
+
+
+def test_cyclic_arrivals_begin_with_learner_0():
+    team = environment("multi_agent", of=COINS, n_learners=3, arrival="cyclic")
+
+    players = [np.flatnonzero(played.action >= 0).item() for played in step_through(team, "uniform", horizon=5)]
+
+    assert players == [0, 1, 2, 0, 1]
+
+
+def test_arriving_copies_have_independent_random_numbers():
+    team = environment("multi_agent", of="drifting(n_arms=31)", n_learners=4, arrival="cyclic")
+
+    rows = play(team, "uniform", 20, extras=("learners", "pulls"))
+
+    assert len(np.unique(np.stack(rows["pulls"]), axis=0)) == 3 * 4  # replications and learners
 
 
 # --- the horizon
@@ -53,7 +69,7 @@ class Regulars:
 
 
 @pytest.mark.parametrize(
-    ("parameters", "who", "expected"),
+    ("parameters", "agent_spec", "expected"),
     [
         ({"n_learners": 4, "arrival": "cyclic"}, Planner, [8] * 4),
         ({"n_learners": 3, "arrival": "random"}, Planner, [10] * 3),
@@ -62,16 +78,16 @@ class Regulars:
         ({"of": Regulars, "arrival": "users"}, Planner, [8, 8, 15]),
     ],
 )
-def test_an_arriving_learner_is_told_the_expected_number_of_plays(parameters, who, expected):
+def test_arriving_learner_is_told_the_expected_number_of_plays(parameters, agent_spec, expected):
     team = environment("multi_agent", **{"of": "drifting(n_arms=31)"} | parameters)
-    player = agent(who, learner=Planner) if who == "centralised" else who
+    player = agent(agent_spec, learner=Planner) if agent_spec == "centralised" else agent_spec
 
     rows = play(team, player, 30, extras=("learners", "pulls"))
 
     assert np.stack(rows["pulls"]).argmax(axis=1).tolist() == expected * 3
 
 
-def test_an_agent_that_fails_beyond_the_expected_plays_gets_the_reason():
+def test_agent_that_fails_beyond_the_expected_plays_gets_the_reason():
     class Scheduled(Planner):
         def act(self, t):
             return ([0] * self.horizon)[t - 1]
@@ -80,7 +96,7 @@ def test_an_agent_that_fails_beyond_the_expected_plays_gets_the_reason():
         play(environment("multi_agent", of=COINS, n_learners=10, arrival="random"), Scheduled, 30)
 
 
-def test_a_sliding_window_keeps_its_length_beyond_the_expected_plays():
+def test_sliding_window_keeps_the_length_beyond_the_expected_plays():
     team = environment("multi_agent", of=COINS, n_learners=20, arrival="random")
     windowed = agent("sw_ucb", window=50)
 
@@ -122,6 +138,7 @@ def declare_users(users, **parameters):
 
 
 def list_friends(users, **parameters):
+    """Return the pairs of users whose learners are linked. A learner's reward identifies the user."""
     team = declare_users(users, **parameters).build(Streams(size=200))
     team.observe(1)
     rating = team.step(1, np.zeros((len(users), 200), dtype=np.int64)).reward.max(axis=1).astype(int)
@@ -153,6 +170,15 @@ def test_numbers_of_users_are_names_and_not_positions():
     assert list_friends([10, 2, 3, 1], network=edges, n_learners=4) == [[1, 3], [2, 3]]
 
 
+def test_arrival_shares_follow_the_names_of_the_users():
+    class NamedRegulars(Regulars):
+        user_names = ("ann", "bob", "cy")
+
+    team = environment("multi_agent", of=NamedRegulars, arrival="users", learner_names=["cy", "ann", "bob"])
+
+    assert team.build(Streams(0, 2)).problem.arrival_share.tolist() == [0.5, 0.25, 0.25]
+
+
 def test_names_of_users_are_part_of_the_key():
     teams = [declare_users(NAMES, network=STAR, learner_names=names) for names in (NAMES, ORDER)]
     cells = Experiment(name="stars", environments=teams, agents=["uniform"], horizon=2, replications=2).cells()
@@ -167,6 +193,6 @@ def test_names_of_users_are_part_of_the_key():
         (NAMES, {"network": STAR, "learner_names": ["dee", "ann", "cy", "eve"]}, "name of the user 'bob'"),
     ],
 )
-def test_a_node_that_is_no_user_is_refused(users, parameters, message):
+def test_node_that_is_no_user_is_refused(users, parameters, message):
     with pytest.raises(BanditsError, match=message):
         list_friends(users, **parameters)

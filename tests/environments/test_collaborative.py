@@ -94,6 +94,7 @@ def test_regret_matches_the_reference_within_4_standard_errors(instance, spec, t
     assert abs(measured - mean) <= 4 * math.hypot(measured_error, error)
 
 
+@pytest.mark.slow
 def test_regret_falls_with_more_sharing():
     """Each difference beyond 2 standard errors, except that larger groups may only not be worse."""
     order = [context_aware(6), context_aware(3), context_aware(2), UNAWARE, ISOLATED]
@@ -109,6 +110,7 @@ def test_regret_falls_with_more_sharing():
     assert known_bandits < measure_regret("24 on 4", UNAWARE.label)[0]
 
 
+@pytest.mark.slow
 def test_context_unaware_regret_grows_with_the_number_of_bandits():
     few, some, many = (measure_regret(where, UNAWARE.label, HORIZON)[0] for where in ("20 on 2", "24 on 4", "40 on 8"))
 
@@ -146,13 +148,16 @@ def test_lower_bounds_match_the_reference(instance, cooperative, unaware):
     assert [b.constants[0] for b in env.more_bounds()] == pytest.approx([unaware], abs=5e-7)
 
 
-def test_gaussian_bounds_match_the_closed_form():
-    """Two bandits, gaps 0.5 and 0.4 and 0.2: 2 sd^2 / gap each; best arms 0 and 1, three learners."""
-    env = environment("collaborative", n_learners=3, means=[[0.9, 0.4], [0.1, 0.5]], rewards="gaussian", sd=0.5)
-    built = env.build(Streams(0, 2))
+@pytest.mark.parametrize(("malicious", "honest_on_first_bandit"), [([], 2), ([2], 1)])
+def test_gaussian_bounds_match_the_closed_form(malicious, honest_on_first_bandit):
+    """Each gap costs 2 sd^2 / gap. The context-unaware bound leaves out arm 2, which is no bandit's best arm."""
+    means = [[0.9, 0.4, 0.7], [0.1, 0.5, 0.4]]
+    spec = environment("collaborative", n_learners=3, means=means, rewards="gaussian", sd=0.3, malicious=malicious)
 
-    assert built.bound().constants == pytest.approx([0.5 / 0.5 + 0.5 / 0.4])
-    assert built.more_bounds()[0].constants == pytest.approx([2 * 0.5 / 0.5 + 0.5 / 0.4])
+    env = spec.build(Streams(0, 2))
+
+    assert env.bound().constants == pytest.approx([2 * 0.3**2 * (1 / 0.5 + 1 / 0.2 + 1 / 0.4 + 1 / 0.1)])
+    assert env.more_bounds()[0].constants == pytest.approx([2 * 0.3**2 * (honest_on_first_bandit / 0.5 + 1 / 0.4)])
 
 
 def test_default_instance_has_the_reference_means():
@@ -164,6 +169,7 @@ def test_default_instance_has_the_reference_means():
     assert means[1, 10:12].tolist() == [0.95, 0.85]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("instance", "leading"), [("24 on 4", 4248.56), ("40 on 8", 6139.22), ("20 on 2", 2261.80)])
 def test_regret_stays_below_the_leading_term_of_the_guarantee(instance, leading):
     """Sum of 4 alpha / gap over sticky arms and best arms, times ln T."""
@@ -200,6 +206,7 @@ def test_random_sticky_sets_have_the_stated_size_and_failure_probability(
     assert player.n_sticky == size
     stated = float(player.remarks[0].rpartition(" ")[2])
     assert stated == pytest.approx(miss, rel=1e-3)
+
     held = (player.arms[:, :size] == env.best[env.bandit][:, None, None]).any(axis=1)
     missed = 1.0 - np.array([held[env.bandit == b].any(axis=0) for b in range(n_bandits)]).all(axis=0).mean()
     assert missed <= miss + 4.5 * math.sqrt(miss / 500)
@@ -239,17 +246,6 @@ def test_full_sharing_matches_centralised_ucb_and_counts_messages():
     assert (sharing.messages == 6 * 2 * sharing.t).all(), "each of six learners hears from the two others of its bandit"
     assert (sharing.bits == 5 * sharing.messages).all()  # 4 bits for one of 12 arms, 1 bit for the reward
     assert (centralised.messages == 0).all()
-
-
-def test_staggered_learners_see_earlier_rewards_of_the_round():
-    """With two arms and two learners of one bandit in round 1: the second plays the other arm."""
-    env = environment("collaborative", n_learners=2, means=[[0.5, 0.5]])
-
-    for stagger, arms in ((False, [0, 0]), (True, [0, 1])):
-        log = simulate(
-            env, agent("centralised_ucb", stagger=stagger), horizon=1, replications=9, extras=("pulls", "learners")
-        )
-        assert np.stack(log.to_pandas().pulls.to_list()).argmax(axis=1).tolist() == arms * 9
 
 
 def test_staggered_learner_cannot_repeat_or_change_a_play():
@@ -345,6 +341,15 @@ INVALID_PARAMETERS = [
     ({"n_learners": 2, "means": []}, "means is empty: .* for each bandit"),
     ({"n_learners": 2, "means": [[0.5]], "n_arms": 3}, "n_arms is 3, but means implies 1"),
     ({"n_bandits": 5, "n_arms": 3}, r"n_arms \(3\) must be at least n_bandits \(5\)"),
+    ({"means": [0.1, 0.2]}, "means must be .*lists of numbers"),
+    ({"away": [[0, 0, 2]]}, "each entry of away must be"),
+    ({"splits": [[1, 2, 24]]}, "with 1 <= n < N"),
+    ({"active_links": 0.0}, "active_links must be a probability"),
+    ({"active_links": 1.2}, "active_links must be a probability"),
+    ({"active_links": []}, "active_links is empty"),
+    ({"active_links": [[[0, 24]]]}, "pairs of learners 0..23"),
+    ({"active_links": 0.3, "network": "server"}, "network='server' has none"),
+    ({"network": "random_pair"}, "write active_links='random_pair'"),
     ({"loss": 1.5}, r"loss must lie in \[0, 1\]"),
     ({"delay": -1}, "delay must be at least 0"),
     ({"budget": -1}, "budget must be at least 0"),
@@ -392,9 +397,6 @@ def test_groups_larger_than_some_bandit_are_warned_of():
     with pytest.warns(UserWarning, match="a bandit has 2 learners, fewer than r = 3"):
         simulate(uneven, context_aware(3), horizon=5, replications=2)
 
-    with pytest.raises(BadParameter, match=r"means must be .*lists of numbers"):
-        environment("collaborative", means=[0.1, 0.2]).build(Streams(0, 2))
-
 
 def test_group_size_above_the_known_peers_is_rejected():
     with pytest.raises(UnsupportedProblem, match=r"groups of 3.* peers=2"):
@@ -416,17 +418,28 @@ DRAWN = environment("collaborative", n_learners=6, n_bandits=2, n_arms=5, prior=
 
 
 @pytest.mark.parametrize(
+    ("rewards", "prior", "mean", "variance"),
+    [("bernoulli", "beta:2,5", 2 / 7, 10 / 392), ("gaussian", "normal:5,2", 5, 4)],
+)
+def test_drawn_means_have_the_moments_of_the_prior(rewards, prior, mean, variance):
+    means = DRAWN.with_parameters(rewards=rewards, prior=prior).build(Streams(3, 1000)).means
+
+    assert [means.mean(), means.var()] == pytest.approx([mean, variance], rel=0.05)
+
+
+@pytest.mark.parametrize(
     "parameters", [{}, {"rewards": "gaussian", "malicious": [0], "attack": "invert"}, {"malicious": [1]}], ids=str
 )
 def test_drawn_instance_plays_like_the_same_fixed_means(parameters):
     spec = DRAWN.with_parameters(**parameters)
     env = spec.build(Streams(3, 3))
+    given = spec.with_parameters(prior=None, means=env.means[:, :, 2])
+    settings = {"horizon": 70, "replications": 3, "seed": 3}
+
+    drawn = simulate(spec, agent("gossip"), **settings).to_pandas(at=70)
+    fixed = simulate(given, agent("gossip"), **settings).to_pandas(at=70)
 
     assert len(np.unique(env.means)) == 2 * 5 * 3
-    settings = {"horizon": 70, "replications": 3, "seed": 3}
-    drawn = simulate(spec, agent("gossip"), **settings).to_pandas(at=70)
-    given = spec.with_parameters(prior=None, means=env.means[:, :, 2])
-    fixed = simulate(given, agent("gossip"), **settings).to_pandas(at=70)
     for column in ("regret", "reward", "holders", "worst_regret"):
         assert drawn[column].iloc[2] == fixed[column].iloc[2]
 

@@ -11,25 +11,59 @@ from bandits import Streams, environment
 from bandits.errors import BadParameter
 
 
-def test_named_networks_are_uniform_over_neighbours():
-    def gossip(network, n=6, **more):
-        return (
-            environment("collaborative", n_learners=n, n_bandits=2, network=network, **more).build(Streams(4, 2)).gossip
-        )
+def build_gossip_matrix(network, **parameters):
+    return environment("collaborative", n_bandits=2, network=network, **parameters).build(Streams(4, 2)).gossip
 
-    assert gossip("complete")[0].tolist() == [0, 0.2, 0.2, 0.2, 0.2, 0.2]
-    assert gossip("ring")[0].tolist() == [0, 0.5, 0, 0, 0, 0.5]
-    assert gossip("star")[1:, 0].tolist() == [1.0] * 5
-    assert gossip("star")[0].tolist() == [0] + [0.2] * 5
-    assert gossip("grid")[0].tolist() == [0, 0.5, 0.5, 0, 0, 0], "three rows of two"
-    assert gossip("same_bandit")[0].tolist() == [0, 0, 0.5, 0, 0.5, 0]
 
-    random = gossip("erdos_renyi", 24, edge_probability=0.4)
-    edges = random > 0
-    assert (edges == edges.T).all()
-    assert random.sum(axis=1) == pytest.approx(np.ones(24))
-    assert 0.25 < edges.mean() < 0.55
-    assert (gossip("erdos_renyi", 24, edge_probability=0.4) == random).all(), "one graph for all batches"
+@pytest.mark.parametrize(
+    ("network", "neighbours"),
+    [
+        ("complete", [[1, 2, 3], [0, 2, 3], [0, 1, 3], [0, 1, 2]]),
+        ("ring", [[1, 4], [0, 2], [1, 3], [2, 4], [0, 3]]),
+        ("star", [[1, 2, 3], [0], [0], [0]]),
+        ("grid", [[1, 2], [0, 3], [0, 3, 4], [1, 2, 5], [2, 5], [3, 4]]),  # three rows of two
+        ("grid", [[1], [0, 2], [1, 3], [2, 4], [3]]),  # a prime number of learners form a path
+        ("same_bandit", [[2, 4], [3], [0, 4], [1], [0, 2]]),
+    ],
+)
+def test_named_networks_are_uniform_over_neighbours(network, neighbours):
+    gossip = build_gossip_matrix(network, n_learners=len(neighbours))
+
+    for row, partners in zip(gossip, neighbours, strict=True):
+        assert np.flatnonzero(row).tolist() == partners
+        assert (row[partners] == 1 / len(partners)).all()
+
+
+def test_random_graph_is_undirected_and_the_same_in_all_batches():
+    gossip = build_gossip_matrix("erdos_renyi", edge_probability=0.4)
+
+    assert ((gossip > 0) == (gossip.T > 0)).all()
+    assert gossip.sum(axis=1) == pytest.approx(np.ones(24))
+    assert (build_gossip_matrix("erdos_renyi", edge_probability=0.4) == gossip).all()
+
+
+@pytest.mark.parametrize(
+    ("matrix", "first_row"),
+    [
+        ([[0, 1, 3, 0], [2, 0, 0, 0], [1, 0, 0, 1], [0, 0, 5, 0]], [0, 0.25, 0.75, 0]),
+        ([[0, 0.1, 0.4, 0], [0.1, 0, 0, 0], [0.4, 0, 0, 2], [0, 0, 2, 0]], [0, 0.2, 0.8, 0]),
+        ([[1, 1, 1, 0], [1, 1, 0, 0], [1, 0, 1, 1], [0, 0, 1, 1]], [0, 0.5, 0.5, 0]),
+        ([[0.3, 0.7, 0, 0], [1, 0, 0, 0], [0, 0, 0, 0], [0, 0, 1, 0]], [0.3, 0.7, 0, 0]),
+    ],
+    ids=["integer weights", "symmetric weights", "adjacency with loops", "probabilities with a loop"],
+)
+def test_matrix_is_read_as_weights_or_probabilities(matrix, first_row):
+    assert build_gossip_matrix(matrix)[0] == pytest.approx(first_row)
+
+
+@pytest.mark.parametrize(("weights", "shares"), [("strength", [0.25, 0.75]), ("ignore", [0.5, 0.5])])
+def test_stored_edges_of_a_large_graph_have_weights(weights, shares):
+    path = [[i, i + 1, 1 + 2 * i] for i in range(1001)]
+    stored = environment("collaborative", network=path, weights="strength")
+
+    gossip = stored.with_parameters(weights=weights).build(Streams(4, 2)).gossip
+
+    assert gossip[1, [0, 2]] == pytest.approx(shares)
 
 
 @pytest.mark.parametrize("connect", [False, True])
@@ -39,7 +73,10 @@ def test_random_graph_favours_edges_within_a_bandit_only_on_request(connect):
     index_difference = np.subtract.outer(np.arange(24), np.arange(24))
     within = edges[(index_difference % 4 == 0) & (index_difference != 0)].mean()
 
-    assert within > 0.38 if connect else within == pytest.approx(0.3, abs=0.04)
+    if connect:
+        assert within > 0.38
+    else:
+        assert within == pytest.approx(0.3, abs=0.04)
     assert edges[index_difference % 4 != 0].mean() == pytest.approx(0.3, abs=0.02)
 
 

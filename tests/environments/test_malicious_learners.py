@@ -53,8 +53,46 @@ def test_malicious_learner_recommends_bad_arms(attack, arms):
 def test_malicious_learner_inflates_falsified_statistics():
     pulls, sums = build_attacked_team("hide_best", 1, rewards="gaussian").network.reported(*np.ones((2, 4, 8, 1)))
 
+    # 100 (pulls + 1) rewards, each one standard deviation below the lowest mean
     assert (pulls[1, 2, 0], sums[1, 2, 0]) == pytest.approx((200, 200 * (0.1 - 1)))
     assert (pulls != 1).sum() == (sums != 1).sum() == 1
+
+
+def test_praised_arms_pay_a_standard_deviation_above_the_best_mean():
+    """Of three arms, all but the best are praised."""
+    network = build_attacked_team("praise_worst", 1, means=[[0.5, 2.0, -1.0]], rewards="gaussian", sd=0.3).network
+
+    pulls, sums = network.reported(*np.full((2, 4, 3, 1), 6.0))
+
+    assert pulls[1, :, 0].tolist() == [700, 6, 700]
+    assert sums[1, :, 0] == pytest.approx([700 * 2.3, 6, 700 * 2.3])
+
+
+def test_inverted_gaussian_rewards_are_mirrored_between_the_extreme_means():
+    honest = environment("multi_agent", of="gaussian(means=[0.5, 2.0, -0.6], sd=0.3)", n_learners=3)
+    attacked = honest.with_parameters(malicious=[1], attack="invert")
+    action = np.tile([0, 1, 2], (3, 1))
+
+    true_reward, false_reward = (spec.build(Streams(1, 3)).step(1, action).reward[1] for spec in (honest, attacked))
+
+    assert false_reward == pytest.approx(2.0 - 0.6 - true_reward)
+
+
+def test_idle_malicious_learner_gets_no_reward_and_sends_no_reply():
+    env = build_attacked_team("invert", 20)
+    arms = np.tile([[0], [-1], [0], [0]], 20)
+
+    feedback = env.step(1, arms)
+    env.network.pull(1, arms)
+
+    assert not feedback.reward[1].any()
+    assert (env.network.arrivals(1)[0].sender != 1).all()
+
+
+def test_recommended_arm_of_a_malicious_learner_has_no_gap():
+    gaps = build_attacked_team("invert", 1).gap_of(1, np.array([[0], [1], [2], [3]]))
+
+    assert gaps[:, 0] == pytest.approx([0.4, 0, 0, 0.6])
 
 
 @pytest.mark.parametrize(
@@ -71,11 +109,13 @@ def test_malicious_learner_inflates_falsified_statistics():
     ],
 )
 def test_attack_affects_only_agents_that_communicate(name, affected):
-    def honest_regret(spec):
+    def simulate_honest_regret(spec):
         log = simulate(spec, agent(name), horizon=150, replications=4, checkpoints=[150], extras="learners")
         return log.to_pandas().query("learner != 3").regret.tolist()
 
-    assert (honest_regret(HONEST_TEAM) != honest_regret(HONEST_TEAM.with_parameters(malicious=[3]))) == affected
+    assert (
+        simulate_honest_regret(HONEST_TEAM) != simulate_honest_regret(HONEST_TEAM.with_parameters(malicious=[3]))
+    ) == affected
 
 
 def test_forger_replaces_the_records_of_others():
@@ -92,9 +132,12 @@ def test_forger_replaces_the_records_of_others():
 
 
 def test_bounds_and_warnings_leave_out_malicious_learners():
-    two = environment("collaborative", n_learners=3, means=[MEANS, MEANS[::-1]], malicious=[1]).build(Streams(1, 2))
+    two_bandits = environment("collaborative", n_learners=3, means=[MEANS, MEANS[::-1]], malicious=[1]).build(
+        Streams(1, 2)
+    )
 
-    assert two.bound().constant == pytest.approx(HONEST_TEAM.build(Streams(1, 2)).bound().constant)
+    assert two_bandits.bound().constant == pytest.approx(HONEST_TEAM.build(Streams(1, 2)).bound().constant)
+
     env = build_attacked_team("invert", 2)  # arm 2 is in the sticky set of learner 1
     player = agent("gosine").build(env.problem, Streams(1, 2))
     assert "learners 0, 2, 3 (no honest learner keeps arm 2)" in env.remarks(player)[0]
@@ -110,6 +153,18 @@ def test_similar_bandits_differ_by_at_most_the_spread_and_have_other_best_arms()
     assert 0.049 < np.abs(means - common).max() <= 0.05
     assert len(np.unique(means, axis=0)) == 24
     assert len(set(means.argmax(axis=1))) > 1
+
+
+def test_similar_means_match_the_formula():
+    spec = environment("collaborative", instance="similar", n_bandits=3, n_arms=5, spread=0.08)
+
+    means = spec.build(Streams(0, 1)).means
+
+    assert means.shape == (3, 5)
+    for (m, k), mean in np.ndenumerate(means):
+        common = 0.1 + 0.8 * ((k + 1) * (5**0.5 - 1) / 2 % 1)
+        deviation = 2 * ((k + 1) * (m + 1) * 2**0.5 % 1) - 1
+        assert mean == pytest.approx(common + 0.08 * deviation)
 
 
 @pytest.mark.parametrize("malicious", [[], [1]])

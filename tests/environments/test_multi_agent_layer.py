@@ -7,7 +7,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from bandits import Feedback, Problem, Streams, agent, environment, simulate, step_through
+from bandits import Context, Feedback, Problem, Streams, agent, environment, simulate, step_through
 from bandits.environments.stochastic.bernoulli import Bernoulli
 from bandits.errors import BanditsError
 from bandits.network import Network
@@ -21,7 +21,7 @@ COINS = environment("bernoulli", means=[0.2, 0.5, 0.8])
 LINUCB = agent("linucb", alpha=1.0)
 
 
-def team(of, n_learners=4, **parameters):
+def make_team(of, n_learners=4, **parameters):
     return environment("multi_agent", of=of, n_learners=n_learners, **parameters)
 
 
@@ -60,16 +60,17 @@ class PooledLinUCB:
         self.shared += message
 
 
-# Mean regret and its standard error in 3,000 runs of independent NumPy loops
+# Environment, agent, horizon, replications; mean regret and standard error in 3,000 runs of independent NumPy loops
 REFERENCES = {
-    "alone": (team(LINEAR, 8), LINUCB, 300, 400, 90.9, 0.2),
-    "pooled": (team(LINEAR, 8), PooledLinUCB, 300, 40, 37.7, 0.1),
+    "alone": (make_team(LINEAR, 8), LINUCB, 300, 400, 90.9, 0.2),
+    "pooled": (make_team(LINEAR, 8), PooledLinUCB, 300, 40, 37.7, 0.1),
     "on a graph": (
-        team(environment("graph_feedback", of=DRIFT, graph="cycle")),
+        make_team(environment("graph_feedback", of=DRIFT, graph="cycle")),
         "each_observation(learner=thompson_beta)", 500, 1000, 169.6, 1.3,
     ),
     "personalised": (
-        team(DRIFT.with_parameters(volatility=0.0), n_bandits=4, own_share=0.5), "thompson_beta", 500, 1000, 89.4, 0.7
+        make_team(DRIFT.with_parameters(volatility=0.0), n_bandits=4, own_share=0.5),
+        "thompson_beta", 500, 1000, 89.4, 0.7,
     ),
 }  # fmt: skip  # a table
 
@@ -91,7 +92,7 @@ def test_regret_agrees_with_an_independent_loop(name):
 def test_fixed_means_match_the_log_and_bound_of_collaborative(name):
     means = [[0.1, 0.5, 0.9, 0.3], [0.7, 0.2, 0.4, 0.6]]
     shared = {"n_learners": 6, "loss": 0.2, "malicious": [1]}
-    layer = team("bernoulli", per_bandit={"means": means}, network="cycle", message_delay=2, **shared)
+    layer = make_team("bernoulli", per_bandit={"means": means}, network="cycle", message_delay=2, **shared)
     built_in = environment("collaborative", means=means, network="ring", delay=2, **shared)
 
     one, other = (simulate_final_rows(each, name).select_dtypes("number") for each in (layer, built_in))
@@ -112,7 +113,7 @@ def test_overridden_step_of_stationary_arms_is_called():
             feedback = super().step(t, action)
             return Feedback(feedback.reward / 2, feedback.regret / 2)
 
-    rows = simulate_final_rows(team(environment(Halved, means=[1.0, 1.0])), "full_sharing")
+    rows = simulate_final_rows(make_team(environment(Halved, means=[1.0, 1.0])), "full_sharing")
 
     assert (rows["reward"] == 4 * 40 / 2).all()
     assert (rows["bits"] == 4 * 3 * 40 * (1 + 64)).all()  # learners x recipients x rounds x (arm + reward)
@@ -122,14 +123,14 @@ def test_overridden_step_of_stationary_arms_is_called():
 def test_single_and_centralised_learners_play_as_without_the_layer(delay):
     alone = simulate_final_rows(LINEAR.with_parameters(**delay), LINUCB)["regret"].tolist()
 
-    assert simulate_final_rows(team(LINEAR, 1, **delay), LINUCB)["regret"].tolist() == alone
+    assert simulate_final_rows(make_team(LINEAR, 1, **delay), LINUCB)["regret"].tolist() == alone
 
-    arriving = team(LINEAR.with_parameters(**delay), arrival="random")
+    arriving = make_team(LINEAR.with_parameters(**delay), arrival="random")
     assert simulate_final_rows(arriving, agent("centralised", learner=LINUCB))["regret"].tolist() == alone
 
 
 def test_random_arrivals_are_uniform_over_all_learners():
-    spec = team(COINS, 3, arrival="random")
+    spec = make_team(COINS, 3, arrival="random")
 
     rows = simulate_final_rows(spec, "uniform", horizon=60, replications=50, extras=("learners", "pulls"))
 
@@ -138,18 +139,38 @@ def test_random_arrivals_are_uniform_over_all_learners():
 
 
 def test_learners_of_a_bandit_draw_independent_contexts():
-    env = team(LINEAR, 3).build(Streams(2, 2000))
+    env = make_team(LINEAR, 3).build(Streams(2, 2000))
 
     first_feature = env.observe(1)[0, 0]  # of arm 0, by learner and replication
 
     assert np.corrcoef(first_feature) == pytest.approx(np.eye(3), abs=4.5 / np.sqrt(2000))
 
 
+@pytest.mark.parametrize(("sd", "expected"), [(0.3, [0.3, 0.3]), ([0.3, 1.7], [0.3, 1.7])])
+def test_gaussian_learners_get_the_noise_of_the_played_arm(sd, expected):
+    env = make_team(environment("gaussian", means=[0.2, 0.9], sd=sd), 2).build(Streams(2, 2000))
+
+    env.observe(1)
+    feedback = env.step(1, np.tile([[0], [1]], 2000))
+
+    assert feedback.reward.std(axis=1) == pytest.approx(expected, rel=0.06)
+    assert feedback.regret[:, 0] == pytest.approx([0.7, 0])
+
+
+def test_holders_follow_a_changing_best_arm():
+    """Before the first request, learner i holds only arm i."""
+    flipping = environment("piecewise", means=[[0.1, 0.9, 0.2], [0.1, 0.2, 0.9]], starts=[1, 5])
+
+    log = simulate(make_team(flipping, 3), "gossip", horizon=6, replications=2, checkpoints=[3, 6], extras="learners")
+
+    assert log.to_pandas()["holders"].tolist() == [0, 1, 0, 0, 0, 1] * 2
+
+
 def test_bound_sums_the_inner_bounds_once_for_each_bandit():
     """Arms 1 and 2 reveal each other, so a bandit's constant is 2 sd^2 / (the smaller gap): 2 and 0.625."""
     means = [[1.0, 0.75, 0.5], [1.0, 0.0, 0.2]]
     inner = environment("graph_feedback", of=environment("gaussian", means=means[0], sd=0.5), graph=[[1, 2]])
-    spec = team(inner, 3, per_bandit={"of.means": means}, assignment=[0, 1, 0])
+    spec = make_team(inner, 3, per_bandit={"of.means": means}, assignment=[0, 1, 0])
 
     bound = spec.build(Streams(0, 2)).bound()
 
@@ -157,7 +178,7 @@ def test_bound_sums_the_inner_bounds_once_for_each_bandit():
 
 
 def test_arriving_learner_counts_only_own_rounds():
-    rows = simulate_final_rows(team(COINS, arrival="cyclic"), agent("etc", m=2), 24, extras=("learners", "pulls"))
+    rows = simulate_final_rows(make_team(COINS, arrival="cyclic"), agent("etc", m=2), 24, extras=("learners", "pulls"))
 
     assert np.stack(rows["pulls"]).tolist() == [[2, 2, 2]] * 12
     assert rows["regret"].tolist() == pytest.approx([1.8] * 12)  # two plays each at gaps 0.6 and 0.3
@@ -180,7 +201,7 @@ def test_users_of_a_table_are_learners(name):
 @pytest.mark.parametrize(("own_share", "gaps"), [(0.5, [0.05, 0.55]), (0.9, [0.15, 0.75])])
 def test_regret_mixes_own_and_average_means(own_share, gaps):
     """Each learner plays both arms once. Arm 0 has the mixed mean 0.5 +- own_share / 2, and arm 1 has 0.8."""
-    clients = team("bernoulli", 2, per_bandit={"means": [[1.0, 0.8], [0.0, 0.8]]}, own_share=own_share)
+    clients = make_team("bernoulli", 2, per_bandit={"means": [[1.0, 0.8], [0.0, 0.8]]}, own_share=own_share)
 
     rows = simulate_final_rows(clients, agent("etc", m=1), 2, 2, extras=("learners",))
 
@@ -193,17 +214,50 @@ def test_regret_mixes_own_and_average_means(own_share, gaps):
 def test_mixed_adversarial_rewards_are_compared_with_the_best_fixed_arm(graph):
     tables = np.random.default_rng(3).random((3, 60, 4))
     totals = (0.3 * tables + 0.7 * tables.mean(axis=0))[:, :40].sum(axis=1)
-    clients = team("reward_sequence", 3, per_bandit={"rewards": tables}, own_share=0.3)
+    clients = make_team("reward_sequence", 3, per_bandit={"rewards": tables}, own_share=0.3)
     if graph:
         inner = environment("graph_feedback", of=environment("reward_sequence", rewards=tables[0]), graph=graph)
-        clients = team(inner, 3, per_bandit={"of.rewards": tables}, own_share=0.3)
+        clients = make_team(inner, 3, per_bandit={"of.rewards": tables}, own_share=0.3)
 
     fixed, oracle = (
-        simulate_final_rows(clients, who, extras=("learners",)) for who in (agent("always", arm=2), "oracle")
+        simulate_final_rows(clients, agent_spec, extras=("learners",))
+        for agent_spec in (agent("always", arm=2), "oracle")
     )
 
     assert fixed["regret"].tolist() == pytest.approx([*totals.max(axis=1) - totals[:, 2]] * 3)
     assert oracle["regret"].tolist() == pytest.approx([0] * 9)
+
+
+@pytest.mark.parametrize(("own_share", "gaps"), [(1.0, [0.7, 0.2, 0.0]), (0.7, [0.61, 0.02, 0.0])])
+@pytest.mark.parametrize("arrival", ["all", "cyclic"])
+def test_recommended_arm_has_the_gap_of_the_learners_mixed_means(arrival, own_share, gaps):
+    """Arm 1 is ahead by 0.7 for learners 0 and 2, by -0.2 for learner 1, and so by 0.4 on average."""
+    means = {"means": [[0.6, 0.4], [0.1, 0.8]]}
+    spec = make_team("bernoulli", 3, per_bandit=means, assignment=[1, 0, 1], arrival=arrival, own_share=own_share)
+    env = spec.build(Streams(0, 2))
+
+    env.observe(1)
+
+    assert env.gap_of(1, np.tile([[0], [1], [1]], 2))[:, 0] == pytest.approx(gaps)
+    assert env.best_action(1)[:, 0].tolist() == [1, 0, 1]
+
+
+def test_only_the_arriving_learner_has_mixed_regret():
+    clients = make_team("bernoulli", 2, per_bandit={"means": [[0.1, 0.8], [0.5, 0.6]]}, own_share=0.7, arrival="cyclic")
+
+    rows = simulate_final_rows(clients, agent("always", arm=0), 3, 2, extras=("learners",))
+
+    assert rows["regret"].tolist() == pytest.approx([2 * 0.61, 0.19] * 2)  # 0.7 of the own gap, and 0.3 of 0.4
+
+
+def test_mixed_objective_has_no_bounds():
+    clients = make_team("bernoulli", 2, per_bandit={"means": [[0.1, 0.8], [0.7, 0.6]]}, own_share=0.7)
+
+    (cell,) = simulate(clients, "gosine_context_unaware", horizon=3, replications=2).cells
+
+    assert cell.bound is None
+    assert cell.upper_bound is None
+    assert not cell.more_bounds
 
 
 def test_own_share_is_refused_for_an_unknown_benchmark():
@@ -211,7 +265,7 @@ def test_own_share_is_refused_for_an_unknown_benchmark():
         regret_is_gap = False
 
     with pytest.raises(BanditsError, match="own_share needs the benchmark"):
-        simulate_final_rows(team(environment(Hindsight, means=[0.1, 0.2]), own_share=0.5), "ucb1")
+        simulate_final_rows(make_team(environment(Hindsight, means=[0.1, 0.2]), own_share=0.5), "ucb1")
 
 
 EXAMPLES = [
@@ -226,7 +280,7 @@ EXAMPLES = [
 def test_learners_of_a_bandit_have_equal_means_for_equal_contexts(name, example):
     inner = environment(name, **example)
     try:
-        team(inner, 2).build(Streams(5, 4))
+        make_team(inner, 2).build(Streams(5, 4))
     except BanditsError:
         pytest.skip("the layer refuses this environment")
     first = LearnerStreams(Streams(5, 4), 1, 1)
@@ -246,23 +300,20 @@ def test_learners_of_a_bandit_have_equal_means_for_equal_contexts(name, example)
 
 
 def test_change_points_belong_to_a_bandit():
-    jumping = team("jumping(n_arms=5, every=4)", n_bandits=2)
+    jumping = make_team("jumping(n_arms=5, every=4)", n_bandits=2)
+    always = agent("always", arm=0)
 
-    shared, former = (
-        simulate_final_rows(jumping.with_parameters(version=version), agent("always", arm=0), extras=("learners",))[
-            "regret"
-        ]
-        for version in (2, 1)
-    )
+    shared = simulate_final_rows(jumping, always, extras=("learners",))["regret"]
+    former = simulate_final_rows(jumping.with_parameters(version=1), always, extras=("learners",))["regret"]
 
     assert (shared.nunique(), former.nunique()) == (6, 12)  # 3 replications of 2 bandits, or of 4 learners
-    assert team(LINEAR).identity == team(LINEAR, version=1).identity
+    assert make_team(LINEAR).identity == make_team(LINEAR, version=1).identity
 
 
 def test_malicious_learners_follow_changing_means():
     flipping = environment("piecewise", means=[[1.0, 0.0], [0.0, 1.0]], starts=[1, 20])
 
-    rows = simulate_final_rows(team(flipping, 2, malicious=[1]), "oracle", extras=("learners",))
+    rows = simulate_final_rows(make_team(flipping, 2, malicious=[1]), "oracle", extras=("learners",))
 
     assert rows["reward"].tolist() == [40, 0] * 3
 
@@ -304,7 +355,7 @@ class Plain:
 @pytest.mark.parametrize("source", ["arrays", "numpy", "legacy", "python", "global"])
 def test_learners_of_a_bandit_share_means_but_not_noise(source):
     own = environment(OnArrays) if source == "arrays" else environment(Plain, source=source)
-    rows = simulate_final_rows(team(own, n_bandits=2), agent("etc", m=1), 3, extras=("learners",))
+    rows = simulate_final_rows(make_team(own, n_bandits=2), agent("etc", m=1), 3, extras=("learners",))
 
     regret = rows["regret"].to_numpy().reshape(3, 4)
 
@@ -314,18 +365,69 @@ def test_learners_of_a_bandit_share_means_but_not_noise(source):
 
 
 def test_centralised_learner_gets_the_rewards_that_are_logged():
-    *_, last = rounds = list(step_through(team(environment(Plain)), "centralised(learner=etc(m=9))", horizon=6))
+    *_, last = rounds = list(step_through(make_team(environment(Plain)), "centralised(learner=etc(m=9))", horizon=6))
 
     copies, _ = last.agent._teams[0]
     assert copies.agent.reward_sum[:, 0].sum() == pytest.approx(sum(each.reward.sum() for each in rounds))
 
 
+class Shelf:
+    """The arm with the largest feature sleeps. Only the second largest has no regret."""
+
+    def __init__(self, streams, *, norm=1.0):
+        self.stream = streams.context
+        context = Context(n_features=1, per_arm=True, feature_norm=norm, feature_range=(0.0, norm))
+        self.problem = Problem(n_arms=4, context=context, absent=self.mark_absent)
+
+    def observe(self, t):
+        return self.stream.uniforms(t, 4)[None]
+
+    def mark_absent(self, t):
+        (features,) = self.observe(t)
+        return features == features.max(axis=0)
+
+    def step(self, t, action):
+        second_largest = np.argsort(self.observe(t)[0], axis=0)[-2]
+        return Feedback(np.zeros(action.shape), 1.0 * (action != second_largest))
+
+
+class LargestAwakeFeature:
+    leaves_out_arms = True
+
+    def __init__(self, problem, streams):
+        self.absent = problem.absent
+
+    def act(self, t, context):
+        return np.where(self.absent(t), -1.0, context[0]).argmax(axis=0)
+
+    def update(self, t, action, feedback):
+        """There is nothing to learn."""
+
+
+@pytest.mark.parametrize("arrival", ["all", "random"])
+@pytest.mark.parametrize("is_centralised", [False, True])
+def test_copy_sees_the_context_and_sleeping_arms_of_the_playing_learner(is_centralised, arrival):
+    shelves = make_team(Shelf, 5, per_bandit={"norm": [1.0, 2.5, 1.5]}, arrival=arrival)
+    player = agent("centralised", learner=LargestAwakeFeature) if is_centralised else LargestAwakeFeature
+
+    rows = simulate_final_rows(shelves, player, horizon=8)
+
+    assert not rows["regret"].any()
+
+
+def test_context_bounds_hold_for_all_bandits():
+    context = make_team(Shelf, per_bandit={"norm": [1.0, 2.5, 1.5]}).build(Streams(0, 2)).problem.context
+
+    assert context.feature_norm == 2.5
+    assert context.feature_range is None
+
+
 def test_draws_from_the_wrong_stream_are_found():
     with pytest.raises(BanditsError, match="would get the same noise"):
-        simulate_final_rows(team(environment(OnArrays, noise_from="instance")), "ucb1")
+        simulate_final_rows(make_team(environment(OnArrays, noise_from="instance")), "ucb1")
 
     with pytest.warns(UserWarning, match="all bandits are the same"):
-        simulate_final_rows(team(COINS, n_bandits=2), "ucb1")
+        simulate_final_rows(make_team(COINS, n_bandits=2), "ucb1")
 
 
 def test_network_of_a_users_environment_is_logged():
@@ -347,9 +449,9 @@ def test_network_of_a_users_environment_is_logged():
 
 
 def test_server_network_needs_under_a_kilobyte_per_learner():
-    team(COINS, arrival="random").build(Streams(0, 2))
+    make_team(COINS, arrival="random").build(Streams(0, 2))
     tracemalloc.start()
-    team(COINS, 20_000, arrival="random", network="server").build(Streams(0, 2)).network.connect_server()
+    make_team(COINS, 20_000, arrival="random", network="server").build(Streams(0, 2)).network.connect_server()
     peak = tracemalloc.get_traced_memory()[1]
     tracemalloc.stop()
 
@@ -359,20 +461,20 @@ def test_server_network_needs_under_a_kilobyte_per_learner():
 @pytest.mark.parametrize(
     ("spec", "agent_spec", "message"),
     [
-        (team(agent("ucb1")), "ucb1", "of must be an environment"),
-        (team(COINS, None), "ucb1", "n_learners is missing"),
-        (team(team(COINS)), "ucb1", "does not support multi-agent"),
-        (team(COINS, arrival="users"), "ucb1", "needs a table of ratings"),
-        (team(COINS, arrival="random"), "gossip", "needs all learners to play"),
-        (team(COINS, delay=3), "gosine", "needs each reward in the round of its play"),
-        (team(COINS.with_parameters(delay=2), delay=3), "ucb1", "in two layers"),
-        (team(COINS, per_bandit={"means": [[0.1], [0.1, 0.2]]}), "ucb1", "differ in n_arms"),
-        (team(COINS, per_bandit=[1, 2]), "ucb1", "per_bandit must be like"),
-        (team(COINS, active_links=0.5), "dducb", "needs a fixed mixing matrix"),
-        (team(COINS, network="ring", active_links=[[[0, 2]]]), "ucb1", "does not link"),
-        (team(LINEAR, own_share=0.5), "linucb", "another context"),
-        (team(LINEAR, network="ring"), "dis_linucb", "needs a server"),
-        (team(LINEAR, delay=3), PooledLinUCB, "update needs the context"),
+        (make_team(agent("ucb1")), "ucb1", "of must be an environment"),
+        (make_team(COINS, None), "ucb1", "n_learners is missing"),
+        (make_team(make_team(COINS)), "ucb1", "does not support multi-agent"),
+        (make_team(COINS, arrival="users"), "ucb1", "needs a table of ratings"),
+        (make_team(COINS, arrival="random"), "gossip", "needs all learners to play"),
+        (make_team(COINS, delay=3), "gosine", "needs each reward in the round of its play"),
+        (make_team(COINS.with_parameters(delay=2), delay=3), "ucb1", "in two layers"),
+        (make_team(COINS, per_bandit={"means": [[0.1], [0.1, 0.2]]}), "ucb1", "differ in n_arms"),
+        (make_team(COINS, per_bandit=[1, 2]), "ucb1", "per_bandit must be like"),
+        (make_team(COINS, active_links=0.5), "dducb", "needs a fixed mixing matrix"),
+        (make_team(COINS, network="ring", active_links=[[[0, 2]]]), "ucb1", "does not link"),
+        (make_team(LINEAR, own_share=0.5), "linucb", "another context"),
+        (make_team(LINEAR, network="ring"), "dis_linucb", "needs a server"),
+        (make_team(LINEAR, delay=3), PooledLinUCB, "update needs the context"),
     ],
 )
 def test_invalid_combination_is_rejected_in_one_line(spec, agent_spec, message):

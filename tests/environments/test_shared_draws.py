@@ -83,12 +83,12 @@ def test_learners_share_world_rng_and_not_rng(cls):
     assert not note
 
 
-def test_the_run_says_what_learners_share_without_world_rng():
+def test_note_names_the_shared_draws_without_world_rng():
     assert "share all draws of the constructor, and no later draw" in play(team(OneGenerator))[1]
 
 
 @pytest.mark.parametrize("cls", [Seasons, GlobalNoise, OneGenerator])
-def test_a_learner_has_the_rewards_of_an_environment_that_is_built_alone(cls):
+def test_learner_has_the_rewards_of_an_environment_that_is_built_alone(cls):
     streams = Streams(7, 3, first=2)
     together = team(cls, n_bandits=2).build(streams)
     alone = environment(cls).build(LearnerStreams(streams, bandit=1, learner=3))
@@ -113,7 +113,7 @@ def test_one_spare_object_serves_all_learners():
     assert len(built) == 1 + 4 * 3
 
 
-def test_a_sum_of_conjectured_bounds_is_conjectured():
+def test_sum_of_conjectured_bounds_is_conjectured():
     class Bounded(Seasons):
         def bound(self):
             return Bound("guess", np.array([1.5]), status="conjectured")
@@ -172,7 +172,7 @@ def test_only_the_bandit_of_the_arriving_learner_takes_a_step(cls, layer, arriva
     assert regret == pytest.approx(plays * (plays - 1) / 2)
 
 
-def test_a_job_can_be_sent_between_processes_after_playing_a_plain_environment():
+def test_job_can_be_sent_between_processes_after_playing_a_plain_environment():
     arriving = team(Wear, arrival="random")
     (cell,) = Experiment(name="sent", environments=[arriving], agents=[FIRST_ARM], horizon=5, replications=2).cells()
     job = SimulationJob(cell)
@@ -193,7 +193,7 @@ def test_state_that_cannot_be_restored_is_refused():
         play(team(History, n_bandits=2, arrival="random"))
 
 
-def test_an_item_is_used_up_in_one_bandit_only():
+def test_item_is_used_up_in_one_bandit_only():
     pools = team("failures", n_bandits=2, arrival="random").build(Streams(size=8))
 
     pools.observe(1)
@@ -213,7 +213,7 @@ def test_time_passes_in_a_built_in_bandit_that_takes_no_step(name):
     assert one_steps["regret"].tolist() == all_step["regret"].tolist()
 
 
-def test_a_plain_learner_knows_the_share_of_rounds():
+def test_plain_learner_knows_the_share_of_rounds():
     class Learner:
         def __init__(self, view):
             self.arm = round(8 * view.arrival_share)
@@ -259,7 +259,7 @@ def test_step_gets_the_logged_reward(layer):
     assert not note
 
 
-def test_a_state_that_follows_a_second_draw_causes_a_warning():
+def test_state_that_follows_a_second_draw_causes_a_warning():
     class SecondDraw(Stock):
         def step(self, arm):
             return super().step(arm, self.outcomes()[1][arm])

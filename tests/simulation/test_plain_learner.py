@@ -40,7 +40,7 @@ class RecordingLearner:
 
 
 def play_learners(spec, rounds, learner=RecordingLearner, **parameters):
-    """The network, and the learners of the first replication."""
+    """Return the network, and the learners of the first replication."""
     register_learner("plain")(learner)
     cell = Cell(spec, agent("plain", **parameters), 1, (rounds,), 2)
     env = cell.build_environment(Streams(1, 2))
@@ -49,6 +49,42 @@ def play_learners(spec, rounds, learner=RecordingLearner, **parameters):
         action = player.act(t)
         player.update(t, action, env.step(t, action))
     return env.network, [player._learners[i, 0] for i in range(3)]
+
+
+def test_view_describes_the_problem():
+    class PlanningLearner(RecordingLearner):
+        uses_horizon = True
+
+    _, gaussian_learners = play_learners(TEAM.with_parameters(rewards="gaussian", sd=0.3), 7, PlanningLearner)
+    _, bernoulli_learners = play_learners(TEAM, 7)
+
+    view = gaussian_learners[1].view
+    assert (view.number, view.n_learners, view.n_arms, view.arrival_share) == (1, 3, 2, 1.0)
+    assert (view.noise_sd, view.reward_range, view.horizon) == (0.3, None, 7)
+
+    view = bernoulli_learners[1].view
+    assert (view.noise_sd, view.reward_range, view.horizon) == (None, (0.0, 1.0), None)
+
+
+def test_server_gets_the_learners_parameters_and_replies_after_two_delays():
+    class Server:
+        def __init__(self, view, *, every=1):
+            self.every = every
+            self.replies = {}
+
+        def receive(self, t, sender, message):
+            self.replies[sender] = self.every * message
+
+        def send(self, t):
+            return self.replies
+
+    class Client(RecordingLearner):
+        server = Server
+
+    _, learners = play_learners(TEAM.with_parameters(network="server", delay=2), 9, Client, every=5)
+
+    assert [learner.view.neighbours for learner in learners] == [(3,)] * 3
+    assert [learner.heard for learner in learners] == [[(9, 3, [5 * number, 5 * 5])] for number in range(3)]
 
 
 def test_messages_are_copied_delayed_and_charged_along_the_graph():
