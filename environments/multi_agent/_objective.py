@@ -37,6 +37,10 @@ class MixedObjective:
         played: FloatArray = np.take_along_axis(self._means, action[:, None], axis=1)[:, 0]
         return self._pay_benchmark() - played
 
+    def compute_gaps(self, action: IntArray) -> FloatArray:
+        """Return the gaps of recommended arms, (N, B)."""
+        return self.compute_regret(action)
+
     def find_best_arms(self) -> IntArray:
         """Return the arms that regret is measured against, (N, B) or (N, 1)."""
         return np.asarray(self._means.argmax(axis=1))
@@ -59,6 +63,10 @@ class FixedArmObjective(MixedObjective):
         deficit = self._totals.max(axis=1, keepdims=True) - self._totals
         self._totals = self._totals + self._means
         return np.asarray((self._means - deficit).max(axis=1))
+
+    def compute_gaps(self, action: IntArray) -> FloatArray:
+        """Return NaN: an adversary's arms have no gaps, so an answer is compared with the best fixed arm."""
+        return np.full(action.shape, np.nan)
 
     def find_best_arms(self) -> IntArray:
         return self._best_at_horizon

@@ -349,7 +349,7 @@ class MultiAgent(Team):
     def _compute_gaps(self, t: int, action: IntArray) -> FloatArray:
         if self._objective is None:
             return super()._compute_gaps(t, action)
-        return self._objective.compute_regret(action)
+        return self._objective.compute_gaps(action)
 
     def best_action(self, t: int) -> IntArray:
         if self._objective is None:

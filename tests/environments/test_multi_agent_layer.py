@@ -260,6 +260,33 @@ def test_mixed_objective_has_no_bounds():
     assert not cell.more_bounds
 
 
+@pytest.mark.parametrize("own_share", [1.0, 0.3])
+def test_answers_leave_the_adversarial_regret_of_other_replications_unchanged(own_share):
+    tables = np.random.default_rng(3).random((3, 40, 4))
+    totals = (own_share * tables + (1 - own_share) * tables.mean(axis=0)).cumsum(axis=1)  # by learner, round and arm
+    clients = make_team("reward_sequence", 3, per_bandit={"rewards": tables}, own_share=own_share)
+
+    class StopsAtRandom:
+        def __init__(self, view):
+            self.rounds_left = view.rng.integers(1, 40)
+            self.best_arm = totals[view.number, -1].argmax()
+
+        def act(self, t):
+            return 1
+
+        def update(self, t, arm, reward):
+            self.rounds_left -= 1
+
+        def answer(self):
+            return None if self.rounds_left > 0 else self.best_arm
+
+    rows = simulate_final_rows(clients, StopsAtRandom, replications=6, extras=("learners",))
+
+    at_stop = totals[rows["learner"], rows["rounds"] - 1]
+    assert rows["regret"].tolist() == pytest.approx(at_stop.max(axis=1) - at_stop[:, 1])
+    assert not rows["wrong"].any()
+
+
 def test_own_share_is_refused_for_an_unknown_benchmark():
     class Hindsight(Bernoulli):
         regret_is_gap = False
