@@ -1,4 +1,4 @@
-"""A job for the scheduler that is no trial, in a module that worker processes can import."""
+"""A scheduler job that is not a trial, in a module that worker processes can import."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from bandits.scheduler.jobs import Job, Output
 
 @dataclass(frozen=True)
 class Probe(Job):
-    """Computes on the stand-in for CUDA, if it has a share of a GPU, and tells where it ran.
+    """Computes on the stand-in for CUDA, if it has a share of a GPU, and reports the process and visible GPUs.
 
     Attributes:
-        name: Its key and label.
-        gpus: Its share.
-        bad_index: Whether it reads beyond the end of a tensor.
-        out_of_memory: Whether it fails as if its share were full.
+        name: The job's key and label.
+        gpus: The job's share of a GPU.
+        bad_index: Whether the job reads beyond the end of a tensor.
+        out_of_memory: Whether the job raises CUDA's out-of-memory error.
     """
 
     name: str

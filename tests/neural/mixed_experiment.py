@@ -61,9 +61,12 @@ EXPERIMENT = Experiment(
 
 
 def assert_only_the_torch_agent_gets_a_gpu(plugin, settings, out: Path) -> None:
-    """Run it. The torch agent has two weights, three tensors of Adam for each, and three fields of replay."""
+    """Run the experiment, and check where each agent's tensors are."""
     experiment = load_plugin(plugin(PLUGIN, "mixed.py")).EXPERIMENT
+
     assert start(experiment, out, settings).failures == []
+
     log = load(out).to_pandas()
-    seen = log[["agent", "sees_gpu", "tensors_on_gpu", "tensors_on_cpu"]].drop_duplicates().to_numpy().tolist()
-    assert sorted(seen) == [["quarter", 1, 11, 0], ["ucb1", 0, 0, 0]]
+    placements = log[["agent", "sees_gpu", "tensors_on_gpu", "tensors_on_cpu"]].drop_duplicates().to_numpy().tolist()
+    # 11 tensors: two weights, three tensors of Adam for each weight, and three fields of the replay buffer
+    assert sorted(placements) == [["quarter", 1, 11, 0], ["ucb1", 0, 0, 0]]

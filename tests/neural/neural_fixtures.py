@@ -1,4 +1,4 @@
-"""A trial for the machinery's tests: cheap, with a network's shape, and with the ways to break that real ones have."""
+"""Fixtures for tests with torch, and a cheap trial, ``walk``, that can fail as real trials do."""
 
 from __future__ import annotations
 
@@ -80,10 +80,10 @@ register_experiment(
 
 
 @pytest.fixture(autouse=True, scope="module")
-def nothing_runs_apart():
+def no_isolated_calls():
     """Plug-ins are constructed and replayed in this process.
 
-    One of their own would import torch for every command; tests of the scheduler and in tests/chaos have it.
+    A separate process would import torch for every command. The scheduler's tests and tests/chaos cover isolation.
     """
     from bandits.scheduler.isolated_call import IsolatedCall
 
@@ -102,7 +102,7 @@ def no_workers():
 
 
 def forked(code):
-    """Start a process that runs some code. It begins as a worker does: with torch, and nothing of this process."""
+    """Start a process that runs the code. Like a worker, the process has torch and none of this process's state."""
     return processes.start_process(_execute, code)[0]
 
 
@@ -112,7 +112,7 @@ def _execute(connection, code):
 
 @contextmanager
 def no_models_but_in(folder):
-    """Trained weights lie in that folder, and this process neither has models from before nor keeps any afterwards."""
+    """Use the folder as the cache of trained weights, and clear the in-memory model cache before and after."""
     from bandits.neural.trials.model_cache import forget_models
 
     with pytest.MonkeyPatch.context() as patch:
@@ -166,7 +166,7 @@ def walks(plugin):
 
 
 @cache
-def _lines_of_days():
+def _format_power_days():
     from neural_models import written_day
 
     return [",".join(f"{x:.6f}" for x in written_day(day).tolist()) + f":{1 + day % 2}" for day in range(1096)]
@@ -174,11 +174,11 @@ def _lines_of_days():
 
 @pytest.fixture
 def days_of_power(tmp_path, monkeypatch):
-    """A folder with files in the form of sktime's on power demand, whose days are made up."""
+    """A folder of synthetic days in the format of sktime's ItalyPowerDemand files."""
     folder = tmp_path / "sktime" / "datasets" / "data" / "ItalyPowerDemand"
     folder.mkdir(parents=True)
     (tmp_path / "sktime" / "__init__.py").touch()
-    for part, lines in (("TRAIN", _lines_of_days()[:67]), ("TEST", _lines_of_days()[67:])):
+    for part, lines in (("TRAIN", _format_power_days()[:67]), ("TEST", _format_power_days()[67:])):
         head = ["#comment: with a colon", "@seriesLength 24", "@classLabel true 1 2", "@data"]
         (folder / f"ItalyPowerDemand_{part}.ts").write_text("\n".join(head + lines) + "\n")
     monkeypatch.syspath_prepend(tmp_path)
@@ -202,13 +202,13 @@ def offline(monkeypatch):
 @pytest.fixture(scope="module")
 def pipeline(tmp_path_factory):
     """Folder of a tiny Stable Diffusion pipeline, which no test changes."""
-    from tiny_pipelines import saved
+    from tiny_pipelines import save_pipeline
 
-    return saved(tmp_path_factory.mktemp("pipelines") / "tiny")
+    return save_pipeline(tmp_path_factory.mktemp("pipelines") / "tiny")
 
 
 @pytest.fixture
-def alone(plugin):
+def pipeline_study(plugin):
     """An experiment with one trial that uses a pipeline."""
     return plugin(
         "from bandits import NeuralExperiment, trial\n"
@@ -220,7 +220,7 @@ def alone(plugin):
 
 @pytest.fixture
 def unmeasured(monkeypatch):
-    """Cells run without a pilot before, in a third of the time."""
+    """Skip the pilot runs of cells, which cuts the time to a third."""
     from bandits.registry import entries
 
     for entry in entries("trial"):
@@ -229,9 +229,9 @@ def unmeasured(monkeypatch):
 
 @pytest.fixture(scope="module")
 def in_brief():
-    """Judges learn for 3 steps, nobody says how well a network learnt, and COP takes 10 steps.
+    """Shorten training: classifiers train for 3 steps, quality gates are off, and COP takes 10 steps.
 
-    For tests that ask how trials compute, and not what comes out.
+    For tests of how trials compute, where the quality of the result does not matter.
     """
     from bandits.neural.methods.diffusion.constrained import study
     from bandits.neural.methods.diffusion.models import recipes
@@ -247,7 +247,7 @@ def in_brief():
 
 @pytest.fixture(scope="module")
 def few_images(in_brief):
-    """The same, with 64 digits of MNIST to learn from."""
+    """As `in_brief`, with only 64 training images of MNIST."""
     from bandits.neural.methods.diffusion.models import data
     from bandits.neural.methods.representations.images import images
 
@@ -259,4 +259,4 @@ def few_images(in_brief):
         for name in ("painted", "styles"):
             patch.setitem(data._SETS, name, data._SETS[name].__wrapped__)
         yield
-    images.cache_clear()  # or later tests of this process would get the few
+    images.cache_clear()  # or later tests of this process would get the reduced data

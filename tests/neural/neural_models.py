@@ -1,4 +1,4 @@
-"""Closed-form problems on which the methods are tried, in float64, and the smallest trials that use every method."""
+"""Closed-form test problems in float64, and the smallest trials that use every diffusion method."""
 
 from __future__ import annotations
 
@@ -23,14 +23,17 @@ def tensor(values) -> torch.Tensor:
 
 
 def noise(*samples: int, seed: int = 0) -> Noise:
+    """Return a float64 noise source for the given replications (default: replication 0)."""
     return Noise(seed, samples or (0,), dtype=F64)
 
 
 class Drawn:
-    """Noise that was drawn before: each call hands out the next (B, ...)."""
+    """A noise source with scripted draws: each call returns the next tensor of shape (B, ...)."""
 
     def __init__(self, *draws: torch.Tensor) -> None:
-        self._draws, self.device, self.dtype = iter(draws), torch.device("cpu"), F64
+        self._draws = iter(draws)
+        self.device = torch.device("cpu")
+        self.dtype = F64
         self._size = len(draws[0]) if draws else 1
 
     def __len__(self) -> int:
@@ -60,6 +63,7 @@ Y = THREE.A(CODEC.decode(TRUTH))
 
 
 def standard_normal(schedule: Schedule = SD) -> GaussianEps:
+    """Return the exact noise predictor for standard normal data in R^2."""
     return GaussianEps(torch.zeros(2, dtype=F64), torch.eye(2, dtype=F64), schedule)
 
 
@@ -71,7 +75,8 @@ def mixture_eps(schedule: Schedule = SD, size: int = 2) -> GMMEps:
     return GMMEps(tensor([0.5, 0.3, 0.2]), means, covariances, schedule)
 
 
-def restore_plainly(model, noise, steps=3):
+def sample_unguided(model, noise, steps=3):
+    """Sample in R^4 by unguided DDIM steps."""
     diffusion = Diffusion(model, linear(), noise, steps=steps, eta_d=0.5)
 
     def update(z, t, earlier):
@@ -83,7 +88,7 @@ def restore_plainly(model, noise, steps=3):
 
 
 def written_day(day: int) -> torch.Tensor:
-    """24 hours of a made-up day, standardised as in the file of power demand."""
+    """Return the 24 hourly values of a synthetic day, standardised as in the file of power demand."""
     hours = torch.sin(torch.arange(24, dtype=F64) * 0.26 + day) + 0.3 * torch.cos(torch.arange(24, dtype=F64) * day)
     return (hours - hours.mean()) / hours.std()
 
@@ -92,15 +97,14 @@ def written_day(day: int) -> torch.Tensor:
 DIGITS = {"operator": "motion_blur", "steps": 5, "training": 0.004}
 MNIST = {"operator": "random", "steps": 2, "training": 0.002, "precision": "float64"}
 SERIES = {"models": 2, "train_steps": 5, "samples": 2, "steps": 5}
-WEAK = {
-    "cop": {"realism": 0.1, "prior": "ts_eps"}
-}  # of a network that has hardly learnt its descent makes chaos otherwise
+# With a barely trained network, COP's descent is chaotic at the default settings.
+METHOD_OVERRIDES = {"cop": {"realism": 0.1, "prior": "ts_eps"}}
 TRIALS = [
     *(trial("restore_digits", method=method, **DIGITS) for method in RestoreDigits.methods),
     trial("restore_mnist", method="psld", **MNIST),
     *(trial("restore_mixture", method=method, steps=5, chains=4) for method in RestoreMixture.methods),
     *(
-        trial("constrained_series", method=method, **SERIES, **WEAK.get(method, {}))
+        trial("constrained_series", method=method, **SERIES, **METHOD_OVERRIDES.get(method, {}))
         for method in ON_SERIES
         if method != "exact"
     ),
@@ -108,6 +112,6 @@ TRIALS = [
 ]
 
 
-def named(spec) -> str:
-    """A short name of one of them, for a test."""
+def make_test_id(spec) -> str:
+    """Return a short test id for a trial."""
     return "-".join([spec.name, *map(str, spec.parameters.values())][:3])

@@ -1,4 +1,4 @@
-"""What a torch agent keeps on itself, in its optimiser or in a shared encoder does not couple its replications."""
+"""State in a torch agent's attributes, optimiser or shared encoder does not couple replications."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from bandits.errors import PlayError, PolicyFileError
 from bandits.neural.agents import ModuleAgent
 
 PROBLEM = Problem(n_arms=3, context=Context(n_features=4, per_arm=False))
-SIZE = 3
-CONTEXTS = np.random.default_rng(0).normal(size=(6, 4, SIZE))
+REPLICATIONS = 3
+CONTEXTS = np.random.default_rng(0).normal(size=(6, 4, REPLICATIONS))
 
 pytestmark = pytest.mark.filterwarnings("ignore:.* plays its replications in a loop")
 
@@ -35,7 +35,7 @@ class Scheduled(Linear):
         return self.scheduler
 
 
-class ByHand(Linear):
+class ManualDecay(Linear):
     def learn(self, t, context, action, reward):
         if t > 1 and t % 2 == 1:
             self.sgd.param_groups[0]["lr"] *= 0.5
@@ -53,11 +53,11 @@ class OwnScheduler(Linear):
 
 
 def play(cls, loop_from=None):
-    player = cls(PROBLEM, Streams(0, SIZE))
+    player = cls(PROBLEM, Streams(0, REPLICATIONS))
     for t, context in enumerate(CONTEXTS, start=1):
         if t == loop_from:
             player.nets.use_loop()
-        player.update(t, player.act(t, context), Feedback(context[0], np.zeros(SIZE)))
+        player.update(t, player.act(t, context), Feedback(context[0], np.zeros(REPLICATIONS)))
     return player
 
 
@@ -68,34 +68,39 @@ def serve(policy, contexts):
 
 @pytest.mark.filterwarnings("ignore:Detected call of")
 @pytest.mark.parametrize("loop_from", [None, 1, 4])
-@pytest.mark.parametrize("cls", [ByHand, OwnScheduler])
-def test_a_learning_rate_that_the_agent_sets_reaches_every_replication(cls, loop_from):
-    torch.testing.assert_close(play(cls, loop_from).nets.weights, play(Scheduled).nets.weights)
+@pytest.mark.parametrize("cls", [ManualDecay, OwnScheduler])
+def test_learning_rate_set_by_agent_reaches_every_replication(cls, loop_from):
+    actual = play(cls, loop_from).nets.weights
+    expected = play(Scheduled).nets.weights
+
+    torch.testing.assert_close(actual, expected)
 
 
 @pytest.mark.parametrize("vectorised", [True, False])
-@pytest.mark.parametrize("cls", [ByHand, OwnScheduler, Scheduled])
-def test_a_policy_that_keeps_its_optimiser_goes_on_to_the_bit(cls, vectorised, tmp_path):
+@pytest.mark.parametrize("cls", [ManualDecay, OwnScheduler, Scheduled])
+def test_policy_with_stored_optimiser_resumes_bit_for_bit(cls, vectorised, tmp_path):
     register_agent("mine")(type("Mine", (cls,), {"vectorised": vectorised}))
-    whole = Policy("mine", PROBLEM)
-    serve(whole, CONTEXTS)
+    uninterrupted = Policy("mine", PROBLEM)
+    serve(uninterrupted, CONTEXTS)
 
     restarted = Policy("mine", PROBLEM)
     for contexts in np.split(CONTEXTS, [2, 3, 3]):
         restarted.save(tmp_path / "policy.npz")
         restarted = Policy.load(tmp_path / "policy.npz")
         serve(restarted, contexts)
-    torch.testing.assert_close(restarted._agent.nets.weights, whole._agent.nets.weights, rtol=0, atol=0)
+
+    torch.testing.assert_close(restarted._agent.nets.weights, uninterrupted._agent.nets.weights, rtol=0, atol=0)
 
 
-def test_a_policy_whose_network_has_lost_a_weight_is_refused(tmp_path, monkeypatch):
+def test_loading_policy_into_network_without_saved_weight_is_rejected(tmp_path, monkeypatch):
     Policy(Linear, PROBLEM).save(tmp_path / "policy.npz")
     monkeypatch.setattr(Linear, "network", lambda _: nn.Linear(4, 3, bias=False))
+
     with pytest.raises(PolicyFileError, match="nets/bias"):
         Policy.load(tmp_path / "policy.npz")
 
 
-class Stashing(Linear):
+class StoresWidth(Linear):
     def scores(self, net, context):
         self.width = context.norm()
         return net(context)
@@ -104,7 +109,7 @@ class Stashing(Linear):
         return (scores / self.width).softmax(1)
 
 
-class Large(Linear):
+class StoresDesignMatrix(Linear):
     def __init__(self, problem, streams):
         super().__init__(problem, streams)
         self.design = torch.eye(600)
@@ -114,9 +119,11 @@ class Large(Linear):
         return net(context)
 
 
-@pytest.mark.parametrize(("cls", "words"), [(Stashing, "self.width has another value"), (Large, "register_buffer")])
-def test_state_that_cannot_be_kept_for_each_replication_is_refused(cls, words):
-    with pytest.raises(PlayError, match=words):
+@pytest.mark.parametrize(
+    ("cls", "message"), [(StoresWidth, "self.width has another value"), (StoresDesignMatrix, "register_buffer")]
+)
+def test_per_replication_state_in_plain_attribute_is_rejected(cls, message):
+    with pytest.raises(PlayError, match=message):
         play(cls)
 
 
@@ -140,14 +147,14 @@ class Counting(Linear):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("cls", [Centred, Counting])
-def test_code_for_the_batch_that_mixes_replications_is_refused(cls):
+def test_batched_code_that_mixes_replications_is_rejected(cls):
     with pytest.raises(PlayError, match="replications share state"):
         simulate(environment("classification", data="breast_cancer"), agent(cls), horizon=100, replications=4)
 
 
 @pytest.mark.slow  # it imports peft
-@pytest.mark.parametrize("start", ["pissa", "olora"])
-def test_adapters_that_rewrite_base_weights_leave_the_shared_encoder_as_it_was(start):
+@pytest.mark.parametrize("initialisation", ["pissa", "olora"])
+def test_adapters_that_rewrite_base_weights_leave_shared_encoder_unchanged(initialisation):
     peft = pytest.importorskip("peft")
     encoder = nn.Sequential(nn.Linear(4, 8), nn.Tanh(), nn.Linear(8, 3)).requires_grad_(False).eval()
     before = deepcopy(encoder)
@@ -157,11 +164,15 @@ def test_adapters_that_rewrite_base_weights_leave_the_shared_encoder_as_it_was(s
             return encoder
 
         def network(self):
-            return peft.get_peft_model(encoder, peft.LoraConfig(r=2, target_modules=["0"], init_lora_weights=start))
+            return peft.get_peft_model(
+                encoder, peft.LoraConfig(r=2, target_modules=["0"], init_lora_weights=initialisation)
+            )
 
-    nets = Adapted(PROBLEM, Streams(0, SIZE)).nets
-    x = torch.eye(4).expand(SIZE, 4, 4)
+    nets = Adapted(PROBLEM, Streams(0, REPLICATIONS)).nets
+    x = torch.eye(4).expand(REPLICATIONS, 4, 4)
+
     torch.testing.assert_close(nets(x), before(x))
     assert nets[1].base_model.model[2].weight is encoder[2].weight
+
     play(Adapted)
     torch.testing.assert_close(encoder.state_dict(), before.state_dict(), rtol=0, atol=0)

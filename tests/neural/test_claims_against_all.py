@@ -1,4 +1,4 @@
-"""A claim about the reference itself: the opening sentence compares it with every other trial, by each headline."""
+"""Claims about the reference trial: the verdict compares the reference with every other trial, by each headline."""
 
 from __future__ import annotations
 
@@ -34,18 +34,21 @@ EXPERIMENT = NeuralExperiment(name="rivals", trials=TRIALS, about=OURS, against=
 '''
 
 
-def test_the_sentence_sorts_the_rivals_by_their_outcome_in_each_metric(bandits, plugin, no_workers, own_cache):
-    answer = bandits("run", plugin(STUDY), "--backend", "serial", "--out", "run")
-    assert answer.out.splitlines()[0] == (
+def test_verdict_groups_rivals_by_outcome_in_each_metric(bandits, plugin, no_workers, own_cache):
+    result = bandits("run", plugin(STUDY), "--backend", "serial", "--out", "run")
+
+    assert result.out.splitlines()[0] == (
         "This run: In seconds, ours is better than slow; not separated from same; worse than strong; not comparable "
         "with broken. In accuracy, ours is better than broken; not separated from slow and same; worse than strong."
     )
 
 
 @pytest.mark.slow
-def test_the_figure_has_each_trial_at_its_two_means(bandits, plugin, no_workers, own_cache):
+def test_trade_off_plot_places_trials_at_metric_means(bandits, plugin, no_workers, own_cache):
     bandits("run", plugin(STUDY), "--backend", "serial", "--out", "run")
+
     (axis,) = draw_trade_off(load("run")).axes
+
     points = {bars.get_label(): bars.lines[0].get_xydata()[0].tolist() for bars in axis.containers}
     assert points["slow"] == pytest.approx([9, 1], abs=1)
     assert points["strong"] == pytest.approx([-9, 9], abs=1)

@@ -1,4 +1,4 @@
-"""The trials that pages show around diffusers, PEFT, TensorBoard and DeepInverse run as they stand there."""
+"""The documentation's examples for diffusers, PEFT, experiment trackers and DeepInverse run as printed."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ REFERENCE = snippets.ROOT / "docs/reference/neural-trials.md"
 
 
 @pytest.fixture
-def ran(tmp_path, no_workers):
-    """Save a file of a page, and run a trial that it defines."""
+def run_example(tmp_path, no_workers):
+    """A function that saves a page's example file and runs the given trials."""
 
     def run(file: str, *trials, replications: int, page=PAGE):
         (text,) = [block.text for block in snippets.blocks(page) if block.file == file]
@@ -33,17 +33,22 @@ def ran(tmp_path, no_workers):
     return run
 
 
-def test_a_trial_around_a_pipeline_of_diffusers(ran, pipeline):
+def test_diffusers_example_generates_distinct_images(run_example, pipeline):
     settings = {"model": str(pipeline), "steps": 2, "prompt": "abc"}
-    log = ran("guided.py", *(trial("guided", weight=weight, **settings) for weight in (1.0, 3.0)), replications=3)
+
+    log = run_example(
+        "guided.py", *(trial("guided", weight=weight, **settings) for weight in (1.0, 3.0)), replications=3
+    )
+
     assert (log.summary()["replications"] == 3).all()
-    (images, other) = (log.kept(facts)["image"] for facts in log.trials)
+
+    (images, guided_images) = (log.kept(facts)["image"] for facts in log.trials)
     assert images[0].shape == (3, 16, 16)
     assert not (images[0] == images[1]).all(), "each replication begins with noise of its own"
-    assert not (images[0] == other[0]).all()
+    assert not (images[0] == guided_images[0]).all()
 
 
-def test_the_search_for_an_adapter_ends_with_one_that_peft_loads(bandits, monkeypatch):
+def test_lora_search_example_saves_adapter_that_peft_loads(bandits, monkeypatch):
     """With a tiny DistilBERT; tests/pretrained has the real one."""
     from transformers import BertTokenizer, DistilBertConfig, DistilBertModel
 
@@ -53,14 +58,17 @@ def test_the_search_for_an_adapter_ends_with_one_that_peft_loads(bandits, monkey
     config = DistilBertConfig(vocab_size=len(words), dim=8, hidden_dim=8, n_layers=1, n_heads=1)
     DistilBertModel(config).save_pretrained("tiny")
     monkeypatch.setattr("bandits.io.plugins.user_code.UserCode.travels", False)  # so it runs in this process
-    found = lora_page.tuned(bandits, "--model", "tiny", "--budget", 3, "--backend", "serial")
-    assert {trial["step"] for trial in found["trials"]} == {8, 32}
+
+    search = lora_page.tuned(bandits, "--model", "tiny", "--budget", 3, "--backend", "serial")
+
+    assert {trial["step"] for trial in search["trials"]} == {8, 32}
+
     loss = lora_page.held_out_loss(runpy.run_path("predict.py"))
-    assert loss == pytest.approx(found["trials"][0]["mean"], rel=1e-5)
+    assert loss == pytest.approx(search["trials"][0]["mean"], rel=1e-5)
 
 
 @pytest.fixture
-def tracked(ran, tmp_path, monkeypatch):
+def run_with_listener(run_example, tmp_path, monkeypatch):
     """Run the first trial with a listener of the reference; return the logged values of each replication."""
 
     def run(file: str):
@@ -68,61 +76,79 @@ def tracked(ran, tmp_path, monkeypatch):
         (listener,) = [block.text for block in snippets.blocks(REFERENCE) if block.file == file]
         (tmp_path / file).write_text(listener)
         load_plugin(tmp_path / file)
-        log = ran("my_trial.py", trial("my_trial"), replications=2)
+        log = run_example("my_trial.py", trial("my_trial"), replications=2)
         return log.to_pandas("norm").groupby("replication")["value"].apply(list)
 
     return run
 
 
 @pytest.mark.filterwarnings("ignore")  # the trackers' own
-def test_mlflow_has_a_finished_run_for_each_replication(tracked, tmp_path, monkeypatch):
+def test_mlflow_has_a_finished_run_for_each_replication(run_with_listener, tmp_path, monkeypatch):
     monkeypatch.setenv("MLFLOW_DISABLE_TELEMETRY", "true")
     monkeypatch.setenv("MLFLOW_TRACKING_URI", f"sqlite:///{tmp_path}/mlflow.db")
     mlflow = pytest.importorskip("mlflow", reason="no mlflow")
-    logged, client = tracked("to_mlflow.py"), mlflow.MlflowClient()
+
+    logged = run_with_listener("to_mlflow.py")
+    client = mlflow.MlflowClient()
+
     runs = sorted(client.search_runs(["0"]), key=lambda run: run.info.run_name)
     assert [(run.info.status, run.data.params) for run in runs] == [("FINISHED", {"d": "8"})] * 2
-    assert [[one.value for one in client.get_metric_history(run.info.run_id, "norm")] for run in runs] == list(logged)
+
+    histories = [client.get_metric_history(run.info.run_id, "norm") for run in runs]
+    assert [[point.value for point in history] for history in histories] == list(logged)
 
 
 @pytest.mark.filterwarnings("ignore")
-def test_offline_wandb_keeps_every_metric(tracked, tmp_path, monkeypatch):
+def test_offline_wandb_keeps_every_metric(run_with_listener, tmp_path, monkeypatch):
     monkeypatch.setenv("WANDB_MODE", "offline")
     monkeypatch.setenv("WANDB_ERROR_REPORTING", "false")
     pytest.importorskip("wandb", reason="no wandb")
-    logged = tracked("to_wandb.py")
+
+    logged = run_with_listener("to_wandb.py")
+
     files = [file.read_bytes() for file in tmp_path.glob("wandb/offline-run-*/*.wandb")]
-    kept = [sum(all(repr(value).encode() in file for value in values) for file in files) for values in logged]
-    assert len(files) == 2 and kept == [1, 1]
+    files_per_replication = [
+        sum(all(repr(value).encode() in file for value in values) for file in files) for values in logged
+    ]
+    assert len(files) == 2
+    assert files_per_replication == [1, 1]
 
 
-def test_tensorboard_shows_what_a_trial_logs(tracked, tmp_path):
+def test_tensorboard_receives_logged_metrics(run_with_listener, tmp_path):
     events = pytest.importorskip("tensorboard.backend.event_processing.event_accumulator", reason="no tensorboard")
-    logged = tracked("to_tensorboard.py")
+
+    logged = run_with_listener("to_tensorboard.py")
+
     for replication in (0, 1):
         (file,) = tmp_path.glob(f"tensorboard/*/{replication}/events*")
         written = events.EventAccumulator(str(file)).Reload().Scalars("norm")
-        assert [one.step for one in written] == [1, 2, 3]
-        assert [one.value for one in written] == pytest.approx(logged[replication])
+        assert [point.step for point in written] == [1, 2, 3]
+        assert [point.value for point in written] == pytest.approx(logged[replication])
 
 
-def test_methods_of_deepinverse(ran):
+def test_deepinverse_example_runs_methods_and_operator(run_example):
     pytest.importorskip("deepinv", reason="deepinv is not installed")
     methods = ("deepinv_dps", "deepinv_diffpir", "dps")
     trials = [trial("restore_mnist", method=method, steps=3, training=0.001) for method in methods]
     trials += [trial("restore_mnist", method="dps", operator="deepinv_blur", steps=3, training=0.001)]
-    log = ran("deepinv_methods.py", *trials, replications=2, page=snippets.ROOT / "docs/reference/diffusion-models.md")
+
+    log = run_example(
+        "deepinv_methods.py", *trials, replications=2, page=snippets.ROOT / "docs/reference/diffusion-models.md"
+    )
+
     calls = log.to_pandas("nfe_forward")
     assert (calls["value"] == 3).all()
     assert len(calls) == 8
     assert log.to_pandas("psnr")["value"].notna().all()
 
 
-def test_the_file_for_deepinverse_imports_names_that_exist():
-    """The test above is skipped where deepinv is not installed; this one is not."""
+def test_deepinverse_example_imports_existing_names():
+    """Unlike the test above, this test runs without deepinv."""
     pytest.importorskip("torch", reason="torch is not installed")
     blocks = snippets.blocks(snippets.ROOT / "docs/reference/diffusion-models.md")
     (text,) = [block.text for block in blocks if block.file == "deepinv_methods.py"]
     imports = [line for line in text.splitlines() if line.startswith("from bandits")]
+
     assert imports
+
     exec("\n".join(imports), {})

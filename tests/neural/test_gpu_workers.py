@@ -1,4 +1,4 @@
-"""Worker processes with GPUs, which are stand-ins: what they see, and when they are replaced."""
+"""Worker processes on stand-in GPUs: visible devices, and replacement after CUDA errors."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from bandits.scheduler.tasks import Result, Task
 from bandits.scheduler.worker import Worker
 from bandits.version import __version__
 
-CALL_APART = IsolatedCall.__call__  # before `neural_fixtures` replaces it
+ISOLATED_CALL = IsolatedCall.__call__  # before `neural_fixtures` replaces it
 
 pytestmark = pytest.mark.skipif(torch.cuda.is_available(), reason="workers would take the real GPUs for the stand-in's")
 
@@ -50,7 +50,7 @@ EXPERIMENT = NeuralExperiment(name="counting", trials=[trial("counting")], repli
 '''
 
 
-def results_of(jobs, settings):
+def run_jobs(jobs, settings):
     """Run jobs as one task each, and return their results by name."""
     queue = TaskQueue([])
     for job in jobs:
@@ -60,29 +60,35 @@ def results_of(jobs, settings):
 
 
 @pytest.mark.parametrize("backend", ["serial", "pool"])
-def test_a_device_side_assert_fails_only_its_own_job(stand_in, backend):
+def test_device_side_assert_fails_only_offending_job(stand_in, backend):
     jobs = [Probe("before", 1.0), Probe("guilty", 1.0, bad_index=True), Probe("after", 1.0), Probe("last", 1.0)]
-    results = results_of(jobs, Settings(backend, workers=1))
+
+    results = run_jobs(jobs, Settings(backend, workers=1))
+
     assert [name for name, result in results.items() if result.cause] == ["guilty"]
     assert "device-side assert" in results["guilty"].cause
+
     before, after, last = (results[name].facts["process"] for name in ("before", "after", "last"))
     assert before != after == last
     assert (before == os.getpid()) == (backend == "serial")
 
 
-def test_a_spoiled_worker_of_ray_answers_and_then_ends(stand_in, monkeypatch):
+def test_ray_worker_with_broken_cuda_returns_result_and_exits(stand_in, monkeypatch):
     monkeypatch.setattr(ray_relay, "_cuda_broken", threading.Event())
     monkeypatch.setattr(ray_relay, "threading", mock.Mock())  # for its timer
     monkeypatch.setattr(ray_relay, "os", mock.Mock(_exit=sys.exit))
     execute = partial(ray_relay.execute_on_node, code=NOTHING, version=__version__)
+
     result, _ = execute(Task(Probe("guilty", 1.0, bad_index=True), 0, 1))
+
     assert result.cuda_broken
+
     ray_relay.threading.Timer.return_value.start.assert_called_once()
     with pytest.raises(SystemExit):
         execute(Task(Probe("innocent", 1.0), 0, 1))
 
 
-def test_on_ray_a_task_is_not_blamed_for_the_end_of_a_spoiled_worker(monkeypatch):
+def test_ray_retries_task_lost_to_exit_of_worker_with_broken_cuda(monkeypatch):
     guilty, innocent = (Task(Probe(name, 1.0), 0, 1) for name in ("guilty", "innocent"))
     cuda_broken = Result(guilty, None, cuda_broken=True)
     death = Result(innocent, None, died=True)
@@ -90,39 +96,48 @@ def test_on_ray_a_task_is_not_blamed_for_the_end_of_a_spoiled_worker(monkeypatch
     monkeypatch.setattr(ray_backend, "need_ray", lambda: None)
     monkeypatch.setattr(ray_backend, "start_process", lambda *_, **__: (mock.Mock(), mock.Mock()))
     monkeypatch.setattr(ray_backend, "_RelayPipe", lambda *_: pipe)
+
     results = list(ray_backend.RayBackend(1).run(partial(next, iter([guilty, innocent]), None)))
+
     assert [call.args[0] for call in pipe.send.call_args_list] == [guilty, innocent, innocent]
-    assert results == [cuda_broken, death], "one death is excused, and the second is its own"
+    assert results == [cuda_broken, death], "the first death is excused, and the second counts against the task"
 
 
-def test_each_job_sees_only_its_own_gpus_and_jobs_without_one_use_the_other_cores(stand_in, monkeypatch):
+def test_jobs_see_only_assigned_gpus_and_cpu_jobs_use_remaining_cores(stand_in, monkeypatch):
     jobs = [Probe("numpy", 0.0), Probe("two", 2.0), Probe("half", 0.5), Probe("numpy too", 0.0)]
     handed_out = []
     send = Worker.send
     monkeypatch.setattr(Worker, "send", lambda worker, task: handed_out.append(task.job.key) or send(worker, task))
-    results = results_of(jobs, Settings("pool", workers=2))
+
+    results = run_jobs(jobs, Settings("pool", workers=2))
+
     assert handed_out[:2] == ["two", "numpy"], "the GPUs have room for one worker"
+
     seen = {name: result.facts["visible"] for name, result in results.items()}
     assert seen == {"numpy": "", "two": "0,1", "half": "0", "numpy too": ""}
 
 
-def test_any_job_that_runs_out_of_its_share_is_told_the_remedy(stand_in):
-    (result,) = results_of([Probe("greedy", 0.25, out_of_memory=True)], Settings("serial")).values()
+def test_out_of_memory_error_suggests_larger_gpu_share(stand_in):
+    (result,) = run_jobs([Probe("greedy", 0.25, out_of_memory=True)], Settings("serial")).values()
+
     assert result.cause.endswith("it may use only 0.25 of the GPU's memory: give --gpus-per-job 0.5")
 
 
-def test_verify_gives_a_job_the_gpus_that_the_run_gave_it(stand_in, plugin, tmp_path, monkeypatch):
-    monkeypatch.setattr(IsolatedCall, "__call__", CALL_APART)
+def test_verify_uses_gpu_share_of_original_run(stand_in, plugin, tmp_path, monkeypatch):
+    monkeypatch.setattr(IsolatedCall, "__call__", ISOLATED_CALL)
     experiment = load_plugin(plugin(PLUGIN, "counting.py")).EXPERIMENT
+
     assert start(experiment, tmp_path / "run", Settings(gpus_per_job=1)).failures == []
     assert load(tmp_path / "run").to_pandas("gpus")["value"].tolist() == [1]
+
     (finding,) = verify(tmp_path / "run")
     assert finding.ok, finding.why
 
 
-def test_an_isolated_call_that_breaks_cuda_does_not_fail_the_next(stand_in, plugin):
+def test_isolated_call_that_breaks_cuda_does_not_fail_the_next(stand_in, plugin):
     load_plugin(plugin(PLUGIN, "counting.py"))  # without code of a user, calls stay in this process
-    with IsolatedCall() as apart:
+
+    with IsolatedCall() as isolated_call:
         with pytest.raises(RuntimeError, match="device-side assert"):
-            CALL_APART(apart, "replaying", Probe("guilty", 1.0, bad_index=True).run, 0, 1)
-        assert CALL_APART(apart, "replaying", Probe("innocent", 1.0).run, 0, 1).facts["visible"] == "0"
+            ISOLATED_CALL(isolated_call, "replaying", Probe("guilty", 1.0, bad_index=True).run, 0, 1)
+        assert ISOLATED_CALL(isolated_call, "replaying", Probe("innocent", 1.0).run, 0, 1).facts["visible"] == "0"

@@ -18,7 +18,7 @@ from bandits.neural.trials.cells import TrialCell
 from bandits.runs import code_state, resume, start
 from bandits.scheduler import Settings
 
-HERE = Settings(backend="serial", debug=True)
+IN_PROCESS = Settings(backend="serial", debug=True)
 
 
 @pytest.fixture(autouse=True)
@@ -50,7 +50,7 @@ def read_losses(folder):
 
 @pytest.mark.parametrize("batch_size", [None, 3])
 def test_trial_without_at_once_runs_once_for_each_replication(tmp_path, batch_size):
-    start(declare_study(lambda batch: torch.rand(())), tmp_path, HERE, batch=batch_size)
+    start(declare_study(lambda batch: torch.rand(())), tmp_path, IN_PROCESS, batch=batch_size)
 
     assert len(set(read_losses(tmp_path))) == 4
     assert "warning" not in str(load(tmp_path))
@@ -65,17 +65,17 @@ def test_fixed_seed_is_reported_across_parts(bandits, tmp_path, set_seed, expect
         set_seed(42)
         return batch.noise("data").normal(1)[:, 0]
 
-    start(declare_study(compute_loss).replace(replications=1), tmp_path / "run", HERE)
+    start(declare_study(compute_loss).replace(replications=1), tmp_path / "run", IN_PROCESS)
     assert "warning" not in bandits("show", "run").out
 
-    resume(tmp_path / "run", HERE, replications=2)
+    resume(tmp_path / "run", IN_PROCESS, replications=2)
     assert expected in bandits("show", "run").out
 
 
 def test_seed_of_the_replication_causes_no_warning(tmp_path):
     study = declare_study(lambda batch: torch.rand((), generator=torch.manual_seed(batch.seed32)), widths=(3, 5))
 
-    start(study, tmp_path, HERE)
+    start(study, tmp_path, IN_PROCESS)
 
     assert "warning" not in str(load(tmp_path))
 
@@ -88,7 +88,7 @@ def test_seed_of_the_replication_causes_no_warning(tmp_path):
     ],
 )
 def test_equal_results_are_reported(tmp_path, compute_loss, at_once, expected):
-    start(declare_study(compute_loss, at_once=at_once), tmp_path, HERE)
+    start(declare_study(compute_loss, at_once=at_once), tmp_path, IN_PROCESS)
 
     assert expected in str(load(tmp_path))
 
@@ -98,10 +98,10 @@ def test_only_copied_replications_cannot_be_resumed(tmp_path, monkeypatch, shape
     study = declare_study(lambda batch: torch.rand(shape if batch.size == 4 else ()))
     with monkeypatch.context() as patch:
         patch.setattr(TrialCell, "takes_batches", True)  # as up to 0.6.0
-        start(study, tmp_path, HERE)
+        start(study, tmp_path, IN_PROCESS)
 
     with pytest.raises(RunFolderError, match="copied") if is_refused else nullcontext():
-        resume(tmp_path, HERE, replications=5)
+        resume(tmp_path, IN_PROCESS, replications=5)
 
     assert len(read_losses(tmp_path)) == (4 if is_refused else 5)
 
@@ -168,14 +168,14 @@ def test_sweep_gives_the_same_numbers_in_both_orders(tmp_path):
 
     study = declare_study(compute_loss, widths=(5, 3, 7))
 
-    start(study, tmp_path / "forward", HERE)
-    start(study.replace(trials=study.trials[::-1]), tmp_path / "backward", HERE)
+    start(study, tmp_path / "forward", IN_PROCESS)
+    start(study.replace(trials=study.trials[::-1]), tmp_path / "backward", IN_PROCESS)
 
     assert len(set(read_losses(tmp_path / "forward"))) == 12
     assert read_losses(tmp_path / "forward") == read_losses(tmp_path / "backward")
 
 
-def test_setting_of_a_cached_loader_applies_to_each_batch_that_uses_the_model(tmp_path):
+def test_setting_of_cached_loader_applies_to_each_batch_that_uses_model(tmp_path):
     def load_model():
         torch.set_default_dtype(torch.float64)
         return torch.nn.Linear(1, 1)
@@ -185,12 +185,12 @@ def test_setting_of_a_cached_loader_applies_to_each_batch_that_uses_the_model(tm
             batch.model("double precision", load_model)
         return torch.ones(()).element_size()
 
-    start(declare_study(count_bytes, widths=(3, 5)), tmp_path, HERE)
+    start(declare_study(count_bytes, widths=(3, 5)), tmp_path, IN_PROCESS)
 
-    assert read_losses(tmp_path) == [8] * 4 + [4] * 4
+    assert read_losses(tmp_path) == [8] * 4 + [4] * 4  # float64 at width 3, and float32 at width 5
 
 
-def test_setting_of_an_import_stays_with_a_warning(tmp_path, monkeypatch):
+def test_setting_changed_by_import_stays_with_warning(tmp_path, monkeypatch):
     (tmp_path / "tuned_kernels.py").write_text("import torch\ntorch.backends.cudnn.benchmark = True")
     monkeypatch.syspath_prepend(tmp_path)
     monkeypatch.setattr(torch.backends.cudnn, "benchmark", False)
@@ -204,7 +204,7 @@ def test_setting_of_an_import_stays_with_a_warning(tmp_path, monkeypatch):
     assert torch.get_default_dtype() == torch.float32
 
 
-def test_try_of_a_search_does_not_inherit_settings():
+def test_search_evaluation_does_not_inherit_torch_settings():
     def count_bytes(x):
         size = torch.ones(()).element_size()
         torch.set_default_dtype(torch.float64)

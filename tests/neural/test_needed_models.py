@@ -1,4 +1,4 @@
-"""Trials that need trained models: trained before, once, and found out where they are others."""
+"""Trials that need trained models: training happens once and first, and changed weights are detected."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ from bandits.scheduler.settings import Settings
 pytestmark = pytest.mark.usefixtures("own_cache", "no_workers")
 
 
-def digest_of_tensors(tensors):
+def hash_tensors(tensors):
     model = torch.nn.Module()
     model.state_dict = lambda: tensors
     return hash_weights(model)
 
 
-TRAINED = """
+PLUGIN = """
 from bandits import register_trial
 from bandits.neural.experiment import Training
 
@@ -58,28 +58,32 @@ class Reconstruct:
 
 @pytest.fixture
 def experiment(plugin):
-    load_plugin(plugin(TRAINED))
+    load_plugin(plugin(PLUGIN))
     trials = [trial("reconstruct"), trial("reconstruct", model_seed=1)]
     return NeuralExperiment(name="trained", trials=trials, replications=5)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("backend", ["serial", "pool"])
-def test_trials_have_their_models_trained_before(experiment, tmp_path, backend):
+def test_needed_models_are_trained_before_trials(experiment, tmp_path, backend):
     run = start(experiment, tmp_path / "run", Settings(backend, workers=2))
+
     assert [cell.label for cell in run.cells[:2]] == [f"train ae16(seed={s}, steps=40, width=32)" for s in (0, 1)]
+
     log = bandits.load(tmp_path / "run")
     assert len(log.trials) == 2
+
     curve = log.rows(log.cells[0]).to_pandas()
     assert set(curve["metric"]) == {"loss", "round_trip_mse"}
+
     loss = curve[curve["metric"] == "loss"].set_index("step")["value"]
     assert loss.index[-1] == 40
     assert loss.iloc[-1] < 0.8 * loss.iloc[0]
     assert resume(tmp_path / "run").failures == []
 
 
-def test_a_trial_whose_model_cannot_be_trained_waits_for_it(plugin, tmp_path, bandits):
-    text = TRAINED.replace('"steps": 40', '"steps": 40, "rate": 1e30').replace("steps=40", "steps=40, rate=1e30")
+def test_failed_training_blocks_only_dependent_trial(plugin, tmp_path, bandits):
+    text = PLUGIN.replace('"steps": 40', '"steps": 40, "rate": 1e30').replace("steps=40", "steps=40, rate=1e30")
     path = plugin(
         text
         + """
@@ -88,29 +92,26 @@ both = [trial("reconstruct"), trial("gaussian_ddim")]
 register_experiment(NeuralExperiment(name="poor", trials=both, replications=2))
 """
     )
-    ran = bandits("run", "poor", "--plugin", path, "--out", tmp_path / "poor")
-    assert ran.code == 1
-    assert ran.err.count("lower its rate") == 2  # as it happens, and at the end; not again in the trial
-    assert re.search("1 task.*1 of 3 cells.*1 wait", ran.err)
+
+    result = bandits("run", "poor", "--plugin", path, "--out", tmp_path / "poor")
+
+    assert result.code == 1
+    assert result.err.count("lower its rate") == 2  # as it happens, and at the end; not again in the trial
+    assert re.search("1 task.*1 of 3 cells.*1 wait", result.err)
+
     log = load(tmp_path / "poor")
     assert [log.rows(facts).num_rows > 0 for facts in log.trials] == [False, True]
 
 
 @pytest.mark.parametrize(
-    ("needs", "says"),
+    ("needs", "message"),
     [
         ('[Training("ae61")]', "'ae61'.*'ae16'"),
         ("[Training(None)]", "no recipe is registered as 'None'."),
         ('[Training("ae16", 0, {"stepps": 3})]', "'ae16'.*'stepps'.*'steps'"),
         ('[Training("ae16", 0, {"steps": 0})]', "'steps'.*'ae16' must be a whole number of at le"),
-        (
-            '[Training("ae16", 0, {"rate": "fast"})]',
-            "'rate'.*'ae16' .*positive and finite, got",
-        ),
-        (
-            '[Training("pix_eps", 0, {"schedule": "cosine"})]',
-            "'schedule'.*'pix_eps' .*linear, sc",
-        ),
+        ('[Training("ae16", 0, {"rate": "fast"})]', "'rate'.*'ae16' .*positive and finite, got"),
+        ('[Training("pix_eps", 0, {"schedule": "cosine"})]', "'schedule'.*'pix_eps' .*linear, sc"),
         ('[Training("unet_eps", 0, {"width": 12})]', "'width'.*'unet_eps' .*multiple of 8, got 12"),
         ('[Training("ae16", -1)]', "seed .*least 0"),
         ('["ae16"]', "needs.*Training.*got 'ae16'"),
@@ -118,23 +119,25 @@ register_experiment(NeuralExperiment(name="poor", trials=both, replications=2))
         ("[1 / 0]", "needs.*ZeroDivisionError: division by zero"),
     ],
 )
-def test_a_wrong_need_is_refused_before_anything_runs(plugin, bandits, tmp_path, needs, says):
-    text = TRAINED.replace('[Training("ae16", self.model_seed, {"steps": 40, "width": 32})]', needs)
+def test_invalid_training_request_is_rejected_before_run(plugin, bandits, tmp_path, needs, message):
+    text = PLUGIN.replace('[Training("ae16", self.model_seed, {"steps": 40, "width": 32})]', needs)
     declared = """
 from bandits import NeuralExperiment, register_experiment, trial
 register_experiment(NeuralExperiment(name="wrong", trials=[trial("reconstruct")], replications=2))
 """
-    ran = bandits("run", "wrong", "--plugin", plugin(text + declared), "--out", tmp_path / "run")
-    assert ran.code == 2
-    assert ran.err.startswith("error: trial reconstruct")
-    assert re.search(says, ran.err)
-    assert ran.err.count("\n") == 1
+
+    result = bandits("run", "wrong", "--plugin", plugin(text + declared), "--out", tmp_path / "run")
+
+    assert result.code == 2
+    assert result.err.startswith("error: trial reconstruct")
+    assert re.search(message, result.err)
+    assert result.err.count("\n") == 1
     assert not (tmp_path / "run").exists()
 
 
 @pytest.mark.slow
-def test_a_need_is_checked_without_torch(plugin):
-    path = plugin(TRAINED.replace('Training("ae16"', 'Training("ae61"'))
+def test_training_request_is_validated_without_torch(plugin):
+    path = plugin(PLUGIN.replace('Training("ae16"', 'Training("ae61"'))
     code = f"""
 import sys
 sys.modules["torch"] = None  # an import raises
@@ -143,33 +146,33 @@ from bandits.io.plugins import load_plugin
 load_plugin({str(path)!r})
 NeuralExperiment(name="wrong", trials=[trial("reconstruct")], replications=2).plan()
 """
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=60, check=False)
-    assert re.search("UnknownName: .*reconstruct.*'ae61'", done.stderr)
+
+    process = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=60, check=False)
+
+    assert re.search("UnknownName: .*reconstruct.*'ae61'", process.stderr)
 
 
-def test_a_recipe_that_a_plugin_brings_is_known(plugin):
-    load_plugin(plugin(TRAINED.replace('Training("ae16"', 'Training("slope"').replace('"width": 32', '"rate": 0.1')))
+def test_registered_user_recipe_is_planned(plugin):
+    load_plugin(plugin(PLUGIN.replace('Training("ae16"', 'Training("slope"').replace('"width": 32', '"rate": 0.1')))
     declared = NeuralExperiment(name="own", trials=[trial("reconstruct")], replications=2)
+
     with pytest.raises(UnknownName, match="no recipe is registered as 'slope'"):
         declared.plan()
+
     register_recipe("slope", Declared({"steps": 4, "rate": 0.5}, load=object))
     assert next(cell.label for cell in declared.plan()[0]) == "train slope(seed=0, steps=40, rate=0.1)"
 
 
-def test_a_batch_that_uses_some_of_the_weights_is_replayed(plugin, tmp_path):
+def test_verify_replays_batch_that_uses_subset_of_weights(plugin, tmp_path):
     """Replications take networks in turn, and batches of one see one network each."""
-    in_turn = TRAINED.replace('[Training("ae16", self.model_seed,', '[Training("ae16", seed,').replace(
-        '"width": 32})]', '"width": 32}) for seed in (0, 1)]'
-    )
-    load_plugin(
-        plugin(
-            in_turn.replace(
-                'batch.trained("ae16", self.model_seed,', 'batch.trained("ae16", batch.replications[0] % 2,'
-            )
-        )
-    )
+    source = PLUGIN.replace('[Training("ae16", self.model_seed,', '[Training("ae16", seed,')
+    source = source.replace('"width": 32})]', '"width": 32}) for seed in (0, 1)]')
+    source = source.replace('trained("ae16", self.model_seed,', 'trained("ae16", batch.replications[0] % 2,')
+    load_plugin(plugin(source))
+
     start(NeuralExperiment(name="in_turn", trials=[trial("reconstruct")], replications=3), tmp_path / "run", batch=1)
     assert all(finding.ok for finding in verify(tmp_path / "run"))
+
     for part in tmp_path.glob("run/log/*/*.parquet"):  # as if the recipe had stood in another file then
         table = pq.ParquetFile(part).read()
         facts = read_table_metadata(table)
@@ -177,15 +180,19 @@ def test_a_batch_that_uses_some_of_the_weights_is_replayed(plugin, tmp_path):
     assert all(finding.ok for finding in verify(tmp_path / "run"))
 
 
-def test_other_weights_are_found_out(experiment, tmp_path, own_cache):
+def test_verify_detects_changed_weights(experiment, tmp_path, own_cache):
     start(experiment, tmp_path / "run")
     assert all(finding.ok for finding in verify(tmp_path / "run"))
+
     for path in own_cache.glob("weights/*.json"):  # as if they had been trained elsewhere
-        weights, facts = path.with_suffix(".safetensors"), json.loads(path.read_text())
-        moved = {name: tensor + 1e-6 for name, tensor in load_file(weights).items()}
-        save_file(moved, weights)
-        path.write_text(json.dumps(facts | {"digest": digest_of_tensors(moved)}))
+        weights = path.with_suffix(".safetensors")
+        facts = json.loads(path.read_text())
+        perturbed = {name: tensor + 1e-6 for name, tensor in load_file(weights).items()}
+        save_file(perturbed, weights)
+        path.write_text(json.dumps(facts | {"digest": hash_tensors(perturbed)}))
     forget_models()
+
     findings = verify(tmp_path / "run")
+
     assert not any(finding.ok for finding in findings)
     assert re.search("weights.*ae16-", findings[0].why)

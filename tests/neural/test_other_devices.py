@@ -93,7 +93,7 @@ TRIALS = {
 }
 
 
-PIPELINE = {  # where a folder of a pipeline is to be put in
+PIPELINE_TRIALS = {  # the test adds the folder of a pipeline
     "restore_photographs": [
         {"method": method, "operator": operator, "steps": 2, "factor": 2}
         for method, operator in (("psld", "box"), ("stsl", "pool"), ("codec_ceiling", "motion_blur"))
@@ -101,8 +101,8 @@ PIPELINE = {  # where a folder of a pipeline is to be put in
 }
 
 
-# these need a pre-trained model
-LIBRARIES = (
+# These trials need a pre-trained model, and do not run here.
+PRETRAINED_TRIALS = (
     "edit_photographs",
     "just_one_byte",
     "meta_lora_text",
@@ -115,24 +115,25 @@ LIBRARIES = (
 
 @pytest.fixture
 def from_scratch(own_cache, few_images):
-    """No weights and no models of other tests: they would not be made on the GPU."""
+    """An empty cache, so that all models are trained on the GPU."""
 
 
-def test_every_trial_is_tried_here():
-    assert {*TRIALS, *PIPELINE, *LIBRARIES} == {entry.name for entry in entries("trial")}
+def test_every_registered_trial_is_listed():
+    assert {*TRIALS, *PIPELINE_TRIALS, *PRETRAINED_TRIALS} == {entry.name for entry in entries("trial")}
 
 
 def run_on_gpu(name, parameters):
     cell = TrialCell(trial(name, **parameters), 1, 2, keep=2)
     output = TrialJob(cell, "cuda", batch=min(2, cell.attribute("at_once", 2))).run(0, 2)
+
     assert output.facts["device"].startswith("cuda")
     assert output.rows["value"].null_count == 0
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", PIPELINE)
+@pytest.mark.parametrize("name", PIPELINE_TRIALS)
 def test_trials_of_pipelines_run_on_a_gpu(name, from_scratch, pipeline, gpu):
-    for parameters in PIPELINE[name]:
+    for parameters in PIPELINE_TRIALS[name]:
         run_on_gpu(name, {**parameters, "model": str(pipeline)})
 
 
@@ -147,6 +148,8 @@ def test_trials_run_on_a_gpu(name, from_scratch, gpu):
 @pytest.mark.parametrize("name", RECIPES)
 def test_recipes_train_on_a_gpu(name, from_scratch, gpu):
     changes = {"steps": 3} | ({"codec_steps": 2} if "codec_steps" in RECIPES[name].settings else {})
+
     learnt = trained(name, 0, gpu, **changes)
+
     assert learnt.facts["device"] == "cuda"
     assert all(tensor.is_cpu and tensor.isfinite().all() for tensor in learnt.model.state_dict().values())

@@ -1,4 +1,4 @@
-"""Models of text that bring code of their own: nobody is asked whether to run it, as no worker could answer."""
+"""Text models with custom code are rejected without a prompt, which a worker could not answer."""
 
 from __future__ import annotations
 
@@ -21,15 +21,16 @@ LOADERS = {
 
 
 @pytest.mark.parametrize("load", LOADERS.values(), ids=LOADERS)
-def test_code_of_a_model_folder_is_neither_run_nor_asked_about(load, tmp_path, monkeypatch):
-    def asked(*_):
-        raise AssertionError("a worker has nobody to answer")
+def test_custom_model_code_is_rejected_without_running_or_prompting(load, tmp_path, monkeypatch):
+    def fail_on_prompt(*_):
+        raise AssertionError("a worker cannot answer a prompt")
 
-    monkeypatch.setattr("builtins.input", asked)
-    own = dict.fromkeys(("AutoConfig", "AutoModel", "AutoModelForCausalLM"), "evil.Own")
-    (tmp_path / "config.json").write_text(json.dumps({"model_type": "own", "auto_map": own}))
+    monkeypatch.setattr("builtins.input", fail_on_prompt)
+    auto_map = dict.fromkeys(("AutoConfig", "AutoModel", "AutoModelForCausalLM"), "evil.Own")
+    (tmp_path / "config.json").write_text(json.dumps({"model_type": "own", "auto_map": auto_map}))
     (tmp_path / "tokenizer_config.json").write_text(json.dumps({"auto_map": {"AutoTokenizer": ["evil.Own", None]}}))
     (tmp_path / "model.safetensors").touch()
     (tmp_path / "evil.py").write_text("raise SystemExit('code of a model folder ran')")
+
     with pytest.raises(BadParameter, match="custom code"):
         load(str(tmp_path))

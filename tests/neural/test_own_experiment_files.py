@@ -1,4 +1,4 @@
-"""What the command line does with an experiment file of one's own: ``--model``, and the smoke size."""
+"""``--model`` and the smoke size, applied to a user's experiment file."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from bandits.cli.options import Changes
 from bandits.errors import BadParameter
 from bandits.scheduler.settings import Settings
 
-MINE = """
+PLUGIN = """
 from bandits import NeuralExperiment, register_trial, trial
 
 @register_trial("adapter")
@@ -27,28 +27,32 @@ EXPERIMENT = NeuralExperiment(name="mine", trials=[trial("adapter", rank=r) for 
 
 
 @pytest.fixture
-def mine(plugin):
-    return load_plugin(plugin(MINE)).EXPERIMENT
+def user_experiment(plugin):
+    return load_plugin(plugin(PLUGIN)).EXPERIMENT
 
 
-def changed(experiment, **options):
+def apply_options(experiment, **options):
     return apply_changes(experiment, Changes(**options), Settings(device="cpu"))
 
 
-def test_the_model_becomes_a_parameter_of_every_trial(mine, tmp_path, monkeypatch):
+def test_model_option_sets_parameter_of_every_trial(user_experiment, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "folder").mkdir()
-    for typed, given in {"org/other": "org/other", "folder": str(tmp_path / "folder")}.items():
-        trials = changed(mine, model=typed)[0].trials
-        assert [(spec.parameters["model"], spec.parameters["rank"]) for spec in trials] == [(given, 1), (given, 4)]
+
+    for typed, expected in {"org/other": "org/other", "folder": str(tmp_path / "folder")}.items():
+        trials = apply_options(user_experiment, model=typed)[0].trials
+        models_and_ranks = [(spec.parameters["model"], spec.parameters["rank"]) for spec in trials]
+        assert models_and_ranks == [(expected, 1), (expected, 4)]
+
     with pytest.raises(BadParameter, match=r"no model at './foldr'"):
-        changed(mine, model="./foldr")
+        apply_options(user_experiment, model="./foldr")
 
 
-def test_one_model_does_not_replace_several(mine):
+def test_model_option_is_rejected_for_experiment_with_several_models(user_experiment):
     several = NeuralExperiment(name="two", trials=[trial("adapter", model=name) for name in "ab"], replications=2)
+
     with pytest.raises(BadParameter, match=r"compares several models: --sweep"):
-        changed(several, model="org/other")
+        apply_options(several, model="org/other")
 
 
 @pytest.mark.parametrize(
@@ -65,5 +69,7 @@ def test_one_model_does_not_replace_several(mine):
         ({"trials": [trial("adapter")]}, {"smoke": True}, "its smoke size: 1 trial instead of 2"),
     ],
 )
-def test_the_notice_says_what_is_smaller_than_what_was_asked_for(mine, smoke, options, size):
-    assert changed(mine.replace(smoke=smoke), **options)[1] == [f"mine runs on the CPU at {size}"]
+def test_size_notice_lists_reduced_settings(user_experiment, smoke, options, size):
+    _, notices = apply_options(user_experiment.replace(smoke=smoke), **options)
+
+    assert notices == [f"mine runs on the CPU at {size}"]

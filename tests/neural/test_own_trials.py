@@ -1,4 +1,4 @@
-"""What trials of one's own are given: seeds for torch, checkpoints, listeners, and more than one GPU."""
+"""Services for a user's trials: seeds, checkpoints, listeners, and several GPUs."""
 
 from __future__ import annotations
 
@@ -47,7 +47,8 @@ class Learner:
         if state := batch.resume():
             x.data, first = state["x"], state["step"] + 1
             optimizer.load_state_dict(state["optimizer"])
-        batch.log(0, "first", float(first)) if first == 1 else None
+        if first == 1:
+            batch.log(0, "first", float(first))
         for step in range(first, self.steps + 1):
             if step == self.dies_at and first == 1 and os.environ.get("DIES"):
                 raise SystemExit("killed")
@@ -63,14 +64,14 @@ LISTENERS = """
 from pathlib import Path
 from bandits import register_listener
 
-@register_listener("diary")
-def diary(batch, step, metric, values):
-    with Path("diary.txt").open("a") as file:
+@register_listener("recorder")
+def recorder(batch, step, metric, values):
+    with Path("recorder.txt").open("a") as file:
         file.write(f"{batch.label} {batch.replications[0]} {step} {metric} {values[0]:.3f}\\n")
     values[:] = 0  # it does not change the log
 
-@register_listener("sulky")
-def sulky(batch, step, metric, values):
+@register_listener("failing")
+def failing(batch, step, metric, values):
     raise ConnectionError("no server")
 """
 WARNER = '''
@@ -79,7 +80,7 @@ from bandits import register_trial
 
 @register_trial("warner")
 class Warner:
-    """Has doubts."""
+    """Issues two warnings."""
 
     at_once = 2
 
@@ -94,7 +95,7 @@ from bandits import register_trial
 
 @register_trial("careless")
 class Careless:
-    """Names no generator, as libraries do; or one that has no seed."""
+    """Draws from the global generators, as libraries do, or from an unseeded generator."""
 
     at_once = 1
 
@@ -121,62 +122,78 @@ def learner(plugin, tmp_path, monkeypatch):
     return TrialJob(TrialCell(trial("learner"), seed=3, replications=2, keep=2))
 
 
-def batch_of(*replications: int, seed: int = 1) -> Batch:
+def make_batch(*replications: int, seed: int = 1) -> Batch:
     return Batch(seed, replications, torch.device("cpu"))
 
 
 def test_torch_seeds_depend_on_seed_and_replication_alone():
-    assert batch_of(4, 5).torch_seeds == (batch_of(4).torch_seed, batch_of(5).torch_seed)
-    seeds = {seed for s in (1, 2) for seed in batch_of(*range(100), seed=s).torch_seeds}
+    assert make_batch(4, 5).torch_seeds == (make_batch(4).torch_seed, make_batch(5).torch_seed)
+
+    seeds = {seed for s in (1, 2) for seed in make_batch(*range(100), seed=s).torch_seeds}
     assert len({seed % 2**32 for seed in seeds}) == 200, "the CPU's generator takes 32 bits of them"
+
     with pytest.raises(BadParameter, match="one replication, got 2: set at_once = 1"):
-        _ = batch_of(4, 5).torch_seed
+        _ = make_batch(4, 5).torch_seed
 
 
-def test_libraries_that_name_no_generator_follow_the_seed(plugin):
-    """Each replication has numbers of its own, whatever ran before; and a caller's generators stay as they were."""
+def test_global_generators_are_seeded_per_replication_and_restored(plugin):
+    """A replication's draws do not depend on earlier replications."""
     load_plugin(plugin(CARELESS, "careless.py"))
     job = TrialJob(TrialCell(trial("careless"), seed=3, replications=4))
-    torch.manual_seed(1), np.random.seed(1), random.seed(1)
+    torch.manual_seed(1)
+    np.random.seed(1)
+    random.seed(1)
     before = torch.get_rng_state(), np.random.get_state()[1].tolist(), random.getstate()
+
     whole = job.run(0, 4)
+
     assert torch.equal(torch.get_rng_state(), before[0])
     assert (np.random.get_state()[1].tolist(), random.getstate()) == before[1:]
     assert whole.facts["notes"] == []
+
     values = whole.rows.to_pandas().pivot(index="replication", columns="metric", values="value")
     assert values.nunique().to_dict() == {"torch": 4, "numpy": 4, "python": 4, "model": 1}
+
     forget_models()
-    assert job.run(2, 1).rows.equals(whole.rows.slice(8, 4))
-    other = TrialJob(TrialCell(trial("careless"), seed=4, replications=4)).run(0, 4).rows.to_pandas()
-    assert not set(other["value"]) & set(values[["torch", "numpy", "python"]].to_numpy().ravel())
+    assert job.run(2, 1).rows.equals(whole.rows.slice(8, 4))  # each replication logs 4 rows
+
+    other_seed_rows = TrialJob(TrialCell(trial("careless"), seed=4, replications=4)).run(0, 4).rows.to_pandas()
+    assert not set(other_seed_rows["value"]) & set(values[["torch", "numpy", "python"]].to_numpy().ravel())
 
 
-def test_a_run_says_what_verify_would_find(plugin, monkeypatch):
+def test_unseeded_generator_is_reported_once(plugin, monkeypatch):
     load_plugin(plugin(CARELESS.replace('"careless")', '"unseeded")'), "careless.py"))  # a name that has not run yet
     monkeypatch.setattr(trial_job, "_QUICK_S", float("inf"))
     job = TrialJob(TrialCell(trial("unseeded", seeded=False), seed=3, replications=4))
-    done = job.run(0, 2)
-    (note,) = done.facts["notes"]
+
+    output = job.run(0, 2)
+
+    (note,) = output.facts["notes"]
     assert all(fact in note for fact in ("unseeded", "another numpy,", "bandits verify", "batch.noise"))
     assert job.run(2, 2).facts["notes"] == [], "once is enough"
 
 
-def test_a_killed_trial_goes_on_from_its_checkpoint_to_the_same_bits(learner, tmp_path, monkeypatch):
+def test_killed_trial_resumes_from_checkpoint_bit_for_bit(learner, tmp_path, monkeypatch):
     monkeypatch.setattr(checkpoints, "EVERY_S", 0.0)
     whole = learner.run(0, 1)
+
     monkeypatch.setenv("DIES", "1")
     with pytest.raises(Exception, match="killed"):
         learner.run(0, 1)
     assert len(list((tmp_path / "cache/trials").iterdir())) == 1
-    resumed = learner.run(0, 1)  # it would die again, did it begin at the first step
+
+    resumed = learner.run(0, 1)  # a restart from the first step would die again
+
     assert resumed.rows.equals(whole.rows)
     assert resumed.tensors.equals(whole.tensors)
     assert not list((tmp_path / "cache/trials").iterdir())
 
 
-def test_changed_code_begins_anew(learner, plugin, monkeypatch):
+def test_changed_code_ignores_old_checkpoint(learner, plugin, monkeypatch):
+    """The trial dies only if it starts from the first step."""
     monkeypatch.setattr(checkpoints, "EVERY_S", 0.0)
     monkeypatch.setenv("DIES", "1")
+
     for text in (LEARNER, LEARNER.replace("lr=0.1", "lr=0.2")):
         load_plugin(plugin(text, "learner.py"))
         with pytest.raises(Exception, match="killed"):
@@ -209,76 +226,91 @@ class Large:
     def run(self, batch):
         batch.model(self.model, Net)
         if self.hiccup and batch.replications[0] == 4 and not HICCUPS:
-            HICCUPS.append("somebody else took memory for a moment")
+            HICCUPS.append("another process took memory for a moment")
             raise torch.cuda.OutOfMemoryError("CUDA out of memory")
         batch.log(1, "loss", 1.0)
 """
 
 
-def test_models_of_others_make_room_before_a_batch_is_halved(plugin):
+def test_unused_models_are_evicted_before_batch_is_halved(plugin):
     load_plugin(plugin(LARGE, "large.py"))
+
     for parameters in ({"model": "a"}, {"model": "b"}, {"model": "b", "hiccup": True}):
-        done = TrialJob(TrialCell(trial("large", **parameters), 1, 8)).run(0, 8)
-        assert done.facts["batches"] == [[0, 4], [4, 4]], parameters
-        assert done.facts["notes"] == []
+        output = TrialJob(TrialCell(trial("large", **parameters), 1, 8)).run(0, 8)
+        assert output.facts["batches"] == [[0, 4], [4, 4]], parameters
+        assert output.facts["notes"] == []
 
 
-def test_a_disk_that_is_full_costs_the_checkpoint_and_not_the_training(learner, monkeypatch):
-    def full(*_):
+def test_full_disk_skips_checkpoint_and_training_continues(learner, monkeypatch):
+    def raise_quota_error(*_):
         raise OSError(122, "Disk quota exceeded")
 
-    monkeypatch.setattr(checkpoints, "write_whole", full)
+    monkeypatch.setattr(checkpoints, "write_whole", raise_quota_error)
+
     assert any("no checkpoint was written" in note for note in learner.run(0, 1).facts["notes"])
 
 
-def test_a_checkpoint_that_could_not_be_read_back_is_refused_at_once(learner):
-    kept = checkpoints.Checkpoint(learner.cell, 0, 1, torch.device("cpu"))
+def test_unloadable_checkpoint_state_is_rejected_at_save(learner):
+    checkpoint = checkpoints.Checkpoint(learner.cell, 0, 1, torch.device("cpu"))
+
     with pytest.raises(BadParameter, match="a checkpoint can hold only tensors, numbers, text"):
-        kept.save({"state": np.random.default_rng(0)})
-    assert kept.load() is None
+        checkpoint.save({"state": np.random.default_rng(0)})
+    assert checkpoint.load() is None
 
 
-def test_listeners_hear_every_metric_once_and_cannot_stop_a_run(learner, plugin, tmp_path, monkeypatch):
+def test_listeners_receive_every_metric_once_and_cannot_stop_run(learner, plugin, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     load_plugin(plugin(LISTENERS, "listeners.py"))
+
     output = learner.run(0, 2)
+
     rows = output.rows.to_pandas().itertuples()
     logged = sorted(f"learner {r.replication} {r.step} {r.metric} {r.value:.3f}" for r in rows)
-    assert sorted((tmp_path / "diary.txt").read_text().splitlines()) == logged
+    assert sorted((tmp_path / "recorder.txt").read_text().splitlines()) == logged
+
     (note,) = output.facts["notes"]
-    assert "'sulky'" in note and "ConnectionError: no server" in note
+    assert "'failing'" in note
+    assert "ConnectionError: no server" in note
+
     assert learner.replay(pq.read_table(io.BytesIO(encode(output.rows, output.facts))), 0).same
-    assert len((tmp_path / "diary.txt").read_text().splitlines()) == len(logged), "a replay is not heard"
+    assert len((tmp_path / "recorder.txt").read_text().splitlines()) == len(logged), "a replay calls no listener"
 
 
-def test_what_a_trial_warns_of_reaches_whoever_runs_it_once(plugin):
+def test_trial_warning_becomes_single_note(plugin):
     load_plugin(plugin(WARNER, "warner.py"))
     job = TrialJob(TrialCell(trial("warner"), seed=3, replications=4))
+
     with pytest.warns(DeprecationWarning, match="old"):
         assert job.run(0, 4).facts["notes"] == ["warner: the loss is large"]
 
 
-def test_a_worker_sees_as_many_gpus_as_its_trial_asks_for(monkeypatch):
+def test_trial_can_request_several_whole_gpus(monkeypatch):
     monkeypatch.setattr(gpus, "gpu_count", lambda: 5)
     monkeypatch.delenv("CUDA_VISIBLE_DEVICES", raising=False)
+
     assert list_gpu_slots(2.0) == ["0,1", "2,3"]
     assert list_gpu_slots(5.0) == ["0,1,2,3,4"]
+
     monkeypatch.setattr("bandits.neural.devices.gpu_count", lambda: 2)
     assert choose_device(Settings(gpus_per_job=2), 2.0) == "cuda"
+
     with pytest.raises(UsageError, match=r"4 GPUs.*--gpus-per-job 2"):
         choose_device(Settings(), 4.0)
     with pytest.raises(UsageError, match=r"a whole number, got gpus = 1\.5"):
         choose_device(Settings(), 1.5)
 
 
-def test_what_is_kept_stays_as_it_was():
-    """A sampler goes on in the same memory."""
-    batch, x = batch_of(0, 1), torch.zeros(2, 3)
+def test_kept_tensor_is_copied():
+    """A sampler may go on to change the tensor in place."""
+    batch = make_batch(0, 1)
+    x = torch.zeros(2, 3)
+
     batch.keep("before", x)
     x += 1
+
     assert (batch.tensors["before"] == 0).all()
 
 
-def test_half_a_step_is_refused():
+def test_fractional_step_is_rejected():
     with pytest.raises(BadParameter, match=r"step .*'loss'.*got 0\.5"):
-        batch_of(0).log(0.5, "loss", 1.0)
+        make_batch(0).log(0.5, "loss", 1.0)

@@ -1,4 +1,4 @@
-"""Trials have the paper table and the figures of simulations, with the numbers of their own summary."""
+"""Paper tables and figures of neural trials agree with the trials' summary."""
 
 import json
 from dataclasses import replace
@@ -61,17 +61,18 @@ def logs(shared):
         tasks = [
             trial("mend", method=m, blur=b, net=n) for m in ("a", "bbb", "oracle") for b in (1, 2) for n in range(3)
         ]
-        studies = [NeuralExperiment(name=own[0].name, trials=own, replications=6) for own in (sweep, tasks)]
-        return {one.name: load(start(one, here.path / one.name, Settings(backend="serial"))) for one in studies}
+        studies = [NeuralExperiment(name=trials[0].name, trials=trials, replications=6) for trials in (sweep, tasks)]
+        return {study.name: load(start(study, here.path / study.name, Settings(backend="serial"))) for study in studies}
 
 
-def test_printing_a_log_shows_its_table(logs):
+def test_printed_log_is_paper_table(logs):
     assert str(logs["adapt"]) == str(logs["adapt"].table())
 
 
-def test_the_table_has_final_values_and_each_metric_its_own_best(logs):
+def test_table_has_final_values_and_marks_best_per_metric(logs):
     table = logs["adapt"].table().to_pandas()
     summary = logs["adapt"].summary(metric="loss")
+
     np.testing.assert_allclose(table["loss", "mean"], summary["mean"])
     np.testing.assert_allclose(table["loss", "half_width"], summary["high"] - summary["mean"])
     assert table.index[table["loss", "best"]].tolist() == ["adapt(rank=8, lr=0.3)"]
@@ -79,71 +80,88 @@ def test_the_table_has_final_values_and_each_metric_its_own_best(logs):
 
 
 @pytest.mark.parametrize("name", ["rank", "adapt.rank", "trial.rank"])
-def test_a_swept_parameter_gives_the_columns(logs, name):
+def test_swept_parameter_gives_the_columns(logs, name):
     table = logs["adapt"].table(name, at=3, column="loss").to_pandas()
     means = logs["adapt"].summary(3, metric="loss")["mean"]
+
     assert table.loc["adapt(lr=0.3)", [("2", "mean"), ("8", "mean")]].tolist() == means[2:].tolist()
 
 
-def test_shared_items_and_networks_count_in_tables_and_bands(logs):
+def test_table_and_band_use_summary_interval_for_pooled_networks(logs):
     row = logs["mend"].summary().iloc[0]
     table = logs["mend"].table("mend.blur").to_pandas()
+
     assert table.loc["a", ("1", "half_width")] == pytest.approx((row.high - row.low) / 2)
     assert table["1", "best"].to_dict() == {"a": False, "bbb": True, "oracle": False}
+
     x, y = logs["mend"].plot().axes[0].collections[0].get_paths()[0].vertices.T
     assert [y[x == 2].min(), y[x == 2].max()] == pytest.approx([row.low, row.high])
 
 
-def test_a_trial_with_one_replication_is_not_tested_and_not_bold(logs):
-    poor = logs["adapt"].trials[1]
-    first = logs["adapt"].rows(poor).filter(pc.field("replication") == 0)
-    table = replace(logs["adapt"], _read={(poor.run, poor.cell): first}).table(column="score")
+def test_trial_with_one_replication_is_not_tested_and_not_bold(logs):
+    facts = logs["adapt"].trials[1]
+    first_replication = logs["adapt"].rows(facts).filter(pc.field("replication") == 0)
+
+    table = replace(logs["adapt"], _read={(facts.run, facts.cell): first_replication}).table(column="score")
+
     assert table.to_pandas()["score", "best"].tolist() == [True, False, True, False]
     assert "over 1 to 6 replications" in table.caption
 
 
-def test_a_curve_ends_with_its_shortest_replication(logs):
+def test_curve_ends_at_last_step_of_shortest_replication(logs):
     (panel,) = logs["adapt"].plot(agents=["adapt(rank=2, lr=0.3)"], labels={"loss": "Loss (nats)"}).axes
+
     assert (panel.get_xlabel(), panel.get_ylabel()) == ("step", "Loss (nats)")
     np.testing.assert_allclose(panel.lines[0].get_ydata()[2:], [logs["adapt"].summary(3)["mean"][2], np.nan])
 
 
-def test_commands_take_labels_and_parameters(logs, bandits):
+def test_export_and_show_accept_labels_and_swept_parameter(logs, bandits):
     run = logs["adapt"].folder.place
     labels = ["--label", "adapt=LoRA", "--label", "rank=r", "--label", "loss=NLL"]
+
     text = bandits("export", run, "--against", "rank", "--format", "markdown", *labels).out
-    assert "| metric | trial | r = 2 | r = 8 |" in text and "| NLL | LoRA(lr=0.3) |" in text
+    assert "| metric | trial | r = 2 | r = 8 |" in text
+    assert "| NLL | LoRA(lr=0.3) |" in text
+
     rows = json.loads(bandits("show", run, "--against", "rank", "--column", "score", "--json").out)
     assert rows[0]["8"] == pytest.approx(-8, abs=0.1)
 
 
 @pytest.mark.parametrize(
-    ("options", "said"), [({"against": "rnak"}, "vary: rank, lr"), ({"column": "los"}, "'loss'"), ({"at": 9}, "step 9")]
+    ("options", "message"),
+    [({"against": "rnak"}, "vary: rank, lr"), ({"column": "los"}, "'loss'"), ({"at": 9}, "step 9")],
 )
-def test_a_wrong_option_gets_one_line(logs, options, said):
-    with pytest.raises((BadParameter, NotLogged), match=said):
+def test_invalid_table_option_is_rejected(logs, options, message):
+    with pytest.raises((BadParameter, NotLogged), match=message):
         logs["adapt"].table(**options)
 
 
-def test_images_of_diffusers_are_read_as_images():
+def test_diffusers_image_formats_are_standardised():
     pil = np.random.default_rng(0).integers(256, size=(8, 6, 3)).astype(float)
-    own = pil.transpose(2, 0, 1) / 127.5 - 1
-    kept = {"pil": {0: pil}, "np": {0: pil / 255}, "pt": {0: (own + 1) / 2}, "own": {0: own}}
+    expected = pil.transpose(2, 0, 1) / 127.5 - 1
+    kept = {"pil": {0: pil}, "np": {0: pil / 255}, "pt": {0: (expected + 1) / 2}, "own": {0: expected}}
+
     for image in standardise_images(kept, find_white_levels([kept])).values():
-        np.testing.assert_allclose(image[0], own, atol=1e-12)
-    assert "own" not in find_white_levels([{"own": {0: np.zeros_like(own)}}, kept])
+        np.testing.assert_allclose(image[0], expected, atol=1e-12)
+
+    assert "own" not in find_white_levels([{"own": {0: np.zeros_like(expected)}}, kept])
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("options", [[], ["--against", "rank"]])
-def test_a_publication_figure_survives_a_diverged_trial(logs, bandits, tmp_path, options):
+def test_publication_figure_survives_a_diverged_trial(logs, bandits, tmp_path, options):
     out = tmp_path / "figure.pdf"
-    ran = bandits("plot", logs["adapt"].folder.place, "--style", "publication", "--out", out, *options)
-    assert ran.code == 0 and "over 6 replications" in ran.err and b"/Type3" not in out.read_bytes()
+
+    result = bandits("plot", logs["adapt"].folder.place, "--style", "publication", "--out", out, *options)
+
+    assert result.code == 0
+    assert "over 6 replications" in result.err
+    assert b"/Type3" not in out.read_bytes()
 
 
 @pytest.mark.slow
-def test_the_overview_takes_labels_and_a_style(logs, bandits, tmp_path):
+def test_overview_takes_labels_and_a_style(logs, bandits, tmp_path):
     options = ["--kind", "overview", "--style", "publication", "--label", "a=Ours", "--out", tmp_path / "figure.svg"]
+
     assert bandits("plot", logs["mend"].folder.place, *options).code == 0
     assert "<!-- Ours -->" in (tmp_path / "figure.svg").read_text()

@@ -56,33 +56,37 @@ def tune(bandits, plugin, no_workers, own_cache, monkeypatch):
     file = plugin(ADAPTER)
 
     def run(*options, ranks="[1,2,3,4,5]", metric="accuracy,parameters", budget=8, out="run"):
-        asked = ("--sweep", f"adapter.rank={ranks}", "--metric", metric, "--budget", budget, "--out", out)
-        return bandits("tune", file, *asked, "--backend", "serial", *options)
+        arguments = ("--sweep", f"adapter.rank={ranks}", "--metric", metric, "--budget", budget, "--out", out)
+        return bandits("tune", file, *arguments, "--backend", "serial", *options)
 
     run.file = file
     return run
 
 
-def ranks_of(rows):
+def list_ranks(rows):
     return [row["settings"]["rank"] for row in rows]
 
 
-def test_the_front_leaves_out_dominated_diverged_and_failed_trials_and_keeps_its_files(tune):
-    found = tune("--json", ranks="[1,2,3,4,5,6]").json
-    assert found["goal"] == {"accuracy": "max", "parameters": "min"}
-    assert ranks_of(found["front"]) == [3, 2, 1]
-    assert found["front"][0]["values"] == {"accuracy": 0.75, "parameters": 3e6}
-    others = [(row["settings"]["rank"], row["state"], row["front"]) for row in found["trials"][3:]]
+def test_pareto_front_excludes_dominated_diverged_and_failed_trials_and_keeps_files(tune):
+    report = tune("--json", ranks="[1,2,3,4,5,6]").json
+
+    assert report["goal"] == {"accuracy": "max", "parameters": "min"}
+    assert list_ranks(report["front"]) == [3, 2, 1]
+    assert report["front"][0]["values"] == {"accuracy": 0.75, "parameters": 3e6}
+
+    others = [(row["settings"]["rank"], row["state"], row["front"]) for row in report["trials"][3:]]
     assert others == [(4, "finished", None), (5, "diverged", None), (6, "failed", None)]
     assert [Path(f"run/front/{n}/rank.txt").read_text() for n in (1, 2, 3)] == ["3", "2", "1"]
-    assert "best" not in found
+    assert "best" not in report
     assert not Path("run/best").exists()
 
 
 @pytest.mark.slow
-def test_every_command_shows_the_front_and_its_options_run_it_on_new_seeds(tune, bandits):
+def test_commands_show_pareto_front_and_printed_options_rerun_front(tune, bandits):
     title = "Pareto front of accuracy (max), parameters (min): 3 trials"
+
     printed = tune("--sweep", "adapter.lr=[0.0,0.1]", "--report", budget=10).out
+
     assert printed.startswith(title)
     assert "3,000,000" in printed
     assert "dominated" not in printed.partition("The front was selected")[0]
@@ -90,6 +94,7 @@ def test_every_command_shows_the_front_and_its_options_run_it_on_new_seeds(tune,
     assert bandits("compare", "run").out.startswith(title)
     assert bandits("plot", "run", "--kind", "overview").code == 0
     assert f"<p class=winner>{title}</p>" in Path("run/report.html").read_text()
+
     _, front = draw_front(load("run")).axes[0].lines
     assert front.get_xydata().tolist() == [[3e6, 0.75], [2e6, 0.5], [1e6, 0.25]]
 
@@ -99,13 +104,17 @@ def test_every_command_shows_the_front_and_its_options_run_it_on_new_seeds(tune,
 
 
 @pytest.mark.slow
-def test_three_objectives_with_given_directions_are_drawn_in_pairs_and_repeated_by_the_code_in_the_report(tune):
-    found = tune("--goal", "max,min,max", "--json", metric="accuracy,parameters,speed").json
-    assert ranks_of(found["front"]) == [3, 4, 2, 1]
+def test_three_objective_search_is_plotted_pairwise_and_reproduced_by_report_code(tune):
+    report = tune("--goal", "max,min,max", "--json", metric="accuracy,parameters,speed").json
+
+    assert list_ranks(report["front"]) == [3, 4, 2, 1]
     assert len(draw_front(load("run")).axes) == 3
+
     facts = RunFolder.open("run").facts()
     Path("declaration.json").write_text(json.dumps(facts["tuned"]["declared"]))
-    code = next(code for what, code in list_reproduction_steps(facts, "run") if "declaration.json" in what)
+    code = next(
+        code for description, code in list_reproduction_steps(facts, "run") if "declaration.json" in description
+    )
     exec(code.replace("Settings(", "Settings('serial', "), {"__name__": "__main__"})
     assert load("again").search == load("run").search
     assert "another --goal" in tune("--goal", "max,min,min", metric="accuracy,parameters,speed").err
@@ -113,18 +122,21 @@ def test_three_objectives_with_given_directions_are_drawn_in_pairs_and_repeated_
 
 @pytest.mark.slow
 @pytest.mark.parametrize("by", ["tpe", "nsga2(population=4)"])
-def test_an_interrupted_search_with_a_larger_budget_equals_one_that_ran_through(tune, bandits, monkeypatch, by):
-    how = (*RATES, "--by", by, "--json")
+def test_resumed_and_extended_search_equals_uninterrupted_search(tune, bandits, monkeypatch, by):
+    options = (*RATES, "--by", by, "--json")
     monkeypatch.setenv("INTERRUPT", "7")
-    assert tune(*how, budget=12).code == 130
+    assert tune(*options, budget=12).code == 130
     assert bandits("show", "run").out.startswith("The search has no Pareto front yet.")
+
     monkeypatch.delenv("INTERRUPT")
     assert bandits("resume", "run", "--backend", "serial").code == 0
-    longer = tune(*how, budget=20).json
+
+    longer = tune(*options, budget=20).json
     assert Path("runs").stat().st_size <= 20 + 2, "each continuation repeats one trial, as a check of the code"
-    assert longer["trials"] == tune(*how, budget=20, out="whole").json["trials"]
+    assert longer["trials"] == tune(*options, budget=20, out="whole").json["trials"]
+
     kept = [file.read_text() for file in sorted(Path("run/front").glob("*/rank.txt"))]
-    assert kept == [str(rank) for rank in ranks_of(longer["front"])]
+    assert kept == [str(rank) for rank in list_ranks(longer["front"])]
 
 
 @pytest.mark.parametrize(
@@ -137,14 +149,16 @@ def test_an_interrupted_search_with_a_larger_budget_equals_one_that_ran_through(
         (("--goal", "max,max"), "accuracy,parameters", "the trials declare the goal min for parameters"),
     ],
 )
-def test_a_method_for_one_metric_or_a_doubtful_direction_is_refused(tune, options, metric, message):
-    answer = tune(*options, metric=metric)
-    assert answer.code == 2
-    assert message in answer.err
+def test_single_objective_method_or_unclear_direction_is_rejected(tune, options, metric, message):
+    result = tune(*options, metric=metric)
+
+    assert result.code == 2
+    assert message in result.err
     assert not Path("run").exists()
 
 
-def test_a_second_metric_that_is_not_logged_is_an_error(tune):
-    answer = tune(metric="accuracy,loss")
-    assert answer.code != 0
-    assert "has no metric 'loss'" in answer.err
+def test_unlogged_second_metric_is_rejected(tune):
+    result = tune(metric="accuracy,loss")
+
+    assert result.code != 0
+    assert "has no metric 'loss'" in result.err

@@ -1,4 +1,4 @@
-"""The pictures of neural runs: what is the same is drawn once, the truth last, and what is left out is said."""
+"""Image grids of neural runs: shared images are drawn once, the truth comes last, and omissions are noted."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from bandits import register_trial
 
 @register_trial("painter")
 class Painter:
-    '''Keeps pictures: the truth that all share, a view that hangs on the task, an answer of its own.'''
+    '''Keeps pictures: the truth that all share, a view that depends on the task, an answer of its own.'''
 
     task = ("place",)
     smaller_is_better = ("x",)
@@ -34,7 +34,7 @@ ARMS = ({"method": "oil", "weight": 0.7}, {"method": "oil", "weight": 0.5}, {"me
 
 
 @pytest.fixture(scope="module")
-def painted(shared):
+def painter_log(shared):
     with shared() as here:
         load_plugin(here.plugin(PAINTERS, "painters.py"))
         declared = [trial("painter", place=place, **arm) for place in (0, 1) for arm in ARMS]
@@ -42,36 +42,48 @@ def painted(shared):
         return load(here.path / "run")
 
 
-def test_a_grid_has_what_all_share_the_best_of_each_method_and_the_truth(painted):
-    by_task = pictures.collect_tensors_by_task(painted)
+def test_grid_shows_shared_images_best_of_each_method_and_truth(painter_log):
+    by_task = pictures.collect_tensors_by_task(painter_log)
+
     assert {task: list(columns) for task, columns in by_task.items()} == {
         "place=0": ["view", "oil", "ink", "truth"],
         "place=1": ["view", "oil", "ink", "truth"],
     }
-    there = by_task["place=1"]
-    np.testing.assert_allclose(there["oil"][2] - there["truth"][2], 10.5, atol=1e-5)
+
+    columns_of_place_1 = by_task["place=1"]
+    # 10 * place + the best weight, 0.5
+    np.testing.assert_allclose(columns_of_place_1["oil"][2] - columns_of_place_1["truth"][2], 10.5, atol=1e-5)
 
 
-def test_tasks_that_are_left_out_are_counted(painted, monkeypatch):
-    whole = pictures.draw_pictures(painted)
-    assert whole.get_supxlabel() == ""
-    (axis,) = whole.axes
+def test_grid_has_row_per_replication_and_notes_omitted_tasks(painter_log, monkeypatch):
+    figure = pictures.draw_pictures(painter_log)
+
+    assert figure.get_supxlabel() == ""
+
+    (axis,) = figure.axes
     assert [label.get_text() for label in axis.get_xticklabels()] == ["view", "oil", "ink", "truth"]
     assert [label.get_text() for label in axis.get_yticklabels()] == [
         f"place={p}, {r}" for p in (0, 1) for r in (0, 1, 2)
     ]
-    places = [[round(edge - 0.5) for edge in picture.get_extent()[::3]] for picture in axis.images]
-    assert places == [[column, row] for row in range(6) for column in range(4)]
+
+    positions = [[round(edge - 0.5) for edge in picture.get_extent()[::3]] for picture in axis.images]
+    assert positions == [[column, row] for row in range(6) for column in range(4)]
+
     monkeypatch.setattr(pictures, "MAX_ROWS", 1)
-    assert "1 of 2 tasks" in pictures.draw_pictures(painted).get_supxlabel()
+    assert "1 of 2 tasks" in pictures.draw_pictures(painter_log).get_supxlabel()
 
 
-def test_labels_say_what_differs_and_what_is_shared(painted):
-    labels, shared = painted.short_labels()
+def test_short_labels_separate_varying_from_shared_parameters(painter_log):
+    labels, shared = painter_log.short_labels()
+
     assert next(iter(labels.values())) == "oil, place=0, weight=0.7"
     assert shared == ["painter: size=4"]
-    alone = painted.select([painted.trials[0].trial])
-    assert alone.short_labels() == ({alone.trials[0].cell: "painter(place=0, method=oil, weight=0.7)"}, [])
+
+    single_trial = painter_log.select([painter_log.trials[0].trial])
+    assert single_trial.short_labels() == (
+        {single_trial.trials[0].cell: "painter(place=0, method=oil, weight=0.7)"},
+        [],
+    )
 
 
 SERIES = """
@@ -88,16 +100,20 @@ class Series:
 """
 
 
-def test_two_series_of_one_panel_differ_by_their_dashes(plugin, tmp_path):
+def test_series_in_one_panel_have_distinct_line_styles(plugin, tmp_path):
     load_plugin(plugin(SERIES))
     start(NeuralExperiment(name="series", trials=[trial("series")], replications=1), tmp_path / "run")
+
     figure = pictures.draw_pictures(load(tmp_path / "run"))
+
     (axis,) = figure.axes
     assert [line.get_linestyle() for line in axis.lines] == ["-", "--", "-", "--"]
     assert [line.get_color() for line in axis.lines] == ["C0", "C1", "C0", "C1"], "the same in every panel"
     assert np.isnan(axis.lines[3].get_ydata()).tolist() == [False, True, False]
+
     first, second = (line.get_xydata() for line in axis.lines[:2])
-    assert (np.diff(first[:, 1]) < 0).all(), "up, where lines are counted downwards"
+    assert (np.diff(first[:, 1]) < 0).all(), "the series rises, as the y axis points down"
     assert (first[:, 1] > second[:, 1]).all()
-    assert (first >= 0).all() and (first <= 1).all(), "inside their cell"
+    assert (first >= 0).all(), "the series stays inside the cell"
+    assert (first <= 1).all(), "the series stays inside the cell"
     assert "solid, dashed" in figure.get_supxlabel()

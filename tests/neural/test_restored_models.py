@@ -1,4 +1,4 @@
-"""Every batch gets a cached model as it was loaded, whatever earlier batches did to it."""
+"""The model cache restores a model to the loaded state after every batch."""
 
 from __future__ import annotations
 
@@ -42,14 +42,15 @@ class Trainer:
 '''
 
 
-def build():
+def build_net():
     torch.manual_seed(0)
     return nn.Sequential(nn.Linear(64, 64), nn.BatchNorm1d(64), nn.Dropout(), nn.Linear(64, 1))
 
 
-class Loader:
-    def __init__(self, make=build):
-        self.make, self.calls = make, 0
+class CountingLoader:
+    def __init__(self, make=build_net):
+        self.make = make
+        self.calls = 0
 
     def __call__(self):
         self.calls += 1
@@ -68,7 +69,7 @@ def large(monkeypatch):
 
 
 def assert_as_built(net):
-    fresh = build().eval()
+    fresh = build_net().eval()
     assert repr(net) == repr(fresh)
     torch.testing.assert_close(net.state_dict(), fresh.state_dict(), rtol=0, atol=0)
     assert torch.equal(net(X), fresh(X))
@@ -81,12 +82,12 @@ def train(net):
     torch.optim.AdamW(net.parameters(), fused=True).step()
 
 
-def by_hand(net):
+def step_manually(net):
     weight = net[0].weight.requires_grad_()
     weight.data -= torch.autograd.grad(net(X).sum(), weight)[0]
 
 
-def with_lora(net):
+def train_lora(net):
     from peft import LoraConfig, get_peft_model
 
     adapted = get_peft_model(net, LoraConfig(target_modules=["0"], init_lora_weights=False))
@@ -97,8 +98,8 @@ def with_lora(net):
 
 CHANGES = {
     "optimiser": train,
-    "by hand": by_hand,
-    "lora": with_lora,
+    "by hand": step_manually,
+    "lora": train_lora,
     "batch norm": lambda net: net.train()(X),
     "new head": lambda net: net.__setitem__(3, nn.Linear(64, 5)),
     "new weight": lambda net: setattr(net[0], "weight", nn.Parameter(torch.ones(64, 64))),
@@ -114,31 +115,35 @@ CHANGES = {
 def test_changes_are_undone_without_loading_again(cache, change, size, request):
     if size == "large":
         request.getfixturevalue("large")
-    load = Loader()
+    load = CountingLoader()
+
     for _ in range(3):
         with cache.restoring(1):
             CHANGES[change](cache.get("net", load, CPU))
         assert_as_built(cache.get("net", load, CPU))
+
     assert load.calls == 1
 
 
-def test_replications_of_a_trial_start_alike(plugin):
+def test_replications_start_from_same_cached_weights(plugin):
     load_plugin(plugin(TRAINER, "trainer.py"))
+
     output = TrialJob(TrialCell(trial("trainer"), seed=3, replications=3)).run(0, 3)
     forget_models()
+
     assert len(set(output.rows["value"].to_pylist())) == 1
     assert output.facts["notes"] == []
 
 
-def test_a_batch_that_fails_leaves_nothing_behind(cache):
+def test_failed_batch_leaves_model_restored(cache):
     def fail():
         with cache.restoring(1):
-            train(cache.get("net", build, CPU))
+            train(cache.get("net", build_net, CPU))
             raise MemoryError
 
     with pytest.raises(MemoryError):
         fail()
-    assert_as_built(cache.get("net", build, CPU))
+    assert_as_built(cache.get("net", build_net, CPU))
 
 
 def test_tensors_arrays_and_generators_in_any_object_are_restored(cache):
@@ -152,6 +157,7 @@ def test_tensors_arrays_and_generators_in_any_object_are_restored(cache):
             assert (held["t"].tolist(), held["a"].tolist(), held["seen"]) == ([0, 0], [0, 0], [])
             assert held["odd"][1].tolist() == [1, 1, 1, 1]
             assert held["rng"].random() == np.random.default_rng(1).random()
+
             held["t"] += torch.ones(2, requires_grad=True)
             held["a"] += 1
             held["odd"][1][0] = 7
@@ -165,10 +171,12 @@ class Slotted:
 
 @pytest.mark.parametrize("holder", [Slotted, lambda net: net.forward, lambda net: lambda: net, partial])
 def test_models_are_found_in_slots_methods_and_closures(cache, holder):
-    net = build().eval().requires_grad_(False)
+    net = build_net().eval().requires_grad_(False)
+
     with cache.restoring(1):
         cache.get("holder", lambda: holder(net), CPU)
         train(net)
+
     assert_as_built(net)
 
 
@@ -180,56 +188,65 @@ def test_lazy_modules_are_built_again(cache):
             layer(X)
 
 
-def test_a_large_frozen_model_is_held_once(cache, large):
+def test_large_frozen_model_is_held_once(cache, large):
     with cache.restoring(1):
-        with_lora(cache.get("net", build, CPU))
-    assert cache.held <= count_tensor_bytes(build()) + 1000
+        train_lora(cache.get("net", build_net, CPU))
+
+    assert cache.held <= count_tensor_bytes(build_net()) + 1000
 
 
-def test_a_large_model_that_changes_without_gradients_is_loaded_once_more(cache, large):
-    load = Loader()
+def test_large_model_changed_without_gradients_is_reloaded_once(cache, large):
+    load = CountingLoader()
 
     def merge():
         with cache.restoring(1):
-            with_lora(cache.get("net", load, CPU)).merge_and_unload()
+            train_lora(cache.get("net", load, CPU)).merge_and_unload()
 
     with pytest.warns(UserWarning, match="changed in place without gradients, and is loaded again"):
         merge()
-    merge(), merge()
+    merge()
+    merge()
+
     assert_as_built(cache.get("net", load, CPU))
     assert load.calls == 2
 
 
-def test_weights_that_cannot_be_had_again_stop_the_run(cache, large):
-    net = build()
+def test_loader_that_cannot_reproduce_weights_stops_run(cache, large):
+    net = build_net()
     with pytest.warns(UserWarning, match="loaded again"), cache.restoring(1):
         cache.get("net", lambda: net, CPU)[0].weight.data.copy_(net[0].weight.flip(0))
+
     with pytest.raises(PlayError, match="does not return the first weights again"), cache.restoring(1):
         cache.get("net", lambda: net, CPU)
 
 
-def test_a_model_that_is_made_by_changing_another_starts_alike(cache):
-    load = Loader()
+def test_model_derived_from_cached_model_is_restored(cache):
+    load = CountingLoader()
+
     for _ in range(3):
         with cache.restoring(1):
             longer = cache.get("longer", lambda: cache.get("net", load, CPU).append(nn.Tanh()), CPU)
-            assert torch.equal(longer(X), build().eval()(X).tanh())
+            assert torch.equal(longer(X), build_net().eval()(X).tanh())
             train(longer)
+
     assert_as_built(cache.get("net", load, CPU))
     assert load.calls == 1
 
 
-def test_replications_of_one_batch_cannot_take_turns_on_a_model(cache):
+def test_changed_model_cannot_be_requested_twice_in_batch_of_several_replications(cache):
     with cache.restoring(2):
         for _ in range(2):
-            train(copy.deepcopy(cache.get("net", build, CPU)))
+            train(copy.deepcopy(cache.get("net", build_net, CPU)))
+
     with pytest.warns(UserWarning, match="share it: set at_once = 1"), cache.restoring(2):
-        train(cache.get("net", build, CPU))
+        train(cache.get("net", build_net, CPU))
         with pytest.raises(PlayError, match=r"batch.model\('net'\) is asked for again .* set at_once = 1"):
-            cache.get("net", build, CPU)
+            cache.get("net", build_net, CPU)
 
 
-def test_a_seed_of_32_bits_suits_numpy_and_differs_between_replications():
+def test_seed32_suits_numpy_and_differs_between_replications():
     seeds = {Batch(1, [replication], CPU).seed32 for replication in range(100)}
+
     assert len(seeds) == 100
+
     np.random.RandomState(max(seeds))  # refuses more than 32 bits

@@ -1,4 +1,4 @@
-"""Pipelines of Stable Cascade: the prior as the library asks it, and RB-Modulation on it, from the command line too."""
+"""Stable Cascade: the prior against diffusers, and RB-Modulation against the authors' released sampler."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from itertools import combinations
 import pytest
 import torch
 from neural_models import noise
-from tiny_pipelines import diffusers, text_encoder, with_projection
+from tiny_pipelines import add_projection, diffusers, make_text_encoder
 
 from bandits import load as open_log
 from bandits.experiments.diffusion.style_photographs import StylePhotographs
@@ -23,7 +23,7 @@ from bandits.neural.pipelines.style_networks import previewer
 pytestmark = pytest.mark.usefixtures("offline")  # nothing is downloaded
 
 
-def unet(**changes):
+def make_unet(**changes):
     blocks = ("SDCascadeResBlock", "SDCascadeTimestepBlock", "SDCascadeAttnBlock")
     settings = {
         "conditioning_dim": 16, "block_out_channels": (8, 8), "num_attention_heads": (1, 1),
@@ -34,29 +34,30 @@ def unet(**changes):
     return diffusers.StableCascadeUNet(**settings | changes)
 
 
-def tiny(path):
+def save_tiny_cascade(path):
     """Save a whole tiny pipeline of the real classes with its previewer: latents 4 x 3 x 3, images 3 x 128 x 128."""
     import transformers
     from diffusers.pipelines.stable_cascade.pipeline_stable_cascade import PaellaVQModel
     from safetensors.torch import save_file
 
     torch.manual_seed(0)
-    encoder, tokenizer = text_encoder(path)
-    sees = transformers.CLIPVisionConfig(
+    encoder, tokenizer = make_text_encoder(path)
+    vision_config = transformers.CLIPVisionConfig(
         hidden_size=16, intermediate_size=16, num_hidden_layers=1, num_attention_heads=2, image_size=16, patch_size=8,
         projection_dim=12,
     )  # fmt: skip  # the library's settings in rows
     prior = diffusers.StableCascadePriorPipeline(
         tokenizer=tokenizer,
-        text_encoder=with_projection(encoder),
-        prior=unet(in_channels=4, out_channels=4, clip_text_in_channels=32, clip_image_in_channels=12),
+        text_encoder=add_projection(encoder),
+        prior=make_unet(in_channels=4, out_channels=4, clip_text_in_channels=32, clip_image_in_channels=12),
         scheduler=diffusers.DDPMWuerstchenScheduler(),
         feature_extractor=transformers.CLIPImageProcessor(size=16, crop_size=16),
-        image_encoder=transformers.CLIPVisionModelWithProjection(sees),
+        image_encoder=transformers.CLIPVisionModelWithProjection(vision_config),
     )
+
     model = path / "model"
     prior.save_pretrained(model)
-    decoder = unet(in_channels=4, out_channels=4, effnet_in_channels=4, patch_size=2)
+    decoder = make_unet(in_channels=4, out_channels=4, effnet_in_channels=4, patch_size=2)
     decoder.save_pretrained(model / "decoder")
     vqgan = PaellaVQModel(bottleneck_blocks=1, embed_dim=8, latent_channels=4, num_vq_embeddings=8)
     vqgan.save_pretrained(model / "vqgan")
@@ -66,150 +67,192 @@ def tiny(path):
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory):
-    return tiny(tmp_path_factory.mktemp("cascade"))
+    return save_tiny_cascade(tmp_path_factory.mktemp("cascade"))
 
 
-def test_the_prior_is_asked_as_the_library_asks_it(folder):
-    ours, heard = StableCascade.load(folder), []
+def test_prior_noise_prediction_matches_diffusers(folder):
+    cascade = StableCascade.load(folder)
+    calls = []
     reference = noise(3).uniform(3, 40, 40).float() * 2 - 1
-    image = ours.prompt("a b", reference).image
-    ours.prior.register_forward_hook(lambda _, unnamed, inputs, out: heard.append((inputs, out[0])), with_kwargs=True)
-    ours.pipeline("a b", image_embeds=image, num_inference_steps=2, height=128, width=128, output_type="latent")
-    inputs, theirs = heard[1]  # time 1/2: of the unshifted schedule
-    z, index = inputs["sample"][:1], int((ours._times - 0.5).abs().argmin())
-    ours._times[index] = 0.5
-    conds = ours.prompt("a b", reference), ours.prompt("")
-    noises = [ours.eps(z, torch.tensor([index]), cond) for cond in conds]
-    torch.testing.assert_close(torch.cat(noises), theirs)
+    image = cascade.prompt("a b", reference).image
+
+    cascade.prior.register_forward_hook(lambda _, args, inputs, out: calls.append((inputs, out[0])), with_kwargs=True)
+    cascade.pipeline("a b", image_embeds=image, num_inference_steps=2, height=128, width=128, output_type="latent")
+    inputs, expected = calls[1]  # time 1/2: of the unshifted schedule
+    z = inputs["sample"][:1]
+    index = int((cascade._times - 0.5).abs().argmin())
+    cascade._times[index] = 0.5
+
+    conds = cascade.prompt("a b", reference), cascade.prompt("")
+    noises = [cascade.eps(z, torch.tensor([index]), cond) for cond in conds]
+
+    torch.testing.assert_close(torch.cat(noises), expected)
     assert not torch.allclose(*noises)
 
 
-def test_images_are_embedded_as_the_library_does(folder):
+def test_image_embedding_matches_diffusers(folder):
     from PIL import Image
 
-    ours, pixels = StableCascade.load(folder), torch.arange(16 * 16 * 3, dtype=torch.uint8).reshape(16, 16, 3)
-    theirs, _ = ours.pipeline.encode_image([Image.fromarray(pixels.numpy())], "cpu", torch.float32, 1, 1)
+    cascade = StableCascade.load(folder)
+    pixels = torch.arange(16 * 16 * 3, dtype=torch.uint8).reshape(16, 16, 3)
+    expected, _ = cascade.pipeline.encode_image([Image.fromarray(pixels.numpy())], "cpu", torch.float32, 1, 1)
     image = pixels.permute(2, 0, 1)[None] / 127.5 - 1
-    torch.testing.assert_close(ours.prompt("", image).image, theirs)
-    assert torch.equal(ours.style(image), ours.prompt("", image).image[:, 0]), "without CSD it is one encoder"
+
+    torch.testing.assert_close(cascade.prompt("", image).image, expected)
+    assert torch.equal(cascade.style(image), cascade.prompt("", image).image[:, 0]), "without CSD, both use CLIP"
 
 
-def released(ours, z, inputs, empty, wanted, steps):
+def sample_released_rb_modulation(cascade, z, inputs, empty, target_style, steps):
     """The sampler of google/RB-Modulation, ``gdf_rbm.py``, with a shift of 2, step by step."""
 
-    def size_of(r):  # of signal and noise, by the logarithm of their ratio
-        signal = math.cos((0.008 + r) / 1.008 * math.pi / 2) ** 2 / math.cos(0.008 / 1.008 * math.pi / 2) ** 2
-        signal = min(max(signal, 1e-4), 1 - 1e-4)
-        ratio = max(math.log(signal / (1 - signal)) - 2 * math.log(2), math.log(1e-4 / (1 - 1e-4)))
-        return math.sqrt(1 / (1 + math.exp(-ratio))), math.sqrt(1 / (1 + math.exp(ratio)))
+    def compute_scales(r):
+        """Return the scales of signal and noise at time r of the shifted cosine schedule."""
+        alpha = math.cos((0.008 + r) / 1.008 * math.pi / 2) ** 2 / cos_at_0**2
+        alpha = min(max(alpha, 1e-4), 1 - 1e-4)
+        log_snr = math.log(alpha / (1 - alpha)) - 2 * math.log(2)
+        log_snr = max(log_snr, math.log(1e-4 / (1 - 1e-4)))
+        return math.sqrt(1 / (1 + math.exp(-log_snr))), math.sqrt(1 / (1 + math.exp(log_snr)))
 
-    least = math.cos(0.008 / 1.008 * math.pi / 2)
+    @torch.no_grad()
+    def predict_noise(z, time, prompt):
+        text, pooled, image = prompt
+        return cascade.prior(z, time, clip_text=text, clip_text_pooled=pooled, clip_img=image).sample
+
+    cos_at_0 = math.cos(0.008 / 1.008 * math.pi / 2)
     for i in range(steps):
-        a, b = size_of(1 - i / steps)
-        time = torch.tensor([math.acos(a * least) / (math.pi / 2) * 1.008 - 0.008])
-        words = [dict(zip(("clip_text", "clip_text_pooled", "clip_img"), one, strict=True)) for one in (inputs, empty)]
-        with torch.no_grad():
-            shown, plain = (ours.prior(z, time, **one).sample for one in words)
-        guided = plain + 4 * (shown - plain)
-        noise = 0.7 * guided * shown.std() / guided.std() + 0.3 * guided
-        estimate = (z - b * noise) / a
+        signal_scale, noise_scale = compute_scales(1 - i / steps)
+        time = torch.tensor([math.acos(signal_scale * cos_at_0) / (math.pi / 2) * 1.008 - 0.008])
+
+        # Classifier-free guidance of 4, rescaled with weight 0.7.
+        conditional = predict_noise(z, time, inputs)
+        unconditional = predict_noise(z, time, empty)
+        guided = unconditional + 4 * (conditional - unconditional)
+        eps = 0.7 * guided * conditional.std() / guided.std() + 0.3 * guided
+        estimate = (z - noise_scale * eps) / signal_scale
+
+        # Proximal step towards the target style.
         clean = estimate.clone().requires_grad_()
         adam = torch.optim.Adam([clean], lr=0.1 * (1 - i / steps))
         for _ in range(3):
-            style = (1 - torch.cosine_similarity(ours.style(2 * ours.previewer(clean) - 1), wanted)).abs().mean()
+            style = cascade.style(2 * cascade.previewer(clean) - 1)
+            style_loss = (1 - torch.cosine_similarity(style, target_style)).abs().mean()
+            proximity_loss = (clean - estimate).square().mean()
             adam.zero_grad()
-            (style + (clean - estimate).square().mean()).backward()
+            (style_loss + proximity_loss).backward()
             adam.step()
-        a, b = size_of(1 - (i + 1) / steps)
-        z = a * clean.detach() + b * noise
+
+        # DDIM step.
+        signal_scale, noise_scale = compute_scales(1 - (i + 1) / steps)
+        z = signal_scale * clean.detach() + noise_scale * eps
     return clean.detach()
 
 
-def test_the_whole_method_does_what_the_released_code_does(folder):
+def test_rb_modulation_matches_released_sampler(folder):
     trial = StylePhotographs(model=str(folder), size=128, steps=4, decoder_steps=1, dtype="float32")
-    batch, drawn = Batch(1, [0], torch.device("cpu")), []
+    batch = Batch(1, [0], torch.device("cpu"))
+    latents = []
     pipeline = batch.pretrained(str(folder), family="stable_cascade")
-    pipeline.decode = lambda z, *_, **__: drawn.append(z) or torch.zeros(1, 3, 128, 128)
+    pipeline.decode = lambda z, *_, **__: latents.append(z) or torch.zeros(1, 3, 128, 128)
+
     trial.run(batch)
+
     reference = load_photographs([0], 128)
-    inputs, empty = pipeline.prompt("a cat", reference), pipeline.prompt("")
+    inputs = pipeline.prompt("a cat", reference)
+    empty = pipeline.prompt("")
     start = batch.noise("sampling").normal(4, 3, 3)
-    expected = released(pipeline, start, inputs, empty, pipeline.style(reference), steps=4)
-    assert expected.abs().max() > 100, "float32 has seven digits"
-    torch.testing.assert_close(drawn[0], expected, rtol=0, atol=1e-3)
+    expected = sample_released_rb_modulation(pipeline, start, inputs, empty, pipeline.style(reference), steps=4)
+    assert expected.abs().max() > 100, "the tolerance below is tight only for large values"
+    torch.testing.assert_close(latents[0], expected, rtol=0, atol=1e-3)
 
 
 @pytest.mark.slow
-def test_a_prompt_is_drawn_in_the_style_of_photographs(bandits, folder, tmp_path, unmeasured):
+def test_rb_modulation_variants_give_distinct_images_from_command_line(bandits, folder, tmp_path, unmeasured):
     options = ("--model", folder, "--set", "*.size=128", "--backend", "serial", "--device", "cpu")
-    ran = bandits("run", "rb_modulation", *options, "--replications", 1, "--out", tmp_path / "run")
-    assert ran.code == 0, ran.err
-    opened = open_log(tmp_path / "run")
-    methods = [facts.parameters["method"] for facts in opened.trials]
+
+    result = bandits("run", "rb_modulation", *options, "--replications", 1, "--out", tmp_path / "run")
+
+    assert result.code == 0, result.err
+
+    log = open_log(tmp_path / "run")
+    methods = [facts.parameters["method"] for facts in log.trials]
     assert methods == ["none", "concat", "afa", "control", "afa+control"]
-    assert {facts.parameters["weights"] for facts in opened.trials} == {StableCascade.load(folder).digest}
-    drawn = [opened.kept(facts)["drawn"][0] for facts in opened.trials]
-    assert all(one.shape == (3, 128, 128) for one in drawn)
-    assert all(abs(one - other).max() > 0.01 for one, other in combinations(drawn, 2))
+    assert {facts.parameters["weights"] for facts in log.trials} == {StableCascade.load(folder).digest}
+
+    drawn = [log.kept(facts)["drawn"][0] for facts in log.trials]
+    assert all(image.shape == (3, 128, 128) for image in drawn)
+    assert all(abs(image - other).max() > 0.01 for image, other in combinations(drawn, 2))
 
 
-class Style(torch.nn.Module):
-    """CSD in small as its authors define it: the image encoder of CLIP, and a matrix."""
+class TinyCSD(torch.nn.Module):
+    """A small Contrastive Style Descriptor with the authors' layout: CLIP's image encoder, and a matrix."""
 
     def __init__(self, width=16, patch=8, side=16):
         super().__init__()
         self.backbone = torch.nn.Module()
-        own = self.backbone
-        own.conv1 = torch.nn.Conv2d(3, width, patch, patch, bias=False)
-        own.class_embedding = torch.nn.Parameter(torch.randn(width))
-        own.positional_embedding = torch.nn.Parameter(torch.randn((side // patch) ** 2 + 1, width))
-        own.ln_pre, own.ln_post = torch.nn.LayerNorm(width), torch.nn.LayerNorm(width)
-        own.transformer, block = torch.nn.Module(), torch.nn.Module()
-        own.transformer.resblocks = torch.nn.ModuleList([block])
-        block.ln_1, block.ln_2 = torch.nn.LayerNorm(width), torch.nn.LayerNorm(width)
+        backbone = self.backbone
+        backbone.conv1 = torch.nn.Conv2d(3, width, patch, patch, bias=False)
+        backbone.class_embedding = torch.nn.Parameter(torch.randn(width))
+        backbone.positional_embedding = torch.nn.Parameter(torch.randn((side // patch) ** 2 + 1, width))
+        backbone.ln_pre = torch.nn.LayerNorm(width)
+        backbone.ln_post = torch.nn.LayerNorm(width)
+        backbone.transformer = torch.nn.Module()
+        block = torch.nn.Module()
+        backbone.transformer.resblocks = torch.nn.ModuleList([block])
+        block.ln_1 = torch.nn.LayerNorm(width)
+        block.ln_2 = torch.nn.LayerNorm(width)
         block.attn = torch.nn.MultiheadAttention(width, 2, batch_first=True)
         block.mlp = torch.nn.ModuleDict({"c_fc": torch.nn.Linear(width, 16), "c_proj": torch.nn.Linear(16, width)})
         self.last_layer_style = torch.nn.Parameter(torch.randn(width, 12))
         self.last_layer_content = torch.nn.Parameter(torch.randn(width, 12))
 
     def forward(self, x):
-        own, block = self.backbone, self.backbone.transformer.resblocks[0]
-        x = torch.cat([own.class_embedding.expand(len(x), 1, -1), own.conv1(x).flatten(2).mT], 1)
-        x = own.ln_pre(x + own.positional_embedding)
+        backbone = self.backbone
+        block = self.backbone.transformer.resblocks[0]
+        x = torch.cat([backbone.class_embedding.expand(len(x), 1, -1), backbone.conv1(x).flatten(2).mT], 1)
+        x = backbone.ln_pre(x + backbone.positional_embedding)
         x = x + block.attn(*[block.ln_1(x)] * 3, need_weights=False)[0]
         inner = block.mlp["c_fc"](block.ln_2(x))
         x = x + block.mlp["c_proj"](inner * torch.sigmoid(1.702 * inner))
-        return own.ln_post(x[:, 0]) @ self.last_layer_style
+        return backbone.ln_post(x[:, 0]) @ self.last_layer_style
 
 
-def test_styles_are_described_by_csd_where_its_checkpoint_lies(folder, tmp_path):
-    path, csd = shutil.copytree(folder, tmp_path / "model"), Style()
+def test_csd_checkpoint_is_used_as_style_descriptor(folder, tmp_path):
+    path = shutil.copytree(folder, tmp_path / "model")
+    csd = TinyCSD()
     torch.save({"model_state_dict": {f"module.{k}": v for k, v in csd.state_dict().items()}}, path / "csd.pth")
-    ours, x = StableCascade.load(path), noise(2).uniform(3, 16, 16).float()
-    assert ours.digest != StableCascade.load(folder).digest
-    mean, sd = (
-        torch.tensor(c).view(3, 1, 1)
-        for c in (ours.pipeline.feature_extractor.image_mean, ours.pipeline.feature_extractor.image_std)
-    )
+    cascade = StableCascade.load(path)
+    x = noise(2).uniform(3, 16, 16).float()
+
+    assert cascade.digest != StableCascade.load(folder).digest
+
+    extractor = cascade.pipeline.feature_extractor
+    mean = torch.tensor(extractor.image_mean).view(3, 1, 1)
+    sd = torch.tensor(extractor.image_std).view(3, 1, 1)
     with torch.no_grad():
-        torch.testing.assert_close(ours.style(2 * x - 1), csd((x - mean) / sd))
+        torch.testing.assert_close(cascade.style(2 * x - 1), csd((x - mean) / sd))
+
     (path / "csd.pth").write_bytes(b"nothing")
     with pytest.raises(AdapterError, match="is not a checkpoint of CSD"):
         StableCascade.load(path)
 
 
-def test_weights_may_be_there_in_half_precision_alone(folder, tmp_path):
+def test_pipeline_with_only_bf16_weight_files_loads(folder, tmp_path):
     path = shutil.copytree(folder, tmp_path / "model")
-    for file in path.glob("[pti]*/*.safetensors"):
+    for file in path.glob("[pti]*/*.safetensors"):  # prior, text encoder and image encoder
         file.rename(file.with_suffix(".bf16.safetensors"))
-    whole, renamed = (one.prior.state_dict() for one in (StableCascade.load(folder), StableCascade.load(path)))
-    assert all(torch.equal(whole[name], renamed[name]) for name in whole)
+
+    original = StableCascade.load(folder).prior.state_dict()
+    renamed = StableCascade.load(path).prior.state_dict()
+
+    assert all(torch.equal(original[name], renamed[name]) for name in original)
 
 
-def test_what_is_missing_is_named(bandits, folder, tmp_path, pipeline):
+def test_missing_previewer_and_wrong_family_are_rejected(bandits, folder, tmp_path, pipeline):
     path = shutil.copytree(folder, tmp_path / "model")
     (path / "previewer.safetensors").unlink()
+
     refused = bandits("run", "rb_modulation", "--model", path)
+
     assert (refused.code, len(refused.err.strip().splitlines())) == (2, 1)
     assert re.search("no previewer.safetensors.*hf download", refused.err)
     assert "needs a Stable Cascade" in bandits("run", "rb_modulation", "--model", pipeline).err

@@ -18,8 +18,8 @@ from bandits.neural.trials.job import TrialJob
 
 
 @pytest.fixture
-def heard():
-    """What the listener ``tracker`` hears of the trial ``dice``."""
+def tracker_events():
+    """The events that the listener ``tracker`` receives from the trial ``dice``."""
     events = []
 
     @register_trial("dice")
@@ -53,31 +53,34 @@ def heard():
     return events
 
 
-def job_of(name, **parameters):
+def make_job(name, **parameters):
     return TrialJob(TrialCell(trial(name, **parameters), seed=1, replications=3))
 
 
-def test_each_replication_begins_logs_and_ends_once(heard):
-    rows = job_of("dice").run(0, 3).rows.to_pandas()
-    for replication, own in rows.groupby("replication"):
-        logged = list(zip(own["step"], own["value"], strict=True))
+def test_each_replication_begins_logs_and_ends_once(tracker_events):
+    rows = make_job("dice").run(0, 3).rows.to_pandas()
+
+    for replication, own_rows in rows.groupby("replication"):
+        logged = list(zip(own_rows["step"], own_rows["value"], strict=True))
         expected = [("begin", {"fails": False}), *logged, ("end", "finished")]
-        assert [event[1:] for event in heard if event[0] == replication] == expected
+        assert [event[1:] for event in tracker_events if event[0] == replication] == expected
 
 
-def test_a_listener_that_draws_random_numbers_changes_no_result(heard):
-    with_it = job_of("dice").run(0, 3).rows
+def test_listener_that_draws_random_numbers_changes_no_result(tracker_events):
+    with_listener = make_job("dice").run(0, 3).rows
     del registry._entries["listener"]["tracker"]
-    assert job_of("dice").run(0, 3).rows.equals(with_it)
+
+    assert make_job("dice").run(0, 3).rows.equals(with_listener)
 
 
-def test_a_replication_that_fails_ends_as_such(heard):
+def test_failed_replication_ends_with_status_failed(tracker_events):
     with pytest.raises(PlayError, match="diverged"):
-        job_of("dice", fails=True).run(0, 2)
-    assert heard[-2:] == [(0, "end", "failed"), (1, "end", "failed")]
+        make_job("dice", fails=True).run(0, 2)
+
+    assert tracker_events[-2:] == [(0, "end", "failed"), (1, "end", "failed")]
 
 
-def test_a_listener_that_breaks_is_still_ended_and_others_go_on(heard):
+def test_failing_listener_is_ended_and_other_listeners_continue(tracker_events):
     ended = []
 
     @register_listener("offline")
@@ -91,13 +94,15 @@ def test_a_listener_that_breaks_is_still_ended_and_others_go_on(heard):
         def end(self, status):
             ended.append(status)
 
-    (note,) = job_of("dice").run(0, 3).facts["notes"]
-    assert "'offline'" in note and "no server" in note
+    (note,) = make_job("dice").run(0, 3).facts["notes"]
+
+    assert "'offline'" in note
+    assert "no server" in note
     assert ended == ["failed", "failed"]
-    assert [event[2] for event in heard if event[1] == "end"] == ["finished"] * 3
+    assert [event[2] for event in tracker_events if event[1] == "end"] == ["finished"] * 3
 
 
-def test_a_trainer_logs_its_metrics_and_repeats_them(tmp_path):
+def test_trainer_callback_logs_reproducible_metrics_and_stops_early(tmp_path):
     from transformers import Trainer, TrainingArguments
 
     class Line(torch.nn.Linear):
@@ -121,18 +126,22 @@ def test_a_trainer_logs_its_metrics_and_repeats_them(tmp_path):
             trainer.evaluate()  # a second time in the last step
             histories.append(trainer.state.log_history)
 
-    first, again = (job_of("trainer").run(0, 1).rows for _ in range(2))
+    first, again = (make_job("trainer").run(0, 1).rows for _ in range(2))
+
     assert first.equals(again)
+
     logged = {(row["step"], row["metric"]): row["value"] for row in first.to_pylist()}
     for metric in ("loss", "eval_loss"):
         reported = {(entry["step"], metric): entry[metric] for entry in histories[0] if metric in entry}
-        assert len(reported) == 2 and reported.items() <= logged.items()
-    stopped = replace(job_of("trainer"), until=Until("loss", 2)).run(0, 1).rows.to_pylist()
+        assert len(reported) == 2
+        assert reported.items() <= logged.items()
+
+    stopped = replace(make_job("trainer"), until=Until("loss", 2)).run(0, 1).rows.to_pylist()
     assert stopped == [row for row in first.to_pylist() if row["step"] == 2 and row["metric"] != "eval_loss"]
 
 
 @pytest.mark.parametrize(("fault", "diverged"), [("weights", True), ("overflow", True), ("one batch", False)])
-def test_a_trainer_that_has_diverged_logs_nan_and_not_a_loss_of_0(tmp_path, fault, diverged):
+def test_diverged_trainer_logs_nan_instead_of_zero_loss(tmp_path, fault, diverged):
     """After an overflow the weights stay finite, because gradients are clipped to 0."""
     from transformers import Trainer, TrainingArguments
 
@@ -151,12 +160,14 @@ def test_a_trainer_that_has_diverged_logs_nan_and_not_a_loss_of_0(tmp_path, faul
     rows = [{"x": torch.tensor([i / 8]), "labels": i / 4} for i in range(8)]
     options = TrainingArguments(tmp_path, use_cpu=True, save_strategy="no", max_steps=4, logging_steps=2)
     batch = Batch(0, [0], torch.device("cpu"))
+
     Trainer(Line(1, 1), options, None, rows, callbacks=[batch.trainer_callback()]).train()
+
     is_nan = {(step, metric): math.isnan(values[0]) for step, metric, values in batch.rows}
     assert is_nan[2, "loss"] == is_nan[4, "loss"] == is_nan[4, "train_loss"] == diverged
     assert not is_nan[4, "learning_rate"]
 
 
-def test_a_trainer_trains_one_replication():
+def test_trainer_callback_rejects_batch_of_several_replications():
     with pytest.raises(BadParameter, match=r"trainer_callback .* got 2: set at_once = 1"):
         Batch(0, [0, 1], torch.device("cpu")).trainer_callback()

@@ -1,4 +1,4 @@
-"""A `Trainer` of transformers has a folder of its own in each trial, and continues from its checkpoint."""
+"""Checkpoints of transformers' `Trainer`: one folder for each trial, and exact resumption."""
 
 from __future__ import annotations
 
@@ -31,8 +31,8 @@ class Perceptron(torch.nn.Sequential):
         return {"loss": (super().forward(x).squeeze(1) - labels).square().mean()}
 
 
-class Steps(TrainerCallback):
-    """Notes the steps that are taken, and fails before one of them."""
+class StepRecorder(TrainerCallback):
+    """Records the steps taken, and raises an error before step ``fails_at``."""
 
     def __init__(self):
         self.taken = []
@@ -48,9 +48,9 @@ class Steps(TrainerCallback):
 
 @pytest.fixture
 def steps(own_cache, monkeypatch):
-    """Registers the trial ``tuned``, and returns its `Steps`."""
+    """Register the trial ``tuned``, and return the trial's `StepRecorder`."""
     monkeypatch.setattr(TrialJob, "_check_repeatable", lambda *_: [])
-    steps = Steps()
+    steps = StepRecorder()
 
     @register_trial("tuned")
     class Tuned:
@@ -79,7 +79,7 @@ def steps(own_cache, monkeypatch):
     return steps
 
 
-def job_of(device="cpu", **parameters):
+def make_job(device="cpu", **parameters):
     return TrialJob(TrialCell(trial("tuned", **parameters), 1, 1), device)
 
 
@@ -87,55 +87,66 @@ def job_of(device="cpu", **parameters):
     ("schedule", "metric", "rungs"),
     [("steps", "eval_loss", (3, 6)), ("epochs", "eval_loss", (4, 8)), ("epochs", "loss", (2, 4))],
 )
-def test_a_promoted_trainer_repeats_no_step_and_logs_the_same_bits(steps, own_cache, schedule, metric, rungs):
-    job = job_of(schedule=schedule)
+def test_promoted_trainer_repeats_no_step_and_logs_the_same_bits(steps, own_cache, schedule, metric, rungs):
+    job = make_job(schedule=schedule)
+
     for rung in rungs:
         stopped = replace(job, until=Until(metric, rung)).run(0, 1)
         assert stopped.rows["step"][-1].as_py() == rung
+
     promoted = job.run(0, 1)
+
     assert steps.taken == list(range(1, 11))
     assert not list((own_cache / "trials").iterdir())
     assert promoted.rows.equals(job.run(0, 1).rows)
 
 
-def test_a_killed_trainer_continues_from_its_last_save(steps):
-    job = job_of(schedule="saving")
+def test_killed_trainer_resumes_from_last_checkpoint(steps):
+    job = make_job(schedule="saving")
     whole = job.run(0, 1).rows
+
     steps.fails_at = 8
     with pytest.raises(PlayError, match="killed"):
         job.run(0, 1)
+
     steps.fails_at = None
     steps.taken.clear()
     assert job.run(0, 1).rows.equals(whole)
-    assert steps.taken == [7, 8, 9, 10]
+    assert steps.taken == [7, 8, 9, 10]  # the last checkpoint was at step 6
 
 
-def test_each_trial_has_its_folder_and_starts_again_without_it(steps, own_cache):
-    jobs = [replace(job_of(lr=lr), until=Until("eval_loss", 3)) for lr in (0.05, 0.01)]
+def test_trials_have_separate_checkpoint_folders_and_restart_without_checkpoint(steps, own_cache):
+    jobs = [replace(make_job(lr=lr), until=Until("eval_loss", 3)) for lr in (0.05, 0.01)]
+
     for job in jobs:
         job.run(0, 1)
     saved = list(own_cache.glob("trials/*/checkpoint-3"))
     assert len(saved) == 2
+
     for folder in saved:
         folder.rename(folder.with_name("other"))
     steps.taken.clear()
     replace(jobs[0], until=Until("eval_loss", 6)).run(0, 1)
     assert steps.taken == [1, 2, 3, 4, 5, 6]
+
     remove_checkpoints({job.key for job in jobs})
     assert not list((own_cache / "trials").iterdir())
 
 
-def test_a_trainer_continues_on_a_gpu(steps, gpu):
-    job = job_of("cuda")
+def test_trainer_continues_on_a_gpu(steps, gpu):
+    job = make_job("cuda")
     replace(job, until=Until("eval_loss", 6)).run(0, 1)
+
     promoted = job.run(0, 1)
+
     assert steps.taken == list(range(1, 11))
     assert promoted.rows.equals(job.run(0, 1).rows)
 
 
-def test_a_folder_that_trials_would_share_is_refused(tmp_path):
+def test_folder_that_trials_would_share_is_rejected(tmp_path):
     batch = Batch(0, [0], torch.device("cpu"))
     trainer = Trainer(Perceptron(), TrainingArguments(tmp_path, use_cpu=True), None, ROWS)
+
     with pytest.raises(BadParameter, match=r"trials would share: use TrainingArguments\(batch.checkpoint_folder"):
         batch.run_trainer(trainer)
     with pytest.raises(BadParameter, match="called twice"):

@@ -1,4 +1,4 @@
-"""The engine around a user's trial on a GPU: its models, checkpoints, generators, memory and kernels."""
+"""A user's trial on a GPU: models, checkpoints, generators, memory and kernels."""
 
 from __future__ import annotations
 
@@ -30,8 +30,8 @@ GPU = torch.device("cuda:0")
 
 
 @pytest.fixture
-def job_of(own_cache, monkeypatch):
-    """Makes the job of a trial from its function ``run(batch)``. Each batch runs once, as a slow one does."""
+def make_job(own_cache, monkeypatch):
+    """A function that makes a trial's job from ``run(batch)``. The check that repeats quick batches is off."""
     monkeypatch.setattr(TrialJob, "_check_repeatable", lambda *_: [])
     monkeypatch.setattr(devices, "_indeterminate", set())
 
@@ -54,11 +54,11 @@ def job_of(own_cache, monkeypatch):
     return make
 
 
-def values(output):
+def list_values(output):
     return output.rows["value"].to_pylist()
 
 
-def logged(output):
+def encode_as_part(output):
     return pq.read_table(io.BytesIO(encode(output.rows, output.facts)))
 
 
@@ -68,22 +68,25 @@ def logged(output):
 def test_models_in_containers_are_moved_and_not_frozen(gpu):
     pair = namedtuple("Pair", "net table")
     vocabulary = {"a": 0}
+
     loaded = Batch(0, [0], gpu).model(
         "all", lambda: [pair(nn.Linear(2, 1), torch.ones(2)), {"x": torch.ones(2)}, vocabulary]
     )
+
     assert {loaded[0].net.weight.device, loaded[0].table.device, loaded[1]["x"].device} == {gpu}
     assert loaded[0].net.weight.requires_grad
     assert loaded[2] is vocabulary
 
 
-def test_a_model_that_spans_two_gpus_stays_there(stand_in):
+def test_model_split_over_two_gpus_is_not_moved(stand_in):
     model = Batch(0, [0], GPU).model("split", lambda: nn.Sequential(*(nn.Linear(2, 2).cuda(i) for i in (0, 1))))
     assert [layer.weight.device.index for layer in model] == [0, 1]
+
     pipeline = SimpleNamespace(encoder=model[0], denoiser=model[1], to=pytest.fail)
     assert Batch(0, [0], GPU).model("pipeline", lambda: pipeline) is pipeline
 
 
-def test_a_model_with_a_device_map_stays_where_it_is(job_of, gpu, tmp_path):
+def test_model_with_device_map_is_not_moved(make_job, gpu, tmp_path):
     from accelerate import dispatch_model
 
     def build():
@@ -96,34 +99,36 @@ def test_a_model_with_a_device_map_stays_where_it_is(job_of, gpu, tmp_path):
         batch.log(1, "out", batch.model("large", load)(torch.ones(1, 3, device=gpu))[:, 0])
 
     expected = Batch(0, [0], gpu).model("small", build)(torch.ones(1, 3, device=gpu)).item()
-    assert values(job_of(run).run(0, 2)) == pytest.approx([expected] * 2)
+
+    assert list_values(make_job(run).run(0, 2)) == pytest.approx([expected] * 2)
 
 
 @pytest.mark.parametrize("copied", [0, 2**20], ids=["at the first gradient", "at once"])
-def test_the_copy_that_restores_a_model_takes_no_gpu_memory(job_of, stand_in, monkeypatch, copied):
+def test_model_snapshot_takes_no_gpu_memory(make_job, stand_in, monkeypatch, copied):
     monkeypatch.setattr(snapshot, "MAX_COPIED_BYTES", copied)
-    weights = 4 * 256 * 256
+    weight_bytes = 4 * 256 * 256
 
     def run(batch):
         model = batch.model("net", lambda: nn.Linear(256, 256, bias=False)).requires_grad_()
         batch.log(0, "sum", model.weight.sum())
         model(torch.ones(256, device=GPU)).sum().backward()
         model.weight.data -= model.weight.grad
-        batch.log(1, "copies", round(torch.cuda.memory_allocated() / weights))
+        batch.log(1, "copies", round(torch.cuda.memory_allocated() / weight_bytes))
 
-    first_sum, copies, second_sum, _ = values(job_of(run).run(0, 2))
+    first_sum, copies, second_sum, _ = list_values(make_job(run).run(0, 2))
+
     assert copies == 2, "weights and gradients"
     assert second_sum == first_sum
 
 
-def test_the_cache_of_models_follows_the_share(stand_in):
+def test_model_cache_limit_is_half_of_gpu_share(stand_in):
     assert [get_model_cache(GPU, share).limit / stand_in.memory for share in (1.0, 0.25)] == [0.5, 0.125]
 
 
 # --- checkpoints and generators ---
 
 
-def test_resumed_tensors_are_on_their_devices(job_of, stand_in):
+def test_resumed_tensors_return_to_original_devices(make_job, stand_in):
     resumed = []
 
     def run(batch):
@@ -133,25 +138,29 @@ def test_resumed_tensors_are_on_their_devices(job_of, stand_in):
         batch.checkpoint({"first": torch.ones(2, device=GPU), "others": [(torch.ones(2), on_second)]})
         batch.log(1, "loss", 1.0)
 
-    job = job_of(run, gpus=2)
+    job = make_job(run, gpus=2)
     replace(job, until=Until("loss", 1)).run(0, 1)
+
     job.run(0, 1)
+
     (state,) = resumed
     ((on_cpu, on_second),) = state["others"]
     assert [str(tensor.device) for tensor in (state["first"], on_cpu, on_second)] == ["cuda:0", "cpu", "cuda:1"]
-    assert isinstance(on_second, nn.Parameter) and on_second.is_leaf
+    assert isinstance(on_second, nn.Parameter)
+    assert on_second.is_leaf
 
 
-def test_loading_a_model_changes_the_draws_of_no_gpu(job_of, stand_in):
+def test_loading_model_leaves_gpu_random_draws_unchanged(make_job, stand_in):
     def run(batch):
         batch.model("net", lambda: nn.Linear(2, 2))
         for i in range(2):
             batch.log(1, f"draw_{i}", torch.rand(1, device=f"cuda:{i}"))
 
-    job = job_of(run, gpus=2)
-    first, cached = (values(job.run(r, 1)) for r in (0, 1))
+    job = make_job(run, gpus=2)
+    first, cached = (list_values(job.run(r, 1)) for r in (0, 1))
     forget_models()
-    assert values(job.run(1, 1)) == cached
+
+    assert list_values(job.run(1, 1)) == cached
     assert not set(first) & set(cached)
 
 
@@ -166,26 +175,29 @@ def leave_garbage(batch):
     batch.log(1, "loss", 1.0)
 
 
-def test_garbage_is_freed_between_batches(job_of, stand_in):
-    assert len(values(job_of(leave_garbage, gpus=2**20 / stand_in.memory).run(0, 3))) == 3
+def test_garbage_is_freed_between_batches(make_job, stand_in):
+    assert len(list_values(make_job(leave_garbage, gpus=2**20 / stand_in.memory).run(0, 3))) == 3
 
 
-def test_garbage_is_freed_after_a_task_that_fails(job_of, stand_in):
+def test_garbage_is_freed_after_a_task_that_fails(make_job, stand_in):
     def run(batch):
         leave_garbage(batch)
         raise ValueError("diverged")
 
-    result = Task(job_of(run), 0, 1).execute()
-    assert "diverged" in result.cause and not result.cuda_broken
+    result = Task(make_job(run), 0, 1).execute()
+
+    assert "diverged" in result.cause
+    assert not result.cuda_broken
     assert stand_in.used[0] == 0
 
 
 @pytest.mark.parametrize(
     ("share", "remedy"), [(0.25, "only 0.25 of the GPU's memory: give --gpus-per-job 0.5"), (1, "")]
 )
-def test_a_lack_of_memory_names_the_share(job_of, stand_in, share, remedy):
+def test_out_of_memory_error_names_gpu_share(make_job, stand_in, share, remedy):
     stand_in.memory = 1000
-    job = job_of(lambda batch: torch.ones(300, device=GPU), gpus=share)
+    job = make_job(lambda batch: torch.ones(300, device=GPU), gpus=share)
+
     with pytest.raises(PlayError, match=f"out of memory.*{remedy}$"):
         job.run(0, 1)
     assert Task(job, 0, 1).execute().cause.count("--gpus-per-job") == bool(remedy)
@@ -195,7 +207,7 @@ def test_a_lack_of_memory_names_the_share(job_of, stand_in, share, remedy):
 
 
 @pytest.fixture
-def late_median(job_of, stand_in):
+def late_median(make_job, stand_in):
     """A job whose last operation has no deterministic kernel, and the list of its attempts."""
     attempts = []
 
@@ -203,47 +215,54 @@ def late_median(job_of, stand_in):
         attempts.append(batch.parameters["lr"])
         batch.log(1, "median", batch.noise("x").normal(5).median(dim=1).values)
 
-    return job_of(run), attempts
+    return make_job(run), attempts
 
 
-def test_only_the_first_configuration_is_repeated_for_an_operation_without_a_deterministic_kernel(late_median):
+def test_nondeterministic_operation_repeats_only_first_configuration(late_median):
     job, attempts = late_median
+
     for lr in (0.1, 0.2, 0.3):
         notes = replace(job, cell=TrialCell(trial("own", lr=lr), 1, 1)).run(0, 1).facts["notes"]
         assert any("median_cuda does not have a deterministic" in note for note in notes)
+
     assert attempts == [0.1, 0.1, 0.2, 0.3]
 
 
-def test_strict_determinism_fails_at_such_an_operation_and_none_ignores_it(late_median):
+def test_nondeterministic_operation_fails_in_strict_mode_and_passes_in_off_mode(late_median):
     job, attempts = late_median
+
     with pytest.raises(PlayError, match="median_cuda does not have a deterministic"):
         replace(job, kernels=Kernels("strict")).run(0, 1)
+
     output = replace(job, kernels=Kernels("off")).run(0, 1)
     assert output.facts["notes"] == []
     assert len(attempts) == 2
-    assert job.replay(logged(output), 0).tolerance == 1e-5
+    assert job.replay(encode_as_part(output), 0).tolerance == 1e-5
 
 
 @pytest.mark.parametrize(
     ("switches", "expected"),
     [({}, [0, 0, 1, 0]), ({"tf32": True}, [1, 1, 1, 0]), ({"determinism": "off"}, [0, 0, 0, 1])],
 )
-def test_the_switches_reach_torch_and_a_replay_takes_those_of_the_run(job_of, gpu, switches, expected):
+def test_kernel_options_reach_torch_and_are_reused_by_replay(make_job, gpu, switches, expected):
     def run(batch):
-        matmul, cudnn = torch.backends.cuda.matmul, torch.backends.cudnn
+        matmul = torch.backends.cuda.matmul
+        cudnn = torch.backends.cudnn
         flags = [matmul.allow_tf32, cudnn.allow_tf32, torch.are_deterministic_algorithms_enabled(), cudnn.benchmark]
         for step, flag in enumerate(flags):
             batch.log(step, "flag", flag)
 
-    default = job_of(run)
+    default = make_job(run)
     experiment = NeuralExperiment(name="own", trials=[trial("own")], replications=3, seed=1)
     (job,) = experiment.jobs(experiment.cells(), Settings(**switches))
+
     output = job.run(0, 1)
-    assert values(output) == expected
-    assert default.replay(logged(output), 0).same
+
+    assert list_values(output) == expected
+    assert default.replay(encode_as_part(output), 0).same
     assert not torch.backends.cuda.matmul.allow_tf32
 
 
-def test_an_unknown_determinism_is_refused():
+def test_unknown_determinism_is_rejected():
     with pytest.raises(UsageError, match="determinism must be auto, strict or off, got 'on'"):
         Settings(determinism="on")

@@ -1,4 +1,4 @@
-"""Arms of neural runs: networks pooled, items shared, tasks kept apart, counts not tested; from the log alone."""
+"""Variants in neural logs: pooled networks, shared items, separate tasks, and counts that are not tested."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ class Turns:
 
     def __init__(self, *, shift: float = 0.0):
         self.shift = shift
-        self.items, self.task = 3, 5  # its own, and no declaration
+        self.items, self.task = 3, 5  # instance attributes, which declare nothing
 
     def run(self, batch) -> None:
         batch.log(1, "value", [self.shift + r % 2 + 0.01 * r for r in batch.replications])
@@ -94,28 +94,34 @@ def study(shared):
 
 
 @pytest.mark.slow
-def test_networks_are_pooled_and_items_are_what_was_sampled(study):
+def test_summary_pools_networks_with_crossed_interval_over_items(study):
     log = load(study)
     assert (len(log.trials), len(log.variants())) == (24, 8)
+
     table = log.summary()
     assert set(table["trial"]) == {"none", "thin", "thick", "thick, weight=0.5"}
     assert set(table["task"]) == {"operator=near", "operator=far"}
-    asked = "trial == 'thick' and task == 'operator=far' and metric == 'sharpness'"
-    (row,) = table.query(asked).to_dict("records")
+
+    query = "trial == 'thick' and task == 'operator=far' and metric == 'sharpness'"
+    (row,) = table.query(query).to_dict("records")
     assert (row["replications"], row["items"], row["networks"]) == (18, 6, 3)
-    own = {"method": "thick", "operator": "far", "options": None}
-    cells = [f.cell for f in log.trials if own.items() <= f.parameters.items()]
+
+    parameters = {"method": "thick", "operator": "far", "options": None}
+    cells = [f.cell for f in log.trials if parameters.items() <= f.parameters.items()]
     assert len(cells) == 3
+
     rows = log.to_pandas("sharpness")
     own_rows = rows[rows["cell"].isin(cells)]
     network = own_rows["cell"].map({cell: i for i, cell in enumerate(cells)}).to_numpy()
-    by_hand = crossed_mean(own_rows["value"].to_numpy(), own_rows["replication"].to_numpy() % 6, network)
-    assert (row["mean"], row["low"], row["high"]) == pytest.approx((by_hand.mean, by_hand.low, by_hand.high))
+    expected = crossed_mean(own_rows["value"].to_numpy(), own_rows["replication"].to_numpy() % 6, network)
+    assert (row["mean"], row["low"], row["high"]) == pytest.approx((expected.mean, expected.low, expected.high))
 
 
-def test_arms_are_compared_with_the_reference_of_their_task(study):
+def test_variants_are_compared_with_reference_of_same_task(study):
     log = load(study)
+
     pairs = log.compare()
+
     assert len(pairs) == 6
     assert set(pairs["environment"]) == {"sharpness, operator=near", "sharpness, operator=far"}
     assert all("thin" in pair for pair in zip(pairs["agent"], pairs["other"], strict=True))
@@ -123,37 +129,44 @@ def test_arms_are_compared_with_the_reference_of_their_task(study):
     assert set(pairs["pairs"]) == {"54 pairs (6 items, 3 networks)"}
     assert len(log.compare(against="all")) == 12
     assert set(log.compare(against="weight")["family"]) == {3}
+
     with pytest.raises(BadParameter, match=r"2 .*'hick'.*operator=near"):
         log.compare(against="hick")
-    log.compare(against="thick")  # a whole label comes before parts of others
+
+    log.compare(against="thick")  # an exact label wins over partial matches
 
 
 def test_counts_are_printed_and_never_tested(bandits, study):
     out = bandits("show", study).out
+
     assert re.search(r"counts, operator=near\s+trial\s+calls", out)
     assert "over items and networks" in out
     assert "calls" not in bandits("compare", study).out
     assert "'calls' measures work" in bandits("compare", study, "--column", "calls").err
 
 
-def test_the_best_of_several_arms_is_the_one_with_the_best_mean(bandits, study):
+def test_best_selects_variant_with_best_mean(bandits, study):
     best = load(study).best("sharpness", by=["method"])
+
     assert best[["task", "trial", "candidates"]].to_numpy().tolist()[:3] == [
         ["operator=near", "none", 1],
         ["operator=near", "thin", 1],
         ["operator=near", "thick, weight=0.5", 2],
     ]
+
     shown = bandits("show", study, "--best", "sharpness", "--by", "method").out
     assert "thick, weight=0.5" in shown
     assert "the best of 2" in shown
+
     assert bandits("show", study, "--best", "sharpness", "--for-each", "methd").err.count("Did you mean 'method'") == 1
     assert "minimise or maximise calls" in bandits("show", study, "--best", "calls").err
     assert "--for-each works only with --best" in bandits("show", study, "--by", "method").err
     assert "--column does not work with --best" in bandits("show", study, "--best", "score", "--column", "score").err
 
 
-def test_the_report_shows_differences_and_controls(study):
+def test_report_shows_differences_and_controls(study):
     page = (study / "report.html").read_text()
+
     assert "better than thin by" in page
     assert "<summary>Differences</summary>" in page
     assert "<summary>What it cost</summary><h3>operator=near</h3>" in page
@@ -161,63 +174,72 @@ def test_the_report_shows_differences_and_controls(study):
     assert (study / "figures/differences.svg").is_file()
 
 
-def test_a_trial_with_networks_in_turn_does_not_count_replications_as_networks(bandits, plugin, tmp_path):
-    ran = bandits(
-        "run", "turned", "--plugin", plugin(STUDY, "lenses.py"), "--backend", "serial", "--out", tmp_path / "turned"
-    )
-    assert ran.code == 0, ran.err
+def test_alternating_networks_count_as_networks_and_not_as_replications(bandits, plugin, tmp_path):
+    study_file = plugin(STUDY, "lenses.py")
+    result = bandits("run", "turned", "--plugin", study_file, "--backend", "serial", "--out", tmp_path / "turned")
+
+    assert result.code == 0, result.err
+
     (row, _) = load(tmp_path / "turned").summary().to_dict("records")
     assert (row["items"], row["networks"]) == (8, 2)
+
     values = np.array([r % 2 + 0.01 * r for r in range(8)])
-    by_hand = crossed_mean(values, np.arange(8), np.arange(8) % 2)
-    assert (row["low"], row["high"]) == pytest.approx((by_hand.low, by_hand.high))
-    assert row["high"] - row["low"] > 2, "two networks that differ by 1 leave much open"
+    expected = crossed_mean(values, np.arange(8), np.arange(8) % 2)
+    assert (row["low"], row["high"]) == pytest.approx((expected.low, expected.high))
+    assert row["high"] - row["low"] > 2, "two networks that differ by 1 give a wide interval"
 
     longer = shutil.copytree(tmp_path / "turned", tmp_path / "longer")
     assert bandits("resume", longer, "--backend", "serial", "--replications", 12).code == 0
+
     both = load([tmp_path / "turned", longer]).summary()
-    assert both["replications"].tolist() == [8, 8, 12, 12], (
-        "each run has its own rows, though their trials are the same"
-    )
+    assert both["replications"].tolist() == [8, 8, 12, 12], "equal trials of two runs are not merged"
 
 
-def test_a_declaration_keeps_its_reference(study):
+def test_run_stores_reference_and_control_trials(study):
     declared = json.loads((study / "run.json").read_text())["experiment"]
-    assert [one["parameters"]["operator"] for one in declared["against"]] == ["near", "far"]
+
+    assert [spec["parameters"]["operator"] for spec in declared["against"]] == ["near", "far"]
     assert sum(facts.reference for facts in load(study).trials) == 2
     assert sum(facts.control for facts in load(study).trials) == 6
 
 
-def test_a_run_from_before_arms_is_read_trial_by_trial(study, tmp_path):
+def test_run_stored_without_variant_columns_is_read_trial_by_trial(study, tmp_path):
     older = shutil.copytree(study, tmp_path / "older")
     cells = pq.read_table(older / "cells.parquet")
-    new = ["counts", "pooled", "task", "items", "networks", "control", "reference"]
-    (older / "cells.parquet").write_bytes(encode(cells.drop_columns(new)))
+    variant_columns = ["counts", "pooled", "task", "items", "networks", "control", "reference"]
+    (older / "cells.parquet").write_bytes(encode(cells.drop_columns(variant_columns)))
+
     log = load(older)
+
     assert len(log.arms()) == 24
     assert set(log.summary()["networks"]) == {1}
 
 
-def test_no_reference_where_it_does_not_run(bandits, plugin, tmp_path):
-    """An experiment with another trial list than its reference compares every pair."""
+def test_all_pairs_are_compared_when_reference_is_not_run(bandits, plugin, tmp_path):
+    """The declared reference is the default method, thin, which is removed from the trials."""
     text = STUDY.replace('against=[trial("lens", operator=op, method="thin")', 'against=[trial("lens", operator=op)')
     text = text.replace('{"method": "thin"}, ', "")
-    ran = bandits(
+
+    result = bandits(
         "run", "lenses", "--plugin", plugin(text, "lenses.py"), "--backend", "serial", "--out", tmp_path / "run"
     )
-    assert ran.code == 0, ran.err
+
+    assert result.code == 0, result.err
     assert set(load(tmp_path / "run").compare()["family"]) == {3}
 
 
-def test_an_arm_without_networks_is_paired_with_each_network_of_another():
-    """It has one value for a replication; the same values counted three times are no more replications."""
+def test_variant_without_networks_is_paired_with_each_network_of_pooled_variant():
+    """Reusing one value per replication for three networks must not triple the sample size."""
     rng = np.random.default_rng(0)
-    replications, of_network = np.arange(8), rng.normal(size=3)
+    replications = np.arange(8)
+    network_effects = rng.normal(size=3)
     alone = rng.normal(size=8)
-    tripled = (alone + 0.5 + 0.1 * rng.normal(size=8) + of_network[:, None]).ravel()
-    networks, items = np.repeat(np.arange(3), 8), np.tile(replications % 4, 3)
+    tripled = (alone + 0.5 + 0.1 * rng.normal(size=8) + network_effects[:, None]).ravel()
+    networks = np.repeat(np.arange(3), 8)
+    items = np.tile(replications % 4, 3)
     pooled = Sample("pooled", "0", np.tile(replications, 3), tripled, (items, networks))
-    wanted = crossed_mean(tripled - np.tile(alone, 3), items, networks)
+    expected = crossed_mean(tripled - np.tile(alone, 3), items, networks)
+
     for sample in (
         Sample("alone", "0", replications, alone),
         Sample("alone", "0", replications, alone, (replications % 4, None)),
@@ -226,14 +248,14 @@ def test_an_arm_without_networks_is_paired_with_each_network_of_another():
             "score", [sample, pooled], t=1, horizon=1, column="score", alpha=0.05, level=0.95, larger_is_better=True
         )
         assert comparison.pairs == "24 pairs (4 items, 3 networks)"
-        assert comparison.p == pytest.approx(wanted.p) and comparison.gain == pytest.approx(abs(wanted.mean))
-        assert sorted(map(abs, (comparison.low, comparison.high))) == pytest.approx(
-            sorted(map(abs, (wanted.low, wanted.high)))
-        )
+        assert comparison.p == pytest.approx(expected.p)
+        assert comparison.gain == pytest.approx(abs(expected.mean))
+        bounds = sorted(map(abs, (comparison.low, comparison.high)))
+        assert bounds == pytest.approx(sorted(map(abs, (expected.low, expected.high))))
 
 
 @pytest.mark.parametrize(
-    ("attribute", "value", "says"),
+    ("attribute", "value", "message"),
     [
         ("items", 0, "items .*least 1, got 0"),
         ("items", "4", "items .*least 1, got '4'"),
@@ -246,9 +268,10 @@ def test_an_arm_without_networks_is_paired_with_each_network_of_another():
         ("smaller_is_better", ("score",), "'score'.*larger_is_better.*smaller_is_better"),
     ],
 )
-def test_what_a_class_says_of_its_trials_is_checked_before_they_run(attribute, value, says):
+def test_invalid_trial_class_attribute_is_rejected_at_planning(attribute, value, message):
     class Declaring:
-        pooled, larger_is_better = ("net",), ("score",)
+        pooled = ("net",)
+        larger_is_better = ("score",)
 
         def __init__(self, *, net: int = 0):
             self.net = net
@@ -257,12 +280,15 @@ def test_what_a_class_says_of_its_trials_is_checked_before_they_run(attribute, v
 
     setattr(Declaring, attribute, value)
     register_trial("declaring")(Declaring)
+
     with pytest.raises(BadParameter) as caught:
         NeuralExperiment(name="declaring", trials=[trial("declaring")], replications=1).plan()
-    assert "'declaring'" in str(caught.value) and re.search(says, str(caught.value))
+
+    assert "'declaring'" in str(caught.value)
+    assert re.search(message, str(caught.value))
 
 
-def test_replications_that_end_early_count_with_their_last_value(bandits, plugin, tmp_path):
+def test_replications_that_end_early_contribute_last_value(bandits, plugin, tmp_path):
     study = plugin(
         "from bandits import NeuralExperiment, register_trial, trial\n"
         "@register_trial('short')\n"
@@ -275,49 +301,64 @@ def test_replications_that_end_early_count_with_their_last_value(bandits, plugin
         "            batch.log(20, 'loss', 1.0)\n"
         "E = NeuralExperiment(name='e', trials=[trial('short')], replications=4)\n"
     )
+
     assert bandits("run", study, "--full", "--out", tmp_path / "r", "--backend", "serial").code == 0
+
     (row,) = load(tmp_path / "r").summary(metric="loss").to_dict("records")
-    assert (row["replications"], row["mean"], row["step"]) == (4, 4.0, 20)
+    assert (row["replications"], row["mean"], row["step"]) == (4, 4.0, 20)  # (5 + 5 + 5 + 1) / 4
+
     with pytest.raises(NotLogged, match="nothing was logged at step 20"):
         load(tmp_path / "r").best("psnr", at=20)
 
 
-def test_a_candidate_without_a_mean_is_not_the_best(study, monkeypatch):
+def test_candidate_without_a_mean_is_not_the_best(study, monkeypatch):
     log = load(study)
     summary = trial_summaries.summary
 
-    def damaged(*of, **named):
-        table = summary(*of, **named)
+    def summarise_with_nan_means(*args, **kwargs):
+        table = summary(*args, **kwargs)
         return table.assign(mean=table["mean"].mask((table["metric"] == "sharpness") & (table["trial"] != "thin")))
 
-    monkeypatch.setattr(trial_summaries, "summary", damaged)
+    monkeypatch.setattr(trial_summaries, "summary", summarise_with_nan_means)
+
     assert set(log.best("sharpness", by=["operator"])["trial"]) == {"thin"}
-    assert log.best("sharpness", by=["operator", "method"])["mean"].isna().sum() == 4  # all of a group have none
+    # groups without any mean
+    assert log.best("sharpness", by=["operator", "method"])["mean"].isna().sum() == 4
 
 
-@pytest.mark.parametrize(("items", "says"), [(6, "over items and networks"), (None, "over replications (Student's t)")])
-def test_the_note_says_which_interval_it_is_where_every_item_is_there_once(items, says):
+@pytest.mark.parametrize(
+    ("items", "message"), [(6, "over items and networks"), (None, "over replications (Student's t)")]
+)
+def test_interval_note_names_method_when_each_item_occurs_once(items, message):
     replications = np.arange(6)
     values = Values(1, replications, replications**2.0, items and replications % items)
+
     row = values.summary(0.95, "t")
-    plain = abs(row["high"] + row["low"] - 2 * row["mean"]) < 1e-9  # Student's t is as long on both sides
-    assert plain == (items is None) and says in interval_note(pd.DataFrame([row]))
+
+    is_symmetric = abs(row["high"] + row["low"] - 2 * row["mean"]) < 1e-9  # only Student's t interval is symmetric
+    assert is_symmetric == (items is None)
+    assert message in interval_note(pd.DataFrame([row]))
 
 
-def test_differences_name_each_method_once_for_metrics_side_by_side(plugin, tmp_path):
+def test_gain_plot_labels_methods_once_for_side_by_side_metrics(plugin, tmp_path):
     metrics = tuple(f"m{i}" for i in range(5))
-    five = STUDY.replace('("sharpness",)', repr(metrics)).replace(
+    source = STUDY.replace('("sharpness",)', repr(metrics)).replace(
         'batch.log(1, "sharpness",', "for metric in self.larger_is_better:\n            batch.log(1, metric,"
     )
-    whole = load_plugin(plugin(five, "lenses.py")).EXPERIMENT
-    start(whole.replace(trials=whole.trials[:4]), tmp_path / "run", Settings("serial"))
+    experiment = load_plugin(plugin(source, "lenses.py")).EXPERIMENT
+    start(experiment.replace(trials=experiment.trials[:4]), tmp_path / "run", Settings("serial"))
     log = load(tmp_path / "run")
+
     upper, lower = gains.draw_gains(log).subfigs
-    assert "thin" in upper.get_suptitle() and lower.get_suptitle() == ""
+
+    assert "thin" in upper.get_suptitle()
+    assert lower.get_suptitle() == ""
     assert [axis.get_xlabel() for axis in [*upper.axes, *lower.axes]] == [*metrics, ""]
+
     means = log.summary(metric="m1").set_index("trial")["mean"]
     labels = [label.get_text() for label in upper.axes[0].get_yticklabels()]
     assert sorted(labels) == sorted(means.index.drop("thin"))
+
     dots = {line.get_ydata()[0]: line.get_xdata()[0] for line in upper.axes[1].lines if len(line.get_xdata()) == 1}
-    inside = (means[labels] - means["thin"]).clip(*upper.axes[1].get_xlim())
-    assert dots == pytest.approx(dict(enumerate(inside))), "one that is far stands at the edge"
+    clipped_gains = (means[labels] - means["thin"]).clip(*upper.axes[1].get_xlim())
+    assert dots == pytest.approx(dict(enumerate(clipped_gains))), "an off-scale gain is drawn at the edge"

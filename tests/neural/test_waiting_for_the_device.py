@@ -1,6 +1,6 @@
 """Samplers do not synchronise with their device at every step, which would slow a GPU down.
 
-The stand-in for CUDA counts each time that the host asks it for a number, or copies a tensor to it and waits for that.
+The stand-in for CUDA counts a wait whenever the host reads a value from the device or makes a blocking copy.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from itertools import product
 
 import pytest
 import torch
-from neural_models import restore_plainly
+from neural_models import sample_unguided
 
 from bandits.neural.errors import NumericalError
 from bandits.neural.methods.diffusion.constrained import constraints as sets
@@ -24,8 +24,7 @@ from bandits.neural.methods.diffusion.inverse.cosine_mixture import SHAPE
 from bandits.neural.methods.diffusion.inverse.degradations import box_mask, gaussian_kernel
 from bandits.neural.methods.diffusion.inverse.operators import AveragePool, Blur, Inpainting, Matrix
 from bandits.neural.methods.diffusion.inverse.restoration import LATENT, PIXEL, restore
-from bandits.neural.methods.diffusion.models import faults
-from bandits.neural.methods.diffusion.models import sampler as guidance
+from bandits.neural.methods.diffusion.models import faults, sampler
 from bandits.neural.methods.diffusion.models.codecs import Autoencoder
 from bandits.neural.methods.diffusion.models.networks import EpsMLP, EpsUNet
 from bandits.neural.methods.diffusion.models.sampler import Diffusion, play
@@ -40,10 +39,10 @@ F64 = torch.float64
 
 @pytest.fixture
 def waits(stand_in, monkeypatch):
-    """For each step of a sampler, the lines at which the host has waited in it, and how often."""
+    """For each step of a sampler, the number of synchronisations by source line."""
     by_step = []
     # The first call of a process copies the network's frequencies to the device.
-    restore_plainly(on_gpu(EpsMLP(4, 8, 1)), Noise(1, range(2), GPU, F64), steps=1)
+    sample_unguided(move_to_gpu(EpsMLP(4, 8, 1)), Noise(1, range(2), GPU, F64), steps=1)
 
     class Counting(faults.Watch):
         def __init__(self, *args, **kwargs):
@@ -55,11 +54,11 @@ def waits(stand_in, monkeypatch):
             by_step.append(stand_in.waits.copy())
             stand_in.waits.clear()
 
-    monkeypatch.setattr(guidance, "Watch", Counting)
+    monkeypatch.setattr(sampler, "Watch", Counting)
     return by_step
 
 
-def on_gpu(model):
+def move_to_gpu(model):
     return model.to(GPU, F64).requires_grad_(False)
 
 
@@ -73,26 +72,28 @@ OPERATORS = {  # one of each kind, with samples of its own where it has any
 
 @pytest.mark.parametrize("operator", OPERATORS)
 @pytest.mark.parametrize("method", [*LATENT, *PIXEL])
-def test_methods_do_not_wait_for_the_device_in_their_steps(waits, method, operator):
+def test_sampler_steps_do_not_synchronise_with_device(waits, method, operator):
     pixel = EpsUNet(1, 8) if operator == "box" else EpsMLP(64, 8, 1)
     models = {"codec": Autoencoder(SHAPE, 4, 8, 1), "latent": EpsMLP(4, 8, 1), "pixel": pixel}
-    models = {name: on_gpu(model) for name, model in models.items()}
+    models = {name: move_to_gpu(model) for name, model in models.items()}
     chosen = OPERATORS[operator]()
     y = torch.zeros(2, *chosen.out_shape, dtype=F64, device=GPU)
-    more = {"sigma_y": 0.1} if method == "ddrm" else {}
+    options = {"sigma_y": 0.1} if method == "ddrm" else {}
     if method == "stsl":
-        more["inner"] = 2
+        options["inner"] = 2
     elif method not in ("stsl_biased", "ddrm"):
-        more["eta_d"] = 0.5
+        options["eta_d"] = 0.5
     noise = Noise(1, range(2), GPU, F64)
-    restore(method, chosen, y, noise, linear(), steps=2, **models, **more)  # copies constants, once for a process
+    restore(method, chosen, y, noise, linear(), steps=2, **models, **options)  # copies constants, once for a process
     waits.clear()
-    run = restore(method, chosen, y, noise, linear(), steps=2, **models, **more)
+
+    run = restore(method, chosen, y, noise, linear(), steps=2, **models, **options)
+
     assert run.x.device == GPU
     assert waits == [{}, {}]
 
 
-def members(kind):
+def make_constraint_sets(kind):
     shape = (6, 4)
     return {
         "none": [],
@@ -118,33 +119,37 @@ def members(kind):
         *product([cps], ["none", "box", "rows", "ball"]),
     ],
 )
-def test_sets_with_a_formula_are_projected_on_without_waiting(waits, method, kind):
-    """What goes to daqp or to cvxpy, such as most penalties, is solved by the host, which then has to wait."""
-    constraints = Constraints((6, 4), members(kind), device=GPU)
-    run = method(on_gpu(EpsMLP(24, 8, 1)), constraints, Noise(1, range(2), GPU, F64), linear(), steps=3, eta_d=0.5)
+def test_closed_form_projections_do_not_synchronise(waits, method, kind):
+    """Projections by daqp or cvxpy, which most penalties need, run on the host and must synchronise."""
+    constraints = Constraints((6, 4), make_constraint_sets(kind), device=GPU)
+
+    run = method(move_to_gpu(EpsMLP(24, 8, 1)), constraints, Noise(1, range(2), GPU, F64), linear(), steps=3, eta_d=0.5)
+
     assert run.x.device == GPU
     assert waits[1:] == [{}, {}], "the first step brings the sets to the device"
 
 
-def test_the_host_asks_now_and_then_whether_all_is_finite(waits):
-    restore_plainly(on_gpu(EpsMLP(4, 8, 1)), Noise(1, range(2), GPU, F64), steps=40)
+def test_finiteness_check_synchronises_every_16_steps(waits):
+    sample_unguided(move_to_gpu(EpsMLP(4, 8, 1)), Noise(1, range(2), GPU, F64), steps=40)
+
     assert {step: count.total() for step, count in enumerate(waits, 1) if count} == {16: 1, 32: 1}
 
 
-# --- what is reported when nobody looked for a while ---
+# --- errors found by a deferred finiteness check ---
 
 
-def look_every(steps, monkeypatch):
-    """Let the CPU be looked at as seldom as a GPU."""
-    monkeypatch.setattr(guidance, "Watch", lambda total, every: faults.Watch(total, steps))
+def set_check_interval(steps, monkeypatch):
+    """Check for non-finite values only at this interval, as on a GPU."""
+    monkeypatch.setattr(sampler, "Watch", lambda total, every: faults.Watch(total, steps))
 
 
 class BreaksAt(torch.nn.Module):
-    """Gives back what it sees until an index, and from there on NaN in the samples named."""
+    """A predictor that returns the input, but NaN in the given samples from a time index on."""
 
     def __init__(self, index, lanes):
         super().__init__()
-        self.index, self.lanes = index, torch.tensor(lanes)
+        self.index = index
+        self.lanes = torch.tensor(lanes)
 
     def eps(self, z, t, cond=None):
         broken = (t <= self.index) & torch.isin(torch.arange(len(z)), self.lanes)
@@ -152,21 +157,22 @@ class BreaksAt(torch.nn.Module):
 
 
 @pytest.mark.parametrize(("index", "lanes"), [(999, [0]), (600, [1, 2]), (30, [2])])
-def test_a_late_look_reports_what_a_look_at_every_step_does(index, lanes, monkeypatch):
+def test_deferred_finiteness_check_reports_same_error_as_immediate_check(index, lanes, monkeypatch):
     reported = []
     for every in (1, 7, 16, 1000):
-        look_every(every, monkeypatch)
+        set_check_interval(every, monkeypatch)
         with pytest.raises(NumericalError) as caught:
-            restore_plainly(BreaksAt(index, lanes), Noise(3, range(4)), steps=50)
+            sample_unguided(BreaksAt(index, lanes), Noise(3, range(4)), steps=50)
         fault = caught.value
         reported.append((str(fault), fault.t, fault.step, fault.which, fault.state.tolist()))
         assert fault.state.isfinite().all()
+
     assert all(report == reported[0] for report in reported)
     assert f"in {len(lanes)} of 4 samples, the first being {lanes[0]}" in reported[0][0]
 
 
-def test_a_step_that_fails_for_a_fault_before_it_does_not_hide_the_fault(monkeypatch):
-    look_every(16, monkeypatch)
+def test_later_exception_does_not_hide_earlier_nan(monkeypatch):
+    set_check_interval(16, monkeypatch)
     diffusion = Diffusion(BreaksAt(600, [1]), linear(), Noise(3, range(4)), steps=50)
 
     def update(z, t, earlier):
@@ -179,12 +185,16 @@ def test_a_step_that_fails_for_a_fault_before_it_does_not_hide_the_fault(monkeyp
         play(diffusion, torch.ones(4, 2), update)
 
 
-def test_no_more_states_are_held_than_lie_between_two_looks():
-    watch, states, held = faults.Watch(100, every=5), [], []
+def test_states_are_released_after_each_finiteness_check():
+    watch = faults.Watch(100, every=5)
+    states = []
+    held = []
+
     for number in range(12):
         state = torch.ones(2, 3)
         states.append(weakref.ref(state))
         watch.note(number, 99 - number, {"the state": state}, before=state)
         del state
         held.append(sum(state() is not None for state in states))
+
     assert held == [1, 2, 3, 4, 0, 1, 2, 3, 4, 0, 1, 2]

@@ -42,7 +42,7 @@ def tiny(scheduler=None, text_encoder=None, tokenizer=None, **unet_changes):
         unet=unet,
         text_encoder=text_encoder,
         tokenizer=tokenizer,
-        scheduler=scheduler or ddim(),
+        scheduler=scheduler or make_ddim_scheduler(),
         safety_checker=None,
         feature_extractor=None,
         requires_safety_checker=False,
@@ -51,11 +51,11 @@ def tiny(scheduler=None, text_encoder=None, tokenizer=None, **unet_changes):
     return pipeline
 
 
-def ddim(**changes):
+def make_ddim_scheduler(**changes):
     return diffusers.DDIMScheduler(**SCALED_LINEAR, set_alpha_to_one=False, clip_sample=False, **changes)
 
 
-def text_encoder(folder):
+def make_text_encoder(folder):
     """A random CLIP text model and a tokenizer of single letters."""
     transformers = pytest.importorskip("transformers", reason="transformers is not installed: the extra neural has it")
     words = ["<|startoftext|>", "<|endoftext|>", *"abc", *(f"{letter}</w>" for letter in "abc")]
@@ -69,10 +69,10 @@ def text_encoder(folder):
     return transformers.CLIPTextModel(config), tokenizer
 
 
-def saved(folder: Path, make=tiny, **parts) -> Path:
-    """Save a whole tiny pipeline into a folder, and return it."""
+def save_pipeline(folder: Path, make=tiny, **parts) -> Path:
+    """Save a complete tiny pipeline, and return the folder."""
     folder.mkdir(parents=True)
-    encoder, tokenizer = text_encoder(folder)
+    encoder, tokenizer = make_text_encoder(folder)
     for file in folder.iterdir():
         file.unlink()
     make(**{"text_encoder": encoder, "tokenizer": tokenizer, **parts}).save_pretrained(folder)
@@ -88,10 +88,10 @@ def tiny_xl(scheduler=None, text_encoder=None, tokenizer=None, **unet_changes):
         vae=parts.vae,
         unet=parts.unet,
         text_encoder=text_encoder,
-        text_encoder_2=text_encoder and with_projection(text_encoder),
+        text_encoder_2=text_encoder and add_projection(text_encoder),
         tokenizer=tokenizer,
         tokenizer_2=tokenizer,
-        scheduler=scheduler or ddim(),
+        scheduler=scheduler or make_ddim_scheduler(),
         add_watermarker=False,
     )
     pipeline.set_progress_bar_config(disable=True)
@@ -109,7 +109,7 @@ def tiny_3(text_encoder=None, tokenizer=None):
         latent_channels=4, block_out_channels=(8, 8), norm_num_groups=4, shift_factor=0.1, scaling_factor=0.3,
         down_block_types=("DownEncoderBlock2D",) * 2, up_block_types=("UpDecoderBlock2D",) * 2,
     )  # fmt: skip  # the library's settings in rows
-    encoder = text_encoder and with_projection(text_encoder)
+    encoder = text_encoder and add_projection(text_encoder)
     pipeline = diffusers.StableDiffusion3Pipeline(
         transformer=transformer,
         vae=vae,
@@ -137,8 +137,8 @@ def tiny_pixels(scheduler=None, channels=3, **unet_changes):
     return pipeline
 
 
-def with_projection(encoder):
-    """A text encoder that also says what a whole text means."""
+def add_projection(encoder):
+    """Return a text encoder of the same size that also gives a pooled embedding."""
     import transformers
 
     encoder.config.projection_dim = encoder.config.hidden_size

@@ -40,14 +40,14 @@ from .state import Cuda
 
 @contextmanager
 def strict_cuda(gpus: int = 1, memory: int = 16 * 2**30) -> Iterator[Cuda]:
-    """Let torch see so many GPUs, each with so many bytes."""
+    """Simulate ``gpus`` devices with ``memory`` bytes each."""
     cuda = Cuda(gpus, memory)
     with patched_torch(cuda), KernelMode(cuda), PlacementMode(cuda):
         yield cuda
 
 
 def install(gpus: int = 1, memory: int = 16 * 2**30) -> None:
-    """Stand in for the rest of this process, unless torch sees a GPU already. Plug-ins call this for their workers."""
+    """Simulate CUDA for the rest of this process, unless torch sees a GPU. Plug-ins call this in workers."""
     if not torch.cuda.is_available():
         stack = ExitStack()
         stack.enter_context(strict_cuda(gpus, memory))

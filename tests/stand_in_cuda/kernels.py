@@ -10,14 +10,14 @@ from torch.utils._python_dispatch import TorchDispatchMode
 
 from .state import DEVICE_ASSERT, HOST, Cuda, index_of
 
-UNCHECKED = {  # frequent functions to whose kernels nothing below applies
+UNCHECKED = {  # frequent functions that need none of the checks below
     *("add", "add_", "sub", "sub_", "__rsub__", "mul", "mul_", "div", "div_", "__rdiv__", "neg", "pow", "lerp_"),
     *("addcmul_", "addcdiv_", "abs", "exp", "log", "sqrt", "square", "sin", "cos", "tanh", "relu", "silu", "gelu"),
     *("clamp", "where", "isfinite", "all", "any", "sum", "mean", "softmax", "layer_norm", "group_norm", "conv2d"),
     *("linear", "view", "reshape", "flatten", "squeeze", "unsqueeze", "expand", "transpose", "permute", "detach"),
     *("cat", "stack", "zeros", "ones", "empty", "zeros_like", "ones_like", "requires_grad_"),
 }
-_WAITING = {"nonzero", "masked_select", "equal", "_unique2", "unique_dim", "_linalg_check_errors"}
+_SYNCHRONISING = {"nonzero", "masked_select", "equal", "_unique2", "unique_dim", "_linalg_check_errors"}
 _ASSERTING = {"embedding", "index", "index_select", "gather", "nll_loss_forward", "multinomial", "binary_cross_entropy"}
 _PRODUCTS = {"mm", "bmm", "addmm", "baddbmm", "mv", "addmv", "dot"}
 _NOT_DETERMINISTIC = {  # from the documentation of torch.use_deterministic_algorithms
@@ -31,7 +31,7 @@ _NOT_DETERMINISTIC = {  # from the documentation of torch.use_deterministic_algo
 
 
 class KernelMode(TorchDispatchMode):
-    """Sees each kernel that runs on a GPU, also in backward passes."""
+    """Intercepts each kernel that runs on a GPU, also in backward passes."""
 
     def __init__(self, cuda: Cuda) -> None:
         super().__init__()
@@ -45,14 +45,16 @@ class KernelMode(TorchDispatchMode):
         kwargs = kwargs or {}
         if self.cuda.running == HOST:
             return func(*args, **kwargs)
+
         self.cuda.check()
         name = func.overloadpacket.__name__
-        if name in _WAITING or (name == "_local_scalar_dense" and index_of(args[0]) != HOST):
+        if name in _SYNCHRONISING or (name == "_local_scalar_dense" and index_of(args[0]) != HOST):
             self.cuda.wait()
         if name in _PRODUCTS and not (args[0].is_floating_point() or args[0].is_complex()):
             raise NotImplementedError(f"\"{name}_cuda\" not implemented for '{args[0].dtype}'")
         if not _is_deterministic(name, func, args) and torch.are_deterministic_algorithms_enabled():
             _alert_not_deterministic(name)
+
         try:
             result = self._run(func, args, kwargs)
         except (IndexError, RuntimeError) as error:
@@ -60,23 +62,25 @@ class KernelMode(TorchDispatchMode):
                 raise
             self.cuda.broken = True
             raise RuntimeError(DEVICE_ASSERT) from error
+
         if name == "clone":  # such as the copy that a hook keeps in a backward pass
             self.cuda.mark(result, index_of(args[0]))
         return result
 
     def _run(self, func: Any, args: Any, kwargs: dict[str, Any]) -> Any:
-        """Run a kernel. One that draws numbers takes them from the generator of its GPU."""
+        """Run a kernel. A random kernel draws from the generator of the current GPU."""
         if torch.Tag.nondeterministic_seeded not in func.tags or kwargs.get("generator") is not None:
             return func(*args, **kwargs)
-        host = torch.default_generator
-        own = self.cuda.generators[self.cuda.running]
-        kept = host.get_state()
-        host.set_state(own.get_state())
+
+        host_generator = torch.default_generator
+        gpu_generator = self.cuda.generators[self.cuda.running]
+        host_state = host_generator.get_state()
+        host_generator.set_state(gpu_generator.get_state())
         try:
             return func(*args, **kwargs)
         finally:
-            own.set_state(host.get_state())
-            host.set_state(kept)
+            gpu_generator.set_state(host_generator.get_state())
+            host_generator.set_state(host_state)
 
 
 def _is_deterministic(name: str, func: Any, args: Any) -> bool:

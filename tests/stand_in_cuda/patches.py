@@ -20,12 +20,13 @@ _SEED_OFFSET = 0x9E3779B9  # a GPU has other numbers than the CPU for the same s
 
 @contextmanager
 def patched_torch(cuda: Cuda) -> Iterator[None]:
-    """Let the functions of torch answer for these GPUs."""
+    """Patch torch's functions to report the stand-in's GPUs."""
     with ExitStack() as stack:
-        for name, function in _cuda_functions(cuda).items():
+        for name, function in _make_cuda_functions(cuda).items():
             for module in (torch.cuda, torch.cuda.random):
                 if hasattr(module, name):
                     stack.enter_context(mock.patch.object(module, name, function))
+
         accelerator = {
             "is_available": torch.cuda.is_available,
             "current_accelerator": lambda check_available=False: torch.device("cuda"),
@@ -33,8 +34,9 @@ def patched_torch(cuda: Cuda) -> Iterator[None]:
         }
         stack.enter_context(mock.patch.multiple(torch.accelerator, **accelerator))
         stack.enter_context(mock.patch.object(torch, "Generator", _AnyDeviceGenerator))
-        stack.enter_context(_autocast())
-        stack.enter_context(_serialisation(cuda))
+        stack.enter_context(_patch_autocast())
+        stack.enter_context(_patch_serialisation(cuda))
+
         # Modes of torch hold in one thread, and transformers would load weights in others.
         stack.enter_context(mock.patch.dict(os.environ, HF_DEACTIVATE_ASYNC_LOAD="1"))
         # Gradient checkpointing compares devices, and a tensor that a backward pass recomputes has no mark.
@@ -43,25 +45,25 @@ def patched_torch(cuda: Cuda) -> Iterator[None]:
         yield
 
 
-def _cuda_functions(cuda: Cuda) -> dict[str, Any]:
+def _make_cuda_functions(cuda: Cuda) -> dict[str, Any]:
     """Return the replacements for the functions of ``torch.cuda``, by name."""
 
-    def generator(device: Any = None) -> torch.Generator:
+    def get_generator(device: Any = None) -> torch.Generator:
         return cuda.generators[cuda.index(device)]
 
     def seed_all(seed: int) -> None:
-        for own in cuda.generators:
-            own.manual_seed((seed + _SEED_OFFSET) % 2**64)
+        for gpu_generator in cuda.generators:
+            gpu_generator.manual_seed((seed + _SEED_OFFSET) % 2**64)
 
     @contextmanager
-    def selected(device: Any) -> Iterator[None]:
+    def select_device(device: Any) -> Iterator[None]:
         with mock.patch.object(cuda, "current", max(0, cuda.index(device))):
             yield
 
-    def properties(device: Any = None) -> Any:
+    def get_properties(device: Any = None) -> Any:
         return SimpleNamespace(name="stand-in", total_memory=cuda.memory, major=8, minor=0, index=cuda.index(device))
 
-    def limit(fraction: float, device: Any = None) -> None:
+    def set_memory_fraction(fraction: float, device: Any = None) -> None:
         cuda.fractions[cuda.index(device)] = fraction
 
     return {
@@ -70,30 +72,30 @@ def _cuda_functions(cuda: Cuda) -> dict[str, Any]:
         "device_count": cuda.count,
         "current_device": lambda: cuda.index(None),
         "set_device": lambda device: setattr(cuda, "current", cuda.index(device)),
-        "device": selected,
-        "get_device_name": lambda device=None: properties(device).name,
-        "get_device_properties": properties,
+        "device": select_device,
+        "get_device_name": lambda device=None: get_properties(device).name,
+        "get_device_properties": get_properties,
         "get_device_capability": lambda device=None: (8, 0),
         "is_bf16_supported": lambda *_, **__: True,
         "is_current_stream_capturing": lambda: False,
-        "set_per_process_memory_fraction": limit,
+        "set_per_process_memory_fraction": set_memory_fraction,
         "mem_get_info": lambda device=None: (cuda.memory - cuda.used[cuda.index(device)], cuda.memory),
         "memory_allocated": lambda device=None: cuda.used[cuda.index(device)],
         "memory_reserved": lambda device=None: cuda.used[cuda.index(device)],
         "max_memory_allocated": lambda device=None: cuda.peak[cuda.index(device)],
         "synchronize": lambda device=None: cuda.wait(),
         "empty_cache": cuda.check,
-        "manual_seed": lambda seed: generator().manual_seed((seed + _SEED_OFFSET) % 2**64),
+        "manual_seed": lambda seed: get_generator().manual_seed((seed + _SEED_OFFSET) % 2**64),
         "manual_seed_all": seed_all,
-        "get_rng_state": lambda device=None: generator(device).get_state(),
-        "set_rng_state": lambda state, device=None: generator(device).set_state(state),
-        "get_rng_state_all": lambda: [generator(i).get_state() for i in range(cuda.count())],
-        "set_rng_state_all": lambda states: [generator(i).set_state(state) for i, state in enumerate(states)],
+        "get_rng_state": lambda device=None: get_generator(device).get_state(),
+        "set_rng_state": lambda state, device=None: get_generator(device).set_state(state),
+        "get_rng_state_all": lambda: [get_generator(i).get_state() for i in range(cuda.count())],
+        "set_rng_state_all": lambda states: [get_generator(i).set_state(state) for i, state in enumerate(states)],
     }
 
 
-def _autocast() -> Any:
-    """Return a patch by which autocast for CUDA is that of the CPU, and autocast for the CPU does not reach a GPU."""
+def _patch_autocast() -> Any:
+    """Return a patch that maps CUDA autocast to CPU autocast, and disables CPU autocast, which a GPU would ignore."""
     original = torch.autocast.__init__
 
     def init(self: Any, device_type: str, dtype: Any = None, enabled: bool = True, cache_enabled: Any = None) -> None:
@@ -105,8 +107,8 @@ def _autocast() -> Any:
     return mock.patch.object(torch.autocast, "__init__", init)
 
 
-def _serialisation(cuda: Cuda) -> Any:
-    """Return a patch by which ``torch.save`` notes the GPU of a storage, and ``torch.load`` puts it there."""
+def _patch_serialisation(cuda: Cuda) -> Any:
+    """Return a patch that makes ``torch.save`` record a storage's GPU, and ``torch.load`` restore the GPU."""
 
     def tag(storage: Any) -> str | None:
         index = index_of_holder(storage)

@@ -16,7 +16,7 @@ _QUERIES = {"dim", "size", "numel", "__len__", "stride", "element_size", "is_flo
 _FROM_SHAPE = {"arange", "empty", "eye", "full", "linspace", "ones", "rand", "randint", "randn", "randperm", "zeros"}
 _FROM_DATA = {"tensor", "as_tensor", "asarray"}
 _AUTOGRAD = {"backward", "grad"}
-_ACROSS_DEVICES = {  # they copy, or only look at their second argument
+_ACROSS_DEVICES = {  # these functions copy, or read only the metadata of the second argument
     *("copy_", "set_", "__set__", "module_load", "view_as", "reshape_as", "expand_as"),
     *("is_same_size", "result_type", "_has_compatible_shallow_copy_type"),
 }
@@ -35,13 +35,13 @@ class PlacementMode(TorchFunctionMode):
         name = getattr(func, "__name__", "")
         kwargs = dict(kwargs or {})
         if name == "__get__":
-            return self._attribute(func, args[0])
+            return self._read_attribute(func, args[0])
         if name in _QUERIES:
             return func(*args, **kwargs)
         if name in _MOVES and isinstance(args[0], Tensor) and not args[0].is_meta:
             return self._move(name, args[0], args[1:], kwargs)
         if name == "device":
-            return func(*map(_named, args[:1]), *args[1:], **kwargs)
+            return func(*map(_name_device, args[:1]), *args[1:], **kwargs)
         if name == "get_device":
             return index_of(args[0])
         if name == "pin_memory":
@@ -49,13 +49,14 @@ class PlacementMode(TorchFunctionMode):
         if name == "is_pinned":
             return False
         kwargs.pop("pin_memory", None)
-        return self._operation(func, name, args, kwargs)
+        return self._run_operation(func, name, args, kwargs)
 
-    def _operation(self, func: Any, name: str, args: Any, kwargs: dict[str, Any]) -> Any:
-        """Run an operation on the device of its arguments, or on the one that it names."""
-        inputs = _tensors([*args, *kwargs.values()])
+    def _run_operation(self, func: Any, name: str, args: Any, kwargs: dict[str, Any]) -> Any:
+        """Run an operation on the arguments' device, or on the device given by keyword."""
+        inputs = _collect_tensors([*args, *kwargs.values()])
         indices = [index_of(tensor) for tensor in inputs]
-        index = self._common_device(name, args, inputs, indices)
+        index = self._find_common_device(name, args, inputs, indices)
+
         from_tensor = name in _FROM_DATA and bool(args) and isinstance(args[0], Tensor)
         if name in _FROM_SHAPE or (name in _FROM_DATA and not from_tensor):
             index = HOST
@@ -67,22 +68,26 @@ class PlacementMode(TorchFunctionMode):
                 kwargs["device"] = "cpu"
                 if name in _FROM_DATA and not from_tensor:
                     self.cuda.wait()
+
         self._check_support(name, index, kwargs)
         result = self._call(func, name, index, args, kwargs)
+
         if name == "grad":
-            variables = _tensors(args[1] if len(args) > 1 else kwargs["inputs"])
+            variables = _collect_tensors(args[1] if len(args) > 1 else kwargs["inputs"])
             for variable, gradient in zip(variables, result, strict=False):
                 if gradient is not None:
                     self.cuda.mark(gradient, index_of(variable))
         elif index != HOST:
-            on_host = [holder_of(tensor) for tensor, own in zip(inputs, indices, strict=True) if own == HOST]
-            for tensor in _tensors(result):
+            on_host = [
+                holder_of(tensor) for tensor, tensor_index in zip(inputs, indices, strict=True) if tensor_index == HOST
+            ]
+            for tensor in _collect_tensors(result):
                 if not any(holder_of(tensor) is holder for holder in on_host):  # else it is a view of an argument
                     self.cuda.mark(tensor, index)
         return result
 
     def _call(self, func: Any, name: str, index: int, args: Any, kwargs: dict[str, Any]) -> Any:
-        """Call a function. `KernelMode` sees its kernels only where it may have work, since that is slow."""
+        """Call a function. `KernelMode` is slow, so it is bypassed where none of its checks apply."""
         if index == HOST or (name in UNCHECKED and not self.cuda.broken):
             with torch._C._DisableTorchDispatch():
                 return func(*args, **kwargs)
@@ -93,27 +98,29 @@ class PlacementMode(TorchFunctionMode):
         finally:
             self.cuda.running = before
 
-    def _attribute(self, getter: Any, tensor: Tensor) -> Any:
+    def _read_attribute(self, getter: Any, tensor: Tensor) -> Any:
         """Read an attribute of a tensor."""
         value = getter(tensor)
         name = getattr(getter.__self__, "__name__", "")
         if name not in ("device", "is_cuda", "is_cpu", "grad") or (index := index_of(tensor)) == HOST:
             return value
-        if name == "grad" and value is not None:  # autograd has made it, out of our sight
+        if name == "grad" and value is not None:  # autograd creates gradients without a mark
             self.cuda.mark(value, index)
         return {"device": device_of(index), "is_cuda": True, "is_cpu": False, "grad": value}[name]
 
     def _move(self, name: str, tensor: Tensor, args: Any, kwargs: dict[str, Any]) -> Tensor:
         """Run one of `_MOVES`."""
         copy = kwargs.pop("copy", False)
-        device, dtype, non_blocking = _destination(name, args, kwargs)
+        device, dtype, non_blocking = _parse_destination(name, args, kwargs)
         if device is not None and device.type == "meta":
             return tensor.to("meta", dtype)
+
         source = index_of(tensor)
         target = source if device is None else self.cuda.index(device)
         layout = kwargs.get("memory_format", torch.preserve_format)
         with torch._C._DisableTorchDispatch():
             moved = tensor.to(dtype=dtype or tensor.dtype, copy=copy, memory_format=layout)
+
         if target != source:
             self.cuda.check()
             moved = _Transfer.apply(moved) if moved.requires_grad and torch.is_grad_enabled() else moved.clone()
@@ -122,7 +129,7 @@ class PlacementMode(TorchFunctionMode):
         self.cuda.mark(moved, target)
         return moved
 
-    def _common_device(self, name: str, args: Any, inputs: list[Tensor], indices: list[int]) -> int:
+    def _find_common_device(self, name: str, args: Any, inputs: list[Tensor], indices: list[int]) -> int:
         """Return the device of an operation, or raise CUDA's error if its tensors have none in common."""
         index = max(indices, default=HOST)
         if index == HOST or name in _AUTOGRAD:
@@ -131,29 +138,32 @@ class PlacementMode(TorchFunctionMode):
             if name == "copy_" and HOST in indices:
                 self.cuda.wait()
             return indices[0]
+
         if name in ("__getitem__", "__setitem__"):
             index = indices[0]
             has_tensors = self._check_subscript(args[1], index)
             if name == "__getitem__" or not has_tensors:  # assigning to a slice is a copy
                 return index
-            inputs = _tensors([args[0], args[2]])
+            inputs = _collect_tensors([args[0], args[2]])
             indices = [index_of(tensor) for tensor in inputs]
-        for tensor, own in zip(inputs, indices, strict=True):
-            if own == index or tensor.is_meta:
+
+        for tensor, tensor_index in zip(inputs, indices, strict=True):
+            if tensor_index == index or tensor.is_meta:
                 continue
-            if own != HOST or tensor.dim() > 0 or name in _WITHOUT_HOST_SCALARS:
+            if tensor_index != HOST or tensor.dim() > 0 or name in _WITHOUT_HOST_SCALARS:
                 raise RuntimeError(
                     "Expected all tensors to be on the same device, but found at least two devices, "
-                    f"{device_of(index)} and {device_of(own)}! (in {name})"
+                    f"{device_of(index)} and {device_of(tensor_index)}! (in {name})"
                 )
+
         in_place = name in _IN_PLACE_OPERATORS or (name.endswith("_") and not name.endswith("__"))
         if in_place and args and isinstance(args[0], Tensor) and indices[0] != index:
             raise RuntimeError(f"Expected all tensors to be on the same device, but {name} writes to the cpu")
         return index
 
     def _check_subscript(self, subscript: Any, index: int) -> bool:
-        """Check what indexes a tensor of this device, and return whether it has tensors other than plain numbers."""
-        tensors = [tensor for tensor in _tensors(subscript) if tensor.dim() or tensor.dtype == torch.bool]
+        """Check the devices of a subscript, and return whether the subscript has index tensors or masks."""
+        tensors = [tensor for tensor in _collect_tensors(subscript) if tensor.dim() or tensor.dtype == torch.bool]
         if any(index_of(tensor) not in (HOST, index) for tensor in tensors):
             raise RuntimeError(
                 f"indices should be either on cpu or on the same device as the indexed tensor ({device_of(index)})"
@@ -168,6 +178,7 @@ class PlacementMode(TorchFunctionMode):
         generator = kwargs.get("generator")
         if generator is not None and generator.device.type != kind:
             raise RuntimeError(f"Expected a '{kind}' device type for generator but found '{generator.device.type}'")
+
         if index == HOST:
             return
         if name in ("numpy", "__array__") and not kwargs.get("force"):
@@ -182,7 +193,7 @@ class PlacementMode(TorchFunctionMode):
 
 
 class _Transfer(torch.autograd.Function):
-    """A copy between devices. Its gradient has a storage of its own, too, for the mark of the other device."""
+    """A copy between devices. The gradient is copied too, so that it can carry the other device's mark."""
 
     generate_vmap_rule = True
     forward = staticmethod(lambda tensor: tensor.clone())
@@ -191,28 +202,30 @@ class _Transfer(torch.autograd.Function):
     jvp = staticmethod(lambda context, tangent: tangent.clone())
 
 
-def _destination(name: str, args: Any, kwargs: dict[str, Any]) -> tuple[torch.device | None, torch.dtype | None, bool]:
+def _parse_destination(
+    name: str, args: Any, kwargs: dict[str, Any]
+) -> tuple[torch.device | None, torch.dtype | None, bool]:
     """Parse the arguments of a move into device, dtype and ``non_blocking``. None keeps the tensor's own."""
     non_blocking = kwargs.get("non_blocking", False)
-    if others := _tensors([*args, *kwargs.values()]):
+    if others := _collect_tensors([*args, *kwargs.values()]):
         device = others[0].device if others[0].is_meta else device_of(index_of(others[0]))
         return device, others[0].dtype, non_blocking
     if name == "cpu":
         return torch.device("cpu"), None, non_blocking
     if name == "cuda":
         device = args[0] if args else kwargs.get("device")
-        return torch.device("cuda" if device is None else _named(device)), None, non_blocking
-    args = (*map(_named, args[:1]), *args[1:])
-    kwargs = {key: _named(value) if key == "device" else value for key, value in kwargs.items()}
+        return torch.device("cuda" if device is None else _name_device(device)), None, non_blocking
+    args = (*map(_name_device, args[:1]), *args[1:])
+    kwargs = {key: _name_device(value) if key == "device" else value for key, value in kwargs.items()}
     return torch._C._nn._parse_to(*args, **kwargs)[:3]
 
 
-def _named(device: Any) -> Any:
+def _name_device(device: Any) -> Any:
     """Spell out a GPU that is given as a number, which a torch without CUDA would not understand."""
     return f"cuda:{device}" if isinstance(device, int) else device
 
 
-def _tensors(value: Any) -> list[Tensor]:
+def _collect_tensors(value: Any) -> list[Tensor]:
     """Return the tensors in nested lists and tuples."""
     if isinstance(value, Tensor):
         return [value]
@@ -222,5 +235,5 @@ def _tensors(value: Any) -> list[Tensor]:
             if isinstance(part, Tensor):
                 found.append(part)
             elif isinstance(part, list | tuple):
-                found += _tensors(part)
+                found += _collect_tensors(part)
     return found

@@ -1,4 +1,4 @@
-"""The state of the stand-in's GPUs, and the marks that say on which of them a tensor is."""
+"""The state of the stand-in's GPUs, and the marks that record each tensor's device."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _OWN_FOLDERS = (str(Path(torch.__file__).parent), str(Path(__file__).parent))
 
 
 class Cuda:
-    """The GPUs of this process, and what was seen of them.
+    """The GPUs of this process, with counters of memory and synchronisations.
 
     Attributes:
         waits: Synchronisations of the host with a GPU, counted by the innermost line outside of torch.
@@ -58,9 +58,11 @@ class Cuda:
             if device.type != "cuda":
                 return HOST
             index = device.index
+
         if self.owner not in (None, os.getpid()):
             raise RuntimeError("Cannot re-initialize CUDA in forked subprocess")
         self.owner = os.getpid()
+
         if index is None:
             index = self.current
         if index >= self.count():
@@ -76,6 +78,7 @@ class Cuda:
         """Mark a storage, or a sparse tensor, unless it has a mark."""
         if hasattr(holder, "_allocation"):
             return
+
         size = holder.nbytes() if isinstance(holder, torch.UntypedStorage) else 0
         allowed = self.memory * self.fractions.get(index, 1.0)
         if self.used[index] + size > allowed:
@@ -102,7 +105,7 @@ class Cuda:
 
 
 class _Allocation:
-    """The mark of a storage, which gives the memory back when the storage goes."""
+    """The mark of a storage. Releases the counted memory when the storage is freed."""
 
     def __init__(self, cuda: Cuda, index: int, size: int) -> None:
         self.cuda = cuda
