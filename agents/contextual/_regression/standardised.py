@@ -12,8 +12,8 @@ minimises
   would blow up rare categories.
 - ``lambda = RIDGE * sum over i of variance[i] / s[i]^2``, and at least RIDGE: in proportion to the mean squared length
   of a standardised context.
-- ``mean`` is the mean context, and ``centre`` the generalised least-squares estimate of the reward there, over all
-  models: an arm with few rewards is taken to be like the others.
+- ``mean`` is the mean context, and ``centre`` a weighted mean of the models' unpooled estimates of the reward there: an
+  arm with few rewards is taken to be like the others. An estimate of leverage q weighs ``1 / (1 + POOLING f^2 q)``.
 - ``f = 1 / (1 + pulls / FADING)`` lets that belief fade with the model's own rewards. An arm that is far better than
   the others on the contexts that it was played in could otherwise meet the centre only by being far worse on the rest,
   and would never be tried there. One model for all arms has f = 1.
@@ -193,7 +193,7 @@ class Prior:
         self.is_set[:, lanes] = True
 
     def _estimate_centre(self, models: Ridge) -> FloatArray:
-        """Return the maximum-likelihood centre (B,) of the rewards so far, with the rest of the prior fixed."""
+        """Return the centre (B,) of the rewards so far, with the penalties, mean context and f of the last prior."""
         predicted = empty(self.centre.shape)
         variance = empty(self.centre.shape)
         inner_products(self.anchor, models.theta, predicted)
