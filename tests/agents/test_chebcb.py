@@ -17,7 +17,6 @@ from bandits.errors import UnsupportedProblem
 LOW = -0.15
 HIGH = 0.65
 K = 4
-M = 6
 
 
 def make_problem(**changes):
@@ -55,81 +54,104 @@ def test_rewards_may_be_late_in_any_number_of_replications(replications):
 
 
 def compute_costs(context):
-    """Counts with a minimum whose place moves with the context."""
+    """Return each arm's iteration count. The cheapest arm moves with the context."""
     return np.round(20 + 300 * (np.linspace(0, 1, K) - (context - LOW) / (HIGH - LOW)) ** 2)
 
 
 class ReferenceChebCB:
-    """The same agent, fitted to the data anew in every round by NumPy and SciPy."""
+    """The formulas of the agent's docstring, with m polynomials. NumPy and SciPy fit all of an arm's data anew."""
 
-    def __init__(self, least, residual):
+    def __init__(self, m, least, residual):
+        self.m = m
         self.least = least
         self.residual = residual
-        self.theta = np.zeros((K, M))
+
+        self.theta = np.zeros((K, m))
         self.eta = 0.0
-        self.last = 0.0
-        self.seen = [[] for _ in range(K)]
-        self.costs = []
-        self.predictions = []
         self.scale = None
-        self.boxed = 0
-        self.left = np.zeros(K)
+        self.residuals = np.zeros(K)
+        self.last_box_residual = 0.0  # of the last fit; 0 if that fit stayed inside the box
+        self.n_box_fits = 0
 
-    def features(self, c):
-        return np.cos(np.arange(M) * math.acos(2 * (c - LOW) / (HIGH - LOW) - 1))
+        self.contexts = np.empty(0)
+        self.arms = np.empty(0, int)
+        self.costs = np.empty(0)
+        self.predictions = np.empty(0)
 
-    def probabilities(self, c):
-        y = self.theta @ self.features(c)
-        p = 1 / (K + self.eta * (y - y.min()))
-        p[y.argmin()] += 1 - p.sum()
+    def compute_features(self, context):
+        """Return the Chebyshev polynomials T_j(x) = cos(j arccos x)."""
+        x = 2 * (context - LOW) / (HIGH - LOW) - 1
+        return np.cos(np.arange(self.m) * math.acos(x))
+
+    def compute_probabilities(self, context):
+        """Weigh the inverse gaps, as SquareCB does. The cheapest arm gets the remaining probability."""
+        predictions = self.theta @ self.compute_features(context)
+        p = 1 / (K + self.eta * (predictions - predictions.min()))
+        p[predictions.argmin()] += 1 - p.sum()
         return p
 
     def update(self, context, arm, cost):
-        self.predictions.append(self.theta[arm] @ self.features(context))
-        self.costs.append(cost)
-        self.seen[arm].append((self.features(context), cost - 1))
+        self.contexts = np.append(self.contexts, context)
+        self.arms = np.append(self.arms, arm)
+        self.costs = np.append(self.costs, cost)
+        self.predictions = np.append(self.predictions, self.theta[arm] @ self.compute_features(context))
+
+        largest = self.costs.max()
+        least = 0 if self.least == "zero" else self.costs.min()
+        slope = (largest - least) / (HIGH - LOW)
+        normaliser = 2 + 4 * (HIGH - LOW) * slope / largest * (1 + math.log(self.m))
+        scale = largest * normaliser
+        box = np.append(1 / normaliser, 2 * (HIGH - LOW) * slope / (scale * np.arange(1, self.m)))
+
+        outdated_arms = [arm] if scale == self.scale else np.unique(self.arms)
+        self.scale = scale
+        for outdated_arm in outdated_arms:
+            self.fit(outdated_arm, box)
 
         t = len(self.costs)
-        width = HIGH - LOW
-        largest = max(self.costs)
-        slope = (largest - (0 if self.least == "zero" else min(self.costs))) / width
-        normaliser = 2 + 4 * width * slope / largest * (1 + math.log(M))
-        scale = largest * normaliser
-        bound = np.array([1 / normaliser, *(2 * width * slope / scale / j for j in range(1, M))])
+        lebesgue_factor = math.pi + 2 / math.pi * math.log(2 * self.m + 1)
+        alpha = lebesgue_factor / (2 * scale * (self.m + 1)) * (HIGH - LOW) * slope
+        denominator = max(self.compute_regression_regret() + 2 * alpha**2 * t, 1e-12)
+        self.eta = 2 * t * math.sqrt(K * t / denominator)
 
-        for k in range(K) if scale != self.scale else [arm]:
-            if self.seen[k]:
-                x, y = (np.array(z) for z in zip(*self.seen[k], strict=True))
-                self.theta[k] = np.linalg.lstsq(x, y / scale, rcond=1e-6)[0]
-                self.last = 0.0
-                if (np.abs(self.theta[k]) > bound).any():
-                    self.boxed += 1
-                    fit = lsq_linear(x, y / scale, (-bound - 1e-300, bound + 1e-300), method="bvls", tol=1e-15)
-                    self.theta[k] = fit.x
-                    self.last = 2 * fit.cost
-                self.left[k] = ((x @ self.theta[k] - y / scale) ** 2).sum()
-        self.scale = scale
+    def fit(self, arm, box):
+        """Fit the arm by least squares, subject to ``|theta| <= box``."""
+        phi = np.array([self.compute_features(context) for context in self.contexts[self.arms == arm]])
+        targets = (self.costs[self.arms == arm] - 1) / self.scale
 
-        targets = np.array(self.costs) - (self.residual == "regression")
-        regression_regret = ((np.array(self.predictions) - targets / scale) ** 2).sum()
-        regression_regret -= self.last if self.residual == "code" else self.left.sum()
-        alpha = (math.pi + 2 / math.pi * math.log(2 * M + 1)) / (2 * scale * (M + 1)) * width * slope
-        self.eta = 2 * t * math.sqrt(K * t / max(regression_regret + 2 * alpha**2 * t, 1e-12))
+        theta = np.linalg.lstsq(phi, targets, rcond=1e-6)[0]
+        leaves_box = (np.abs(theta) > box).any()
+        if leaves_box:
+            limit = box + 1e-300  # SciPy refuses an interval of length 0
+            theta = lsq_linear(phi, targets, (-limit, limit), method="bvls", tol=1e-15).x
+            self.n_box_fits += 1
+
+        self.theta[arm] = theta
+        self.residuals[arm] = ((phi @ theta - targets) ** 2).sum()
+        self.last_box_residual = self.residuals[arm] if leaves_box else 0.0
+
+    def compute_regression_regret(self):
+        """Return the squared error of the online predictions, less the residual of the fits in hindsight."""
+        if self.residual == "code":
+            errors = self.predictions - self.costs / self.scale
+            return (errors**2).sum() - self.last_box_residual
+        errors = self.predictions - (self.costs - 1) / self.scale
+        return (errors**2).sum() - self.residuals.sum()
 
 
-@pytest.mark.parametrize("least", ["zero", "observed"])
+@pytest.mark.parametrize(("features", "least"), [(6, "zero"), (6, "observed"), (5, "zero")])
 @pytest.mark.parametrize("residual", ["code", "regression"])
-def test_probabilities_and_parameters_match_the_reference(least, residual):
+def test_probabilities_and_parameters_match_the_reference(features, least, residual):
     """Arms are dictated, so that each has enough contexts for one solution before it is compared."""
     rng = np.random.default_rng(2)
-    player = ChebCB(make_problem(), Streams(3, 2), least=least, residual=residual)
-    reference = ReferenceChebCB(least, residual)
+    player = ChebCB(make_problem(), Streams(3, 2), features=features, least=least, residual=residual)
+    reference = ReferenceChebCB(features, least, residual)
 
     for t in range(1, 161):
         context = rng.uniform(LOW, 0.45)
         player.act(t, np.full((1, 2), context))
         if t > 60:
-            assert player.p[:, 0] == pytest.approx(reference.probabilities(context), rel=1e-5, abs=1e-9)
+            assert player.p[:, 0] == pytest.approx(reference.compute_probabilities(context), rel=1e-5, abs=1e-9)
             assert player.theta[:, :, 0] == pytest.approx(reference.theta, abs=1e-7)
             assert player.eta[0] == pytest.approx(reference.eta, rel=1e-6)
 
@@ -139,7 +161,7 @@ def test_probabilities_and_parameters_match_the_reference(least, residual):
         reward = np.full(2, -float(cost))
         player.update(t, np.full(2, arm), Feedback(reward, np.zeros(2)))
 
-    assert 20 < reference.boxed < 155
+    assert 20 < reference.n_box_fits < 155  # both kinds of fit occur
     assert (player.theta[..., 0] == player.theta[..., 1]).all()
 
 

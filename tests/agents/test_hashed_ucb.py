@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
+from statistics import fmean
 
 import numpy as np
 import pytest
@@ -11,121 +12,191 @@ from agent_rules import cell_of, same_in_two_batches
 from scipy import sparse
 
 from bandits import Context, Feedback, Policy, Problem, Streams, agent, environment
-from bandits.agents.contextual import hashed_ucb
 from bandits.agents.contextual._stacked.stack import restack
 from bandits.agents.contextual.hashed_ucb import HashedUCB
 from bandits.applications.serving import file
 from bandits.numerics.sparse_rows import SparseRows
 from bandits.simulation.delays.queues import _decode_note, _encode_note
 
-MODELS = ((0.3, 0.0), (0.1, 0.0), (3.0, 0.5), (30.0, 0.5))  # variances of the noise and of a shared weight
+
+class DiagonalRegression:
+    """One of the agent's four models, without hashing. Features u are a dict from the name of a weight to a value."""
+
+    def __init__(self, noise, shared_variance):
+        self.noise = noise
+        self.prior_variance = {"level": 10.0, "shared": shared_variance, "crossed": 1.0}
+        self.mean = defaultdict(float)
+        self.variance = {}
+        self.unit = 0.0
+
+    def get_variance(self, name):
+        return self.variance.get(name, self.prior_variance[name[0]])
+
+    def predict(self, u):
+        return sum(self.mean[name] * u[name] for name in u)
+
+    def compute_variance(self, u):
+        return sum(self.get_variance(name) * u[name] ** 2 for name in u)
+
+    def compute_bound(self, u):
+        return self.predict(u) + 2 * math.sqrt(self.unit * self.compute_variance(u))
+
+    def condition(self, u, error, total_variance):
+        """Take a step of assumed-density filtering: m += v u e / S and v -= (v u)^2 / S."""
+        for name in u:
+            v = self.get_variance(name)
+            self.mean[name] += v * u[name] * error / total_variance
+            self.variance[name] = v - (v * u[name]) ** 2 / total_variance
+
+
+class Scaler:
+    """Scales a vector to length 1. Up to four non-zeros are divided by the root mean square length of such vectors."""
+
+    def __init__(self):
+        self.squared_lengths = []
+
+    def observe(self, vector):
+        if len(vector) <= 4:
+            self.squared_lengths.append(math.hypot(*vector.values()) ** 2)
+
+    def scale(self, vector):
+        divisor = length = math.hypot(*vector.values())
+        if len(vector) <= 4 and self.squared_lengths:
+            divisor = max(math.sqrt(fmean(self.squared_lengths)), length / 3)  # an outlier gets length 3
+        return {index: value / divisor for index, value in vector.items()}
 
 
 class ReferenceHashedUCB:
-    """The formulas of the module's docstring for one replication, without hashing."""
+    """The formulas of the agent's docstring for one replication. The context x and the arm's features z are dicts."""
 
-    def __init__(self) -> None:
-        self.mean = defaultdict(float)
-        self.variance = {}
+    def __init__(self):
+        self.models = [
+            DiagonalRegression(noise=0.3, shared_variance=0.0),
+            DiagonalRegression(noise=0.1, shared_variance=0.0),
+            DiagonalRegression(noise=3.0, shared_variance=0.5),
+            DiagonalRegression(noise=30.0, shared_variance=0.5),
+        ]
+        self.context_scaler = Scaler()
+        self.arm_scaler = Scaler()
         self.rewards = []
-        self.low = []
-        self.unit = np.zeros(4)
+        self.low_rewards = []
         self.products = np.zeros((4, 4, 1))
         self.stack = np.full((4, 1), 0.25)
 
-    def features(self, model, x, z):
-        """Each weight of model e with its feature and its prior variance."""
-        x = {j: value / math.hypot(*x.values()) for j, value in x.items()} | {"constant": math.sqrt(0.05)}
-        crossed = [((model, j, k), x[j] * z[k] / math.hypot(*z.values()), 1.0) for j in x for k in z]
-        return crossed, [((model, "level"), 1.0, 10.0), *(((model, j), x[j], MODELS[model][1]) for j in x)]
-
-    def moments(self, features):
-        mean = sum(self.mean[key] * u for key, u, _ in features)
-        return mean, sum(self.variance.get(key, prior) * u * u for key, u, prior in features)
+    def encode(self, x, z):
+        """Return the features that all arms share, and the features that are crossed with the arm's."""
+        x = self.context_scaler.scale(x) | {"constant": math.sqrt(0.05)}
+        z = self.arm_scaler.scale(z)
+        shared = {("level",): 1.0} | {("shared", j): x[j] for j in x}
+        crossed = {("crossed", j, k): x[j] * z[k] for j in x for k in z}
+        return shared, crossed
 
     def score(self, x, z):
-        moments = [self.moments(self.features(e, x, z)[0]) for e in range(4)]
-        return sum(self.stack[e, 0] * (m + 2 * math.sqrt(self.unit[e] * v)) for e, (m, v) in enumerate(moments))
+        _, crossed = self.encode(x, z)
+        return self.stack[:, 0] @ [model.compute_bound(crossed) for model in self.models]
 
-    def condition(self, features, error, spread):
-        for key, u, prior in features:
-            v = self.variance.get(key, prior)
-            self.mean[key] += v * u * error / spread
-            self.variance[key] = v - (v * u) ** 2 / spread
+    def estimate(self, x, z):
+        shared, crossed = self.encode(x, z)
+        return self.rewards[0] + self.stack[:, 0] @ [model.predict(shared | crossed) for model in self.models]
 
-    def learn(self, x, z, reward, rival=None, n_arms=0):
+    def learn(self, x, z, reward, rival=None, n_arms=None):
+        self.context_scaler.observe(x)
+        self.arm_scaler.observe(z)
         is_high = bool(self.rewards) and reward > np.mean(self.rewards)
         self.rewards.append(reward)
-        self.low += [reward] * (not is_high)
+        if not is_high:
+            self.low_rewards.append(reward)
+
+        shared, crossed = self.encode(x, z)
+        u = shared | crossed
+        errors = np.array([reward - self.rewards[0] - model.predict(u) for model in self.models])
+        total_variances = [model.noise + model.compute_variance(u) for model in self.models]
 
         if rival is not None and is_high:
-            features = self.features(0, x, rival)[0]
-            mean, variance = self.moments(features)
-            self.condition(features, np.mean(self.low) - self.rewards[0] - self.mean[0, "level"] - mean, 0.3 + variance)
+            self.give_low_reward(x, rival)
+        elif rival is not None:
+            _, opposite = self.encode(x, {rival: -1 / (n_arms - 1)})
+            self.models[0].condition(opposite, errors[0], total_variances[0])
 
-        errors = np.empty(4)
-        for model in range(4):
-            features = [weight for part in self.features(model, x, z) for weight in part]
-            mean, variance = self.moments(features)
-            errors[model] = reward - self.rewards[0] - mean
-            spread = MODELS[model][0] + variance
-            self.unit[model] += (errors[model] ** 2 / spread - self.unit[model]) / len(self.rewards)
-            self.condition(features, errors[model], spread)
-            if model == 0 and rival is not None and not is_high:
-                opposite = [(key, -u / (n_arms - 1), prior) for key, u, prior in self.features(0, x, rival)[0]]
-                self.condition(opposite, errors[model], spread)
+        for model, error, total_variance in zip(self.models, errors, total_variances, strict=True):
+            model.unit += (error**2 / total_variance - model.unit) / len(self.rewards)
+            model.condition(u, error, total_variance)
         restack(errors, float(len(self.rewards)), self.products, self.stack, 0)
 
+    def give_low_reward(self, x, rival):
+        """Update the first model's weights of the rival, as if the rival had earned the mean of the low rewards."""
+        model = self.models[0]
+        shared, crossed = self.encode(x, {rival: 1.0})
+        error = np.mean(self.low_rewards) - self.rewards[0] - model.predict(shared | crossed)
+        model.condition(crossed, error, model.noise + model.compute_variance(crossed))
 
-def test_actions_match_the_reference_while_the_table_grows(monkeypatch):
-    monkeypatch.setattr(hashed_ucb, "FEW_NONZEROS", 0)
+
+def draw_sparse_vector(random, n_features):
+    """Draw 1 to 5 non-zeros, with heavy tails."""
+    indices = random.choice(n_features, random.integers(1, 6), replace=False)
+    return {int(index): random.standard_t(2) for index in indices}
+
+
+def make_sparse_context(x, pool):
+    """Return the context of two lanes with the shared features x, whose arm is -1, and a pool of arms' features."""
+    entries = [
+        (arm, index, value) for arm, vector in enumerate([x, *pool], start=-1) for index, value in vector.items()
+    ]
+    arms, indices, values = zip(*entries, strict=True)
+    row = SparseRows.of_entries((1, 2**32), [0] * len(arms), indices, values, arms)[0]
+    return np.stack([row, row], axis=1)
+
+
+def test_actions_and_estimates_match_the_reference_while_the_table_grows():
     random = np.random.default_rng(0)
     problem = Problem(n_arms=4, context=Context(n_features=2**32, per_arm=True, sparse=True))
     player = HashedUCB(problem, Streams(0, 2), bits=30)
     reference = ReferenceHashedUCB()
 
-    def draw_features(n, n_features):
-        return dict(zip(random.choice(n_features, n, replace=False).tolist(), random.normal(size=n), strict=True))
-
     for t in range(1, 101):
-        x = draw_features(4, 60)
-        pool = [draw_features(2, 12) for _ in range(random.integers(2, 5))]
-        entries = [(arm, *entry) for arm, part in enumerate([x, *pool], start=-1) for entry in part.items()]
-        arms, indices, values = zip(*entries, strict=True)
-        row = SparseRows.of_entries((1, 2**32), [0] * len(arms), indices, values, arms)[0]
+        x = draw_sparse_vector(random, 60)
+        pool = [draw_sparse_vector(random, 12) for _ in range(random.integers(2, 5))]
+        context = make_sparse_context(x, pool)
 
-        action = player.act(t, np.stack([row, row], axis=1))
+        arm = player.act(t, context)[0]
         scores = [reference.score(x, z) for z in pool]
-        assert scores[action[0]] == pytest.approx(max(scores), abs=1e-5)
+        assert scores[arm] == pytest.approx(max(scores), abs=1e-5)
 
-        reward = 3.0 + sum(pool[action[0]].values()) + random.normal()
-        player.update(t, action[[0, 0]], Feedback(np.full(2, reward), np.zeros(2)))
-        reference.learn(x, pool[action[0]], reward)
+        reward = 3.0 + sum(pool[arm].values()) + random.normal()
+        player.update(t, np.full(2, arm), Feedback(np.full(2, reward), np.zeros(2)))
+        reference.learn(x, pool[arm], reward)
+        estimates = [reference.estimate(x, z) for z in pool] + [np.nan] * (4 - len(pool))
+        np.testing.assert_allclose(player.estimate_rewards(context)[:, 0], estimates, atol=1e-4)
 
+    n_hashed_weights = len(reference.models[0].variance) - 1  # all but the level
     assert player.stack[:, 0] == pytest.approx(reference.stack[:, 0], abs=1e-4)
-    assert player.unit[:, 0] == pytest.approx(reference.unit, rel=1e-5)
-    assert player.weights.n_filled[0] == (len(reference.variance) - 4) / 4 > 512  # a row for each pair, and no more
+    assert player.unit[:, 0] == pytest.approx([model.unit for model in reference.models], rel=1e-5)
+    assert player.weights.n_filled[0] == n_hashed_weights
+    assert n_hashed_weights > 512  # the first table holds no more
 
 
-def test_first_model_also_updates_the_rival_arm(monkeypatch):
-    monkeypatch.setattr(hashed_ucb, "FEW_NONZEROS", 0)
+def test_first_model_also_updates_the_rival_arm():
     random = np.random.default_rng(0)
     player = HashedUCB(Problem(n_arms=3, context=Context(n_features=3, per_arm=False)), Streams(0, 2), bits=30)
     reference = ReferenceHashedUCB()
 
     for t in range(1, 61):
-        x = random.random(3)
-        player.act(t, np.stack([x, x], axis=1))
-        scores = [reference.score(dict(enumerate(x)), {arm: 1.0}) for arm in range(3)]
-        ranked = [player._leader[0], player._runner_up[0]]
-        assert [scores[arm] for arm in ranked] == pytest.approx(sorted(scores)[:0:-1], abs=1e-5)
+        features = random.random(3)
+        x = dict(enumerate(features))
+
+        player.act(t, np.stack([features, features], axis=1))
+        leader = player._leader[0]
+        runner_up = player._runner_up[0]
+        scores = [reference.score(x, {arm: 1.0}) for arm in range(3)]
+        assert [scores[runner_up], scores[leader]] == pytest.approx(sorted(scores)[1:], abs=1e-5)
 
         arm = t % 3  # as from a log
-        reward = float(arm == x.argmax())
+        reward = (arm == features.argmax()) + 0.3 * random.random()
         player.update(t, np.full(2, arm), Feedback(np.full(2, reward), np.zeros(2)))
-        reference.learn(dict(enumerate(x)), {arm: 1.0}, reward, {ranked[int(ranked[0] == arm)]: 1.0}, 3)
+        reference.learn(x, {arm: 1.0}, reward, rival=runner_up if arm == leader else leader, n_arms=3)
 
     assert player.stack[:, 0] == pytest.approx(reference.stack[:, 0], abs=1e-4)
+    assert player.unit[:, 0] == pytest.approx([model.unit for model in reference.models], rel=1e-5)
 
 
 def make_topic_data(n_rows=400, n_features=10**6, seed=0):
@@ -223,6 +294,17 @@ def test_available_arm_with_few_rewards_is_forced_with_probability_one_in_k():
 
     assert policy.probabilities([1.0]).tolist() == [0.25] * 4
     assert policy.probabilities([1.0], absent=[3]).tolist() == [0.5, 0.25, 0.25, 0.0]
+
+
+@pytest.mark.parametrize(("n_rewards", "forced_share"), [(47, 0.0), (48, 1 / 3)])
+def test_arm_is_forced_below_the_root_of_rounds_per_arm(n_rewards, forced_share):
+    """Arm 2 has 4 rewards, and sqrt((47 + 1) / 3) = 4. Epsilon takes 0.3 of all probability."""
+    policy = Policy(agent("hashed_ucb", epsilon=0.3), Problem(n_arms=3, context=Context(n_features=1, per_arm=False)))
+    arms = np.repeat([2, 1, 0], [4, 10, n_rewards - 14])
+
+    policy.learn(np.ones((n_rewards, 1)), arms, arms == 0)
+
+    assert policy.probabilities([1.0]) == pytest.approx(0.1 + 0.7 * np.array([1 - forced_share, 0, forced_share]))
 
 
 def test_unrewarded_arm_is_still_explored_under_zero_inflated_rewards():

@@ -138,12 +138,8 @@ LEARNERS = [
     (agent("logistic_thompson"), LOGISTIC, 0.8, 1 / 3),
     (agent("epsilon_greedy_linear", decay=True), ARM_FEATURES, 0.8, 1 / 2),
     (agent("epsilon_greedy_linear", decay=True), SHARED_CONTEXT, 0.8, 1 / 2),
-    (
-        agent("epsilon_greedy_linear"),
-        ARM_FEATURES,
-        1.1,
-        1 / 5,
-    ),  # explores for ever, and so does SquareCB up to its horizon
+    # A fixed epsilon explores for ever, and so does SquareCB up to its horizon.
+    (agent("epsilon_greedy_linear"), ARM_FEATURES, 1.1, 1 / 5),
     (agent("squarecb"), ARM_FEATURES, 1.1, 1 / 5),
     (agent("squarecb"), SHARED_CONTEXT, 1.1, 1 / 2),
 ]
@@ -278,6 +274,7 @@ def test_bootstrap_replicate_matches_weighted_ridge_regression():
     start = player.models.theta[:, :, 0].T.copy()  # replicate 0's arms 0..3, replicate 1's, ...
 
     assert len(np.unique(start)) == start.size
+
     gram = np.tile(2.0 * np.eye(3), (12, 1, 1))
     moment = 2.0 * start
     for t in range(1, 31):
@@ -289,6 +286,7 @@ def test_bootstrap_replicate_matches_weighted_ridge_regression():
         for j in range(3):
             gram[4 * j + action[0]] += weight[j] * np.outer(context[:, 0], context[:, 0])
             moment[4 * j + action[0]] += weight[j] * feedback.reward[0] * context[:, 0]
+
     expected = np.linalg.solve(gram, moment[..., None])[..., 0]
     np.testing.assert_allclose(player.models.theta[:, :, 0].T, expected, atol=1e-10)
 

@@ -7,6 +7,7 @@ import pytest
 
 from bandits import Context, Feedback, Policy, Problem, Streams, agent, environment, simulate
 from bandits.applications.serving.file import read_policy_file, write_policy_file
+from bandits.numerics.kernels import HUGE
 
 both_agents = pytest.mark.parametrize("name", ["linucb_auto", "lin_ts_auto"])
 
@@ -49,41 +50,140 @@ def test_actions_are_invariant_to_feature_and_reward_units(name, d, per_arm):
     assert np.mean(arms[100:] == rewards[100:].argmax(axis=1)) > 0.55  # chance is a third
 
 
-def test_linucb_auto_scores_match_the_reference():
-    """The reference is least squares in the units of the data; the prior of round 128 gives further rows."""
-    x, rewards = draw_linear_data(128, 3)
-    player, arms = play("linucb_auto", x, rewards)
+class ReferenceLinUCBAuto:
+    """The formulas of `linear_auto.py` and `_regression/standardised.py`, solved anew in every round.
 
-    x = x[..., 0]
-    arms = arms[:, 0]
-    reward = rewards[np.arange(128), arms, 0]
-    innovations = x[1:] - x.cumsum(axis=0)[:-1] / np.arange(1, 128)[:, None]
-    feature_scale = (innovations**2).sum(axis=0) / abs(innovations).sum(axis=0)
+    The first context must be all 0, the second all 1, and the first reward 0. Then the agent's u equals x.
+    """
 
-    assert feature_scale[0] == pytest.approx(1.25, abs=0.2)
-    assert 0.5 < feature_scale[-1] < 0.7  # its standard deviation is 0.2
+    def __init__(self, n_models, n_features):
+        self.n_models = n_models
+        self.d = n_features + 1
+        self.u = np.empty((0, self.d))
+        self.model = np.empty(0, int)
+        self.reward = np.empty(0)
+        self.centre = 0.0
 
-    ridge = 0.5 * ((innovations**2).sum(axis=0) / 128 / feature_scale**2).sum()
-    fade = 1 / (1 + np.bincount(arms) / 50)
-    centre = player.prior.centre[0, 0] / fade[0] + reward[0]
-    query = np.array([0.3, -2.0, 1.0, 1.0])
-    residual_squares = 0.0
+    def count_pulls(self):
+        return np.bincount(self.model, minlength=self.n_models)
 
-    expected = []
-    for arm in range(3):
-        pooling = np.sqrt(20) * fade[arm]
-        prior = np.vstack(
-            [np.sqrt(ridge) * np.eye(3, 4) * feature_scale[:, None], pooling * np.append(x.mean(axis=0), 1)]
-        )
-        rows = np.vstack([np.c_[x, np.ones(128)][arms == arm], prior])
-        theta, (squares,), *_ = np.linalg.lstsq(rows, [*reward[arms == arm], 0, 0, 0, pooling * centre])
-        width = np.sqrt(query @ np.linalg.solve(rows.T @ rows, query))
-        expected.append((query @ theta, width))
-        residual_squares += squares
-    radius = np.sqrt(residual_squares / 128 * (0.25 + np.log(129) / 4))
+    def fit(self, m, pooling=20.0):
+        """Return theta, V^-1 and the least penalised sum of squares of model m. The prior is given as further rows."""
+        weight = np.sqrt(pooling) * self.fade[m]
+        rows = np.vstack([self.u[self.model == m], np.diag(np.sqrt(self.penalty)), weight * self.mean_context])
+        targets = np.r_[self.reward[self.model == m], np.zeros(self.d), weight * self.centre]
+        inverse = np.linalg.inv(rows.T @ rows)
+        theta = inverse @ rows.T @ targets
+        return theta, inverse, ((rows @ theta - targets) ** 2).sum()
 
-    player.act(129, np.repeat(query[:3, None], 2, axis=1))
-    assert player._scores[:, 0] + reward[0] == pytest.approx([mean + radius * width for mean, width in expected])
+    def estimate_centre(self):
+        estimates = []
+        weights = []
+        for m in np.unique(self.model):
+            theta, inverse, _ = self.fit(m, pooling=0.0)
+            leverage = self.mean_context @ inverse @ self.mean_context
+            estimates.append(self.mean_context @ theta)
+            weights.append(1 / (1 + 20 * self.fade[m] ** 2 * leverage))
+        return np.average(estimates, weights=weights)
+
+    def update(self, x, arm, reward):
+        self.u = np.vstack([self.u, np.append(x, 1.0)])
+        self.model = np.append(self.model, arm % self.n_models)
+        self.reward = np.append(self.reward, reward)
+
+        n = len(self.reward)
+        running_mean = self.u.cumsum(axis=0) / np.arange(1, n + 1)[:, None]
+        deviations = (self.u[1:] - running_mean[:-1])[:, :-1]
+        squares = (deviations**2).sum(axis=0)
+        scale = squares / abs(deviations).sum(axis=0) if n > 1 else np.full(self.d - 1, 0.5)
+        is_due = np.log2(n).is_integer() or np.ptp(self.reward) > 2 * self.span or (scale > 8 * self.scale).any()
+        if not is_due:
+            return
+
+        if n > 1:
+            self.centre = self.estimate_centre()
+        ridge = 0.5 * max((squares / n / scale**2).sum(), 1.0)
+        self.penalty = np.append(ridge * scale**2, 0.0)
+        self.mean_context = running_mean[-1]
+        self.fade = 1 / (1 + self.count_pulls() / 50) if self.n_models > 1 else [1.0]
+        self.scale = scale
+        self.span = np.ptp(self.reward)
+
+    def predict(self, x, arm):
+        """Return the arm's mean and leverage q."""
+        u = np.append(x, 1.0)
+        theta, inverse, _ = self.fit(arm % self.n_models)
+        return u @ theta, u @ inverse @ u
+
+    def compute_bound(self, x, arm):
+        n = len(self.reward)
+        mean, q = self.predict(x, arm)
+        sigma_squared = sum(self.fit(m)[2] for m in range(self.n_models)) / n
+        if self.n_models > 1:
+            beta_squared = 1 / 4 + np.log(n + 1) / self.d
+        else:
+            beta_squared = 3 + np.log(n + 1) / self.d
+            q *= 1 + np.log(max(q * n / self.d, 1)) / 2
+        return mean + np.sqrt(sigma_squared * beta_squared * q)
+
+    def lacks_rewards(self, x, arm):
+        _, q = self.predict(x, arm)
+        if self.n_models > 1:
+            pulls = self.count_pulls()[arm]
+            effective_count = np.clip(1.25 * self.d / q, 0.8 * pulls, 2 * pulls)
+        else:
+            effective_count = 2 * self.d / q
+        return effective_count < np.sqrt((len(self.reward) + 1) / self.n_models)
+
+
+@both_agents
+@pytest.mark.parametrize(("per_arm", "disjoint"), [(False, True), (True, True), (True, False)])
+def test_means_bounds_and_forced_arms_match_the_reference(name, per_arm, disjoint):
+    """All lanes learn the same log, and differ only in the arm that is drawn for forced exploration."""
+    size = 12
+    random = np.random.default_rng(0)
+    features = random.standard_t(3, size=(70, 3, 3 if per_arm else 1))  # (T, d, K or 1)
+    features[0] = 0.0
+    features[1] = 1.0
+    features[55, 0] = 40.0  # renews the prior, as does the large reward below
+    arms = random.choice(3, 70, p=[0.8, 0.13, 0.07])
+    rewards = random.normal(arms)
+    rewards[0] = 0.0
+    rewards[40] = 9.0
+    player = agent(name, disjoint=disjoint).build(make_problem(3, 3, per_arm), Streams(1, size))
+    reference = ReferenceLinUCBAuto(3 if disjoint else 1, 3)
+    n_forced = 0
+
+    for t, (columns, arm, reward) in enumerate(zip(features, arms, rewards, strict=True), start=1):
+        x = np.broadcast_to(columns, (3, 3)).T
+        context = np.repeat((columns if per_arm else x[0])[..., None], size, axis=-1)
+        player.act(t, context)
+
+        if t > 2:
+            means = [reference.predict(x[k], k)[0] for k in range(3)]
+            assert player.estimate_rewards(context)[:, 0] == pytest.approx(means, abs=1e-5)
+
+            is_drawn = np.arange(3)[:, None] == Streams(1, size).agent.integers(t, 3)
+            is_forced = is_drawn & [[reference.lacks_rewards(x[k], k)] for k in range(3)]
+            np.testing.assert_array_equal(player._scores == HUGE, is_forced)
+            n_forced += is_forced.sum()
+
+            if name == "linucb_auto":
+                bounds = [[reference.compute_bound(x[k], k)] for k in range(3)]
+                np.testing.assert_allclose(player._scores, np.where(is_forced, HUGE, bounds), atol=1e-5)
+
+        player.update(t, np.full(size, arm), Feedback(np.full(size, reward), np.zeros(size)))
+        reference.update(x[arm], arm, reward)
+
+    assert n_forced > size
+
+
+def test_scale_is_1_25_for_a_normal_feature_and_near_one_half_for_a_rare_indicator():
+    player, _ = play("linucb_auto", *draw_linear_data(128, 3))
+
+    normal, _, indicator = abs(player.scales.scale * player.scales.unit)[:, 0]
+    assert normal == pytest.approx(1.25, abs=0.2)
+    assert 0.5 < indicator < 0.7  # the standard deviation is 0.2
 
 
 def test_thompson_scores_are_a_draw_with_half_the_radius():

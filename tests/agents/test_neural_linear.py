@@ -46,6 +46,58 @@ def compute_squared_gradient_norm(network, x, model, lanes):
     return (units**2).sum(0) + (outer**2 * (units > 0)).sum(0) * (x**2).sum(0)
 
 
+def test_initial_weights_are_normal_and_scaled_by_feature_length_and_units():
+    network = draw_initial_network(4, 1.7, 3, 6, Streams(1, 1000).agent)
+
+    assert network.inner.std() == pytest.approx(np.sqrt(2) / 1.7, rel=0.02)
+    assert network.outer.std() == pytest.approx(0.3 / np.sqrt(6), rel=0.02)
+
+
+def test_training_makes_the_given_passes_at_the_given_rate():
+    problem = environment("linear", n_arms=3, n_features=4).build(Streams(0, 2)).problem
+    player = agent("neural_linear", units=7, passes=3, rate=0.3, disjoint=True).build(problem, Streams(1, 2))
+    expected = Network(*(table.copy() for table in player.trained.network))
+    random = np.random.default_rng(0)
+    x = random.normal(size=(4, 20, 2))
+    arms = random.integers(3, size=(20, 2))
+    rewards = random.uniform(-7, 3, size=(20, 2))
+
+    for i in range(20):  # the first training follows the 20th reward
+        player.act(i + 1, np.repeat(x[:, [i]], 3, axis=1))
+        player.update(i + 1, arms[i], Feedback(rewards[i], np.zeros(2)))
+
+    unit = 8  # the least power of two above all absolute rewards
+    with_constant = np.concatenate([x, np.full((1, 20, 2), 0.5)])
+    expected.outer[:] /= unit
+    for _ in range(3):
+        expected.learn(with_constant, arms, rewards / unit, 0.3)
+    np.testing.assert_allclose(player.trained.network.inner, expected.inner)
+    np.testing.assert_allclose(player.trained.network.outer, expected.outer)
+
+
+def test_network_is_trained_after_a_tenth_more_rewards_but_at_least_20():
+    problem = environment("linear", n_arms=3, n_features=1).build(Streams(0, 2)).problem
+    trained = agent("neural_linear", units=2).build(problem, Streams(1, 2)).trained
+    observation = (np.ones((2, 2)), np.zeros(2, np.int64), np.ones(2), np.ones(2, np.bool_))
+
+    trainings = [n for n in range(1, 300) if list(trained.see(*observation))]
+
+    assert trainings == [*range(20, 221, 20), 242, 266, 292]
+
+
+def test_first_scores_are_a_prior_draw_on_the_hidden_units():
+    problem = environment("linear", n_arms=3, n_features=4).build(Streams(0, 40)).problem
+    player = agent("neural_linear", units=7, scale=0.7, ridge=0.3, memory=1).build(problem, Streams(1, 40))
+    x = np.random.default_rng(0).normal(size=(4, 3, 40))
+
+    player.act(1, x)
+
+    with_constant = np.concatenate([x, np.full((1, 3, 40), 0.5)])
+    units = np.maximum(0, np.einsum("hdb,dkb->hkb", player.trained.network.inner, with_constant))
+    theta = 0.7 / np.sqrt(0.3) * Streams(1, 40).agent.normals(1, 7)
+    np.testing.assert_allclose(player.linear._scores, np.einsum("hkb,hb->kb", units, theta))
+
+
 def test_last_layer_is_ridge_regression_on_the_hidden_units():
     problem = environment("linear", n_arms=3, n_features=4, shared=True).build(Streams(0, 5)).problem
     player = agent("neural_linear", units=7, ridge=0.5, memory=30).build(problem, Streams(1, 5))

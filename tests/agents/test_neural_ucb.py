@@ -8,11 +8,10 @@ import pytest
 from bandits import Feedback, Streams, agent, environment, simulate
 from bandits.errors import BadParameter
 
-# it trains after 20 and 40 rounds
 SCALE = 0.7
 RIDGE = 0.5
 UNITS = 6
-ROUNDS = 45
+ROUNDS = 45  # the network is trained after 20 and 40 rounds
 
 
 def predict(inner, outer, x, model):
@@ -34,8 +33,7 @@ def compute_squared_gradient(inner, outer, x, model):
     return squares
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("shared", [True, False])
+@pytest.mark.parametrize("shared", [pytest.param(True, marks=pytest.mark.slow), False])
 @pytest.mark.parametrize("name", ["neural_ucb", "neural_thompson"])
 def test_actions_match_the_reference(name, shared):
     size = 3
@@ -81,7 +79,7 @@ def test_actions_match_the_reference(name, shared):
             for b in range(size):
                 assert_regressed(player.trained, seen, b)
 
-    assert (unit > 1).all()  # it was trained
+    assert (unit > 1).all()  # the network was trained
 
 
 def assert_regressed(trained, seen, b):

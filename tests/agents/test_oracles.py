@@ -94,6 +94,52 @@ def test_classifier_oracle_predicts_the_expected_reward():
     assert player._scores[:, 0] == pytest.approx([rewards[arms == arm].mean() for arm in (0, 1)])
 
 
+def train_on_log(spec, arms, rewards):
+    """Return an agent of three arms that has learnt these rounds in one lane, and has scored the next round."""
+    player = spec.build(Problem(n_arms=3, context=PROBLEM.context), Streams(5, 1))
+    player.act(1, np.ones((2, 1)))
+    for t, (arm, reward) in enumerate(zip(arms, rewards, strict=True), start=1):
+        player.update(t, np.array([arm]), Feedback(np.array([reward]), np.zeros(1)))
+        player.act(t + 1, np.ones((2, 1)))
+    return player
+
+
+@pytest.mark.parametrize(
+    ("rewards", "predictions"),
+    [([2.0, 2.0, 3.0, 8.0], [(2 + 2 + 8) / 3, 5.5, 8]), ([2.0] * 4, [(2 + 2 + 3) / 3, (2 + 2 + 3) / 3, 3])],
+    ids=["the largest reward", "1 more while all are equal"],
+)
+def test_arm_with_equal_rewards_gets_one_optimistic_reward(rewards, predictions):
+    player = train_on_log(agent("epsilon_greedy_linear", oracle="DummyRegressor"), [0, 0, 1, 1], rewards)
+
+    assert player._scores[:, 0] == pytest.approx(predictions)
+    np.testing.assert_allclose(player.estimate_rewards(np.ones((2, 1)))[:, 0], [2, np.mean(rewards[2:]), np.nan])
+
+
+def test_default_gamma_of_squarecb_grows_with_the_root_of_the_rewards():
+    player = train_on_log(
+        agent("squarecb", oracle="DummyRegressor"), [0, 0, 1, 1, 2, 2], [2.0, 4.0, 3.0, 5.0, 9.0, 5.0]
+    )
+
+    gamma = 10 * np.sqrt(3 * 6) / (9 - 2)
+    gaps = np.array([7 - 3, 7 - 4])
+    assert player._probabilities[:2, 0] == pytest.approx(1 / (3 + gamma * gaps))
+
+
+def test_bagging_fits_each_replicate_to_a_bootstrap_sample():
+    rewards = np.arange(12.0) ** 2
+
+    player = train_on_log(
+        agent("bootstrapped_linear", oracle="DummyRegressor", replicates=3, refit=0), [1] * 12, rewards
+    )
+
+    stream = Streams(5, 1).agent
+    is_kept = np.hstack([stream.uniforms(t, 3) >= 0.5 for t in range(1, 13)])  # double or nothing
+    means = [rewards[rows].mean() for rows in is_kept]
+    assert player._scores[1, 0] == pytest.approx(means[stream.integers(13, 3)[0]])
+    assert player.estimate_rewards(np.ones((2, 1)))[1, 0] == pytest.approx(np.mean(means))
+
+
 def test_model_is_refitted_on_a_geometric_schedule():
     fits.clear()
     one_arm = Problem(n_arms=1, context=PROBLEM.context)

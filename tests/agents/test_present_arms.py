@@ -11,9 +11,11 @@ from bandits.registry import lookup
 N_ARMS = 130
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["linucb_auto", "lin_ts_auto", "linucb", "lin_ts", "epsilon_greedy_linear"])
-@pytest.mark.parametrize(("d", "size", "n_masks"), [(3, 40, 40), (33, 3, 3), (3, 2, 1)])
+@pytest.mark.parametrize(
+    ("d", "size", "n_masks"),
+    [pytest.param(3, 40, 40, marks=pytest.mark.slow), pytest.param(33, 3, 3, marks=pytest.mark.slow), (3, 2, 1)],
+)
 def test_subclass_scores_all_arms_and_chooses_the_same(name, d, size, n_masks):
     built_in = lookup("agent", name).target
 

@@ -9,7 +9,7 @@ from scipy.stats import rankdata
 
 from bandits import Streams
 from bandits.agents.contextual._stacked import forest as _forest
-from bandits.agents.contextual._stacked.experts import Experts, Lane, _draw_landmark_order, remember
+from bandits.agents.contextual._stacked.experts import Experts, Lane, _compute_metric, _draw_landmark_order, remember
 from bandits.agents.contextual._stacked.forest import TREES, Draws, Forest, add_to_leaves, predict_by_forest
 from bandits.agents.contextual._stacked.sparse_process import (
     LANDMARKS,
@@ -115,6 +115,7 @@ def test_values_shrink_along_the_path_and_follow_later_rewards(rivals):
     importance = forest.fit(z[:100], model[:100], reward[:100], 0.25, DRAWS)
 
     assert importance.argmin() == 2
+
     mean = reward[:100].mean()
     own = model[:, None] == np.arange(2)
     counts = own | (rivals & (reward > mean))[:, None]
@@ -137,6 +138,52 @@ def test_values_shrink_along_the_path_and_follow_later_rewards(rivals):
         if i % 10 == 0:
             assert means == pytest.approx(np.mean([value(root, z[:, 0] >= 0, 0.25, i, i) for root in forest.roots], 0))
         assert add_to_leaves(forest.fields(), z[i], model[i], reward[i]) == pytest.approx(means[model[i]])
+
+
+@pytest.mark.parametrize("rivals", [False, True])
+def test_split_is_the_best_of_four_random_cuts_and_importance_is_the_gain_beyond_noise(rivals, monkeypatch):
+    monkeypatch.setattr(_forest, "MAX_NODES", 3)  # each tree has one split
+    z, model, reward = draw_rows(60)
+    forest = Forest(2, shrinkage=3.0, fewest=4, rivals=rivals)
+
+    importance = forest.fit(z, model, reward, 0.25, DRAWS)
+
+    is_played = model[:, None] == np.arange(2)
+    is_counted = is_played | (rivals & (reward > reward.mean()))[:, None]
+    targets = np.where(is_played, reward[:, None], reward[reward <= reward.mean()].mean())
+
+    def sum_squared_errors(rows):
+        samples = [targets[rows & is_counted[:, m], m] for m in range(2)]
+        return sum(len(sample) * sample.var() for sample in samples if len(sample))
+
+    root_error = sum_squared_errors(np.full(60, True))
+    expected_importance = np.zeros(3)
+    pairs_per_tree = 3 * 16  # room for 16 cuts in each node
+    uniforms = Streams(3, 2).agent.uniforms(DRAWS.t, TREES * pairs_per_tree * 2)[:, DRAWS.lane]
+    for root, pairs in zip(forest.roots, uniforms.reshape(TREES, pairs_per_tree, 2), strict=True):
+        candidates = []
+        for u_feature, u_cut in pairs[:4]:
+            feature = int(3 * u_feature)
+            cut = z[:, feature].min() + u_cut * np.ptp(z[:, feature])
+            gain = root_error - sum_squared_errors(z[:, feature] <= cut) - sum_squared_errors(z[:, feature] > cut)
+            candidates.append((gain, feature, cut))
+
+        gain, feature, cut = max(candidates, key=lambda candidate: candidate[0])
+        assert (forest.feature[root], forest.cut[root]) == pytest.approx((feature, cut), abs=1e-6)
+        expected_importance[feature] += max(gain - 2 * root_error / 60, 0)
+
+    assert importance == pytest.approx(expected_importance)
+
+
+def test_metric_favours_important_features_and_gives_a_mean_squared_distance_of_4():
+    z = draw_rows(40)[0] * [1.0, 0.3, 0.6]
+
+    metric = _compute_metric(z, importance=np.array([4.0, 2.0, 0.0]))
+
+    relative_importance = np.array([2.0, 1.0, 0.0])
+    relative_variance = z.var(axis=0) / z.var(axis=0).mean()
+    assert (metric / metric[2]) ** 2 == pytest.approx(1 + relative_importance / (relative_variance + 0.1))
+    assert cdist(z * metric, z * metric, "sqeuclidean").mean() == pytest.approx(4)
 
 
 def test_trees_differ_and_have_a_bounded_size(monkeypatch):

@@ -5,9 +5,12 @@ from __future__ import annotations
 import numpy as np
 import pandas as pd
 import pytest
+from scipy.special import expit
 
 from bandits import Context, Feedback, Policy, Problem, Streams, agent, environment
+from bandits.agents import SelfTuningUCB
 from bandits.agents.contextual._stacked import experts as _experts
+from bandits.agents.contextual._stacked.sparse_process import add_deviations
 from bandits.errors import UnsupportedProblem
 
 
@@ -56,6 +59,64 @@ def test_actions_follow_linucb_auto_on_linear_rewards(per_arm):
     rewards = means + 0.3 * random.normal(size=means.shape)
 
     assert (play("stacked_ucb", x, rewards)[1] == play("linucb_auto", x, rewards)[1]).mean() > 0.95
+
+
+def predict_by_experts(experts, x):
+    """Return the three non-linear experts' means (3, K) at the features x (d,), and the process's deviations (K,)."""
+    means = np.empty((3, 2))
+    deviations = np.zeros(2)
+    _experts.predict(_experts.Lane(*experts.fields()), x[None].copy(), means)
+    add_deviations(experts.process.fields(), 1.0, deviations)
+    return means, deviations
+
+
+def test_actions_estimates_and_log_odds_follow_from_the_experts():
+    contexts, rewards = draw_xor_data(170)
+    rewards = 3 * rewards + 2
+    player, _ = play("stacked_ucb", contexts[:20], rewards[:20])  # up to the first fit
+    log_odds = -4.0
+
+    for t, (x, reward) in enumerate(zip(contexts[20:], rewards[20:], strict=True), start=21):
+        action = player.act(t, x).copy()
+
+        nonlinear_means, deviations = predict_by_experts(player.experts[0], x[:, 0])
+        means = np.vstack([SelfTuningUCB.estimate_rewards(player, x)[:, 0], player.first[0] + nonlinear_means])
+        linear_widths = player.radius[0] * np.sqrt(player.leverages()[:, 0])
+        w = expit(log_odds) * player.stack[:, 0] + (1 - expit(log_odds)) * np.array([1, 0, 0, 0])
+        scores = w @ means + w[0] * linear_widths + (1 - w[0]) * deviations
+        assert player._scores[:, 0].argmax() == scores.argmax()
+        assert player.estimate_rewards(x)[:, 0] == pytest.approx(w @ means)
+
+        errors = means[:, action[0]] - reward[action[0], 0]
+        stack_error = player.stack[:, 0] @ errors
+        player.update(t, action, Feedback(reward[action, [0, 1]], np.zeros(2)))
+
+        linear_mse = player.products[0, 0, 0]
+        stack_mse = player.stack[:, 0] @ player.products[..., 0] @ player.stack[:, 0]
+        log_odds = np.clip(log_odds + (errors[0] ** 2 - stack_error**2) / (linear_mse + stack_mse), -4, 20)
+        assert player.log_odds[0] == pytest.approx(log_odds)
+        assert player.experts[0].error[t - 1] == pytest.approx(abs(stack_error))
+
+    assert player.scored[0] == 150
+    assert log_odds > 19
+
+
+def test_experts_are_refitted_after_half_as_many_new_rows_or_a_doubled_range(monkeypatch):
+    fitted_at = set()
+    fit = _experts.Experts.fit
+
+    def record_fit(experts, count, *arguments):
+        fitted_at.add(count)
+        fit(experts, count, *arguments)
+
+    monkeypatch.setattr(_experts.Experts, "fit", record_fit)
+    x, rewards = draw_xor_data(80)
+    rewards[47] = 1.9  # the range was 1
+    rewards[49] = 2.1
+
+    play("stacked_ucb", x, rewards)
+
+    assert fitted_at == {20, 30, 45, 50, 75}
 
 
 def test_play_is_the_same_in_any_units_of_each_feature_and_of_rewards():
