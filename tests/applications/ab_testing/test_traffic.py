@@ -22,9 +22,8 @@ def test_counts_follow_the_binomial_law(n, p):
 
     quantiles = np.unique(stats.binom.ppf([0.01, 0.1, 0.3, 0.5, 0.7, 0.9, 0.99], n, p))
     empirical_cdf = (counts[:, None] <= quantiles).mean(axis=0)
-    assert np.abs(empirical_cdf - stats.binom.cdf(quantiles, n, p)).max() < 4 * 0.5 / np.sqrt(
-        20_000
-    )  # four standard errors
+    standard_error = 0.5 / np.sqrt(20_000)  # at most
+    assert np.abs(empirical_cdf - stats.binom.cdf(quantiles, n, p)).max() < 4 * standard_error
 
 
 def test_probability_of_best_matches_posterior_draws():
@@ -134,9 +133,49 @@ def test_false_positive_rate_is_nominal_except_with_uncorrected_peeking():
     assert false_positives["the same, uncorrected"] > 0.2
 
 
-def test_weekly_season_averages_one_and_delays_keep_the_loss_of_an_equal_split():
-    on_time, late = (Plan((0.5, 0.5), 100, 70, late=days, weekend=0.2) for days in (0.0, 5.0))
+def test_weekly_season_scales_the_weekend_and_averages_one():
+    season = Plan((0.5, 0.5), 100, 70, weekend=0.2).season()
 
-    assert on_time.season()[:7].mean() == pytest.approx(1)
-    assert on_time.season()[5] == pytest.approx(0.2 * on_time.season()[0])
-    assert (play(on_time, equal_split, 50).lost == play(late, equal_split, 50).lost).all()
+    assert season[:7].mean() == pytest.approx(1)
+    assert season[5] == pytest.approx(0.2 * season[0])
+
+
+def test_delays_keep_the_loss_of_an_equal_split():
+    plans = [Plan((0.3, 0.5), 100, 70, late=days, weekend=0.2) for days in (0.0, 5.0)]
+
+    on_time, late = (play(plan, equal_split, 50).lost for plan in plans)
+
+    assert (on_time > 0).all()
+    np.testing.assert_array_equal(late, on_time)
+
+
+def compute_delay_cdf(mean_delay, days):
+    """Return P(delay <= d) for d = 0, ..., days - 1, where the delay is geometric on 0, 1, 2, ..."""
+    return stats.nbinom.cdf(np.arange(days), 1, 1 / (1 + mean_delay))
+
+
+@pytest.mark.parametrize("mean_delay", [0.0, 0.4, 3.0])
+def test_conversions_reach_the_split_after_a_geometric_delay(mean_delay):
+    plan = Plan((0.1, 0.3), visitors=1000, days=10, late=mean_delay, weekend=0.4)
+    replications = 400
+    mean_conversions = []
+
+    def record_conversions(conversions, visitors):
+        mean_conversions.append(conversions.mean(axis=1))
+        return equal_split(conversions, visitors)
+
+    play(plan, record_conversions, replications)
+
+    # By night t, a conversion of day s has arrived with the probability P(delay <= t - s).
+    days_arrived = np.convolve(plan.season(), compute_delay_cdf(mean_delay, plan.days))[: plan.days]
+    expected = plan.visitors / 2 * np.outer(days_arrived, plan.rates)
+    standard_error = np.sqrt(expected / replications)  # at most: a count's variance is below the mean
+    nightly = np.array(mean_conversions[1:])  # the first call precedes day 1
+    np.testing.assert_array_less(np.abs(nightly - expected), 4 * standard_error)
+
+
+@pytest.mark.parametrize("mean_delay", [0.0, 0.4, 3.0])
+def test_share_of_known_conversions_averages_the_delay_cdf(mean_delay):
+    plan = Plan((0.1, 0.3), visitors=1000, days=10, late=mean_delay)
+
+    assert plan.share_known(6) == pytest.approx(compute_delay_cdf(mean_delay, 6).mean())
