@@ -13,8 +13,8 @@ OTHER_FORMATS = ["onnx/*", "openvino/*", "*.h5", "*.msgpack", "*.ot", "*.onnx", 
 
 
 @cache
-def _fetched(name: str, files: tuple[str, ...]) -> Path | str:
-    """The folder of a model, or why there is none."""
+def _download(name: str, files: tuple[str, ...]) -> Path | str:
+    """Return the folder of a model, or the error message."""
     from huggingface_hub import snapshot_download
 
     try:
@@ -23,7 +23,7 @@ def _fetched(name: str, files: tuple[str, ...]) -> Path | str:
         folder = Path(snapshot_download(name, ignore_patterns=[*OTHER_FORMATS, "*.bin"]))
         has_weights = any(folder.rglob("*.safetensors"))
         return folder if has_weights else Path(snapshot_download(name, ignore_patterns=OTHER_FORMATS))
-    except Exception as error:  # the hub's client has many, from several libraries
+    except Exception as error:  # the hub's client raises exceptions of several libraries
         return in_one_line(error, 200)
 
 
@@ -31,9 +31,9 @@ def _fetched(name: str, files: tuple[str, ...]) -> Path | str:
 def fetch():
     """Download a model of the hub, or some of its files, and return its folder. Without it, the test is skipped."""
 
-    def folder_of(name: str, files: tuple[str, ...] = ()) -> Path:
-        if isinstance(found := _fetched(name, files), str):
+    def fetch_model(name: str, files: tuple[str, ...] = ()) -> Path:
+        if isinstance(found := _download(name, files), str):
             pytest.skip(f"NOT CHECKED: {name} cannot be fetched ({found})")
         return found
 
-    return folder_of
+    return fetch_model

@@ -38,13 +38,15 @@ class StandardNormalEps:
         return (1 - self.alphas[t]).sqrt().reshape(-1, 1, 1, 1) * z
 
 
-def test_the_codec_is_that_of_diffusers_with_the_scaling_of_stable_diffusion(codec):
+def test_codec_matches_diffusers_with_the_scaling_of_stable_diffusion(codec):
     image = load_photographs([2], 64)
     latents = codec.vae.encode(image).latent_dist.mode()
+
     torch.testing.assert_close(codec.encode(image), 0.18215 * latents, atol=1e-4, rtol=0)
+
     decoded = codec.decode(0.18215 * latents)
     torch.testing.assert_close(decoded, codec.vae.decode(latents).sample, atol=1e-4, rtol=0)
-    assert (decoded - image).square().mean() < 0.5 * image.var(), "the weights are trained ones"
+    assert (decoded - image).square().mean() < 0.5 * image.var(), "trained weights reconstruct the image"
 
 
 def test_psld_fits_the_measurement_through_the_real_decoder_and_encoder(codec):
@@ -59,6 +61,6 @@ def test_psld_fits_the_measurement_through_the_real_decoder_and_encoder(codec):
     assert misfit(omega=0.3, gamma=0.1) < 0.75 * misfit(omega=0.0, gamma=0.0)
 
 
-def test_a_lone_autoencoder_is_called_what_it_is(fetch):
+def test_autoencoder_without_a_pipeline_is_rejected(fetch):
     with pytest.raises(AdapterError, match="holds a lone AutoencoderKL, one part of a pipeline"):
         examine(str(fetch(VAE, FILES)), families=("stable_diffusion",))

@@ -21,20 +21,25 @@ PAGE = snippets.ROOT / "docs/diffusion.md"
 METHODS = ("zero_fill", "tikhonov", "ddrm")
 
 
-def test_the_default_run_restores_photographs_as_the_page_says(fetch, bandits, tmp_path):
+def test_default_run_reproduces_the_psnr_table_of_the_guide(fetch, bandits, tmp_path):
     fetch(DDPM)
     download, command, *_ = snippets.blocks(PAGE)[0].text.splitlines()
     assert download == f"hf download {DDPM}"
     assert command == f"bandits run inverse_problems --model {DDPM} --out results/ddpm --report"
-    ran = bandits(*command.split()[1:])
-    assert ran.code == 0, ran.err
+
+    result = bandits(*command.split()[1:])
+
+    assert result.code == 0, result.err
     log = load(tmp_path / "results/ddpm")
-    psnr = {(t.parameters["operator"], t.parameters["method"]): log.values(t, "psnr")[2] for t in log.trials}
+    psnr = {
+        (trial.parameters["operator"], trial.parameters["method"]): log.values(trial, "psnr")[2] for trial in log.trials
+    }
     gains = psnr["random", "ddrm"] - psnr["random", "zero_fill"]
     assert len(gains) == 10
     assert gains.mean() - 2.262 * gains.std(ddof=1) / np.sqrt(10) > 2.5, "the lower end of Student's 95 % interval"
     assert gains.mean() > 3
     assert (psnr["random", "ddrm"] - psnr["random", "tikhonov"]).mean() > -1, "as good as interpolation"
+
     table = re.findall(r"^\| `(\w+)`[^|]*\| ([\d.]+) \| ([\d.]+) \| ([\d.]+) \|", PAGE.read_text(), flags=re.M)
     assert len(table) == 5
     for operator, *means in table:
@@ -42,21 +47,28 @@ def test_the_default_run_restores_photographs_as_the_page_says(fetch, bandits, t
 
 
 @pytest.mark.parametrize("t", [999, 500, 20, 0])
-def test_an_ancestral_step_is_that_of_diffusers_with_the_posterior_variance(fetch, t):
+def test_ancestral_step_matches_diffusers_with_the_posterior_variance(fetch, t):
     """This is the step of DPS and MCG before guidance: schedule, clipping and variance."""
     model = PixelDiffusion.load(fetch(DDPM))
-    theirs = diffusers.DDPMScheduler.from_config(model.pipeline.scheduler.config, variance_type="fixed_small")
-    z = theirs.add_noise(load_photographs([2], 32), noise(0).normal(3, 32, 32).float(), torch.tensor([t]))
-    expected = theirs.step(model.unet(z, t).sample, t, z, generator=torch.manual_seed(1)).prev_sample
-    fresh = torch.randn(z.shape, generator=torch.manual_seed(1))
-    ours = Diffusion(model, model.schedule, Drawn(fresh), steps=1000, eta_d=1.0, clip=True)
+    scheduler = diffusers.DDPMScheduler.from_config(model.pipeline.scheduler.config, variance_type="fixed_small")
+    z = scheduler.add_noise(load_photographs([2], 32), noise(0).normal(3, 32, 32).float(), torch.tensor([t]))
+    expected = scheduler.step(model.unet(z, t).sample, t, z, generator=torch.manual_seed(1)).prev_sample
+    step_noise = torch.randn(z.shape, generator=torch.manual_seed(1))
+
+    ours = Diffusion(model, model.schedule, Drawn(step_noise), steps=1000, eta_d=1.0, clip=True)
     eps, clean = ours.denoise(z, t)
+
     assert torch.allclose(ours.step(clean, eps, t, t - 1), expected, atol=1e-3)
 
 
-def test_photographs_have_the_size_and_range_that_the_network_knows(fetch):
-    model, truth = PixelDiffusion.load(fetch(DDPM)), load_photographs(range(4), 32)
+def test_network_predicts_the_noise_added_to_loaded_photographs(fetch):
+    model = PixelDiffusion.load(fetch(DDPM))
+    truth = load_photographs(range(4), 32)
     assert model.image_shape == (3, 32, 32)
-    alpha, added = model.schedule.alpha(100), noise(0, 1, 2, 3).normal(3, 32, 32).float()
-    predicted = model.eps(alpha**0.5 * truth + (1 - alpha) ** 0.5 * added, torch.full((4,), 100))
-    assert (predicted - added).square().mean() < 0.15, "of a variance of 1"
+
+    alpha = model.schedule.alpha(100)
+    added = noise(0, 1, 2, 3).normal(3, 32, 32).float()
+    noised = alpha**0.5 * truth + (1 - alpha) ** 0.5 * added
+    predicted = model.eps(noised, torch.full((4,), 100))
+
+    assert (predicted - added).square().mean() < 0.15, "predicting zero has an error of 1"

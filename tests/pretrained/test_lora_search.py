@@ -14,15 +14,18 @@ from bandits import load
 MODEL = "distilbert/distilbert-base-uncased"
 
 
-def test_the_search_of_the_page_ends_with_an_adapter_that_knows_sentiment(bandits, fetch, capsys):
+def test_guide_search_finds_an_adapter_that_classifies_sentiment(bandits, fetch, capsys):
     fetch(MODEL)
-    found = lora_page.tuned(bandits, "--model", MODEL, "--workers", 2)
-    best, *others = found["trials"]
+
+    result = lora_page.tuned(bandits, "--model", MODEL, "--workers", 2)
+
+    best, *others = result["trials"]
     assert sum(trial["state"] == "stopped" for trial in others) >= 4
     assert best["mean"] < math.log(2) - 0.05, "guessing has a loss of log 2"
     means = load("results/lora").summary(metric="accuracy").set_index("cell")["mean"]
     assert means[best["cell"]] >= 0.7, "of 80 rows, guessing gets so many right with probability 0.0002"
-    assert f"Best settings: lr={found['settings']['lr']}" in Path("results/lora/report.html").read_text()
+    assert f"Best settings: lr={result['settings']['lr']}" in Path("results/lora/report.html").read_text()
+
     predict = runpy.run_path("predict.py")
     assert capsys.readouterr().out.endswith("[1, 0]\n")
     assert lora_page.held_out_loss(predict) == pytest.approx(best["mean"], rel=1e-3)

@@ -1,4 +1,4 @@
-"""`meta_lora_text` with the real RoBERTa: it learns at the declared rates, on passages and on dialogues."""
+"""`meta_lora_text` with the real RoBERTa learns at the declared rates, on passages and on dialogues."""
 
 from __future__ import annotations
 
@@ -18,47 +18,45 @@ SETTINGS = {
 
 
 @pytest.fixture
-def accuracy(bandits, fetch, tmp_path):
-    def of(method, text, **sizes):
+def measure_accuracy(bandits, fetch, tmp_path):
+    def run_method(method, text, **sizes):
         changes = [word for name, value in (SETTINGS | sizes).items() for word in ("--set", f"*.{name}={value}")]
         model = ("--model", fetch("FacebookAI/roberta-base"), "--text", text, "--agents", method)
-        ran = bandits(
-            "run",
-            "meta_lora_text",
-            *model,
-            *changes,
-            "--replications",
-            1,
-            "--backend",
-            "serial",
-            "--out",
-            tmp_path / "run",
-        )
-        assert ran.code == 0, ran.err
+        options = ("--replications", 1, "--backend", "serial", "--out", tmp_path / "run")
+
+        result = bandits("run", "meta_lora_text", *model, *changes, *options)
+        assert result.code == 0, result.err
+
         log = load(tmp_path / "run").to_pandas()
         return float(log[log.metric == "accuracy"].value.iloc[0])
 
-    return of
+    return run_method
 
 
-def test_a_retrained_roberta_learns_what_new_users_like(accuracy, tmp_path):
+def test_retrained_roberta_learns_the_preferences_of_new_users(measure_accuracy, tmp_path):
     (tmp_path / "texts").mkdir()
     for name in ("asyncio", "matplotlib", "pandas", "scipy.stats"):
         (tmp_path / "texts" / name).write_text(subjects()[name])
-    assert accuracy("lora_ml", tmp_path / "texts", readers=3, retraining=20, steps=10) > 0.62  # by chance 0.5 ± 0.03
+
+    result = measure_accuracy("lora_ml", tmp_path / "texts", readers=3, retraining=20, steps=10)
+
+    assert result > 0.62  # by chance 0.5 ± 0.03
 
 
-def test_roberta_learns_the_replies_of_a_speaker_from_turns_of_any_length(accuracy, tmp_path):
-    """Made-up dialogues: each speaker talks of one thing."""
-    things = ["sailing", "my garden", "the violin", "football"]
+def test_roberta_learns_the_replies_of_a_speaker_from_turns_of_any_length(measure_accuracy, tmp_path):
+    """Made-up dialogues: each speaker has one topic."""
+    topics = ["sailing", "my garden", "the violin", "football"]
     forms = ["i love {} .", "{} is my life", "today it was {} again , all day long .", "well , {}", "mostly {} for me"]
     forms += ["have you tried {} ?", "nothing beats {} !", "i am thinking about {} right now"]
     lines = []
-    for thing in things:
+    for topic in topics:
         for start in ("", "oh , "):
-            lines += [f"1 your persona: i like {thing}."]
+            lines += [f"1 your persona: i like {topic}."]
             for number, form in enumerate(forms[:4] if start else forms, start=2):
-                replies = [start + form.format(one) for one in things]
-                lines += [f"{number} what is new ?\t{start + form.format(thing)}\t\t{'|'.join(replies)}"]
+                replies = [start + form.format(candidate) for candidate in topics]
+                lines += [f"{number} what is new ?\t{start + form.format(topic)}\t\t{'|'.join(replies)}"]
     (tmp_path / "dialogues.txt").write_text("\n".join(lines))
-    assert accuracy("lora", tmp_path / "dialogues.txt", readers=1, steps=12, length=24) > 0.8  # by chance 0.25
+
+    result = measure_accuracy("lora", tmp_path / "dialogues.txt", readers=1, steps=12, length=24)
+
+    assert result > 0.8  # by chance 0.25

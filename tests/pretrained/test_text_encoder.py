@@ -1,4 +1,4 @@
-"""Text columns with the real all-MiniLM-L6-v2: the example of the page, unseen wordings, and bits."""
+"""Text columns with the real all-MiniLM-L6-v2: the guide's example, unseen wordings and reproducible embeddings."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from bandits.errors import BadParameter
 from bandits.io.tables.encoders import load
 
 NAME = "sentence-transformers/all-MiniLM-L6-v2"
-TOPICS = {  # texts to learn from, and others that share no content word with them
+TOPICS = {  # templates, words for the templates, and test texts that share no content word with either
     "cooking": (
         ["How long should I boil {}?", "A recipe with {}, please", "Can {} be fried in butter?"],
         ["potatoes", "rice", "eggs", "carrots", "beans", "onions"],
@@ -45,7 +45,7 @@ def folder(fetch, tmp_path, monkeypatch):
     return fetch(NAME)
 
 
-def trained(encoder):
+def train_and_reload_policy(encoder):
     topics = environment("classification", data=TABLE, label="topic", encoder=encoder)
     policy = Policy(agent("linucb_disjoint"), topics)
     policy.play(topics, 300)
@@ -53,42 +53,51 @@ def trained(encoder):
     return Policy.load("policy.npz")
 
 
-def test_the_example_of_the_page(tmp_path):
+def test_guide_example_prints_the_shown_output(tmp_path):
     page = snippets.ROOT / "docs/contextual.md"
     (block,) = [block for block in snippets.blocks(page) if NAME in block.text]
+
     assert snippets.matches(block.expected, snippets.Reader(page, tmp_path, {}).run_python(block))
 
 
-def test_a_saved_policy_routes_other_wordings():
-    policy = trained(NAME)
-    right = [policy.act({"request": text}).arm == k for k, (*_, new) in enumerate(TOPICS.values()) for text in new]
-    assert sum(right) >= 11
+def test_saved_policy_routes_unseen_wordings():
+    policy = train_and_reload_policy(NAME)
+
+    correct = [policy.act({"request": text}).arm == k for k, (*_, new) in enumerate(TOPICS.values()) for text in new]
+
+    assert sum(correct) >= 11  # of 12
 
 
-def test_the_self_tuning_agent_routes_them_once_it_has_seen_every_arm_on_every_row():
+def test_linucb_auto_routes_unseen_wordings_after_full_information():
     policy = Policy(agent("linucb_auto"), environment("classification", data=TABLE, label="topic", encoder=NAME))
     for arm, topic in enumerate(policy.problem.arm_names):
         policy.learn(TABLE, [arm] * len(TABLE), TABLE["topic"] == topic)
+
     arms = policy.act_many([{"request": text} for *_, new in TOPICS.values() for text in new]).arm
+
     assert sum(arms == np.repeat([0, 1, 2], 4)) >= 11
 
 
-def test_embeddings_are_the_librarys_and_the_same_in_any_batch(folder):
+def test_embeddings_match_sentence_transformers_in_any_batch(folder):
     from sentence_transformers import SentenceTransformer
 
     texts = TABLE["request"].tolist()
-    together = load(NAME)(texts)
-    assert np.concatenate([load(NAME)([text]) for text in texts]).tobytes() == together.tobytes()
-    np.testing.assert_allclose(together, SentenceTransformer(str(folder)).encode(texts), atol=1e-5)
+
+    batched = load(NAME)(texts)
+
+    assert np.concatenate([load(NAME)([text]) for text in texts]).tobytes() == batched.tobytes()
+    np.testing.assert_allclose(batched, SentenceTransformer(str(folder)).encode(texts), atol=1e-5)
 
 
-def test_a_folder_that_changes_is_noticed_and_its_code_is_not_run(folder, tmp_path):
+def test_changed_encoder_folder_is_rejected_without_running_custom_code(folder, tmp_path):
     model = shutil.copytree(folder, tmp_path / "model")
-    trained("model")
+    train_and_reload_policy("model")
+
     (model / "1_Pooling/config.json").write_text('{"word_embedding_dimension": 384, "pooling_mode_cls_token": true}')
     with pytest.raises(BadParameter, match="is not the one that the policy learnt with"):
         Policy.load("policy.npz").act({"request": "Boil rice"})
     assert Policy.load("policy.npz", encoder=NAME).act({"request": "Boil rice"}).arm == 0
+
     modules = json.loads((model / "modules.json").read_text())
     modules[1]["type"] = "own.Pooling"
     (model / "modules.json").write_text(json.dumps(modules))
@@ -98,7 +107,7 @@ def test_a_folder_that_changes_is_noticed_and_its_code_is_not_run(folder, tmp_pa
     assert not (tmp_path / "ran").exists()
 
 
-def test_lora_separates_the_topics_of_other_wordings():
+def test_lora_separates_the_topics_of_unseen_wordings():
     """A small version of the run in docs/results/text-encoder.md."""
     import torch
 
@@ -106,19 +115,21 @@ def test_lora_separates_the_topics_of_other_wordings():
     topic = np.repeat([0, 1, 2], 4)
 
     def separation(embeddings):
-        """Mean cosine of these texts within a topic, less that between topics."""
+        """Return the mean cosine within topics minus the mean cosine between topics."""
         cosines = embeddings @ embeddings.T
-        same = topic[:, None] == topic
-        return cosines[same & ~np.eye(12, dtype=bool)].mean() - cosines[~same].mean()
+        same_topic = topic[:, None] == topic
+        return cosines[same_topic & ~np.eye(12, dtype=bool)].mean() - cosines[~same_topic].mean()
 
     topics = environment("classification", data=TABLE, label="topic", encoder=NAME)
     policy = Policy(agent("lora_linucb", first=80, trainings=1, epochs=3), topics)
     control = Policy(agent("linucb_auto"), topics)
     assert np.array_equal(policy.play(topics, 80), control.play(topics, 80))  # the last reward starts the training
+
     policy.save("policy.npz")
     loaded = Policy.load("policy.npz")
     requests = [{"request": text} for text in texts]
     with torch.no_grad():
         adapted, _ = loaded._agent.nets[0](torch.tensor(loaded._rows.contexts(requests)).float())
+
     assert separation(adapted.numpy()) > 2 * separation(load(NAME)(texts))
     assert sum(loaded.act_many(requests).arm == topic) >= 10

@@ -1,4 +1,4 @@
-"""Projections and penalties: worked numbers, CLARABEL, and what must hold of any nearest point."""
+"""Projections onto constraints, exact and penalised, against worked numbers, CVXPY and optimality conditions."""
 
 from __future__ import annotations
 
@@ -17,180 +17,210 @@ from bandits.neural.methods.diffusion.constrained.closed_forms import nearest_ba
 from bandits.neural.methods.diffusion.constrained.convex import ConvexProgram
 from bandits.neural.methods.diffusion.constrained.projection import Constraints
 
-BARS = (6, 4)  # moments, channels
+SHAPE = (6, 4)  # time steps, channels (open, high, low and close prices)
 
 
-def random(*shape: int, seed: int = 0) -> torch.Tensor:
+def draw_normal(*shape: int, seed: int = 0) -> torch.Tensor:
     return torch.randn(*shape, generator=torch.Generator().manual_seed(seed), dtype=torch.float64)
 
 
-def close(got: torch.Tensor, expected: object, atol: float = 1e-6) -> None:
-    torch.testing.assert_close(got, torch.as_tensor(expected, dtype=torch.float64), atol=atol, rtol=0)
+def assert_close(actual: torch.Tensor, expected: object, atol: float = 1e-6) -> None:
+    torch.testing.assert_close(actual, torch.as_tensor(expected, dtype=torch.float64), atol=atol, rtol=0)
 
 
-@pytest.mark.parametrize(("weight", "moved"), [(0, 0.0), (0.2, 0.025), (0.4, 0.05), (100, 0.095)])
-def test_a_price_on_the_mean_moves_every_entry_until_it_is_within_the_tolerance(weight, moved):
-    """The mean is off by 0.1, of which 0.005 are free; each entry moves by weight / 2 times its share of a quarter."""
+@pytest.mark.parametrize(("weight", "shift"), [(0, 0.0), (0.2, 0.025), (0.4, 0.05), (100, 0.095)])
+def test_mean_penalty_shifts_all_entries_up_to_the_tolerance(weight, shift):
+    """The mean is off by 0.1, and the tolerance is 0.005. Each of the four entries moves by at most weight / 2 / 4."""
     constraints = Constraints((4, 1), [sets.mean((4, 1), 0.5)])
     x = torch.tensor([1.0, 2, -1, 0.4]).reshape(1, 4, 1)
-    close(constraints.penalised(x, weight), x.double() - moved)
+
+    assert_close(constraints.penalised(x, weight), x.double() - shift)
 
 
-def test_a_bar_of_prices_moves_to_the_worked_numbers():
-    got = nearest_bar(torch.tensor([10, 9.5, 9.8, 10.4], dtype=torch.float64))
-    close(got, [9.966667, 9.966667, 9.8, 9.966667])
+def test_ohlc_projection_matches_worked_numbers():
+    result = nearest_bar(torch.tensor([10, 9.5, 9.8, 10.4], dtype=torch.float64))
+
+    assert_close(result, [9.966667, 9.966667, 9.8, 9.966667])  # open, high and close are averaged
 
 
-def families() -> dict[str, Constraints]:
-    """One set for each way in which a projection is found, named by it; numbers differ between the 5 samples."""
+def make_constraint_sets() -> dict[str, Constraints]:
+    """Return a constraint set for each projection method, by name. Bounds differ between the 5 samples."""
     n = 24
     times = torch.tensor([0, 5, 2, 3, 3])
-    value = random(5, seed=1)
-    rows = random(4, n, seed=2)
+    value = draw_normal(5, seed=1)
+    rows = draw_normal(4, n, seed=2)
     return {
-        "ball": Constraints(BARS, [sets.ball(random(5, *BARS, seed=3), 0.7, BARS)]),
-        "box": Constraints(BARS, [sets.box(BARS, -0.5, torch.rand(5, *BARS, dtype=torch.float64))]),
-        "bars": Constraints(BARS, [sets.ohlc(BARS, (1, 3, 0, 2))]),
-        "plane": Constraints(BARS, [sets.equality(BARS, rows, random(5, 4, seed=4))]),
-        "redundant plane": Constraints(BARS, [sets.mean(BARS, value), sets.mean(BARS, value)]),
-        "orthogonal": Constraints(BARS, [sets.ordered(BARS, 0, 1), sets.mean(BARS, value, 2)]),
-        "half-spaces": Constraints(BARS, [sets.half_spaces(BARS, random(40, n, seed=5), random(40, seed=6).abs())]),
-        "own rows": Constraints(
-            BARS,
+        "ball": Constraints(SHAPE, [sets.ball(draw_normal(5, *SHAPE, seed=3), 0.7, SHAPE)]),
+        "box": Constraints(SHAPE, [sets.box(SHAPE, -0.5, torch.rand(5, *SHAPE, dtype=torch.float64))]),
+        "bars": Constraints(SHAPE, [sets.ohlc(SHAPE, (1, 3, 0, 2))]),
+        "plane": Constraints(SHAPE, [sets.equality(SHAPE, rows, draw_normal(5, 4, seed=4))]),
+        "redundant plane": Constraints(SHAPE, [sets.mean(SHAPE, value), sets.mean(SHAPE, value)]),
+        "orthogonal": Constraints(SHAPE, [sets.ordered(SHAPE, 0, 1), sets.mean(SHAPE, value, 2)]),
+        "half-spaces": Constraints(
+            SHAPE, [sets.half_spaces(SHAPE, draw_normal(40, n, seed=5), draw_normal(40, seed=6).abs())]
+        ),
+        "price features": Constraints(
+            SHAPE,
             [
-                sets.ohlc(BARS),
-                sets.argmax_at(BARS, times, 1),
-                sets.argmin_at(BARS, 4, 2),
-                sets.mean(BARS, value, 3),
-                sets.mean_change(BARS, value / 9, 3),
-                sets.value_at(BARS, times, 1.5, 1),
+                sets.ohlc(SHAPE),
+                sets.argmax_at(SHAPE, times, 1),
+                sets.argmin_at(SHAPE, 4, 2),
+                sets.mean(SHAPE, value, 3),
+                sets.mean_change(SHAPE, value / 9, 3),
+                sets.value_at(SHAPE, times, 1.5, 1),
             ],
         ),
-        "box and rows": Constraints(BARS, [sets.box(BARS, -1, 1), sets.mean(BARS, value.tanh(), 0)]),
-        "ball and rows": Constraints(BARS, [sets.ball(torch.zeros(BARS), 3.0, BARS), sets.mean(BARS, value / 9, 0)]),
-        "cvxpy": Constraints(BARS, [sets.convex(lambda x: [cp.norm(cp.diff(x[:, 0])) <= 1, x[2, 1] >= 2])]),
+        "box and rows": Constraints(SHAPE, [sets.box(SHAPE, -1, 1), sets.mean(SHAPE, value.tanh(), 0)]),
+        "ball and rows": Constraints(
+            SHAPE, [sets.ball(torch.zeros(SHAPE), 3.0, SHAPE), sets.mean(SHAPE, value / 9, 0)]
+        ),
+        "cvxpy": Constraints(SHAPE, [sets.convex(lambda x: [cp.norm(cp.diff(x[:, 0])) <= 1, x[2, 1] >= 2])]),
     }
 
 
-@pytest.mark.parametrize("name", families())
-def test_a_projection_is_feasible_and_nearest(name):
+@pytest.mark.parametrize("name", make_constraint_sets())
+def test_projection_is_feasible_and_nearest(name):
     """Nearest: no feasible point y has (x - w) . (y - w) > 0; y are projections of other points."""
-    constraints, x = families()[name], 2 * random(5, *BARS, seed=7)
+    constraints = make_constraint_sets()[name]
+    x = 2 * draw_normal(5, *SHAPE, seed=7)
+
     nearest = constraints.project(x)
-    own = constraints.program is None or len(constraints.balls) == len(constraints.members)
+
+    is_exact = constraints.program is None or len(constraints.balls) == len(constraints.members)
     assert constraints.largest_violation(x).min() > 0.01, "vacuous: nothing to project"
-    assert constraints.largest_violation(nearest).max() < (1e-12 if own else 1e-6)
+    assert constraints.largest_violation(nearest).max() < (1e-12 if is_exact else 1e-6)
+
     for seed in range(20):
-        other = constraints.project(nearest + 0.5 * random(5, *BARS, seed=100 + seed))
-        assert ((x - nearest) * (other - nearest)).sum((1, 2)).max() < (1e-10 if own else 1e-6)
+        feasible = constraints.project(nearest + 0.5 * draw_normal(5, *SHAPE, seed=100 + seed))
+        assert ((x - nearest) * (feasible - nearest)).sum((1, 2)).max() < (1e-10 if is_exact else 1e-6)
 
 
-@pytest.mark.parametrize("name", families())
-def test_a_projection_is_what_the_solver_finds(name):
-    constraints, x = families()[name], 2 * random(5, *BARS, seed=7)
-    torch.testing.assert_close(
-        constraints.project(x).flatten(1), ConvexProgram(constraints).solve(x.flatten(1)), atol=2e-5, rtol=0
-    )
+@pytest.mark.parametrize("name", make_constraint_sets())
+def test_projection_matches_cvxpy(name):
+    constraints = make_constraint_sets()[name]
+    x = 2 * draw_normal(5, *SHAPE, seed=7)
+    expected = ConvexProgram(constraints).solve(x.flatten(1))
+
+    torch.testing.assert_close(constraints.project(x).flatten(1), expected, atol=2e-5, rtol=0)
 
 
-@pytest.mark.parametrize("name", ["ball", "bars", "plane", "own rows"])
-def test_a_penalty_goes_from_nothing_to_the_projection(name, monkeypatch):
-    constraints, x = families()[name], 2 * random(5, *BARS, seed=8)
+@pytest.mark.parametrize("name", ["ball", "bars", "plane", "price features"])
+def test_penalised_projection_ranges_from_identity_to_exact_projection(name, monkeypatch):
+    constraints = make_constraint_sets()[name]
+    x = 2 * draw_normal(5, *SHAPE, seed=8)
+
     torch.testing.assert_close(constraints.penalised(x, 0), x)
     if constraints.program is None:
         near = constraints.penalised(x, 9e5)
-        assert constraints.largest_violation(near).max() < penalties.TOLERANCE + 1e-3, "as far off as equalities may be"
+        assert constraints.largest_violation(near).max() < penalties.TOLERANCE + 1e-3, "equalities have a tolerance"
+
     monkeypatch.setattr(penalties, "TOLERANCE", 0.0)
     torch.testing.assert_close(constraints.penalised(x, 9e5), constraints.project(x), atol=1e-3, rtol=0)
 
 
-@pytest.mark.parametrize("name", ["box", "one box for all", "rows apart", "rows apart of each"])
+@pytest.mark.parametrize("name", ["box", "one box for all", "disjoint rows", "per-sample rows"])
 @pytest.mark.parametrize("weight", [0.02, 0.3, 2.7, 40.0])
-def test_a_penalty_with_a_formula_is_what_the_solver_finds(name, weight):
+def test_closed_form_penalty_matches_the_solver(name, weight):
     rows = torch.eye(24, dtype=torch.float64)[[3, 7]] * 2
     constraints = {
-        "box": families()["box"],
-        "one box for all": Constraints(BARS, [sets.box(BARS, -0.5, 0.4)]),
-        "rows apart": Constraints(BARS, [sets.equality(BARS, rows, [0.1, -0.2]), sets.mean(BARS, random(5), 2)]),
-        "rows apart of each": Constraints(BARS, [sets.value_at(BARS, torch.tensor([0, 5, 2, 3, 3]), random(5))]),
+        "box": make_constraint_sets()["box"],
+        "one box for all": Constraints(SHAPE, [sets.box(SHAPE, -0.5, 0.4)]),
+        "disjoint rows": Constraints(
+            SHAPE, [sets.equality(SHAPE, rows, [0.1, -0.2]), sets.mean(SHAPE, draw_normal(5), 2)]
+        ),
+        "per-sample rows": Constraints(SHAPE, [sets.value_at(SHAPE, torch.tensor([0, 5, 2, 3, 3]), draw_normal(5))]),
     }[name]
-    x = 2 * random(5, *BARS, seed=7)
-    groups, equal = penalties.group_rows(constraints.linear), constraints.equal.numpy()
+    x = 2 * draw_normal(5, *SHAPE, seed=7)
+    groups = penalties.group_rows(constraints.linear)
+    equal = constraints.equal.numpy()
+
     for lane, point in enumerate(x.flatten(1).numpy()):
-        own = (part[lane % len(part)].numpy() for part in (constraints.rows, constraints.bounds))
-        solution = penalties.nearest_penalised(*own, equal, groups, point, weight)
-        close(constraints.penalised(x, weight)[lane].flatten(), solution)
+        rows_and_bounds = (part[lane % len(part)].numpy() for part in (constraints.rows, constraints.bounds))
+        solution = penalties.nearest_penalised(*rows_and_bounds, equal, groups, point, weight)
+        assert_close(constraints.penalised(x, weight)[lane].flatten(), solution)
 
 
-def test_nothing_near_costs_less_than_the_penalised_projection():
-    constraints, x, weight = families()["own rows"], random(5, *BARS, seed=8), 0.7
+def test_penalised_projection_costs_less_than_perturbed_points():
+    constraints = make_constraint_sets()["price features"]
+    x = draw_normal(5, *SHAPE, seed=8)
+    weight = 0.7
 
-    def cost(w):
-        broken, first = constraints.violations(w), 0
+    def cost_terms(w):
+        violations = constraints.violations(w)
+        first_row = 0
         for member in constraints.linear:
-            own = broken[:, first : first + member.rows.shape[-2]]
-            first += own.shape[1]
+            member_violations = violations[:, first_row : first_row + member.rows.shape[-2]]
+            first_row += member_violations.shape[1]
             if member.equality:
-                total = (own - 0.005).clamp_min(0).sum(1)
-            else:  # four orders of prices, or the place of one extreme
-                total = own.reshape(5, -1, 4 if isinstance(member, sets.Ohlc) else 1).amax(1).sum(1)
+                total = (member_violations - 0.005).clamp_min(0).sum(1)
+            else:  # the four inequalities of a price bar, or the position of one extreme
+                total = member_violations.reshape(5, -1, 4 if isinstance(member, sets.Ohlc) else 1).amax(1).sum(1)
             yield weight * total
         yield ((w - x) ** 2).sum((1, 2))
 
     best = constraints.penalised(x, weight)
+
     for seed in range(30):
         for size in (1.0, 0.01):
-            assert (sum(cost(best + size * random(5, *BARS, seed=seed))) > sum(cost(best))).all()
+            assert (sum(cost_terms(best + size * draw_normal(5, *SHAPE, seed=seed))) > sum(cost_terms(best))).all()
 
 
 @pytest.mark.parametrize("seed", range(6))
 def test_degenerate_polyhedra_are_solved(seed):
-    """Rows of few whole numbers: many are parallel, dependent or meet in one vertex, often the very point sought."""
+    """Rows have entries -1, 0 and 1: many are parallel, dependent or meet in one vertex, often the solution."""
     generator = torch.Generator().manual_seed(seed)
     rows = torch.randint(-1, 2, (60, 8), generator=generator, dtype=torch.float64)
     rows = rows[rows.abs().sum(1) > 0]
-    constraints = Constraints(
-        (8,), [sets.half_spaces((8,), rows, torch.zeros(len(rows)).index_fill(0, torch.arange(9), 1))]
-    )
+    bounds = torch.zeros(len(rows)).index_fill(0, torch.arange(9), 1)
+    constraints = Constraints((8,), [sets.half_spaces((8,), rows, bounds)])
     x = torch.randint(-3, 4, (40, 8), generator=generator, dtype=torch.float64)
+
     nearest = constraints.project(x)
+
     assert constraints.largest_violation(nearest).max() < 1e-12
     torch.testing.assert_close(nearest, ConvexProgram(constraints).solve(x), atol=2e-5, rtol=0)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
-def test_projecting_tells_what_is_feasible_as_a_linear_program_does(seed):
+def test_feasibility_check_agrees_with_a_linear_program(seed):
     generator = torch.Generator().manual_seed(seed)
     rows = torch.randn(18, 6, generator=generator, dtype=torch.float64)
-    answers = []
+    verdicts = []
+
     for bounds in torch.randn(12, 18, generator=generator, dtype=torch.float64) + 0.9:
         expected = linprog([0.0] * 6, rows.numpy(), bounds.numpy(), bounds=(None, None)).status == 0
         try:
             Constraints((6,), [sets.half_spaces((6,), rows, bounds)]).require_feasible()
-            answers.append((True, expected))
+            verdicts.append((True, expected))
         except InfeasibleError:
-            answers.append((False, expected))
-    assert all(feasible == expected for feasible, expected in answers)
-    assert 1 <= sum(feasible for feasible, _ in answers) <= 11, "both kinds occur"
+            verdicts.append((False, expected))
+
+    assert all(feasible == expected for feasible, expected in verdicts)
+    assert 1 <= sum(feasible for feasible, _ in verdicts) <= 11, "both kinds occur"
 
 
 @pytest.mark.parametrize("scale", [1e8, 1e40, 1e120])
-def test_a_sample_that_ran_away_is_projected_to_the_precision_of_where_it_ends(scale):
-    constraints, x = families()["own rows"], random(5, *BARS, seed=9)
+def test_projection_of_a_huge_sample_is_precise_relative_to_the_result(scale):
+    constraints = make_constraint_sets()["price features"]
+    x = draw_normal(5, *SHAPE, seed=9)
+
     nearest = constraints.project(scale * x)
     assert constraints.largest_violation(nearest).max() < 1e-11 * nearest.abs().max()
-    boxed = Constraints(BARS, [sets.box(BARS, -1, 1), sets.mean(BARS, 0.1, 2)])
+
+    boxed = Constraints(SHAPE, [sets.box(SHAPE, -1, 1), sets.mean(SHAPE, 0.1, 2)])
     assert boxed.largest_violation(boxed.project(scale * x)).max() < 1e-9
 
 
-@pytest.mark.parametrize("name", [name for name in families() if name != "cvxpy"])
-def test_samples_do_not_see_their_batch(name):
-    constraints, x = families()[name], 2 * random(5, *BARS, seed=9)
+@pytest.mark.parametrize("name", [name for name in make_constraint_sets() if name != "cvxpy"])
+def test_projection_does_not_depend_on_the_batch(name):
+    constraints = make_constraint_sets()[name]
+    x = 2 * draw_normal(5, *SHAPE, seed=9)
     atol = 1e-6 if constraints.program else 1e-12
+
     for samples in ([0], [1, 2, 4]):
-        part = constraints.take(samples)
-        torch.testing.assert_close(part.project(x[samples]), constraints.project(x)[samples], atol=atol, rtol=0)
+        subset = constraints.take(samples)
+        torch.testing.assert_close(subset.project(x[samples]), constraints.project(x)[samples], atol=atol, rtol=0)
 
 
 def test_violations_are_named_and_in_the_units_of_the_constraint():
@@ -205,34 +235,42 @@ def test_violations_are_named_and_in_the_units_of_the_constraint():
         ],
     )
     x = torch.tensor([[[0.0, 0], [2, 0], [0, 3]]])
-    close(constraints.violations(x)[0], [0, 0, 2, 0, 13**0.5 - 1, 5], 1e-9)
+
+    assert_close(constraints.violations(x)[0], [0, 0, 2, 0, 13**0.5 - 1, 5], 1e-9)
     assert constraints.names[:2] == ["mean of channel 1", "channel 0 below channel 1, row 1 of 3"]
     assert constraints.names[4:] == ["ball", "start"]
 
 
-@pytest.mark.parametrize("name", families())
-@pytest.mark.parametrize("broken", [float("nan"), float("inf")])
-def test_what_is_not_finite_stays_in_its_sample(name, broken):
-    constraints, x = families()[name], random(5, *BARS, seed=9)
+@pytest.mark.parametrize("name", make_constraint_sets())
+@pytest.mark.parametrize("value", [float("nan"), float("inf")])
+def test_non_finite_sample_does_not_affect_other_samples(name, value):
+    constraints = make_constraint_sets()[name]
+    x = draw_normal(5, *SHAPE, seed=9)
     expected = constraints.project(x)
-    x[3] = broken
-    got = constraints.project(x)
-    torch.testing.assert_close(got[[0, 1, 2, 4]], expected[[0, 1, 2, 4]], atol=1e-7, rtol=0)
-    assert name == "box" or not got[3].isfinite().all()
+    x[3] = value
+
+    result = constraints.project(x)
+
+    torch.testing.assert_close(result[[0, 1, 2, 4]], expected[[0, 1, 2, 4]], atol=1e-7, rtol=0)
+    assert name == "box" or not result[3].isfinite().all()
 
 
-def test_no_constraint_leaves_samples_as_they_are():
-    constraints, x = Constraints(BARS, []), random(2, *BARS)
+def test_projection_without_constraints_is_the_identity():
+    constraints = Constraints(SHAPE, [])
+    x = draw_normal(2, *SHAPE)
+
     torch.testing.assert_close(constraints.project(x), x)
     assert constraints.largest_violation(x).tolist() == [0, 0]
 
 
 @pytest.mark.slow
-def test_what_cannot_hold_together_is_named_and_nothing_else():
+def test_infeasibility_error_names_only_the_conflicting_constraints():
     value = torch.tensor([0.2, 2.0, 0.1])
-    members = [sets.ordered(BARS, 0, 1), sets.mean(BARS, value, 0), sets.box(BARS, -1, 1), sets.mean(BARS, 0.0, 2)]
+    members = [sets.ordered(SHAPE, 0, 1), sets.mean(SHAPE, value, 0), sets.box(SHAPE, -1, 1), sets.mean(SHAPE, 0.0, 2)]
+
     with pytest.raises(InfeasibleError) as caught:
-        Constraints(BARS, members).require_feasible()
+        Constraints(SHAPE, members).require_feasible()
+
     message = str(caught.value)
     assert message.startswith("sample 1: ")
     assert "mean of channel 0" in message
@@ -245,22 +283,28 @@ def test_what_cannot_hold_together_is_named_and_nothing_else():
 @pytest.mark.parametrize(
     ("members", "names"),
     [
-        ([sets.mean(BARS, 1.0), sets.mean(BARS, 2.0)], "mean of channel 0; mean of channel 0"),
-        ([sets.ohlc(BARS), sets.mean(BARS, 1.0), sets.mean(BARS, 2.0)], "other: mean of channel 0; mean of channel 0"),
-        ([sets.ball(torch.zeros(BARS), 1.0, BARS), sets.value_at(BARS, 2, 3.0)], "value of channel 0 at time 2; ball"),
-        ([sets.convex(lambda x: [x[0, 0] >= 2], "start"), sets.box(BARS, -1, 1)], "box, row 25 of 48; start"),
+        ([sets.mean(SHAPE, 1.0), sets.mean(SHAPE, 2.0)], "mean of channel 0; mean of channel 0"),
+        (
+            [sets.ohlc(SHAPE), sets.mean(SHAPE, 1.0), sets.mean(SHAPE, 2.0)],
+            "other: mean of channel 0; mean of channel 0",
+        ),
+        (
+            [sets.ball(torch.zeros(SHAPE), 1.0, SHAPE), sets.value_at(SHAPE, 2, 3.0)],
+            "value of channel 0 at time 2; ball",
+        ),
+        ([sets.convex(lambda x: [x[0, 0] >= 2], "start"), sets.box(SHAPE, -1, 1)], "box, row 25 of 48; start"),
     ],
 )
 def test_infeasible_constraints_of_each_kind_are_found_before_sampling(members, names):
     with pytest.raises(InfeasibleError, match=names):
-        Constraints(BARS, members).require_feasible()
+        Constraints(SHAPE, members).require_feasible()
 
 
 def test_sets_that_are_not_convex_are_refused_with_the_expression():
     with pytest.raises(ConstraintError, match=r"not convex by the rules of cvxpy.*1\.0 <= sigma_max"):
-        Constraints(BARS, [sets.convex(lambda x: [cp.norm(x) >= 1], "far away")])
+        Constraints(SHAPE, [sets.convex(lambda x: [cp.norm(x) >= 1], "far away")])
     with pytest.raises(ConstraintError, match="not a cvxpy constraint"):
-        Constraints(BARS, [sets.convex(lambda x: [cp.norm(x)])])
+        Constraints(SHAPE, [sets.convex(lambda x: [cp.norm(x)])])
 
 
 @pytest.mark.parametrize(
@@ -275,12 +319,12 @@ def test_sets_that_are_not_convex_are_refused_with_the_expression():
         (lambda: sets.argmax_at((3, 2), 3), ShapeError, "from 0 to 2"),
         (lambda: Constraints((3, 2), [sets.mean((4, 1), 0.0)]), ShapeError, "made for samples of 4 entries"),
         (
-            lambda: Constraints(BARS, [sets.mean(BARS, torch.zeros(2)), sets.mean(BARS, torch.zeros(3), 1)]),
+            lambda: Constraints(SHAPE, [sets.mean(SHAPE, torch.zeros(2)), sets.mean(SHAPE, torch.zeros(3), 1)]),
             ShapeError,
             "batches of different sizes",
         ),
-        (lambda: Constraints(BARS, []).project(torch.zeros(2, 3)), ShapeError, r"samples of shape \(2, 3\)"),
-        (lambda: families()["bars"].penalised(torch.zeros(1, *BARS), -1.0), ValueError, "gamma"),
+        (lambda: Constraints(SHAPE, []).project(torch.zeros(2, 3)), ShapeError, r"samples of shape \(2, 3\)"),
+        (lambda: make_constraint_sets()["bars"].penalised(torch.zeros(1, *SHAPE), -1.0), ValueError, "gamma"),
     ],
 )
 def test_bad_input_is_refused(make, error, message):
@@ -288,28 +332,36 @@ def test_bad_input_is_refused(make, error, message):
         make()
 
 
-def test_the_next_solver_steps_in_where_one_fails(monkeypatch):
-    constraints, x = families()["ball and rows"], random(5, *BARS, seed=3)
+def test_failed_solver_falls_back_to_the_next_solver(monkeypatch):
+    constraints = make_constraint_sets()["ball and rows"]
+    x = draw_normal(5, *SHAPE, seed=3)
     expected = constraints.project(x)
     _, osqp, scs = convex.SOLVERS
-    hasty = ("CLARABEL", {"max_iter": 2})
-    monkeypatch.setattr(convex, "SOLVERS", [hasty, osqp, scs])  # OSQP cannot take a ball
+    failing_solver = ("CLARABEL", {"max_iter": 2})
+
+    monkeypatch.setattr(convex, "SOLVERS", [failing_solver, osqp, scs])  # OSQP cannot take a ball
     torch.testing.assert_close(constraints.project(x), expected, atol=1e-5, rtol=0)
-    monkeypatch.setattr(convex, "SOLVERS", [hasty, ("SCS", {"max_iters": 3})])  # optimal_inaccurate, and far off
+
+    inaccurate_solver = ("SCS", {"max_iters": 3})  # reports optimal_inaccurate, and is far off
+    monkeypatch.setattr(convex, "SOLVERS", [failing_solver, inaccurate_solver])
     with pytest.raises(ProjectionError, match="none of CLARABEL, SCS"):
         constraints.project(x)
 
 
-def test_cvxpy_steps_in_where_daqp_gives_up(monkeypatch):
-    constraints, x = families()["own rows"], random(5, *BARS, seed=3)
-    expected, solve, calls = constraints.project(x), daqp.solve, []
+def test_daqp_failure_falls_back_to_cvxpy(monkeypatch):
+    constraints = make_constraint_sets()["price features"]
+    x = draw_normal(5, *SHAPE, seed=3)
+    expected = constraints.project(x)
+    solve = daqp.solve
+    calls = []
 
-    def gives_up_once(*arguments, **settings):
+    def fail_third_call(*arguments, **settings):
         calls.append(arguments)
-        solution, value, status, facts = solve(*arguments, **settings)
-        return solution, value, -2 if len(calls) == 3 else status, facts
+        solution, value, status, info = solve(*arguments, **settings)
+        return solution, value, -2 if len(calls) == 3 else status, info
 
-    monkeypatch.setattr(daqp, "solve", gives_up_once)
+    monkeypatch.setattr(daqp, "solve", fail_third_call)
+
     torch.testing.assert_close(constraints.project(x), expected, atol=1e-5, rtol=0)
     assert len(calls) == 5
 
@@ -317,13 +369,19 @@ def test_cvxpy_steps_in_where_daqp_gives_up(monkeypatch):
 def test_formulas_and_daqp_are_much_faster_than_cvxpy():
     """A hundred constraints on 24 bars, and bars alone by formula; CPU time of both in one run."""
     shape = (24, 4)
+
     for members in ([sets.ohlc(shape)], [sets.ohlc(shape), sets.mean(shape, 0.3, 3), sets.value_at(shape, 3, 1.0)]):
-        constraints, x = Constraints(shape, members), random(64, *shape)
+        constraints = Constraints(shape, members)
+        x = draw_normal(64, *shape)
         program = ConvexProgram(constraints)
-        constraints.project(x), program.solve(x.flatten(1)[:1])
+        constraints.project(x)  # warm-up
+        program.solve(x.flatten(1)[:1])
+
         start = time.process_time()
         constraints.project(x)
-        own = (time.process_time() - start) / 64
+        seconds_per_sample = (time.process_time() - start) / 64
+
         start = time.process_time()
         program.solve(x.flatten(1)[:8])
-        assert (time.process_time() - start) / 8 > 5 * own
+        cvxpy_seconds_per_sample = (time.process_time() - start) / 8
+        assert cvxpy_seconds_per_sample > 5 * seconds_per_sample

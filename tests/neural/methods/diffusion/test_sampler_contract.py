@@ -1,4 +1,4 @@
-"""What all methods for inverse problems keep to: samples do not see one another, bad input is refused, faults named."""
+"""Properties of all samplers for inverse problems: batch independence, input checks and numerical errors."""
 
 from __future__ import annotations
 
@@ -27,125 +27,147 @@ PIXEL = {"dps": dps, "mcg": mcg, "ddrm": ddrm}
 METHODS = [*LATENT, *PIXEL]
 
 
-def model(size, dtype=F64):
+def make_model(size, dtype=F64):
     law = mixture_eps(size=size).law
     return GMMEps(law.weights.to(dtype), law.means.to(dtype), law.covariances.to(dtype), SD)
 
 
-def apply(name, operator, y, streams, eps=None, **parameters):
-    """Call a method; a latent one on the linear codec with two latents, a pixel one on four pixels."""
+def run_method(name, operator, y, streams, eps=None, **parameters):
+    """Run a latent method on the linear codec with two latents, or a pixel method on four pixels."""
     parameters = {"steps": 10, **parameters}
     if name in LATENT:
         codec = LinearCodec(S.to(y.dtype), SHAPE)
-        return LATENT[name](eps or model(2, y.dtype), codec, operator, y, streams, SD, **parameters)
-    return PIXEL[name](eps or model(4, y.dtype), operator, y, streams, SD, **parameters)
+        return LATENT[name](eps or make_model(2, y.dtype), codec, operator, y, streams, SD, **parameters)
+    return PIXEL[name](eps or make_model(4, y.dtype), operator, y, streams, SD, **parameters)
 
 
-def problem(samples, dtype=F64):
-    """A mask, an image and a measurement of each sample's own."""
+def make_problem(samples, dtype=F64):
+    """Return an inpainting operator and a measurement, with a random mask and image for each sample."""
     streams = Noise(7, samples, dtype=dtype, salt=[1])
     operator = Inpainting(random_mask(streams, SHAPE), SHAPE)
     x = streams.uniform(*SHAPE) * 2 - 1
     return operator, measure(operator, x, 0.05, streams)
 
 
-def restore(name, samples, dtype):
-    return apply(name, *problem(samples, dtype), Noise(7, samples, dtype=dtype), **stochastic(name))
+def run_stochastic_method(name, samples, dtype):
+    return run_method(
+        name, *make_problem(samples, dtype), Noise(7, samples, dtype=dtype), **choose_stochastic_parameters(name)
+    )
 
 
-def stochastic(name):
-    return {"omega": 0.3} | ({} if name.startswith("stsl") else {"eta_d": 0.5}) if name != "ddrm" else {"sigma_y": 0.05}
+def choose_stochastic_parameters(name):
+    if name == "ddrm":
+        return {"sigma_y": 0.05}
+    if name.startswith("stsl"):
+        return {"omega": 0.3}
+    return {"omega": 0.3, "eta_d": 0.5}
 
 
 @pytest.mark.parametrize("name", METHODS)
-def test_samples_do_not_depend_on_their_batch(name):
-    eight = restore(name, range(8), torch.float32)
-    assert eight.x.unique(dim=0).shape[0] == 8, "they differ among themselves"
+def test_samples_do_not_depend_on_the_batch(name):
+    full_batch = run_stochastic_method(name, range(8), torch.float32)
+
+    assert full_batch.x.unique(dim=0).shape[0] == 8, "all samples differ"
     for samples in ([0, 1, 2], [3], [7, 5, 6]):
-        alone = restore(name, samples, torch.float32)
-        assert torch.allclose(alone.x, eight.x[samples], atol=1e-5)
-        assert (alone.forward, alone.backward) == (eight.forward, eight.backward)
+        subset = run_stochastic_method(name, samples, torch.float32)
+        assert torch.allclose(subset.x, full_batch.x[samples], atol=1e-5)
+        assert (subset.forward, subset.backward) == (full_batch.forward, full_batch.backward)
 
 
 @pytest.mark.parametrize("name", METHODS)
-def test_another_sample_of_the_batch_is_not_seen(name):
-    operator, y = problem(range(3))
-    before = apply(name, operator, y, noise(0, 1, 2))
+def test_changed_measurement_affects_only_the_matching_sample(name):
+    operator, y = make_problem(range(3))
+    before = run_method(name, operator, y, noise(0, 1, 2))
+
     y[1] += 0.5 * operator.mask[1]
-    after = apply(name, operator, y, noise(0, 1, 2))
+    after = run_method(name, operator, y, noise(0, 1, 2))
+
     assert torch.allclose(before.x[[0, 2]], after.x[[0, 2]], atol=1e-12)
     assert not torch.allclose(before.x[1], after.x[1], atol=1e-3)
 
 
 @pytest.mark.parametrize("name", METHODS)
 def test_same_streams_give_the_same_result_and_leave_the_input_alone(name):
-    operator, y = problem(range(2))
-    kept = y.clone()
-    first, second = (apply(name, operator, y, noise(0, 1)) for _ in range(2))
+    operator, y = make_problem(range(2))
+    original = y.clone()
+
+    first, second = (run_method(name, operator, y, noise(0, 1)) for _ in range(2))
+
     assert torch.equal(first.x, second.x)
-    assert torch.equal(y, kept)
-    assert not first.x.requires_grad and not first.z.requires_grad
+    assert torch.equal(y, original)
+    assert not first.x.requires_grad
+    assert not first.z.requires_grad
     assert first.x.shape == (2, *SHAPE)
 
 
 @pytest.mark.parametrize("name", METHODS)
 def test_measurement_that_fits_exactly_gives_no_nan(name):
     """The norm of a residual of 0 has the gradient 0."""
-    nothing, y = Matrix(torch.zeros(1, 4, dtype=F64), SHAPE), torch.zeros(2, 1, dtype=F64)
-    run = apply(name, nothing, y, noise(0, 1))
+    zero_operator = Matrix(torch.zeros(1, 4, dtype=F64), SHAPE)
+    y = torch.zeros(2, 1, dtype=F64)
+
+    run = run_method(name, zero_operator, y, noise(0, 1))
+
     assert run.x.isfinite().all()
     if name != "ddrm":
-        assert torch.allclose(run.x, apply(name, nothing, y, noise(0, 1), omega=0.0).x, atol=1e-9)
+        assert torch.allclose(run.x, run_method(name, zero_operator, y, noise(0, 1), omega=0.0).x, atol=1e-9)
 
 
 @pytest.mark.parametrize("name", METHODS)
 def test_bad_measurements_and_steps_are_refused(name):
-    operator, y = problem(range(3))
+    operator, y = make_problem(range(3))
+
     with pytest.raises(ShapeError, match=r"\(3, 1, 2, 2\).*2 samples.*\(2, 1, 2, 2\)"):
-        apply(name, operator, y, noise(0, 1))
+        run_method(name, operator, y, noise(0, 1))
     with pytest.raises(ShapeError, match=r"\(3, 1, 4\)"):
-        apply(name, operator, y.reshape(3, 1, 4), noise(0, 1, 2))
+        run_method(name, operator, y.reshape(3, 1, 4), noise(0, 1, 2))
+
     broken = y.clone()
     broken[1, 0, 0, 1] = float("nan")
     with pytest.raises(RangeError, match=r"y\[1, 0, 0, 1\] = nan is not finite"):
-        apply(name, operator, broken, noise(0, 1, 2))
+        run_method(name, operator, broken, noise(0, 1, 2))
+
     for steps in (0, 1001):
         with pytest.raises(ScheduleError, match="from 1 to the 1000 indices"):
-            apply(name, operator, y, noise(0, 1, 2), steps=steps)
+            run_method(name, operator, y, noise(0, 1, 2), steps=steps)
+
+    invalid = {"sigma_y": -1.0} if name == "ddrm" else {"omega": float("nan")}
     with pytest.raises(BadParameter, match=r"(sigma_y|omega) .*at least 0"):
-        apply(name, operator, y, noise(0, 1, 2), **({"sigma_y": -1.0} if name == "ddrm" else {"omega": float("nan")}))
+        run_method(name, operator, y, noise(0, 1, 2), **invalid)
 
 
 @pytest.mark.parametrize("name", METHODS)
-def test_noise_of_another_shape_is_refused(name):
+def test_noise_prediction_of_the_wrong_shape_is_rejected(name):
     class Narrow:
         def eps(self, z, t, cond=None):
             return z[..., :1]  # which broadcasts
 
     with pytest.raises(ShapeError, match=r"model.* \(2, .*1\).* samples of \(2, "):
-        apply(name, *problem(range(2)), noise(0, 1), eps=Narrow())
+        run_method(name, *make_problem(range(2)), noise(0, 1), eps=Narrow())
 
 
 @pytest.mark.parametrize("name", METHODS)
-def test_wrong_adjoints_are_refused_before_the_model_is_asked(name):
+def test_wrong_adjoint_is_rejected_before_the_model_is_called(name):
     class Doubled(Inpainting):
         def At(self, y):
             return 2 * super().At(y)
 
-    class Silent:
+    class UncallableModel:
         def eps(self, z, t, cond=None):
             raise AssertionError("the model was asked")
 
-    operator, y = problem(range(2))
+    operator, y = make_problem(range(2))
+
     with pytest.raises(OperatorError, match="not the adjoint"):
-        apply(name, Doubled(operator.mask, SHAPE), y, noise(0, 1), eps=Silent())
+        run_method(name, Doubled(operator.mask, SHAPE), y, noise(0, 1), eps=UncallableModel())
 
 
-class Breaks:
+class NonFiniteModel:
     """The mixture until index 500, then NaN or infinity in sample 1."""
 
     def __init__(self, size, with_value):
-        self.inner, self.value = model(size), with_value
+        self.inner = make_model(size)
+        self.value = with_value
 
     def eps(self, z, t, cond=None):
         eps = self.inner.eps(z, t)
@@ -155,44 +177,52 @@ class Breaks:
 
 @pytest.mark.parametrize("value", [float("nan"), float("inf")])
 @pytest.mark.parametrize("name", METHODS)
-def test_a_model_that_breaks_is_named_with_its_step(name, value):
-    operator, y = problem(range(3))
+def test_non_finite_model_output_reports_sample_and_step(name, value):
+    operator, y = make_problem(range(3))
+    model = NonFiniteModel(2 if name in LATENT else 4, value)
     start_from = {"start_from": "gaussian"} if name.startswith("stsl") else {}
+
     with pytest.raises(NumericalError, match="in 1 of 3 samples, the first being 1") as caught:
-        apply(name, operator, y, noise(0, 1, 2), eps=Breaks(2 if name in LATENT else 4, value), **start_from)
-    fault = caught.value
-    assert fault.which == "the model's noise"
-    assert (fault.step, fault.t) == (5, 400)
-    assert fault.state.isfinite().all()
+        run_method(name, operator, y, noise(0, 1, 2), eps=model, **start_from)
+
+    error = caught.value
+    assert error.which == "the model's noise"
+    assert (error.step, error.t) == (5, 400)
+    assert error.state.isfinite().all()
 
 
-def test_a_loss_that_overflows_is_named():
+def test_overflow_is_attributed_to_the_loss_or_gradient():
+    operator, y = make_problem(range(2), torch.float32)
+
     with pytest.raises(NumericalError) as caught:
-        operator, y = problem(range(2), torch.float32)
-        apply("psld", operator, y, Noise(0, range(2)), omega=1e38, loss="sq")
+        run_method("psld", operator, y, Noise(0, range(2)), omega=1e38, loss="sq")
+
     assert caught.value.which in ("the loss", "the gradient")
 
 
-def test_unknown_losses_and_projections_are_refused():
-    operator, y = problem(range(2))
+def test_psld_rejects_invalid_parameters():
+    operator, y = make_problem(range(2))
+
     with pytest.raises(BadParameter, match=r"loss .*norm, sq, got 'l1'"):
-        apply("psld", operator, y, noise(0, 1), loss="l1")
+        run_method("psld", operator, y, noise(0, 1), loss="l1")
     with pytest.raises(BadParameter, match=r"projection .*adjoint, pinv, got 'transpose'"):
-        apply("psld", operator, y, noise(0, 1), projection="transpose")
+        run_method("psld", operator, y, noise(0, 1), projection="transpose")
     with pytest.raises(BadParameter, match="gamma"):
-        apply("psld", operator, y, noise(0, 1), gamma=-1)
+        run_method("psld", operator, y, noise(0, 1), gamma=-1)
     with pytest.raises(BadParameter, match="eta_d must lie in \\[0, 1\\]"):
-        apply("psld", operator, y, noise(0, 1), eta_d=1.5)
+        run_method("psld", operator, y, noise(0, 1), eta_d=1.5)
     with pytest.raises(ShapeError, match=r"init has shape \(2, 3\)"):
-        apply("psld", operator, y, noise(0, 1), init=tensor([[0.0] * 3] * 2))
+        run_method("psld", operator, y, noise(0, 1), init=tensor([[0.0] * 3] * 2))
 
 
-def test_samplers_import_no_library_of_models():
+def test_samplers_import_neither_diffusers_nor_transformers():
     """Adapters hold library objects; methods know only interfaces."""
     names = ", ".join(
         f"bandits.neural.methods.diffusion.inverse.{name}" for name in ("psld", "stsl", "ddrm", "mcg", "gml_dps", "dps")
     )
     code = f"import sys, {names}; sys.exit('diffusers' in sys.modules or 'transformers' in sys.modules)"
+
     process = forked(code)
     process.join()
+
     assert process.exitcode == 0

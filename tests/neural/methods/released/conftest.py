@@ -1,4 +1,4 @@
-"""What the authors' released code computes on small inputs, as arrays; without torch nothing here is collected."""
+"""Stored outputs of the authors' released code on small inputs. Without torch, no test here is collected."""
 
 from __future__ import annotations
 
@@ -19,11 +19,10 @@ def released(request):
 
     with np.load(HERE / f"{request.module.FILE}.npz") as file:
         arrays = {name: file[name] for name in file}
-    return SimpleNamespace(
-        **{
-            name: torch.from_numpy(np.asarray(array, np.float64) if array.dtype.kind == "f" else array)
-            if array.dtype.kind in "fiub"
-            else array
-            for name, array in arrays.items()
-        }
-    )
+
+    for name, array in arrays.items():
+        if array.dtype.kind == "f":
+            arrays[name] = torch.from_numpy(np.asarray(array, np.float64))
+        elif array.dtype.kind in "iub":
+            arrays[name] = torch.from_numpy(array)
+    return SimpleNamespace(**arrays)

@@ -10,23 +10,25 @@ from bandits.neural.methods.language.anchored import anchored_loss, rare_tokens,
 FILE = "adlm"
 
 
-def loss(released, gamma):
-    r = released
-    weight = r.time_weight[:, None] * (r.hidden == int(r.mask))
-    anchors = rare_tokens(r.texts, int(r.most))
-    assert torch.equal(anchors.long(), r.anchors.long())
-    how = {"hidden_only": False, "text_weight": r.time_weight}
-    return anchored_loss(r.denoiser_logits, r.anchor_logits, r.texts, weight, anchors, gamma, **how)
+def compute_loss(released, gamma):
+    weight = released.time_weight[:, None] * (released.hidden == int(released.mask))
+    anchors = rare_tokens(released.texts, int(released.most))
+    assert torch.equal(anchors.long(), released.anchors.long())
+
+    options = {"hidden_only": False, "text_weight": released.time_weight}
+    return anchored_loss(
+        released.denoiser_logits, released.anchor_logits, released.texts, weight, anchors, gamma, **options
+    )
 
 
-def test_the_loss_counts_anchors_that_can_be_seen(released):
-    torch.testing.assert_close(loss(released, float(released.gamma)), released.loss)
+def test_loss_with_visible_anchors_matches_the_released_code(released):
+    torch.testing.assert_close(compute_loss(released, float(released.gamma)), released.loss)
     for bound in (released.nelbo, released.mdlm_nelbo_per_token.mean()):
-        torch.testing.assert_close(loss(released, 0.0), bound)
+        torch.testing.assert_close(compute_loss(released, 0.0), bound)
 
 
-def test_gamma_grows_at_first(released):
+def test_gamma_warm_up_matches_the_released_code(released):
     for step, gamma, expected in zip(released.steps, released.gamma_at_steps, released.loss_at_steps, strict=True):
         ours = warm_up_gamma(float(released.gamma), int(step), int(released.max_steps))
         assert ours == pytest.approx(float(gamma))
-        torch.testing.assert_close(loss(released, ours), expected)
+        torch.testing.assert_close(compute_loss(released, ours), expected)

@@ -13,12 +13,12 @@ from bandits.neural.methods.diffusion.models.analytic import GaussianEps
 from bandits.neural.pipelines.schedule import Schedule, linear
 
 FILE = "cps"
-SHAPE = (12, 2)  # moments, channels; the arrays have them the other way round
+SHAPE = (12, 2)  # time steps, channels; the stored arrays are transposed
 GAMMAS = {"exp": "exp", "lin": "linear_k", "quad": "quadratic"}
 
 
-def asked(reference) -> Constraints:
-    """What series (B, 2, 12) say of themselves, in each channel."""
+def extract_constraints(reference) -> Constraints:
+    """Return constraints on the extremes, mean, mean change and three values of each channel of series (B, 2, 12)."""
     members = []
     for channel in range(2):
         x = reference[:, channel]
@@ -27,34 +27,39 @@ def asked(reference) -> Constraints:
             members.append(sets.value_at(SHAPE, extreme.indices, extreme.values, channel))
         members.append(sets.mean(SHAPE, x.mean(1), channel))
         members.append(sets.mean_change(SHAPE, (x[:, -1] - x[:, 0]) / 11, channel))
-        members += [sets.value_at(SHAPE, moment, x[:, moment], channel) for moment in (0, 5, 11)]
+        members += [sets.value_at(SHAPE, time, x[:, time], channel) for time in (0, 5, 11)]
     return Constraints(SHAPE, members)
 
 
 def test_estimates_are_projected_as_in_the_released_code(released):
-    constraints = asked(released.reference)
+    constraints = extract_constraints(released.reference)
+
     for weight, expected in zip(released.projection_weights.tolist(), released.projected, strict=True):
         ours = constraints.penalised(released.estimate.mT, weight).mT
         torch.testing.assert_close(ours, expected, rtol=0, atol=2e-9)
 
 
 @pytest.mark.parametrize("name", GAMMAS)
-def test_weights_are_those_of_the_released_code(released, name):
-    own = Schedule(tuple(released.alphas.tolist()))
-    for schedule, prefix in ((own, "weights"), (linear(200, 1e-4, 0.1), "published_weights")):
+def test_penalty_weights_match_the_released_code(released, name):
+    stored_schedule = Schedule(tuple(released.alphas.tolist()))
+
+    for schedule, prefix in ((stored_schedule, "weights"), (linear(200, 1e-4, 0.1), "published_weights")):
         ours = gamma_weights(GAMMAS[name], schedule, schedule.steps(len(schedule)), exact=False)
         torch.testing.assert_close(torch.tensor(ours, dtype=torch.float64), getattr(released, f"{prefix}_{name}"))
 
 
-def test_series_are_those_of_the_released_code(released):
+def test_sampled_series_match_the_released_code(released):
     schedule = Schedule(tuple(released.alphas.tolist()))
-    mean, covariance = released.data_mean.mT, released.data_covariance.permute(1, 0, 3, 2)
+    mean = released.data_mean.mT
+    covariance = released.data_covariance.permute(1, 0, 3, 2)
     law = GaussianEps(mean.flatten(), covariance.reshape(24, 24), schedule)
 
-    class OfSeries:
+    class SeriesModel:
         def eps(self, z, t, cond=None):
             return law.eps(z.flatten(1), t).reshape(z.shape)
 
     noise = Drawn(released.start.mT, *released.noise.mT)
-    ours = cps(OfSeries(), asked(released.reference), noise, schedule, steps=20, exact=False).x.mT
+
+    ours = cps(SeriesModel(), extract_constraints(released.reference), noise, schedule, steps=20, exact=False).x.mT
+
     torch.testing.assert_close(ours, released.end, rtol=0, atol=1e-7)

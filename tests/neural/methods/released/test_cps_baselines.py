@@ -14,11 +14,11 @@ from bandits.neural.methods.diffusion.models.analytic import GaussianEps
 from bandits.neural.pipelines.schedule import Schedule
 
 FILE = "cps_baselines"
-SHAPE = (12, 2)  # moments, channels; the arrays have them the other way round
+SHAPE = (12, 2)  # time steps, channels; the stored arrays are transposed
 
 
-def asked(reference) -> Constraints:
-    """What series (B, 2, 12) say of themselves, in each channel; two constraints ask for the place of an extreme."""
+def extract_constraints(reference) -> Constraints:
+    """Return constraints on features of each channel of series (B, 2, 12). Positions of extremes count twice."""
     members = []
     for channel in range(2):
         x = reference[:, channel]
@@ -27,33 +27,40 @@ def asked(reference) -> Constraints:
             members.append(sets.value_at(SHAPE, extreme.indices, extreme.values, channel))
         members.append(sets.mean(SHAPE, x.mean(1), channel))
         members.append(sets.mean_change(SHAPE, (x[:, -1] - x[:, 0]) / 11, channel))
-        members += [sets.value_at(SHAPE, moment, x[:, moment], channel) for moment in (0, 5, 11)]
+        members += [sets.value_at(SHAPE, time, x[:, time], channel) for time in (0, 5, 11)]
     return Constraints(SHAPE, members)
 
 
 @pytest.mark.parametrize("part", ["first", "end"])
 @pytest.mark.parametrize("name", ["published", "stronger", "free", "off"])
-def test_guidance_is_that_of_the_released_code_with_its_sign(released, name, part):
-    r = released
-    alphas = tuple(r.alphas.tolist())
-    law = GaussianEps(r.data_mean.mT.flatten(), r.data_covariance.permute(1, 0, 3, 2).reshape(24, 24), Schedule(alphas))
+def test_diff_time_matches_the_released_code_with_the_sign_of_rho_flipped(released, name, part):
+    alphas = tuple(released.alphas.tolist())
+    covariance = released.data_covariance.permute(1, 0, 3, 2).reshape(24, 24)
+    law = GaussianEps(released.data_mean.mT.flatten(), covariance, Schedule(alphas))
 
-    class OfSeries:
+    class SeriesModel:
         def eps(self, z, t, cond=None):
             return law.eps(z.flatten(1), t).reshape(z.shape)
 
     schedule = (Begun if part == "first" else Schedule)(alphas)
-    rho = -float(r.difftime_weights[["published", "stronger", "free", "off"].index(name)])
-    how = {"steps": 20, "rho": rho, "known": name in ("published", "stronger")}
-    ours = diff_time(OfSeries(), asked(r.reference), Drawn(r.start.mT), schedule, **how).x.mT
-    torch.testing.assert_close(ours, getattr(r, f"difftime_{name}_{part}"), rtol=0, atol=1e-6)
+    rho = -float(released.difftime_weights[["published", "stronger", "free", "off"].index(name)])
+    options = {"steps": 20, "rho": rho, "known": name in ("published", "stronger")}
+
+    ours = diff_time(
+        SeriesModel(), extract_constraints(released.reference), Drawn(released.start.mT), schedule, **options
+    ).x.mT
+
+    torch.testing.assert_close(ours, getattr(released, f"difftime_{name}_{part}"), rtol=0, atol=1e-6)
 
 
 @pytest.mark.parametrize(("name", "away"), [("cop", True), ("cop_ft", False)])
-def test_what_cop_minimises_is_that_of_the_released_code(released, name, away):
+def test_cop_objective_and_gradient_match_the_released_code(released, name, away):
     x = released.cop_series.clone().requires_grad_()
-    liked = (released.cop_discriminator * x).flatten(1).sum(1) + released.cop_offset
-    ours = objective(x, released.cop_seed, liked, float(released.cop_weight), away)
+    realism = (released.cop_discriminator * x).flatten(1).sum(1) + released.cop_offset
+
+    ours = objective(x, released.cop_seed, realism, float(released.cop_weight), away)
+
     torch.testing.assert_close(ours.detach(), getattr(released, f"{name}_objective"))
+
     (gradient,) = torch.autograd.grad(ours.sum(), x)
     torch.testing.assert_close(gradient, getattr(released, f"{name}_gradient"))

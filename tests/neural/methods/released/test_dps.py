@@ -16,8 +16,8 @@ FILE = "dps"
 SHAPE = (3, 8, 8)
 
 
-def measured(task, arrays):
-    """Operator and measurement."""
+def load_measurement(task, arrays):
+    """Return the operator and the measurement of a task."""
     y = getattr(arrays, f"{task}_y")
     if task == "inpainting":
         return Inpainting(arrays.mask.expand(1, *SHAPE), SHAPE), y
@@ -31,24 +31,32 @@ def measured(task, arrays):
     [("inpainting", 0.5, True), ("super_resolution", 0.3, True), ("gaussian_deblur", 0.3, True),
      ("inpainting", 0.5, False)],
 )  # fmt: skip  # a table
-def test_images_are_those_of_the_released_code(released, task, omega, clip, part):
+def test_dps_images_match_the_released_code(released, task, omega, clip, part):
     schedule = (Begun if part == "first" else Schedule)(tuple(released.alphas.tolist()))
     covariance = torch.kron(released.covariance_colours, torch.kron(released.covariance_side, released.covariance_side))
     model = GaussianEps(released.data_mean.flatten(), covariance, Schedule(schedule.alphas))
 
-    class OnImages:
+    class ImageModel:
         def eps(self, z, t, cond=None):
             return model.eps(z.flatten(1), t).reshape(z.shape)
 
     noise = Drawn(*released.noise[:, None])
-    how = {"omega": omega, "eta_d": 1.0, "steps": 25, "init": released.start, "clip": clip}
-    ours = dps(OnImages(), *measured(task, released), noise, schedule, **how)
+    options = {"omega": omega, "eta_d": 1.0, "steps": 25, "init": released.start, "clip": clip}
+
+    ours = dps(ImageModel(), *load_measurement(task, released), noise, schedule, **options)
+
     expected = getattr(released, f"{task}_{part}" + ("" if clip else "_unclipped"))
     torch.testing.assert_close(ours.x, expected, rtol=0, atol=1e-11)
 
 
-def test_published_weights_are_those_of_the_released_settings(released):
+def test_published_weights_match_the_released_settings(released):
     weights = dict(zip(released.published_tasks.tolist(), released.published_weights.tolist(), strict=True))
-    ours = {"random": "inpainting", "box": "inpainting", "pool": "super_resolution", "gaussian_blur": "gaussian_deblur"}
-    for operator, task in ours.items():
+    task_of_operator = {
+        "random": "inpainting",
+        "box": "inpainting",
+        "pool": "super_resolution",
+        "gaussian_blur": "gaussian_deblur",
+    }
+
+    for operator, task in task_of_operator.items():
         assert declare_published("DPS", operator).parameters["options"]["omega"] == weights[task]

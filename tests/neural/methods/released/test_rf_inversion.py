@@ -26,15 +26,18 @@ def flow(released):
     return Flow(Prompted(), released.grid.tolist(), cond="a prompt")
 
 
-def test_an_image_is_inverted_as_in_the_released_code(released, flow):
+def test_image_is_inverted_as_in_the_released_code(released, flow):
     ours = invert(flow, released.image, released.target_noise, gamma=float(released.gamma), grid="official")
+
     torch.testing.assert_close(ours, released.inverted, rtol=0, atol=1e-7)  # the library's times are float32
 
 
 @pytest.mark.parametrize(("name", "decay"), [("edited", 0.0), ("decayed", 1.0)])
-def test_an_image_is_edited_as_in_the_released_code(released, flow, name, decay):
-    how = {"eta": float(released.eta), "start": float(released.start), "stop": float(released.stop), "decay": decay}
-    ours = edit(flow, released.inverted, released.image, Drawn(), **how)
+def test_image_is_edited_as_in_the_released_code(released, flow, name, decay):
+    options = {"eta": float(released.eta), "start": float(released.start), "stop": float(released.stop), "decay": decay}
+
+    ours = edit(flow, released.inverted, released.image, Drawn(), **options)
+
     torch.testing.assert_close(ours, getattr(released, name), rtol=0, atol=1e-7)
 
 

@@ -1,4 +1,4 @@
-"""What MinNorm-OG is compared with, beside jacob-block/overparameterized-unlearning (cff65b2)."""
+"""Unlearning baselines against jacob-block/overparameterized-unlearning (cff65b2)."""
 
 from __future__ import annotations
 
@@ -21,13 +21,16 @@ OPTIONS = {
 
 @pytest.mark.parametrize(("version", "weight_decay"), [("released", 0.01), ("no_decay", 0.0)])
 @pytest.mark.parametrize("method", OPTIONS)
-def test_weights_are_those_of_the_released_code(released, method, version, weight_decay):
-    r = released
+def test_unlearnt_weights_match_the_released_code(released, method, version, weight_decay):
     nets = Networks(lambda: nn.Sequential(nn.Linear(2, 5), nn.SiLU(), nn.Linear(5, 3)), Noise(0, [0], dtype=F64))
-    kept, forgotten = (r.kept_x[None], r.kept_y[None, :, None]), (r.forgotten_x[None], r.forgotten_y[None, :, None])
-    given = kept, forgotten, Labels(3), Noise(0, [0], dtype=F64)
-    Request(nets, *given, steps=3).move_to(r.weights[None])
-    request = Request(nets, *given, steps=3)  # which takes these weights for those before unlearning
-    options = {name: float(getattr(r, f"{method}_{name}")) for name in OPTIONS[method]}
-    unlearn(request, getattr(baselines, method), lr=float(r.lr), weight_decay=weight_decay, **options)
-    torch.testing.assert_close(request.theta()[0], getattr(r, f"{method}_{version}_weights")[-1], rtol=0, atol=1e-12)
+    kept = (released.kept_x[None], released.kept_y[None, :, None])
+    forgotten = (released.forgotten_x[None], released.forgotten_y[None, :, None])
+    arguments = kept, forgotten, Labels(3), Noise(0, [0], dtype=F64)
+    Request(nets, *arguments, steps=3).move_to(released.weights[None])
+    request = Request(nets, *arguments, steps=3)  # a new request takes the moved weights as the originals
+    options = {name: float(getattr(released, f"{method}_{name}")) for name in OPTIONS[method]}
+
+    unlearn(request, getattr(baselines, method), lr=float(released.lr), weight_decay=weight_decay, **options)
+
+    expected = getattr(released, f"{method}_{version}_weights")[-1]
+    torch.testing.assert_close(request.theta()[0], expected, rtol=0, atol=1e-12)
