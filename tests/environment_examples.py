@@ -1,4 +1,4 @@
-"""The examples of every registered environment, and how the contract tests play them."""
+"""The examples of every registered environment, and helpers of the contract tests."""
 
 from __future__ import annotations
 
@@ -11,7 +11,9 @@ from bandits import Problem, Streams, environment
 from bandits.registry import entries, lookup
 from bandits.simulation.specs import Spec
 
-HORIZON, SIZE, SEED = 50, 9, 5
+HORIZON = 50
+SIZE = 9
+SEED = 5
 
 ENTRIES = [entry for entry in entries("environment") if entry.origin.startswith("bandits.")]
 EXAMPLES = [environment(e.name, **parameters) for e in ENTRIES for parameters in getattr(e.target, "examples", ())]
@@ -30,30 +32,30 @@ def build(spec: Spec, size: int = SIZE, first: int = 0, seed: int = SEED):
 
 
 def shape_of(env, size: int = SIZE) -> tuple[int, ...]:
-    """Of actions and rewards: (B,), or (N, B) in a population."""
+    """Return the shape of actions and rewards: (B,), or (N, B) with N learners."""
     n_learners = env.problem.n_learners
     return (size,) if n_learners is None else (n_learners, size)
 
 
 def any_actions(env, rounds: int = HORIZON, size: int = SIZE, seed: int = 0):
-    """An arm for each round and replication (and learner), int64 (rounds, size) or (rounds, N, size); or a list."""
+    """Draw random actions, int64: (rounds, size), or (rounds, N, size) for N learners or slate positions."""
     if env.problem.n_places is not None:
         values = np.random.default_rng(seed).random((rounds, env.problem.n_arms, size))
-        return np.array([env.problem.best_list(each) for each in values])
+        return np.array([env.problem.best_list(round_values) for round_values in values])
     return np.random.default_rng(seed).integers(env.problem.n_arms, size=(rounds, *shape_of(env, size)))
 
 
 def choices(env, size: int = SIZE):
-    """Every action there is, the same in each replication (and for each learner)."""
+    """List every possible action, repeated for all replications and learners."""
     problem = env.problem
     if problem.n_places is None:
         return [np.full(shape_of(env, size), arm) for arm in range(problem.n_arms)]
-    lists = permutations(range(problem.n_arms), problem.n_places) if problem.lists is None else problem.lists
-    return [np.repeat(np.array(one)[:, None], size, axis=1) for one in lists]
+    slates = permutations(range(problem.n_arms), problem.n_places) if problem.lists is None else problem.lists
+    return [np.repeat(np.array(slate)[:, None], size, axis=1) for slate in slates]
 
 
 def play(env, actions, first_round: int = 1):
-    """Rewards and regrets, float64 (2, rounds, size)."""
+    """Play the actions, and return rewards and regrets, float64 (2, rounds, size)."""
     rows = []
     for t, action in enumerate(actions, start=first_round):
         env.observe(t)
@@ -63,5 +65,5 @@ def play(env, actions, first_round: int = 1):
 
 
 def collide(problem: Problem) -> bool:
-    """Learners who cannot talk are players who get nothing where they meet."""
+    """Whether this is a multi-player bandit with collisions: several learners without a network."""
     return problem.n_learners is not None and problem.network is None

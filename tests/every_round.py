@@ -1,4 +1,4 @@
-"""The log of every round, which says whether two agents are the same."""
+"""Logs with a checkpoint at every round, to test that two agents play identically."""
 
 from __future__ import annotations
 
@@ -6,7 +6,8 @@ from bandits import environment
 from bandits.simulation.declaring.experiment import Cell
 from bandits.simulation.job import SimulationJob
 
-HORIZON, REPLICATIONS = 150, 70
+HORIZON = 150
+REPLICATIONS = 70
 
 ENVIRONMENTS = [
     environment("bernoulli", means=[0.5, 0.45, 0.4]),
@@ -17,6 +18,6 @@ ENVIRONMENTS = [
 
 
 def log_of(spec, env, *, batch=None, seed=21, horizon=HORIZON, first=0, count=REPLICATIONS):
-    """Every round of every replication: regret, reward and pulls."""
+    """Return regret, reward and pulls at every round of every replication."""
     cell = Cell(env, spec, seed, tuple(range(1, horizon + 1)), REPLICATIONS, ("pulls",))
     return SimulationJob(cell, batch).run(first, count).combine_chunks()

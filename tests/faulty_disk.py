@@ -1,7 +1,7 @@
-"""A disk that fails, or loses its power, at the n-th operation: what `bandits.io.store.disk` does is counted.
+"""Fault injection for `bandits.io.store.disk`: an I/O error or a power loss at the n-th operation.
 
-Of a power loss survives what was flushed: the data of files as of their last ``fsync``, and the names in a folder as of
-the folder's. A disk may also have written names that it was not asked to flush; `FaultyDisk.survivors` has both ends.
+Only flushed state is sure to survive a power loss: a file's data and a folder's entries as of the last ``fsync``.
+A disk may also have written other entries. `FaultyDisk.survivors` gives both extremes.
 """
 
 from __future__ import annotations
@@ -16,47 +16,49 @@ __all__ = ["FaultyDisk", "PowerLoss"]
 
 
 class PowerLoss(BaseException):
-    """The machine is off: nothing below handles this, as nothing handles it there."""
+    """A simulated power loss. ``except Exception`` does not catch a power loss."""
 
 
 class FaultyDisk:
-    """Stands between a run folder and the disk.
+    """Intercepts the file operations below a folder.
 
     Args:
-        monkeypatch: Puts it there.
-        root: The folder that lies on this disk.
+        monkeypatch: The fixture that installs the interception.
+        root: The folder on this disk.
         at: The operation that fails, counted from 0; -1 for none.
         fault: An error number, or `PowerLoss`.
 
     Attributes:
-        operations: What was done so far, such as "write run.json".
+        operations: The operations so far, such as "write run.json".
     """
 
     def __init__(self, monkeypatch: Any, root: Path, at: int = -1, fault: int | type = PowerLoss) -> None:
-        self.root, self.at, self.fault = root, at, fault
+        self.root = root
+        self.at = at
+        self.fault = fault
         self.operations: list[str] = []
-        self._files: dict[Path, dict[str, bytes]] = {}  # what each name stands for: one object for each file
-        self._flushed: dict[Path, dict[str, Any]] = {}  # folders as they are on the disk: names and what they stand for
+        self._files: dict[Path, dict[str, bytes]] = {}  # a record for each file, which follows renames
+        self._flushed: dict[Path, dict[str, Any]] = {}  # the entries of each folder at the last fsync
         self._opened: dict[int, Path] = {}
         for owner, name in ((Path, "open"), (Path, "mkdir"), (Path, "replace"), (Path, "unlink"), (os, "open")):
-            monkeypatch.setattr(owner, name, self._between(getattr(owner, name), getattr(self, f"_{name}")))
+            monkeypatch.setattr(owner, name, self._intercept(getattr(owner, name), getattr(self, f"_{name}")))
         monkeypatch.setattr(os, "fsync", self._fsync)
 
     def survivors(self, into: Path, *, all_names: bool) -> Path:
-        """What is there when the power is back, as a folder: with every name, or only those that were flushed."""
+        """Write the state after a power loss into a folder, with all entries or only the flushed entries."""
         self._restore(self.root, into, all_names)
         return into
 
     def _restore(self, folder: Path, into: Path, all_names: bool) -> None:
         into.mkdir()
-        now = {path.name: file for path, file in self._files.items() if path.parent == folder}
-        for name, file in (now if all_names else self._flushed.get(folder, {})).items():
+        current_entries = {path.name: file for path, file in self._files.items() if path.parent == folder}
+        for name, file in (current_entries if all_names else self._flushed.get(folder, {})).items():
             if file is None:
                 self._restore(folder / name, into / name, all_names)
             else:
                 (into / name).write_bytes(file.get("flushed", b""))
 
-    def _between(self, real: Callable[..., Any], ours: Callable[..., Any]) -> Callable[..., Any]:
+    def _intercept(self, real: Callable[..., Any], ours: Callable[..., Any]) -> Callable[..., Any]:
         def call(path: Any, *arguments: Any, **options: Any) -> Any:
             if self.root in Path(path).parents or Path(path) == self.root:
                 return ours(real, Path(path), *arguments, **options)
@@ -64,10 +66,10 @@ class FaultyDisk:
 
         return call
 
-    def _step(self, what: str, path: Path) -> None:
-        off = self.fault is PowerLoss and 0 <= self.at < len(self.operations)
-        self.operations.append(f"{what} {path.name}")
-        if off or len(self.operations) - 1 == self.at:
+    def _step(self, operation: str, path: Path) -> None:
+        is_powered_off = self.fault is PowerLoss and 0 <= self.at < len(self.operations)
+        self.operations.append(f"{operation} {path.name}")
+        if is_powered_off or len(self.operations) - 1 == self.at:
             if self.fault is PowerLoss:
                 raise PowerLoss
             raise OSError(self.fault, os.strerror(self.fault), str(path))
@@ -97,20 +99,22 @@ class FaultyDisk:
         real(path, *more, **options)
         self._files.pop(path, None)
 
-    def _fsync(self, opened: int) -> None:
-        path = self._opened[opened]
+    def _fsync(self, descriptor: int) -> None:
+        path = self._opened[descriptor]
         self._step("fsync", path)
         if path in self._files and self._files[path] is not None:
             self._files[path]["flushed"] = path.read_bytes()
         else:
-            self._flushed[path] = {one.name: file for one, file in self._files.items() if one.parent == path}
+            self._flushed[path] = {entry.name: file for entry, file in self._files.items() if entry.parent == path}
 
 
 class _File:
-    """An open file that writes half and fails, when its turn has come."""
+    """An open file whose faulty write stops after half of the data."""
 
     def __init__(self, real: Any, path: Path, disk: FaultyDisk) -> None:
-        self._real, self._path, self._disk = real, path, disk
+        self._real = real
+        self._path = path
+        self._disk = disk
 
     def __enter__(self) -> _File:
         return self
@@ -131,4 +135,5 @@ class _File:
         return self._real.fileno()
 
 
-FULL, BROKEN = errno.ENOSPC, errno.EIO
+FULL = errno.ENOSPC
+BROKEN = errno.EIO

@@ -1,4 +1,4 @@
-"""Instances of the information program: worked ones with their values, and random ones; and tests of solutions."""
+"""Instances of the information LP for side observations, worked and random, and checks of solutions."""
 
 from __future__ import annotations
 
@@ -13,13 +13,14 @@ INF = math.inf
 
 
 def standard(*sd):
+    """Return the noise matrix of a standard bandit: each arm reveals no other arm."""
     sigma = np.full((len(sd), len(sd)), INF)
     np.fill_diagonal(sigma, sd)
     return sigma
 
 
 def graph(n, *edges, loops=True):
-    """Undirected graph with noise 1."""
+    """Return the noise matrix of an undirected feedback graph with unit noise."""
     sigma = standard(*[1.0 if loops else INF] * n)
     for i, j in edges:
         sigma[i, j] = sigma[j, i] = 1.0
@@ -27,7 +28,7 @@ def graph(n, *edges, loops=True):
 
 
 def revealing(n, best_sees_it=False):
-    """Arm 0 sees all, others only themselves; arm 1 may see arm 0."""
+    """Return a noise matrix in which arm 0 reveals all arms. With ``best_sees_it``, all arms also reveal arm 0."""
     sigma = standard(*[1.0] * n)
     sigma[0] = 1.0
     if best_sees_it:
@@ -106,6 +107,7 @@ WORKED = {
 
 
 def random_instance(rng, n, *, density=0.4, spread=1.0, blind=False):
+    """Draw means and a noise matrix. With ``blind``, the best arm has no self-loop."""
     sigma = np.exp(rng.normal(0, spread, (n, n)))
     sigma[rng.random((n, n)) > density] = INF
     np.fill_diagonal(sigma, np.exp(rng.normal(0, spread, n)))
@@ -118,27 +120,34 @@ def random_instance(rng, n, *, density=0.4, spread=1.0, blind=False):
 
 
 def check_feasible(means, sigma, c, tolerance=1e-9):
-    """Smallest information over need among the rows that the best arm leaves open is at least 1."""
-    p = precisions(sigma)
+    """Check that allocation c gives the information 2 / gap^2 about each arm that the best arm does not reveal."""
+    precision = precisions(sigma)
     best = means.argmax()
     gap = means.max() - means
     gap[best] = np.delete(gap, best).min()
-    open_rows = p[best] == 0
+    is_constrained = precision[best] == 0
+
     assert (c >= 0).all()
-    assert ((c @ p)[open_rows] * gap[open_rows] ** 2 / 2 >= 1 - tolerance).all()
+    information = (c @ precision)[is_constrained]
+    assert (information * gap[is_constrained] ** 2 / 2 >= 1 - tolerance).all()
 
 
 def check_certificate(means, sigma):
-    """Primal and dual are feasible, of equal value, and complementary."""
-    bound, p = lower_bound(means, sigma), precisions(sigma)
+    """Check that primal and dual are feasible, of equal value, and complementary."""
+    bound = lower_bound(means, sigma)
+    precision = precisions(sigma)
     check_feasible(means, sigma, bound.allocation)
-    best, gap = means.argmax(), means.max() - means
-    need = 2 / np.where(np.arange(gap.size) == best, np.delete(gap, best).min(), gap) ** 2
+
+    best = means.argmax()
+    gap = means.max() - means
+    required_information = 2 / np.where(np.arange(gap.size) == best, np.delete(gap, best).min(), gap) ** 2
     assert gap @ bound.allocation == pytest.approx(bound.value, rel=1e-12, abs=0)
-    assert bound.dual @ need == pytest.approx(bound.value, rel=1e-8, abs=0)
-    earned = p @ bound.dual
+    assert bound.dual @ required_information == pytest.approx(bound.value, rel=1e-8, abs=0)
+
+    information_value = precision @ bound.dual
     others = np.arange(gap.size) != best
     assert (bound.dual >= 0).all()
-    assert (earned[others] <= gap[others] * (1 + 1e-8)).all()
+    assert (information_value[others] <= gap[others] * (1 + 1e-8)).all()
+
     played = bound.allocation * gap > 1e-6 * bound.value
-    assert earned[played] == pytest.approx(gap[played], rel=1e-5, abs=0)
+    assert information_value[played] == pytest.approx(gap[played], rel=1e-5, abs=0)

@@ -1,4 +1,4 @@
-"""The LoRA example of docs/neural.md, as its reader follows it in the working directory."""
+"""Helpers that run the LoRA example of docs/neural.md in the working directory."""
 
 from __future__ import annotations
 
@@ -22,10 +22,11 @@ def tuned(bandits, *options: object) -> dict:
         if block.file in ("reviews.py", "lora.py", "predict.py"):
             Path(block.file).write_text(block.text)
     runpy.run_path("reviews.py")
+
     command = re.search(r"^    bandits (tune lora\.py .*--out results/lora.*)$", PAGE.read_text(), flags=re.M)[1]
-    answer = bandits(*shlex.split(command), *options, "--json")
-    assert answer.code == 0, answer.err
-    return json.loads(answer.out.splitlines()[-1])
+    result = bandits(*shlex.split(command), *options, "--json")
+    assert result.code == 0, result.err
+    return json.loads(result.out.splitlines()[-1])
 
 
 def held_out_loss(predict: dict) -> float:

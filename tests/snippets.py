@@ -1,16 +1,15 @@
-"""Snippets of Markdown documents as tests: README.md and everything in docs/ is executed by what is here.
+"""Run the snippets of README.md and docs/ as tests.
 
-A document is read from top to bottom in one empty folder, as its reader would:
+The blocks of a document run from top to bottom in one empty folder:
 
-- a ``python`` block runs, in one namespace for the document, unless the paragraph above it ends with a file's name and
-  a colon (... save this as `my_agent.py`:): then it is written to that file, as every block of data is;
-- an ``sh`` block runs line by line; ``bandits ...`` in this process, ``python ...`` in another, and of ``make ...`` it
-  is checked that the Makefile has the target, and of ``hf download NAME`` that a folder NAME stands in for the model;
-- a ``text`` block is what the block above it prints: to stdout, or, where it starts with "error:", to stderr with an
-  exit status that says so. In it ``...`` stands for anything; times and speeds are not compared.
+- A ``python`` block runs in the document's namespace. If the paragraph above ends with a file name and a colon
+  (... save this as `my_agent.py`:), the block is written to that file instead, like every block of data.
+- An ``sh`` block runs line by line: ``bandits ...`` in this process, and ``python ...`` in a subprocess.
+  ``make TARGET`` only checks that the target exists, and ``hf download NAME`` that a stand-in folder NAME exists.
+- A ``text`` block is the expected stdout of the block above. A text that starts with "error:" is the expected stderr of
+  a failing command. ``...`` matches anything; times and speeds are not compared.
 
-Where a document names a run that it has not made (``RUN``, or ``results/quickstart-20260101T000000Z``), that is the
-newest run that it has made.
+A placeholder for a run (``RUN``, or ``results/quickstart-20260101T000000Z``) means the document's newest run.
 """
 
 from __future__ import annotations
@@ -44,7 +43,7 @@ LANGUAGES = {"python", "sh", "text", "csv", "toml", "yaml"}
 
 @dataclass
 class Block:
-    """A fenced block: its language, its text, the line above the text, and what it is for."""
+    """A fenced block, with the line number of the fence, and the file to write or the expected output."""
 
     language: str
     text: str
@@ -54,24 +53,28 @@ class Block:
 
 
 def blocks(document: Path) -> list[Block]:
-    """Blocks that run, in order; one that nobody would know how to run is an error."""
-    found: list[Block] = []
+    """Return the runnable blocks of a document, in order. A block in an unknown language is an error."""
+    parsed: list[Block] = []
     text = document.read_text(encoding="utf-8")
     end = 0
     for fence in re.finditer(r"^```(\w*)\n(.*?)^```$", text, flags=re.S | re.M):
-        language, inside = fence.groups()
-        before, line = text[end : fence.start()].rstrip(), text.count("\n", 0, fence.start()) + 1
+        language, content = fence.groups()
+        before = text[end : fence.start()].rstrip()
+        line = text.count("\n", 0, fence.start()) + 1
         end = fence.end()
+
         assert language in LANGUAGES, f"{document.name}:{line}: a block of {language or 'no language'}"
         if language == "text":
-            assert found and not before, f"{document.name}:{line}: no block stands directly above this output"
-            found[-1].expected = inside
+            assert parsed, f"{document.name}:{line}: output before the first block"
+            assert not before, f"{document.name}:{line}: no block stands directly above this output"
+            parsed[-1].expected = content
             continue
+
         name = re.search(r"`(\w+\.(?:py|sh|sbatch|csv|toml|yaml))`:$", before)
         assert name or language in {"python", "sh"}, f"{document.name}:{line}: data without the name of its file"
-        assert language != "yaml" or yaml.safe_load(inside)
-        found.append(Block(language, inside, line, name[1] if name else None))
-    return found
+        assert language != "yaml" or yaml.safe_load(content)
+        parsed.append(Block(language, content, line, name[1] if name else None))
+    return parsed
 
 
 def pair_figures(document: Path, folder: Path) -> Iterator[tuple[Path, Path]]:
@@ -83,21 +86,23 @@ def pair_figures(document: Path, folder: Path) -> Iterator[tuple[Path, Path]]:
 
 
 class Reader:
-    """One who follows a document in an empty folder.
+    """Runs the blocks of a document in an empty folder.
 
     Args:
-        document: What is read.
+        document: The Markdown file.
         folder: The working directory.
-        smaller: Replacements in shell lines, so that what takes minutes takes seconds.
+        smaller: Replacements in shell lines that shorten long runs.
     """
 
     def __init__(self, document: Path, folder: Path, smaller: dict[str, str]) -> None:
-        self.document, self.folder, self.smaller = document, folder, smaller
+        self.document = document
+        self.folder = folder
+        self.smaller = smaller
         self.used: set[str] = set()
         self.namespace: dict[str, object] = {"__name__": "__main__"}
 
     def follow(self) -> Iterator[tuple[Block, str]]:
-        """Run every block, and yield it with what it printed."""
+        """Run every block, and yield the block and the printed output."""
         for block in blocks(self.document):
             if block.file is not None:
                 (self.folder / block.file).write_text(block.text, encoding="utf-8")
@@ -109,7 +114,7 @@ class Reader:
                 yield block, "".join(self.run_shell(block))
 
     def run_python(self, block: Block) -> str:
-        text = "\n" * block.line + block.text  # so that tracebacks name its lines
+        text = "\n" * block.line + block.text  # so that tracebacks have the document's line numbers
         name = f"{self.document}#{block.line}"
         linecache.cache[name] = (len(text), None, text.splitlines(keepends=True), name)  # as a notebook keeps a cell
         code = compile(text, name, "exec")
@@ -126,29 +131,30 @@ class Reader:
             words = shlex.split(line)
             if not words:
                 continue
+
             self.link_runs(line)
             if words[0] == "make":
                 assert re.search(rf"^{words[1]}:", (ROOT / "Makefile").read_text(encoding="utf-8"), flags=re.M), line
             elif words[:2] == ["hf", "download"]:
                 assert (self.folder / words[2]).is_dir(), f"{line}: the test has no stand-in for this model"
             elif words[0] == "python":
-                done = subprocess.run([sys.executable, *words[1:]], capture_output=True, text=True)
-                assert done.returncode == 0, f"{line}\n{done.stderr}"
-                yield done.stdout
+                process = subprocess.run([sys.executable, *words[1:]], capture_output=True, text=True)
+                assert process.returncode == 0, f"{line}\n{process.stderr}"
+                yield process.stdout
             else:
-                assert words[0] == "bandits", f"{self.document.name}:{block.line}: who knows how to run {line!r}?"
+                assert words[0] == "bandits", f"{self.document.name}:{block.line}: unknown command {line!r}"
                 fails = (block.expected or "").startswith("error:")
                 yield call(words[1:], fails=fails, page=self.document.read_text())
 
     def link_runs(self, text: str) -> None:
-        """Let a run that a text names, and that nobody made, be the newest of the document, or of its experiment."""
+        """Link each placeholder for a run in the text to the newest matching run."""
         for name in re.findall(r"\bRUN\b|results/\w+-\d{8}T\d{6}Z", text):
             stem = "*" if name == "RUN" else f"{name.removeprefix('results/').rpartition('-')[0]}-*"
-            runs = [facts.parent for facts in self.folder.glob(f"results/{stem}/run.json")]
-            place = self.folder / name
-            if (place.is_symlink() or not place.exists()) and (made := [run for run in runs if not run.is_symlink()]):
-                place.unlink(missing_ok=True)
-                place.symlink_to(max(made, key=lambda run: (run / "run.json").stat().st_mtime))
+            runs = [metadata.parent for metadata in self.folder.glob(f"results/{stem}/run.json")]
+            link = self.folder / name
+            if (link.is_symlink() or not link.exists()) and (made := [run for run in runs if not run.is_symlink()]):
+                link.unlink(missing_ok=True)
+                link.symlink_to(max(made, key=lambda run: (run / "run.json").stat().st_mtime))
 
 
 def call(arguments: list[str], *, fails: bool = False, page: str | None = None) -> str:
@@ -160,6 +166,7 @@ def call(arguments: list[str], *, fails: bool = False, page: str | None = None) 
         pytest.raises(SystemExit) as exit_,
     ):
         main(arguments)
+
     assert bool(exit_.value.code) == fails, f"bandits {shlex.join(arguments)}: {exit_.value.code}\n{err.getvalue()}"
     if fails:
         return err.getvalue()
@@ -178,6 +185,7 @@ def as_a_new_process() -> Iterator[None]:
         kind: {name: entry for name, entry in found.items() if entry.origin.startswith("bandits.")}
         for kind, found in registry._entries.items()
     }
+
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(plugins, "_plugins", {})
         patch.setattr(registry, "_entries", built_in)
@@ -198,8 +206,9 @@ def take_local_modules() -> dict[str, ModuleType]:
 
 
 def comparable(output: str) -> list[str]:
-    """Lines of an output without what differs from machine to machine, and without the width of tables."""
-    lines, in_speeds = [], False
+    """Return the lines of an output, with times, speeds and table widths normalised."""
+    lines = []
+    in_speeds = False
     for line in output.replace(os.sep, "/").splitlines():
         in_speeds = bool(line.strip()) and (in_speeds or "rounds/s" in line)
         if in_speeds:
@@ -214,7 +223,7 @@ def comparable(output: str) -> list[str]:
 
 
 def matches(expected: str, output: str) -> bool:
-    """Whether an output is what a document says, ``...`` there standing for anything."""
-    wanted = "\n".join(comparable(expected))
-    pattern = ".*?".join(re.escape(piece) for piece in wanted.split("..."))
+    """Whether an output matches the expected text, in which ``...`` matches anything."""
+    normalised = "\n".join(comparable(expected))
+    pattern = ".*?".join(re.escape(piece) for piece in normalised.split("..."))
     return re.fullmatch(pattern, "\n".join(comparable(output)), flags=re.S) is not None

@@ -9,7 +9,7 @@ import numpy as np
 
 
 def hashed_words(texts, salt=""):
-    """Embeddings of length 1, (n, 32); another salt is another model."""
+    """Return unit-length embeddings, (n, 32). Another salt stands for another model."""
     vectors = np.zeros((len(texts), 32))
     for vector, text in zip(vectors, texts, strict=True):
         for word in ["", *re.findall(r"[a-z]+", text.lower())]:

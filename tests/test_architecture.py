@@ -1,4 +1,4 @@
-"""The picture on the page Architecture is true: imports point down, and no files import each other in a circle."""
+"""Imports follow the layers of docs/reference/architecture.md and have no cycle."""
 
 from __future__ import annotations
 
@@ -12,33 +12,33 @@ ROOT = Path(__file__).parents[1]
 FOLDERS = ("bandits", "agents", "environments", "experiments")
 
 
-def module_of(path: Path) -> str:
+def derive_module_name(path: Path) -> str:
     parts = path.relative_to(ROOT).with_suffix("").parts
     return ".".join(parts if parts[0] == "bandits" else ("bandits", *parts)).removesuffix(".__init__")
 
 
-FILES = {module_of(path): path for folder in FOLDERS for path in (ROOT / folder).rglob("*.py")}
+FILES = {derive_module_name(path): path for folder in FOLDERS for path in (ROOT / folder).rglob("*.py")}
 
 
 @cache
 def find_imports(module: str) -> set[str]:
-    """Modules of the project that a file imports, lazily or for types, too."""
+    """Return the project's modules that a module imports, including lazy and type-only imports."""
     path = FILES[module]
-    found = set()
+    imported = set()
     package = module.split(".")[: None if path.name == "__init__.py" else -1]
     for node in ast.walk(ast.parse(path.read_text())):
         if isinstance(node, ast.Import):
-            found |= {name.name for name in node.names}
+            imported |= {name.name for name in node.names}
         elif isinstance(node, ast.ImportFrom):
             above = package[: len(package) - node.level + 1] if node.level else []
             source = ".".join([*above, *([node.module] if node.module else [])])
-            found |= {f"{source}.{name.name}" if f"{source}.{name.name}" in FILES else source for name in node.names}
-    return (found & FILES.keys()) - {module}
+            imported |= {f"{source}.{name.name}" if f"{source}.{name.name}" in FILES else source for name in node.names}
+    return (imported & FILES.keys()) - {module}
 
 
 @cache
 def read_layers() -> list[str]:
-    """Names in the picture, from the bottom up; an indented one belongs to the name above it."""
+    """Return the layers of the diagram, from the bottom up. An indented name is a sublayer."""
     page = (ROOT / "docs/reference/architecture.md").read_text()
     names = []
     for indented, name in re.findall(r"^    (  )?(\w+)", page, flags=re.MULTILINE):
@@ -53,7 +53,7 @@ def find_layer(module: str) -> str:
 
 def test_imports_point_down():
     order = read_layers()
-    facades = {"bandits", "bandits.__main__", "bandits.kernels", "bandits.scalar"}  # they only hand names on
+    facades = {"bandits", "bandits.__main__", "bandits.kernels", "bandits.scalar"}  # only re-export names
     inside = [module for module in FILES if module not in facades]
 
     assert {find_layer(module) for module in inside} == set(order)
@@ -68,11 +68,11 @@ def test_imports_point_down():
 
 def test_imports_have_no_cycle():
     graph = {module: find_imports(module) for module, path in FILES.items() if path.name != "__init__.py"}
-    TopologicalSorter({module: found & graph.keys() for module, found in graph.items()}).prepare()
+    TopologicalSorter({module: imported & graph.keys() for module, imported in graph.items()}).prepare()
 
 
 def test_scripts_use_absolute_imports():
-    """``python experiments/x.py`` knows no package that ``from .y import z`` could start from."""
+    """``python experiments/x.py`` has no parent package for ``from .y import z``."""
     for path in (ROOT / "experiments").rglob("*.py"):
         source = path.read_text()
         relative = re.search(r"^ *from \.", source, flags=re.MULTILINE)

@@ -1,4 +1,4 @@
-"""Messages print no whole array, and suggest only names that are related to what was typed."""
+"""Error messages truncate long values, and suggest only similar names."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ import pytest
 from bandits import agent, environment, simulate
 from bandits.errors import BadParameter, UsageError, find_nearest_name, in_one_line
 
-KNOWN = ["c", "tie", "sd", "slate_size", "n_arms", "gamma", "delta", "kl_ucb", "ucb1", "epsilon_greedy", "x.gap"]
-MANY = np.linspace(0, 1, 1000)
+KNOWN_NAMES = ["c", "tie", "sd", "slate_size", "n_arms", "gamma", "delta", "kl_ucb", "ucb1", "epsilon_greedy", "x.gap"]
+ARRAY = np.linspace(0, 1, 1000)
 
 
 @pytest.mark.parametrize(
@@ -20,12 +20,12 @@ MANY = np.linspace(0, 1, 1000)
     }.items(),
 )  # fmt: skip
 def test_typo_or_abbreviation_gets_a_suggestion(typed, meant):
-    assert find_nearest_name(typed, KNOWN) == meant
+    assert find_nearest_name(typed, KNOWN_NAMES) == meant
 
 
 @pytest.mark.parametrize("typed", ["step_size", "sigma", "beta", "k", "id", "n_items", "seed", "x.sd", "", "_"])
 def test_unrelated_word_gets_no_suggestion(typed):
-    assert find_nearest_name(typed, KNOWN) is None
+    assert find_nearest_name(typed, KNOWN_NAMES) is None
 
 
 def test_commands_and_options_are_suggested_alike(bandits):
@@ -37,8 +37,8 @@ def test_commands_and_options_are_suggested_alike(bandits):
 
 @pytest.mark.parametrize(
     "value",
-    [MANY, MANY[:200], MANY.tolist(), tuple(MANY), MANY.reshape(40, 25), MANY.reshape(10, 10, 10).tolist(),
-     [f"arm {i}" for i in range(1000)], dict(enumerate(MANY.tolist()))],
+    [ARRAY, ARRAY[:200], ARRAY.tolist(), tuple(ARRAY), ARRAY.reshape(40, 25), ARRAY.reshape(10, 10, 10).tolist(),
+     [f"arm {i}" for i in range(1000)], dict(enumerate(ARRAY.tolist()))],
 )  # fmt: skip
 @pytest.mark.parametrize("form", [str, repr])
 def test_long_value_is_cut_and_the_remedy_stays(value, form):
@@ -64,5 +64,5 @@ def test_short_lists_choices_and_prose_stay(message):
 
 def test_wrong_parameter_is_not_printed_whole():
     with pytest.raises(UsageError, match=r"c must be a number, got \[0.0, .* more\]$") as refused:
-        simulate(environment("bernoulli", means=[0.3, 0.6]), agent("ucb1", c=MANY), horizon=5)
+        simulate(environment("bernoulli", means=[0.3, 0.6]), agent("ucb1", c=ARRAY), horizon=5)
     assert len(str(refused.value)) < 150

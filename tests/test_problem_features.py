@@ -1,4 +1,4 @@
-"""Features of problems: every field belongs to one, and what a consumer does not name is refused."""
+"""Problem features: every field belongs to a feature, and consumers reject undeclared features."""
 
 import dataclasses
 
@@ -42,7 +42,7 @@ def test_asking_for_features_makes_no_noise_matrix():
     assert "_matrix" not in vars(problem)
 
 
-def test_feature_that_is_not_named_is_refused():
+def test_undeclared_feature_is_unsupported():
     problem = Problem(n_arms=3, n_places=2, reward_range=(0.0, 1.0))
 
     assert problem.why_unsupported({Feature.SLATES}) is None

@@ -23,12 +23,12 @@ OPTIONAL = {
 
 
 def test_abilities_are_read_from_class_attributes():
-    class Careful:
+    class Declaring:
         learns_from = "preference"  # without the comma that makes a tuple
         remembers = ["p"]  # noqa: RUF012  # as people write it
         uses_horizon = True
 
-    abilities = Abilities.of(Careful)
+    abilities = Abilities.of(Declaring)
 
     assert (abilities.learns_from, abilities.remembers, abilities.uses_horizon) == (("preference",), ("p",), True)
     assert Abilities.of(type("Terse", (), {"remembers": "chances"})).remembers == ("chances",)
@@ -36,7 +36,7 @@ def test_abilities_are_read_from_class_attributes():
 
 
 def test_instance_data_named_like_an_ability_is_ignored():
-    class Keeps:
+    class WithData:
         def __init__(self):
             self.remembers = np.zeros(3)
             self.drawn_from = 0.5
@@ -44,8 +44,8 @@ def test_instance_data_named_like_an_ability_is_ignored():
             self.note = 1
             self.most_rounds = "many"
 
-    assert Abilities.of(Keeps()) == Abilities()
-    assert Traits.of(Keeps()) == Traits()
+    assert Abilities.of(WithData()) == Abilities()
+    assert Traits.of(WithData()) == Traits()
 
 
 def test_problem_exposes_fields_and_the_best_slate():
@@ -59,12 +59,13 @@ def test_protocol_documents_every_attribute_that_the_engine_reads():
     root = Path(__file__).parents[1]
     files = [path for folder in ("bandits", "environments") for path in (root / folder).rglob("*.py")]
     holder = r'(?:self\._)?(?:agent|player|environment|env|world)|lookup\("(?:agent|environment)", [\w.]+\)\.target'
-    asking = re.compile(rf'(?:method|getattr|hasattr)\((?:{holder}), "(\w+)"')
-    asked = {name for path in files for name in asking.findall(path.read_text())}
+    attribute_access = re.compile(rf'(?:method|getattr|hasattr)\((?:{holder}), "(\w+)"')
+    accessed = {name for path in files for name in attribute_access.findall(path.read_text())}
 
-    assert "bandit" in asked
+    assert "bandit" in accessed
     text = Path(protocol.__file__).read_text() + Path(interfaces.__file__).read_text()
-    assert asked - set(re.findall(r"(?:``|def |^    )(\w+)[(`:]", text, flags=re.M)) == set()
+    documented = set(re.findall(r"(?:``|def |^    )(\w+)[(`:]", text, flags=re.M))
+    assert accessed - documented == set()
 
 
 def test_supports_needs_every_method_of_a_protocol_and_a_list_for_phases():
@@ -84,19 +85,19 @@ def test_built_in_classes_take_the_arguments_of_an_optional_method(name):
 
     classes = [entry.target for kind in ("agent", "environment") for entry in entries(kind)]
 
-    found = [own for cls in classes if inspect.isfunction(own := getattr(cls, name, None))]
-    assert found or name == "adjacency"  # only users' environments compute a graph
+    methods = [method for cls in classes if inspect.isfunction(method := getattr(cls, name, None))]
+    assert methods or name == "adjacency"  # only users' environments compute a graph
 
-    for own in found:
-        inspect.signature(own).bind(*expected)
+    for method in methods:
+        inspect.signature(method).bind(*expected)
 
 
 def test_protocol_subclass_must_implement_the_methods():
-    class Forgetful(interfaces.SupportsRecommendation):
+    class Incomplete(interfaces.SupportsRecommendation):
         pass
 
     with pytest.raises(TypeError, match="answer"):
-        Forgetful()
+        Incomplete()
 
 
 def test_numpy_scalars_are_valid_declarations():

@@ -1,4 +1,4 @@
-"""Successive over-relaxation as textbooks have it, with whole matrices: slow and obvious."""
+"""Reference implementation of successive over-relaxation (SOR) with dense matrices."""
 
 from __future__ import annotations
 
@@ -12,14 +12,17 @@ def laplacian(n: int, shift: float = 0.0):
 
 
 def iteration_matrix(n: int, shift: float, omega: float):
-    """What a step ``x <- x + (D / omega + L)^-1 r`` does to the residual r."""
+    """Return the matrix by which a step ``x <- x + (D / omega + L)^-1 r`` multiplies the residual r."""
     matrix = laplacian(n, shift)
-    return np.eye(n * n) - matrix @ np.linalg.inv(np.diag(np.diag(matrix)) / omega + np.tril(matrix, -1))
+    D = np.diag(np.diag(matrix))
+    L = np.tril(matrix, -1)
+    return np.eye(n * n) - matrix @ np.linalg.inv(D / omega + L)
 
 
 def sor(rhs, shift: float, omega: float, cap: int = 10_000) -> tuple[int, bool]:
-    """Iterations from x = 0 for a right-hand side (n, n), and whether the residual fell to 1e-8 of it in time."""
-    step, residual = iteration_matrix(len(rhs), shift, omega), rhs.ravel()
+    """Return the iterations from x = 0 for a right-hand side (n, n), and whether the relative residual reached 1e-8."""
+    step = iteration_matrix(len(rhs), shift, omega)
+    residual = rhs.ravel()
     for iteration in range(1, cap + 1):
         residual = step @ residual
         if np.linalg.norm(residual) < 1e-8 * np.linalg.norm(rhs):

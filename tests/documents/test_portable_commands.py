@@ -53,9 +53,9 @@ def test_commands_in_pages_are_portable():
 def test_commands_in_the_source_have_no_single_quotes_or_continuations():
     pattern = re.compile(r"(?:--[a-z-]+|pip install(?: -e)?|bandits tune) '[^'\n]+'|^ +(?:bandits|python) .*\\$", re.M)
 
-    found = [(path.name, text) for path in SOURCES for text in pattern.findall(path.read_text(encoding="utf-8"))]
+    violations = [(path.name, text) for path in SOURCES for text in pattern.findall(path.read_text(encoding="utf-8"))]
 
-    assert found == []
+    assert violations == []
 
 
 def test_messages_quote_paths_with_shell_quote():
@@ -63,6 +63,6 @@ def test_messages_quote_paths_with_shell_quote():
     pattern = re.compile(rf"{before_path} \{{(?!shell_quote\().*|shlex\.quote.*")
     messages = [path for path in (ROOT / "bandits").rglob("*.py") if path.name != "shell.py"]
 
-    found = [(path.name, text) for path in messages for text in pattern.findall(path.read_text(encoding="utf-8"))]
+    violations = [(path.name, text) for path in messages for text in pattern.findall(path.read_text(encoding="utf-8"))]
 
-    assert found == []
+    assert violations == []

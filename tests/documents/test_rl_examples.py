@@ -1,4 +1,4 @@
-"""The gallery's studies of reinforcement learning: their parts against closed forms, and a run at a tiny size."""
+"""The gallery's studies of reinforcement learning: components against closed forms, and runs at a tiny size."""
 
 import re
 import runpy
@@ -28,7 +28,7 @@ def offline():
     return SimpleNamespace(**runpy.run_path(str(EXAMPLES / "offline_model_based.py")))
 
 
-def test_ground_energy_is_that_of_the_critical_open_ising_chain(quantum):
+def test_ground_energy_matches_the_critical_open_ising_chain(quantum):
     assert pytest.approx(1 - 1 / np.sin(np.pi / (4 * 4 + 2))) == quantum.GROUND_ENERGY
 
 
@@ -42,7 +42,8 @@ def test_ground_energy_is_that_of_the_critical_open_ising_chain(quantum):
         ("ZIII", 1.0),
     ],
 )
-def test_noisy_entangled_pair_has_its_closed_form(quantum, string, expected):
+def test_noisy_entangled_pair_matches_closed_form(quantum, string, expected):
+    """Depolarising noise scales a Pauli string by 0.999 after a rotation and by 0.995 after a CNOT."""
     circuit = [quantum.GATES.index(gate) for gate in [("Y", (1,)), ("CNOT", (1, 3))]]
     observable = np.array(quantum.STRINGS) == string
 
@@ -66,7 +67,9 @@ def test_simulator_agrees_with_density_matrices_on_all_gates(quantum):
             unitary = embed({control: np.diag([1, 0])}) + embed({control: np.diag([0, 1]), target: quantum.PAULIS["X"]})
         else:
             unitary = embed({qubits[0]: expm(-0.5j * angle * quantum.PAULIS[name])})
-        rho = mixed = unitary @ rho @ unitary.conj().T
+        rho = unitary @ rho @ unitary.conj().T
+
+        mixed = rho  # becomes the state with the gate's qubits fully depolarised
         for qubit in qubits:
             mixed = sum(embed({qubit: pauli}) @ mixed @ embed({qubit: pauli}) for pauli in quantum.PAULIS.values()) / 4
         rho = rho + quantum.NOISE[len(qubits) - 1] * (mixed - rho)
@@ -85,7 +88,7 @@ def test_spsa_finds_the_best_angle_of_one_rotation(quantum):
 
 
 @pytest.mark.slow
-def test_gate_is_redundant_until_another_gate_touches_its_qubits(quantum):
+def test_gate_is_redundant_until_another_gate_touches_the_same_qubits(quantum):
     builder = quantum.CircuitBuilder(np.random.default_rng(0))
     gates = [("X", (2,)), ("CNOT", (0, 1)), ("Z", (1,)), ("CNOT", (3, 2))]
 
@@ -102,7 +105,7 @@ def test_threshold_follows_the_best_energy_and_tightens_with_successes(quantum):
     assert [curriculum.advance(*episode) for episode in episodes] == pytest.approx([-7.0, -3.7, -3.8, -4.2, -4.2])
 
 
-def test_penalties_have_their_closed_forms(offline):
+def test_uncertainty_penalties_match_closed_forms(offline):
     means = torch.tensor([[[1.0, 0.0]], [[7.0, 8.0]]])
     variances = torch.tensor([[[3.0, 4.0]], [[11.0, 14.0]]])  # the mixture has the variances 9 + 7 and 16 + 9
 

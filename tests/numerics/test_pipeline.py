@@ -58,7 +58,7 @@ def test_recursive_kernels_work_from_python_and_from_kernels():
     assert not is_even.machine_code.stats.cache_hits  # cached code would crash another process
 
 
-def test_changed_numba_compiles_with_its_own_pipeline(monkeypatch, tmp_path):
+def test_changed_numba_falls_back_to_the_standard_pipeline(monkeypatch, tmp_path):
     monkeypatch.setattr("numba.config.CACHE_DIR", str(tmp_path))
     monkeypatch.setattr(numba_internals, "lost", set())
     monkeypatch.delattr(pipeline._HelperLibrary, "_finalize_final_module")  # as if numba had renamed the method
@@ -86,7 +86,8 @@ def test_interpreted_simplex_has_the_bits_of_the_compiled_simplex(monkeypatch):
     for m, n in rng.integers(1, 12, (60, 2)):
         matrix = rng.choice([0.0, 0.0, 1.0, 4.0, rng.lognormal(0, 3)], (m, n))
         matrix[np.arange(m), rng.integers(n, size=m)] = 0.3
-        need, cost = rng.lognormal(0, 2, m), rng.choice([0.1, 0.7, rng.random()], n)
+        need = rng.lognormal(0, 2, m)
+        cost = rng.choice([0.1, 0.7, rng.random()], n)
 
         solutions = []
         for budget in (10**9, 0):

@@ -56,7 +56,7 @@ def read_regrets() -> dict[str, float]:
     return load("run").summary().set_index("environment").regret.to_dict()
 
 
-def test_update_replays_cells_whose_optional_input_has_changed(python, monkeypatch):
+def test_update_replays_cells_after_an_optional_input_changes(python, monkeypatch):
     # Each environment has its own file, so that no cell is replayed for the sake of another cell's input.
     shops = [SHOP.format(name=name, condition=test.replace("NAME", repr(name))) for name, test in CONDITIONS.items()]
     Path("study.py").write_text(IMPORTS + "".join(shops) + MAIN)

@@ -140,9 +140,8 @@ def test_memory_is_finite_and_shrinks_with_use():
 def test_redirected_export_is_utf8(python, monkeypatch):
     agents = [agent("ucb1").named("UCB α"), agent("ucb1", scale=0.5).named("UCB β")]
     coins = environment("bernoulli", means=[0.3, 0.5])
-    start(
-        Experiment(name="s", environments=[coins], agents=agents, horizon=5, replications=2), "run", Settings("serial")
-    )
+    study = Experiment(name="s", environments=[coins], agents=agents, horizon=5, replications=2)
+    start(study, "run", Settings("serial"))
     monkeypatch.setenv("PYTHONIOENCODING", "cp1252")
 
     table = python("-m", "bandits", "export", "run").stdout

@@ -11,12 +11,12 @@ from bandits import Context, Feedback, Problem, agent, environment, simulate, st
 from bandits.errors import BanditsError, PlayError, UnsupportedProblem
 
 
-def play(where, who, horizon=12, **options):
-    return simulate(where, who, horizon=horizon, replications=3, checkpoints=[horizon], **options).to_pandas()
+def play(world, player, horizon=12, **options):
+    return simulate(world, player, horizon=horizon, replications=3, checkpoints=[horizon], **options).to_pandas()
 
 
 class Receipts:
-    """The reward is random, and the further values are functions of it. So an update can check its own arguments."""
+    """The extras are functions of the random reward, so an agent can check that both belong to the same play."""
 
     n_arms = 3
 
@@ -84,7 +84,7 @@ def test_extras_arrive_with_the_reward_of_the_same_play(make_environment, player
 
 
 @pytest.mark.parametrize("value", [True, 3, "busy", [1, 2.5], {"x": 1}, np.array([True, False]), np.float32(0.5), None])
-def test_observations_keep_their_type(value):
+def test_observations_keep_the_original_type(value):
     seen = set()
 
     class World:
@@ -148,11 +148,11 @@ def test_wrapper_that_passes_only_rewards_refuses_an_optional_extra():
         play(make_team(), agent("centralised", learner=agent(Thrifty)))
 
 
-# --- slates, points and sleeping arms
+# Slates, points and sleeping arms
 
 
 class Shelf:
-    """A product pays its own number."""
+    """The reward of product k is k."""
 
     problem = Problem(n_arms=5, n_places=3, reward_range=(0, 4))
 
@@ -173,6 +173,7 @@ def test_short_slate_is_played_and_observed_without_empty_positions(delays):
         def update(self, arms, reward, observations):
             updates.add((*arms, reward, *observations))
 
+    # 12 rounds, gap 9 - 5
     assert play(environment(Shelf, **delays), Stocker)["regret"].tolist() == [12 * 4] * 3
     assert updates == {(4, 1, 5, 4, 1)}
 
@@ -196,6 +197,7 @@ class Walker:
 
 @pytest.mark.parametrize("delays", [{}, {"delay": 2}])
 def test_point_reaches_step_and_update(delays):
+    # 78 = 1 + ... + 12
     assert play(environment(Slope, **delays), Walker)["reward"].tolist() == [78 - 12 * 1.5] * 3
 
 
@@ -204,7 +206,7 @@ def test_point_outside_the_box_is_refused():
         play(Slope, Walker, 13)
 
 
-def test_each_object_has_its_own_sleeping_arms():
+def test_sleeping_arms_differ_between_replications():
     class Shop:
         def __init__(self, rng):
             self.open = rng.integers(1, 7)
@@ -217,7 +219,7 @@ def test_each_object_has_its_own_sleeping_arms():
     assert play(Shop, "uniform")["reward"].nunique() > 1
 
 
-# --- learners that affect each other
+# Learners that affect each other
 
 
 class Roads:
@@ -254,7 +256,7 @@ class Driver:
         return {"paid": self.paid}
 
 
-def test_joint_step_gives_each_learner_its_entry():
+def test_joint_step_gives_each_learner_the_matching_entry():
     by_learner = play(Roads, Driver, 4, extras=["learners"]).groupby("learner")[["reward", "paid"]].mean()
 
     assert by_learner.to_numpy().tolist() == [[24, 1], [12, 2], [12, 2]]
@@ -273,7 +275,7 @@ def test_joint_step_gets_single_learner_baselines_but_no_collision_agents_withou
         play(Roads, "mc_top_m")
 
 
-def test_own_context_arrives_under_an_unusual_name():
+def test_learner_context_arrives_under_an_unusual_name():
     class Signs(Roads):
         context = Context(n_features=2, per_arm=False)
         problem = Problem(n_arms=2, n_learners=3, context=context, context_per_learner=True)
@@ -325,6 +327,6 @@ def test_idle_learners_change_nothing_for_others_on_a_built_in_environment():
     assert idle["reward"].tolist() == (busy["reward"] * (busy["learner"] == 1)).tolist()
 
 
-def test_idle_learner_is_refused_unless_the_environment_allows_it():
+def test_idle_learner_is_refused_without_allows_idle():
     with pytest.raises(PlayError, match="declares allows_idle"):
         play(type("Strict", (Roads,), {"allows_idle": False}), agent(Driver, arms=(1, -1, 1)))

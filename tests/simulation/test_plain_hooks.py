@@ -1,4 +1,4 @@
-"""Optional methods of plain classes, and their registration by the two decorators."""
+"""Optional methods of plain classes, and registration by decorator."""
 
 from __future__ import annotations
 
@@ -56,8 +56,8 @@ def make_team(**parameters):
     return environment("multi_agent", of="bernoulli", per_bandit=means, n_learners=2, **parameters)
 
 
-def play(where=World, who=Agent, horizon=8, **options):
-    return simulate(where, who, horizon=horizon, replications=3, checkpoints=[horizon], **options).to_pandas()
+def play(world=World, player=Agent, horizon=8, **options):
+    return simulate(world, player, horizon=horizon, replications=3, checkpoints=[horizon], **options).to_pandas()
 
 
 class Called(BaseException):
@@ -77,7 +77,7 @@ SIGNATURES = {
 BASES = {"agent": Agent, "learner": Learner, "environment": World}
 PLAYS = {"agent": lambda cls: play(World, cls), "learner": lambda cls: play(make_team(), cls), "environment": play}
 Answering = extend(Agent, answer=lambda self: 0)
-# The uses of the methods that an ordinary run has no need for.
+# Calls that reach the methods which an ordinary run does not use.
 USES = {
     "leading": lambda cls: Policy(agent(cls), Problem(n_arms=3)).leading(),
     "estimate": lambda cls: Policy(agent(cls), Problem(n_arms=3)).estimates(),
@@ -117,7 +117,7 @@ def test_answer_with_other_parameters_is_reported():
 def test_helper_that_the_class_calls_is_not_reported():
     greedy = extend(Agent, index=lambda self, arm: -arm, select_arm=lambda self: max(range(3), key=self.index))
 
-    assert play(World, greedy)["regret"].tolist() == [2.0] * 3
+    assert play(World, greedy)["regret"].tolist() == [2.0] * 3  # 8 pulls of arm 0, whose gap is 0.25
 
 
 def test_text_in_the_log_of_an_environment_is_left_out():
@@ -131,10 +131,10 @@ def test_text_in_the_log_of_an_environment_is_left_out():
 def test_begin_gets_the_horizon():
     timed = extend(World, begin=lambda self, horizon: vars(self).update(end=horizon), step=lambda self, arm: self.end)
 
-    assert play(timed, horizon=7)["reward"].tolist() == [49] * 3
+    assert play(timed, horizon=7)["reward"].tolist() == [49] * 3  # 7 rounds that each pay the horizon
 
 
-# --- best-arm identification
+# Best-arm identification
 
 
 @pytest.mark.parametrize(
@@ -194,7 +194,7 @@ def test_answers_of_learners_are_judged_on_each_learners_means(own_share, wrong,
     assert log.to_pandas(at=9)["answers"].iloc[0].tolist() == [1, 2]
 
 
-def test_independent_copy_stops_with_its_own_answer():
+def test_independent_copies_answer_and_stop_separately():
     class Collector(Agent):
         total = 0
 
@@ -209,7 +209,7 @@ def test_independent_copy_stops_with_its_own_answer():
     assert rows[["samples", "rounds", "simple_regret"]].to_numpy().tolist() == [[3 + 6, 6, 0.125]] * 3
 
 
-# --- the decorators
+# Decorators
 
 
 def test_decorators_take_plain_classes_learners_and_former_versions():
@@ -222,7 +222,7 @@ def test_decorators_take_plain_classes_learners_and_former_versions():
     assert play("world", agent("mended", version=1))["regret"][0] == 2
 
 
-def test_class_on_arrays_may_call_its_streams_rng():
+def test_class_on_arrays_may_name_the_streams_rng():
     @register_environment("on_arrays")
     class OnArrays:
         def __init__(self, rng):

@@ -71,7 +71,7 @@ def test_regret_scales_with_width_of_range(player, layer, low, width):
     np.testing.assert_allclose(wide["regret"], width * unit["regret"], rtol=1e-12)
 
 
-def test_saved_policy_learns_ratings_and_estimates_in_their_unit(tmp_path):
+def test_saved_policy_estimates_on_the_scale_of_the_ratings(tmp_path):
     policy = Policy(agent("thompson_beta"), Problem(n_arms=2, reward_range=(1.0, 5.0)))
     for arm, rating in [(0, 5.0), (0, 5.0), (1, 1.0)]:
         t, _ = policy.act(arm=arm)

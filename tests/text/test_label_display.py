@@ -33,9 +33,8 @@ def test_caption_writes_shared_nested_parameters_as_calls():
 
 @pytest.mark.parametrize("export", [lambda log: log.table().to_latex(), lambda log: as_latex("summary", log.summary())])
 def test_latex_export_warns_of_replaced_letters(export):
-    log = simulate(
-        environment("bernoulli", means=[0.2, 0.6]), agent("uniform").named("é α ж ễ"), horizon=5, replications=2
-    )
+    player = agent("uniform").named("é α ж ễ")
+    log = simulate(environment("bernoulli", means=[0.2, 0.6]), player, horizon=5, replications=2)
 
     with pytest.warns(UserWarning, match=r"writes 'ж' as U\+0436 and 'ễ' as e: choose other labels"):
         export(log)
