@@ -135,17 +135,51 @@ def test_estimates_are_unbiased_on_a_directed_graph():
     assert player.loss_sum @ p == pytest.approx(1 - rewards)
 
 
-def test_exp3_g_rates_follow_the_observability_of_the_graph():
-    strong, _ = build_agent_and_environment(agent("exp3_g"), make_problem("full", self_loops=False))
+CYCLE = make_problem("cycle")  # independence number 2
+LOOPLESS_CLIQUE = make_problem("full", self_loops=False)  # independence number 1
+REVEALING = make_problem("revealing", self_loops=False)  # weakly observable, and dominated by arm 0
+TWO_HUBS = make_problem([[1, 0], [1, 2], [1, 3], [3, 1], [3, 4], [4, 0]], directed=True, self_loops=False)
+ALL_ARMS = [0, 1, 2, 3, 4]
+WEAK_RATE = (math.log(5) / 1000) ** (1 / 3)  # gamma for a dominating set of one arm
 
-    assert (strong.gamma, strong.eta) == pytest.approx((1000**-0.5, 2 * 1000**-0.5))
-    weak, _ = build_agent_and_environment(agent("exp3_g"), make_problem("revealing", self_loops=False))
-    gamma = (math.log(5) / 1000) ** (1 / 3)
-    assert (weak.gamma, weak.eta) == pytest.approx((gamma, gamma**2))
 
-    weak.act(1)
-    assert weak.p[:, 0] == pytest.approx((1 - gamma) / 5 + gamma * np.eye(5)[0])
+@pytest.mark.parametrize(
+    ("spec", "env_spec", "gamma", "eta", "exploration_set"),
+    [
+        (agent("exp3_set"), CYCLE, 0.0, math.sqrt(2 * math.log(5) / (2 * 1000)), ALL_ARMS),
+        (agent("exp3_set", eta=0.17), CYCLE, 0.0, 0.17, ALL_ARMS),
+        (agent("exp3_g"), LOOPLESS_CLIQUE, 1000**-0.5, 2 * 1000**-0.5, ALL_ARMS),
+        (agent("exp3_g"), CYCLE, 2000**-0.5, 2 * 2000**-0.5, ALL_ARMS),
+        (agent("exp3_g"), REVEALING, WEAK_RATE, WEAK_RATE**2, [0]),
+        (agent("exp3_g"), TWO_HUBS, 2 ** (1 / 3) * WEAK_RATE, 2 ** (2 / 3) * WEAK_RATE**2 / 2, [1, 3]),
+        (agent("exp3_g", gamma=0.3), TWO_HUBS, 0.3, 0.3**2 / 2, [1, 3]),
+        (agent("exp3_g", gamma=0.3, eta=0.17), CYCLE, 0.3, 0.17, ALL_ARMS),
+    ],
+)
+def test_exponential_weights_match_the_reference(spec, env_spec, gamma, eta, exploration_set):
+    player, env = build_agent_and_environment(spec, env_spec, horizon=1000)
+    uniform = np.isin(ALL_ARMS, exploration_set)[:, None] / len(exploration_set)
+    loss_sum = np.zeros((5, 4))
 
+    for t in range(1, 20):
+        action = player.act(t)
+        p = (1 - gamma) * special.softmax(-eta * loss_sum, axis=0) + gamma * uniform
+        assert player.p == pytest.approx(p)
+
+        feedback = env.step(t, action)
+        p_observed = env.sees.T @ p
+        loss_sum += env.sees[action].T * (1 - feedback.observations) / p_observed
+        player.update(t, action, feedback)
+
+
+@pytest.mark.parametrize("env_spec", [LOOPLESS_CLIQUE, REVEALING])
+def test_default_gamma_of_exp3_g_is_at_most_one_half(env_spec):
+    player, _ = build_agent_and_environment(agent("exp3_g"), env_spec, horizon=3)
+
+    assert player.gamma == 0.5
+
+
+def test_exp3_g_rejects_an_unobservable_graph():
     with pytest.warns(UserWarning, match="never observed"), pytest.raises(UnsupportedProblem, match="observable"):
         build_agent_and_environment(agent("exp3_g"), make_problem([[0, 1], [2, 3]], self_loops=False))
 
@@ -153,9 +187,16 @@ def test_exp3_g_rates_follow_the_observability_of_the_graph():
 def test_independence_number_is_the_largest_clique_of_the_complement():
     for nx_graph in (*(nx.gnp_random_graph(30, p, seed=0) for p in (0.1, 0.3, 0.7)), nx.petersen_graph()):
         largest = nx.max_weight_clique(nx.complement(nx_graph), weight=None)[1]
-        assert (
-            compute_independence_number(FeedbackGraph.of_matrix(nx.to_numpy_array(nx_graph, nonedge=np.inf))) == largest
-        )
+        graph = FeedbackGraph.of_matrix(nx.to_numpy_array(nx_graph, nonedge=np.inf))
+        assert compute_independence_number(graph) == largest
 
     cycle = FeedbackGraph.of_matrix(nx.to_numpy_array(nx.cycle_graph(201), nonedge=np.inf))
     assert compute_independence_number(cycle) == 100
+
+
+def test_independence_number_of_a_large_tree_is_the_nodes_minus_a_maximum_matching():
+    """Koenig's theorem. On a tree, the greedy choice of an arm of least degree is exact."""
+    tree = nx.from_prufer_sequence(np.random.default_rng(0).integers(150, size=148).tolist())
+    graph = FeedbackGraph.of_edges(150, *np.array(tree.edges).T, 1.0)
+
+    assert compute_independence_number(graph) == 150 - len(nx.max_weight_matching(tree))

@@ -7,7 +7,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from bandits import Policy, Streams, agent, environment, simulate
+from bandits import Feedback, Policy, Problem, Streams, agent, environment, simulate
 from bandits.experiments import WORKED_INSTANCES
 
 INDEX = agent("information_index")
@@ -22,76 +22,145 @@ def simulate_regrets(env_spec, player, horizon, replications):
     return simulate(env_spec, player, horizon=horizon, replications=replications, checkpoints=1).to_pandas()["regret"]
 
 
-def compute_reference_index(
-    seen: list[list[tuple[float, float]]], sigma: np.ndarray, edge_probability: np.ndarray, t: int, bounded: bool, u=0.0
-):
-    """Return each arm's index from its observations (value, precision) and its pending information u."""
-    n = np.array([len(pairs) for pairs in seen])  # observations
-    w = np.array([sum(p for _, p in pairs) for pairs in seen])  # total precision
-    m = np.array([sum(x * p for x, p in pairs) for pairs in seen]) / w  # weighted mean
-    squares = sum(p * (x - mean) ** 2 for pairs, mean in zip(seen, m, strict=True) for x, p in pairs)
-    v = (2 + squares) / (2 + (n - 1).sum()) / w  # variance of the mean
-    leader = m.argmax()
-    if bounded:
-        x = (n * (m + 2 * m[leader]) / 3 + 0.5) / (n + 1)
-        v = np.minimum(1 / w, x * (1 - x) / n)
+class ReferenceIndex:
+    """The formulas of the agent's module for one replication, computed from lists of all observations."""
 
-    squared_precisions = np.array([sum(p * p for _, p in pairs) for pairs in seen])
-    inflated = v * (1 + 8 * squared_precisions / w**2)
-    z = (m[leader] - m) / np.sqrt(inflated + inflated[leader])
-    z = np.sqrt(np.maximum(z**2, (m[leader] - m) ** 2 / (v + v[leader]) - 10))
-    height = np.exp(-(z**2) / 2) * (np.arange(m.size) != leader)
-    doubt = 0.2 * height / np.sqrt(v + v[leader])
-    doubt[leader] = doubt.sum()
+    def __init__(self, problem, a=1.25, c=8.0):
+        self.problem = problem
+        self.a = a
+        self.c = c
+        self.observations = []  # arm, value and precision
+        self.n = np.zeros(problem.n_arms)
 
-    weight = 1.25 * t / max(1, (height / (4 + 4 * z)).sum())
-    variance_reduction = edge_probability * (w / (w + u) - w / (w + u + sigma**-2.0))
-    return m + weight * variance_reduction @ (v * doubt)
+    def get_precisions(self, t):
+        if not self.problem.has_side_observations:
+            return np.diag(self.problem.noise_sd**-2.0)
+        graph = self.problem.graph_at(t) if self.problem.graph_at else self.problem.feedback_graph
+        return graph.matrix() ** -2.0
+
+    def update(self, t, action, feedback):
+        revealed = {action[0]: feedback.reward[0]}
+        if self.problem.has_side_observations:
+            revealed = feedback.revealed(self.problem, action).of_replication(0)
+        precisions = self.get_precisions(t)[action[0]]
+        self.observations += [(j, value, precisions[j]) for j, value in revealed.items()]
+        self.n[list(revealed)] += 1
+        if not self.n.all():
+            return
+
+        arm, value, precision = map(np.array, zip(*self.observations, strict=True))
+        self.w = np.bincount(arm, precision)
+        self.m = np.bincount(arm, precision * value) / self.w
+        self.effective_n = self.w**2 / np.bincount(arm, precision**2)
+        self.squared_residuals = precision @ (value - self.m[arm]) ** 2
+
+    def compute_variances(self):
+        if self.problem.reward_range is None:
+            return self.f / self.w
+        low, high = self.problem.reward_range
+        x = ((self.m + 2 * self.leader_mean) / 3 - low) / (high - low)
+        x = (self.n * x + 0.5) / (self.n + 1)
+        return np.minimum(1 / self.w, (high - low) ** 2 * x * (1 - x) / self.n)
+
+    def compare_with_leader(self):
+        """Return each arm's doubt, and approximate probability to be better than the leader."""
+        v = self.compute_variances()
+        gap = np.maximum(self.leader_mean - self.m, 0)
+        s = np.sqrt(v + self.leader_variance)
+        z = gap / np.sqrt(v * (1 + self.c / self.effective_n) + self.leader_variance * (1 + self.c / self.leader_n))
+        z = np.sqrt(np.maximum(z**2, (gap / s) ** 2 - 10))
+        height = np.exp(-(z**2) / 2)
+        height[self.leader] = 0
+        return 0.4 * height / (2 * s), height / (2 + 2 * z)
+
+    def freeze_leader(self):
+        self.f = (2 + self.squared_residuals) / (2 + (self.n - 1).sum())  # the stated noise counts as two residuals
+        self.leader = self.m.argmax()
+        self.leader_mean = self.m[self.leader]
+        self.leader_n = self.effective_n[self.leader]
+        self.leader_variance = self.compute_variances()[self.leader]
+        self.total_doubt, self.n_better = np.sum(self.compare_with_leader(), axis=1)
+
+    def compute_bonuses(self, t, u=0.0):
+        doubt, _ = self.compare_with_leader()
+        doubt[self.leader] = self.total_doubt
+        price = self.compute_variances() * doubt
+        share = self.w / (self.w + u) - self.w / (self.w + u + self.get_precisions(t))
+        firing_probability = np.where(np.eye(self.m.size), 1.0, self.problem.edge_probability)
+        horizon = self.a * t / max(1, self.n_better / 2)
+        return horizon * (firing_probability * share) @ price
+
+    def sweep(self, t, u=0.0):
+        """Compute all indices anew, and return the largest index."""
+        self.freeze_leader()
+        self.bonus = self.compute_bonuses(t, u)
+        return (self.m + self.bonus).max()
+
+    def refresh_top(self, t):
+        """Refresh the largest stored index eight times, and return the largest refreshed index."""
+        current = self.compute_bonuses(t)
+        refreshed = []
+        for _ in range(8):
+            refreshed.append((self.m + self.bonus).argmax())
+            self.bonus[refreshed] = current[refreshed]
+        return (self.m + self.bonus)[refreshed].max()
 
 
-@pytest.mark.parametrize(
-    "env_spec",
-    [
-        WORKED_INSTANCES["E10"],
-        WORKED_INSTANCES["E11"],
-        make_gaussian(means=MEANS, graph="star", edge_probability=0.4),
-        make_gaussian(means=MEANS, graphs=["star", "cycle"], noise_factor=2.0),
-        environment("bernoulli_side_observations", means=[0.9, 0.97, 0.8, 0.95, 0.6], graph="cycle"),
-        make_gaussian(means=MEANS, graph="standard", sigma=0.1),
-    ],
-    ids=["mixed noise", "blind", "random edges", "changing", "rates", "little noise"],
-)
-def test_agent_plays_and_holds_the_arm_with_the_largest_reference_index(env_spec):
+def make_cycle_with_noisy_hub(n_arms):
+    sigma = make_gaussian(graph="cycle", n_arms=n_arms, sigma=0.4).build(Streams()).sigma.copy()
+    sigma[0] = 0.7
+    return make_gaussian(sigma=sigma)
+
+
+WIDE_RANGE = environment("reward_sequence", rewards=[[2, 7, 5], [6, 4, 7], [5, 6.5, 3.1], [6.8, 5, 6]], repeat=75)
+PROBLEMS = {
+    "mixed noise": (WORKED_INSTANCES["E10"], {"a": 2.3, "c": 3.5}),
+    "no self-loop": (WORKED_INSTANCES["E11"], {}),
+    "random edges": (make_gaussian(means=MEANS, graph="star", edge_probability=0.4), {}),
+    "changing graph": (make_gaussian(means=MEANS, graphs=["star", "cycle"], noise_factor=2.0), {}),
+    "rates": (environment("bernoulli_side_observations", means=[0.9, 0.97, 0.8, 0.95, 0.6], graph="cycle"), {}),
+    "rewards from 2 to 7": (environment("graph_feedback", of=WIDE_RANGE, graph="star"), {}),
+    "little noise": (make_gaussian(means=MEANS, graph="standard", sigma=0.1), {}),
+    "no graph": (environment("gaussian", means=[0.3, 0.7, 0.5], sd=[1.5, 0.4, 0.8]), {}),
+    "rare sweeps": (make_cycle_with_noisy_hub(90), {"a": 0.7, "c": 2.5}),
+}
+
+
+@pytest.mark.parametrize(("env_spec", "parameters"), PROBLEMS.values(), ids=PROBLEMS)
+def test_agent_plays_and_holds_the_arm_with_the_largest_reference_index(env_spec, parameters):
     env = env_spec.build(Streams(2, 2))
-    problem = env.problem
-    n_arms = env.problem.n_arms
-    player = INDEX.build(problem, Streams(2, 2))
-    edge_probability = np.where(np.eye(n_arms), 1.0, problem.edge_probability)
-    seen = [[] for _ in range(n_arms)]
+    player = agent("information_index", **parameters).build(env.problem, Streams(2, 2))
+    reference = ReferenceIndex(env.problem, **parameters)
+    work_of_play = 1 + np.count_nonzero(reference.get_precisions(1), axis=1)
     plays = []
-    held = 0
+    rounds_to_hold = work_since_sweep = 0
 
     for t in range(1, 301):
-        sigma = (problem.graph_at(t) if problem.graph_at else problem.feedback_graph).matrix()
         action = player.act(t)
         arm = int(action[0])
-        if held:
+        if rounds_to_hold:
             assert arm == plays[-1]
-            held -= 1
-        elif all(seen):
-            index = compute_reference_index(seen, sigma, edge_probability, t, bounded=problem.reward_range is not None)
-            assert index[arm] == pytest.approx(index.max(), rel=1e-9), f"round {t}"
-            held = 0 if problem.graph_at else plays.count(arm) // 20
+            rounds_to_hold -= 1
+        elif reference.n.all():
+            if work_since_sweep >= work_of_play.sum() / 32:
+                largest_index = reference.sweep(t)
+                work_since_sweep = 0
+            else:
+                largest_index = reference.refresh_top(t)
+            assert np.allclose(player.bonus[:, 0], reference.bonus, rtol=1e-8, atol=1e-30), f"round {t}"
+            assert reference.m[arm] + reference.bonus[arm] == pytest.approx(largest_index, rel=1e-9), f"round {t}"
+            rounds_to_hold = 0 if env.problem.graph_at else plays.count(arm) // 20
 
         plays.append(arm)
+        work_since_sweep += work_of_play[arm]
         feedback = env.step(t, action)
-        for j, value in feedback.revealed(problem, action).of_replication(0).items():
-            seen[j].append((value, sigma[arm, j] ** -2.0))
+        reference.update(t, action, feedback)
         player.update(t, action, feedback)
 
     assert len(set(plays[10:])) > 1
 
 
+@pytest.mark.slow
 def test_large_graph_regret_is_below_thompson_and_independent_of_the_batch():
     """Here most choices come from the tournament tree."""
     env_spec = make_gaussian(graph="barabasi_albert", n_arms=400, sigma=0.5)
@@ -101,6 +170,7 @@ def test_large_graph_regret_is_below_thompson_and_independent_of_the_batch():
     assert regrets.mean() < 0.9 * simulate_regrets(env_spec, agent("pooled_thompson"), 3000, 5).mean()
 
 
+@pytest.mark.slow
 def test_regret_is_robust_to_a_misspecified_noise_level():
     stated = [make_gaussian(means=MEANS, graph="cycle", sigma=sd, noise_factor=1 / sd) for sd in (0.25, 1.0, 2.0)]
     low, right, high = (simulate_regrets(world, INDEX, 2000, 200).mean() for world in stated)
@@ -119,6 +189,7 @@ def test_variance_inflation_makes_long_mistakes_rarer():
     assert inflated < 0.5 * plain
 
 
+@pytest.mark.slow
 def test_agent_learns_from_delayed_observations():
     env_spec = make_gaussian(means=MEANS, graph="cycle")
     delayed = make_gaussian(means=MEANS, graph="cycle", delay=20)
@@ -126,28 +197,40 @@ def test_agent_learns_from_delayed_observations():
     assert simulate_regrets(delayed, INDEX, 2000, 40).mean() < 2.5 * simulate_regrets(env_spec, INDEX, 2000, 40).mean()
 
 
-def test_plays_without_feedback_count_as_pending_information_that_halves_when_time_doubles():
-    env = make_gaussian(means=MEANS, graph="cycle").build(Streams(2, 2))
+@pytest.mark.parametrize(("sd", "edge_probability"), [(1.0, 1.0), (0.6, 0.7)])
+def test_plays_without_feedback_count_as_pending_information_that_halves_when_time_doubles(sd, edge_probability):
+    env = make_gaussian(means=MEANS, graph="cycle", sigma=sd, edge_probability=edge_probability).build(Streams(2, 2))
     player = INDEX.build(env.problem, Streams(2, 2))
-    sigma = env.problem.observation_sd
-    seen = [[] for _ in MEANS]
+    reference = ReferenceIndex(env.problem)
+    information_of_play = np.where(np.eye(len(MEANS)), 1.0, edge_probability) / env.sigma**2
 
     for t in range(1, 21):
         action = player.act(t)
         feedback = env.step(t, action)
-        for j, value in feedback.revealed(env.problem, action).of_replication(0).items():
-            seen[j].append((value, 1.0))
+        reference.update(t, action, feedback)
         player.update(t, action, feedback)
-
     assert not player.pending.any()
+
     pending = np.zeros(len(MEANS))
     for t in range(21, 80):
         pending *= 0.5 if t in (32, 64) else 1.0
+        reference.sweep(t, pending)
         arm = player.act(t)[0]
         assert player.act(t)[0] == arm  # a second call in a round adds nothing
         assert player.pending[:, 0] == pytest.approx(pending)
-        assert arm == compute_reference_index(seen, sigma, 1.0, t, bounded=False, u=pending).argmax(), f"round {t}"
-        pending += sigma[arm] ** -2.0
+        assert arm == (reference.m + reference.bonus).argmax(), f"round {t}"
+        pending += information_of_play[arm]
+
+
+def test_one_delayed_reward_removes_one_pending_play_and_ends_the_hold():
+    player = INDEX.build(Problem(n_arms=2, noise_sd=np.array([0.5, 0.25])), Streams(0, 2))
+    player.pending[1] = 3 / 0.25**2
+    player.rounds_left[:] = 9  # of arm 0
+
+    player.update(9, np.array([1, 0]), Feedback(np.ones(2), np.zeros(2)))
+
+    assert player.pending[1].tolist() == [2 / 0.25**2, 3 / 0.25**2]
+    assert player.rounds_left.tolist() == [0, 8]
 
 
 def test_delayed_feedback_clears_pending_information():
@@ -175,10 +258,10 @@ def test_delayed_feedback_clears_pending_information():
     ids=["batches", "lost feedback", "little noise", "low rates"],
 )
 def test_regret_is_below_version_1_on_hard_problems(env_spec, max_ratio):
-    assert (
-        simulate_regrets(env_spec, INDEX, 2000, 32).mean()
-        < max_ratio * simulate_regrets(env_spec, replace(INDEX, version=1), 2000, 32).mean()
-    )
+    current = simulate_regrets(env_spec, INDEX, 2000, 32)
+    former = simulate_regrets(env_spec, replace(INDEX, version=1), 2000, 32)
+
+    assert current.mean() < max_ratio * former.mean()
 
 
 def test_saved_policy_resumes_exactly(tmp_path):

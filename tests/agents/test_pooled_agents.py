@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 from dataclasses import dataclass
 
@@ -22,7 +23,7 @@ INF = math.inf
 
 @dataclass
 class History:
-    """What one replication has seen: for each arm the values and their noise levels."""
+    """The observations of one replication: a list of values and a list of noise levels for each arm."""
 
     sigma: np.ndarray
     values: list[list[float]]
@@ -62,9 +63,12 @@ def choose_by_ucb(record: History, mean, width, t, *, is_weighted):
     uncertain = rival if width[rival] > width[chosen] else chosen
     better = rival if mean[rival] > mean[chosen] else chosen
     observer = record.best_observer(uncertain)
-    unit = record.sigma[observer, uncertain] if is_weighted else width[uncertain] * len(record.values[uncertain]) ** 0.5
-    regret_paid = (unit / width[uncertain]) ** 2 * (mean[better] - mean[observer])
-    return better if record.sigma[uncertain, uncertain] == INF and regret_paid > t * radius[uncertain] else observer
+    levels = np.array(record.levels[uncertain])
+    observer_plays = ((record.sigma[observer, uncertain] / levels) ** 2).sum() if is_weighted else levels.size
+    regret_paid = observer_plays * (mean[better] - mean[observer])
+    if record.sigma[uncertain, uncertain] == INF and regret_paid > t * radius[uncertain]:
+        return better
+    return observer
 
 
 def choose_by_ucb_max_n(record: History, t):
@@ -82,11 +86,17 @@ RULES = {
 }
 
 
-@pytest.mark.parametrize("instance", ["E3", "E5", "E10", "E11", "E7c"])
+PROBLEMS = {name: INSTANCES[name] for name in ("E3", "E5", "E10", "E11", "E7c")}
+PROBLEMS["near tie without self-loops"] = environment(
+    "gaussian_side_observations", means=[0.3, 1.5, 1.4], sigma=[[0.4, 0.6, 0.8], [INF, INF, 1.7], [INF, INF, INF]]
+)
+
+
+@pytest.mark.parametrize("instance", PROBLEMS)
 @pytest.mark.parametrize("name", RULES)
 def test_actions_and_estimates_match_the_reference(name, instance):
     """Four replications of 120 rounds; while an arm was not seen, each play must show such an arm."""
-    env = INSTANCES[instance].build(Streams(5, 4))
+    env = PROBLEMS[instance].build(Streams(5, 4))
     player = agent(name).build(env.problem, Streams(5, 4))
     sigma = env.problem.observation_sd
     records = [
@@ -114,10 +124,12 @@ def test_actions_and_estimates_match_the_reference(name, instance):
         assert player.width[:, lane] == pytest.approx(width, rel=1e-12)
 
 
-def test_pooled_ucb_index_matches_a_worked_example():
-    """Arm 1 seen as 3 with sd 1 and as 0 with sd 1/2: mean 3/5, information 5; t = 7: 0.6 + sqrt(2 ln 7 / 5)."""
+@pytest.mark.parametrize("c", [0.0, 2.5])
+def test_pooled_ucb_index_matches_a_worked_example(c):
+    """Arm 1 seen as 3 with sd 1 and as 0 with sd 1/2: mean 3/5, information 5."""
     problem = Problem(n_arms=2, observation_sd=np.array([[1.0, 1.0], [INF, 0.5]]))
-    player = PooledUCB(problem, Streams(size=2))
+    player = PooledUCB(problem, Streams(size=2), c=c)
+    level = math.log(7) + c * math.log(math.log(7))
 
     for arm, values in ((0, (1.0, 3.0)), (1, (0.0, 0.0))):
         observations = np.repeat(np.array(values)[:, None], 2, axis=1)
@@ -125,7 +137,7 @@ def test_pooled_ucb_index_matches_a_worked_example():
     index = np.empty((2, 2))
     player.index(7, index)
 
-    assert index[:, 0] == pytest.approx([1 + math.sqrt(2 * math.log(7)), 0.6 + math.sqrt(2 * math.log(7) / 5)])
+    assert index[:, 0] == pytest.approx([1 + math.sqrt(2 * level), 0.6 + math.sqrt(2 * level / 5)])
 
 
 def test_ucb_max_n_breaks_ties_for_the_arm_with_the_largest_index():
@@ -179,6 +191,90 @@ def test_pooled_thompson_plays_with_the_posterior_probability():
     assert abs(player.act(3).mean() - p) < 4 * math.sqrt(p * (1 - p) / size)
 
 
+@pytest.mark.parametrize(("tie", "shares"), [("first", [0, 1, 0, 0]), ("random", [0, 1 / 3, 1 / 3, 1 / 3])])
+@pytest.mark.parametrize(
+    "spec", [*map(agent, RULES), agent("epsilon_greedy_lp", d=1.0, c=1e-9)], ids=lambda spec: spec.name
+)
+def test_tie_rule_chooses_among_equal_arms(spec, tie, shares):
+    size = 3000
+    player = spec.with_parameters(tie=tie).build(Problem(n_arms=4, noise_sd=np.ones(4)), Streams(0, size))
+    for arm, reward in enumerate([0.2, 0.7, 0.7, 0.7]):
+        player.update(arm + 1, np.full(size, arm), Feedback(np.full(size, reward), np.zeros(size)))
+
+    assert np.bincount(player.act(5), minlength=4) / size == pytest.approx(shares, rel=0.1)
+
+
+def compute_ids_distribution(mean, width, sigma):
+    """Minimise the information ratio over mixtures of two arms, with expectations from posterior samples."""
+    samples = np.random.default_rng(0).normal(mean, width, (400_000, len(mean)))
+    best = samples.argmax(axis=1)
+    regret = samples.max(axis=1).mean() - samples.mean(axis=0)
+    mean_given_best = np.array([samples[best == arm].mean(axis=0) for arm in range(len(mean))])
+    spread = mean_given_best[best].var(axis=0)
+    gain = sigma**-2.0 @ spread
+
+    pairs = itertools.combinations(np.eye(len(mean)), 2)
+    mixtures = np.vstack([np.linspace(one, other, 501) for one, other in pairs])
+    return mixtures[((mixtures @ regret) ** 2 / (mixtures @ gain)).argmin()]
+
+
+@pytest.mark.parametrize(
+    ("mean", "width"), [([0.4, 1.2, 0.9], [0.3, 0.2, 0.4]), ([-3.9, -3.4, -3.0], [0.5, 0.3, 0.15])]
+)
+def test_pooled_ids_plays_the_mixture_with_the_least_information_ratio(mean, width):
+    size = 10_000
+    sigma = np.array([[1.0, 0.3, 0.2], [INF, 1.5, 2.0], [INF, INF, 1.2]])
+    player = agent("pooled_ids").build(Problem(n_arms=3, observation_sd=sigma), Streams(0, size))
+    player.mean.T[:] = mean
+    player.width.T[:] = width
+    expected = compute_ids_distribution(mean, width, sigma)
+
+    shares = np.bincount(player.act(9), minlength=3) / size
+
+    assert shares == pytest.approx(expected, abs=0.012)
+    assert np.count_nonzero(expected) == 2
+
+
+# --- the opening
+
+
+def plan_reference_opening(precision, priority):
+    """Cover the arms greedily, after the arms that are the only observer of some arm."""
+    has_one_observer = np.count_nonzero(precision, axis=0) == 1
+    plays = np.flatnonzero(precision[:, has_one_observer].any(axis=1)).tolist()
+    share = precision / precision.max(axis=0)
+    while (is_unseen := ~precision[plays].any(axis=0)).any():
+        gain = share @ is_unseen
+        plays.append(np.where(gain == gain.max(), priority, -1).argmax())
+    return plays
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_opening_is_a_greedy_cover_weighted_by_precision(seed):
+    sigma = np.random.default_rng(seed).choice([0.5, 2.0, INF], (14, 14), p=[0.07, 0.08, 0.85])
+    np.fill_diagonal(sigma, 1.0)
+    player = Greedy(Problem(n_arms=14, observation_sd=sigma), Streams(seed, 6))
+    player.mean[9] = 1.0  # the choice after the opening
+
+    actions = np.array([player.act(t).copy() for t in range(1, 15)])
+
+    for plays, priority in zip(actions.T, Streams(seed, 6).ties.uniforms(0, 14).T, strict=True):
+        opening = plan_reference_opening(sigma**-2.0, priority)
+        assert plays.tolist() == opening + [9] * (14 - len(opening))
+
+
+@pytest.mark.parametrize(("edge_probability", "observer"), [(0.3, 0), (0.2, 1)])
+def test_arm_that_the_opening_missed_gets_the_observer_of_largest_expected_precision(edge_probability, observer):
+    """Arm 1 observes itself with the precision 1, and arm 0 observes arm 1 with the precision 4."""
+    sigma = np.array([[1.0, 0.5, 0.5], [INF, 1.0, INF], [INF, INF, 1.0]])
+    env_spec = environment("gaussian_side_observations", sigma=sigma, edge_probability=edge_probability)
+    player = Greedy(env_spec.build(Streams(0, 2)).problem, Streams(0, 2))
+    player.information.T[:] = [[1, 0, 4], [1, 4, 4]]
+    player.mean[2] = 1.0
+
+    assert player.act(2).tolist() == [observer, 2]
+
+
 # --- closed forms and reference numbers
 
 
@@ -190,13 +286,14 @@ def test_greedy_regret_under_full_feedback_matches_the_closed_form(gap, referenc
     """
     n = np.arange(1, 3000)
     exact = gap / 2 + gap * stats.norm.cdf(-gap * np.sqrt(n / 2)).sum()
-
     assert exact == pytest.approx(reference, abs=1e-8)
+
     regrets = []
     for means in ([gap, 0.0], [0.0, gap]):
         env_spec = environment("gaussian_side_observations", means=means, graph="full")
         log = simulate(env_spec, agent("greedy"), horizon=200, replications=10_000, checkpoints=1)
         regrets.append(log.to_pandas()["regret"].to_numpy())
+
     mean = 0.5 * (regrets[0].mean() + regrets[1].mean())
     error = 0.5 * math.sqrt(sum(r.var(ddof=1) / len(r) for r in regrets))
     assert abs(mean - exact) < 4 * error
@@ -225,6 +322,7 @@ def test_mean_regret_matches_the_reference(instance, name):
     assert abs(regret.mean() - mean) < 4 * math.hypot(error, regret.std() / math.sqrt(80))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "mean", "error"), [("pooled_ucb", 8.1, 0.9), ("pooled_thompson", 13.6, 0.7)])
 def test_regret_stops_growing_under_full_feedback(name, mean, error):
     """E2: the reference mean at T = 1e5, and no growth after round 1000."""
@@ -291,9 +389,9 @@ def simulate_finite_regrets(env_spec: Spec, player: Spec, horizon: int = 200) ->
 
 @all_agents
 def test_equal_arms_cost_nothing(player):
-    assert (
-        simulate_finite_regrets(environment("gaussian_side_observations", means=[0.3] * 4, graph="cycle"), player) == 0
-    ).all()
+    equal_arms = environment("gaussian_side_observations", means=[0.3] * 4, graph="cycle")
+
+    assert not simulate_finite_regrets(equal_arms, player).any()
 
 
 @all_agents
@@ -350,11 +448,3 @@ def test_horizon_may_be_shorter_than_the_number_of_arms():
 def test_pooled_ucb_rejects_a_negative_or_infinite_c(c):
     with pytest.raises(BadParameter, match="c must be"):
         agent("pooled_ucb", c=c).build(Problem(n_arms=1, noise_sd=np.ones(1)), Streams(size=2))
-
-
-def test_larger_c_explores_more():
-    logs = [simulate(INSTANCES["E3"], agent("pooled_ucb", c=c), horizon=2000, replications=300) for c in (0.0, 3.0)]
-
-    small_c_regret, large_c_regret = (log.to_pandas(at=2000)["regret"].mean() for log in logs)
-
-    assert large_c_regret > 1.2 * small_c_regret

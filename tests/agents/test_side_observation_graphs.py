@@ -18,7 +18,7 @@ from bandits.simulation.specs import Spec
 AGENTS = {
     entry.name: agent(entry.name, **getattr(entry.target, "examples", ({},))[-1])
     for entry in registry.entries("agent")
-    if ".side_observations." in entry.target.__module__ and entry.name != "each_observation"  # that is told no graph
+    if ".side_observations." in entry.target.__module__ and entry.name != "each_observation"  # a wrapper
 }
 DENSE = {"atsidakou", "lp_tracking", "ossb", "pooled_ids", "wgs"}
 NEED_EVERY_EDGE = {"epsilon_greedy_lp", "exp3_g", "exp3_set", "ucb_lp"}
@@ -80,10 +80,10 @@ def test_two_best_arms_that_observe_nothing_cost_less_than_linear_regret(name):
     """T^(2/3) is a factor of 4.6 for ten times the rounds."""
     env_spec = make_gaussian(means=[0.0, 1.0, 1.0], sigma=[[1.0] * 3, [None] * 3, [None] * 3])
 
-    assert (
-        simulate_regrets(env_spec, AGENTS[name], 5000, 32).mean()
-        < 6.5 * simulate_regrets(env_spec, AGENTS[name], 500, 32).mean()
-    )
+    early = simulate_regrets(env_spec, AGENTS[name], 500, 32)
+    late = simulate_regrets(env_spec, AGENTS[name], 5000, 32)
+
+    assert late.mean() < 6.5 * early.mean()
 
 
 @pytest.mark.parametrize("sd", [0.0, 1e-9, 1e-4])
@@ -126,9 +126,7 @@ def test_policy_file_without_a_version_goes_on_as_version_1(tmp_path):
 @pytest.mark.parametrize("name", sorted(AGENTS.keys() - DENSE))
 def test_sparse_graph_is_not_made_dense(name):
     """A matrix of 2,000 arms has 4 MB even as bools."""
-    simulate_regrets(
-        make_gaussian(graph="cycle", n_arms=70), AGENTS[name], 40, 2
-    )  # imports and compilation do not count
+    simulate_regrets(make_gaussian(graph="cycle", n_arms=70), AGENTS[name], 40, 2)  # import and compile beforehand
     env = make_gaussian(graph="cycle", n_arms=2000).build(Streams(0, 2))
     tracemalloc.start()
 
@@ -178,6 +176,7 @@ def test_agent_pools_the_revealed_observations_or_rejects_the_graph(name, env_sp
     env = env_spec.build(Streams(3, 4))
     player = AGENTS[name].build(env.problem, Streams(3, 4))
     counts, sums = np.zeros((2, 5, 4))
+
     for t in range(1, 61):
         action = player.act(t)
         feedback = env.step(t, action)
@@ -186,6 +185,7 @@ def test_agent_pools_the_revealed_observations_or_rejects_the_graph(name, env_sp
                 counts[arm, b] += 1
                 sums[arm, b] += value
         player.update(t, action, feedback)
+
     assert counts.all()
     assert player.information == pytest.approx(4 * counts)  # the precision is 1 / 0.5^2
     assert player.mean == pytest.approx(sums / counts)

@@ -9,10 +9,11 @@ import pytest
 from scipy.optimize import brentq, nnls
 from scipy.special import rel_entr
 
-from bandits import Policy, Streams, agent, environment, simulate
+from bandits import Feedback, Policy, Streams, agent, environment, simulate
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.recording.record import Record
+from bandits.theory.structured.pieces import list_candidates
 
 MEANS = [0.2, 0.5, 0.7, 0.6, 0.35, 0.3]
 SD = np.array([0.5, 0.3, 0.6, 0.4, 0.5, 0.7])
@@ -84,20 +85,49 @@ def test_imed_ub_plays_least_index_beside_leader(env_spec):
         assert any(arm in group and index[arm] <= index[group].min() + 1e-9 for group in groups)
 
 
-def test_osub_alternates_leader_and_local_kl_ucb():
+@pytest.mark.parametrize("opening", [False, True])
+def test_osub_alternates_leader_and_local_kl_ucb(opening):
     rounds_led = np.zeros(len(MEANS), int)
 
-    for t, arm, pulls, means in trace_rounds(GAUSSIAN, agent("osub", c=2.0, exploration=0.8)):
-        if t == 1:
+    for t, arm, pulls, means in trace_rounds(GAUSSIAN, agent("osub", c=2.0, exploration=0.8, opening=opening)):
+        if t <= (len(MEANS) if opening else 1):
+            assert pulls[arm] == 0
             continue
+
         leader = means.argmax()
         rounds_led[leader] += 1
 
         level = 0.8 * compute_exploration_level(rounds_led[leader], 2.0)
         index = np.where(pulls > 0, means + SD * np.sqrt(2 * level / np.maximum(pulls, 1)), np.inf)
-        allowed = [leader] if rounds_led[leader] % 4 == 1 else [leader, *NEIGHBOURS[leader]]
+        is_leaders_turn = rounds_led[leader] % 4 == 1  # the tree's largest degree is 3
+        allowed = [leader] if is_leaders_turn else [leader, *NEIGHBOURS[leader]]
         assert arm in allowed
         assert index[arm] == index[allowed].max()
+
+
+@pytest.mark.parametrize("name", ["imed_ub", "osub"])
+def test_search_without_opening_starts_anywhere_and_stays_beside_the_leader(name):
+    player = agent(name).build(GAUSSIAN.build(Streams()).problem, Streams(0, 60))
+    start = player.act(1).copy()
+    plays = [start]
+
+    for t in range(1, 9):
+        reward = np.where(plays[-1] == start, -1.0, -2.0)
+        player.update(t, plays[-1], Feedback(reward, np.zeros(60)))
+        plays.append(player.act(t + 1).copy())
+
+    assert set(start) == set(range(len(MEANS)))
+    assert [set(arms) for arms in np.transpose(plays)] == [{arm, *NEIGHBOURS[arm]} for arm in start]
+
+
+@pytest.mark.parametrize(("t", "arm"), [(1618, 2), (1619, 4)])
+def test_ckl_ucb_forces_log_log_t_plays(t, arm):
+    """log(log(t)) passes 2 at t = 1618.2."""
+    player = agent("ckl_ucb").build(GAUSSIAN.build(Streams()).problem, Streams(0, 2))
+    player.pulls.T[:] = [9, 9, 9, 9, 2, 9]
+    player.mean[2] = 50.0
+
+    assert player.act(t).tolist() == [arm, arm]
 
 
 @both_families
@@ -126,25 +156,38 @@ def project(rows, limits, means, weights):
     return means - residual[:-1] / residual[-1] / np.sqrt(weights)
 
 
+def compute_index_terms(closest, distance, leader, weights, counts, precision, c):
+    """Return the sum that divides H, and each rival's term in the bonus of each arm."""
+    fit = closest[leader]
+    overlap = 0.0
+    worth = {}
+    for j in closest.keys() - {leader}:
+        shift = closest[j] - fit
+        gap = fit[leader] - fit[j]
+        if weights @ shift**2 < 1e-12:  # the limit in which only the rival moves
+            shift = np.eye(fit.size)[j]
+            gap = 1.0
+
+        separation = weights @ shift**2  # A
+        gain = precision @ shift**2  # G
+        u = ((weights * shift**2 / separation) ** 2 / np.maximum(counts, 1)).sum()
+        evidence = distance[j] - distance[leader]
+        z = math.sqrt(max(evidence / (1 + c * u), evidence - 10))
+        q = math.exp(-(z**2) / 2) if evidence <= 70 else 0.0
+
+        overlap += q / (4 + 4 * z)
+        worth[j] = 0.2 * q * gap / math.sqrt(separation) * gain / (separation + gain)
+    return overlap, worth
+
+
 def compute_structured_index(problem, means, counts, t, a, c):
     weights = counts / SD**2
-    closest = np.array([project(*problem.structure.describe_piece(j), means, weights) for j in range(len(means))])
-    distance = (closest - means) ** 2 @ weights
-    leader = distance.argmin()
-    fit = closest[leader]
-    is_rival = np.arange(len(means)) != leader
+    closest = {j: project(*problem.structure.describe_piece(j), means, weights) for j in range(len(means))}
+    distance = {j: weights @ (x - means) ** 2 for j, x in closest.items()}
+    leader = min(distance, key=distance.get)
 
-    squares = (closest[is_rival] - fit) ** 2
-    separation = squares @ weights
-    gain = problem.observation_sd**-2.0 @ squares.T
-    concentration = (weights * squares / separation[:, None]) ** 2 @ (1 / counts)
-    evidence = distance[is_rival] - distance[leader]
-    z = np.sqrt(np.maximum(evidence / (1 + c * concentration), evidence - 10))
-    q = np.exp(-(z**2) / 2)
-
-    horizon = a * t / max(1, (q / (4 + 4 * z)).sum())
-    price = 0.2 * q * (fit[leader] - fit[is_rival]) / np.sqrt(separation)
-    return fit + horizon * (gain / (separation + gain)) @ price
+    overlap, worth = compute_index_terms(closest, distance, leader, weights, counts, problem.observation_sd**-2.0, c)
+    return closest[leader] + a * t / max(1, overlap) * sum(worth.values())
 
 
 def test_structured_index_plays_largest_index():
@@ -163,6 +206,111 @@ def test_structured_index_plays_largest_index():
 
     np.testing.assert_array_equal(action[lanes], np.argmax(indices, axis=1))
     assert len(set(action[lanes])) == len(MEANS)
+
+
+class LazyReference:
+    """`structured_index` for one replication, with the half-spaces that stand in for projections."""
+
+    def __init__(self, structure, a=0.8, c=4.0):
+        self.structure = structure
+        self.a = a
+        self.c = c
+        self.features = np.eye(len(MEANS)) if structure.features is None else structure.features
+        self.candidates = list_candidates(structure)
+        self.half_spaces = dict.fromkeys(self.candidates, (np.zeros((1, len(MEANS))), np.zeros(1)))
+
+    def decide(self, t, means, weights, counts, precision):
+        """Return the arm to play, and each arm's bonus per unit of H."""
+        basis = np.linalg.qr(np.sqrt(weights)[:, None] * self.features)[0] / np.sqrt(weights)[:, None]
+        coordinates = basis.T @ (weights * means)
+        centre = basis @ coordinates  # the least-squares fit of the features
+        closest = {}
+        distance = {}
+        stale = set(self.candidates)
+
+        def measure(j, rows, limits):
+            closest[j] = basis @ project(rows @ basis, limits + 1e-12, coordinates, 1.0)
+            distance[j] = weights @ (closest[j] - centre) ** 2
+
+        def renew(j):
+            measure(j, *self.structure.describe_piece(j))
+            normal = (weights * (centre - closest[j]))[None]
+            self.half_spaces[j] = normal, normal @ closest[j]
+            stale.remove(j)
+
+        for j in self.candidates:
+            measure(j, *self.half_spaces[j])
+        leader = self.candidates[t % len(self.candidates)]
+        while leader in stale:
+            renew(leader)
+            leader = min([leader, *self.candidates], key=distance.get)
+            least, second = sorted(distance.values())[:2]
+            assert second == 0 or second - least > 1e-9, "rounding decides this round: choose another problem"
+
+        while True:
+            overlap, worth = compute_index_terms(closest, distance, leader, weights, counts, precision, self.c)
+            bonus = sum(worth.values())
+            arm = (closest[leader] + self.a * t / max(1, overlap) * bonus).argmax()
+            stale_worth = {j: worth[j][arm] for j in stale}
+            if sum(stale_worth.values()) <= bonus[arm] / 2:
+                return arm, bonus
+            renew(max(stale_worth, key=stale_worth.get))
+
+
+def estimate_means_and_weights(totals, counts, reward_range):
+    """Return the means, the weights w, and the variance of one observation of each arm."""
+    is_observed = counts > 0
+    means = totals / np.maximum(counts, 1)
+    variance = SD**2
+    sd = SD.max()
+    if reward_range is not None:
+        low, high = reward_range
+        x = ((means + 2 * means[is_observed].max()) / 3 - low) / (high - low)
+        x = (counts * x + 0.5) / (counts + 1)
+        variance = (high - low) ** 2 * x * (1 - x)
+        sd = (high - low) / 2
+
+    weights = np.where(is_observed, counts / variance, 1e-3 / (np.ptp(means[is_observed]) + sd) ** 2)
+    means[~is_observed] = means[is_observed].min() - 0.1 * sd
+    return means, weights, variance
+
+
+@pytest.mark.parametrize(
+    ("env_spec", "reward_range", "parameters"),
+    [
+        (GAUSSIAN, None, {}),
+        (GAUSSIAN, (-2.0, 3.0), {"a": 0.6, "c": 9.0}),
+        (ON_GRAPH.with_parameters(lipschitz=None, unimodal=False), None, {"a": 2.7, "c": 2.5}),
+        (LINEAR.with_parameters(high=None), None, {}),
+    ],
+    ids=["gaussian", "bounded", "graph", "linear"],
+)
+def test_structured_index_matches_the_lazy_reference_in_every_round(env_spec, reward_range, parameters):
+    env = env_spec.build(Streams(4, 2))
+    problem = env.problem.replace(reward_range=reward_range, noise_sd=None) if reward_range else env.problem
+    player = agent("structured_index", **parameters).build(problem, Streams(4, 2, used=1))
+    reference = LazyReference(problem.structure, **parameters)
+    sees = np.isfinite(problem.observation_sd) if problem.has_side_observations else np.eye(len(MEANS))
+    pulls, totals = np.zeros((2, len(MEANS)))
+    opening = [0, 1, 2, 5]  # avoids the ties of the first rounds, and leaves an arm unobserved
+    held_until = 0
+
+    for t in range(1, 121):
+        if opening:
+            arm = opening.pop()
+        elif t <= held_until:
+            assert player.act(t)[0] == arm, f"round {t}"
+        else:
+            means, weights, variance = estimate_means_and_weights(totals, pulls @ sees, reward_range)
+            arm, bonus = reference.decide(t, means, weights, pulls @ sees, sees / variance)
+            held_until = t + pulls[arm] // 10
+            assert player.act(t)[0] == arm, f"round {t}"
+            assert player._scratch.bonus == pytest.approx(bonus, rel=1e-5), f"round {t}"
+
+        feedback = env.step(t, np.full(2, arm))
+        player.update(t, np.full(2, arm), feedback)
+        pulls[arm] += 1
+        totals += feedback.observations[:, 0] if problem.has_side_observations else sees[arm] * feedback.reward[0]
 
 
 @pytest.mark.parametrize(

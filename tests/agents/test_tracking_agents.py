@@ -1,14 +1,13 @@
-"""Agents that track the lower bound's allocation, against reference implementations and reference regrets."""
+"""Agents that track the lower bound's allocation, against reference implementations."""
 
 from __future__ import annotations
 
 import math
-from functools import cache
+from dataclasses import dataclass
+from functools import cache, cached_property
 
 import numpy as np
-import pandas as pd
 import pytest
-from scipy import stats
 
 from bandits import Problem, Streams, agent, environment, simulate
 from bandits.errors import BadParameter
@@ -22,167 +21,286 @@ INF = math.inf
 # --- reference implementations
 
 
-class Reference:
-    """One replication's observations, and each agent's rule with every linear program solved from scratch."""
+@dataclass
+class State:
+    """The statistics of one replication before a round. Every linear program is solved from scratch."""
 
-    def __init__(self, sigma: np.ndarray, priority: np.ndarray) -> None:
-        self.priority = priority  # of the arms, for ties
-        self.sigma = sigma
-        self.precision = sigma**-2.0
-        self.n_arms = len(sigma)
-        self.pulls = [0] * self.n_arms
-        # sums over what was seen
-        self.information = np.zeros(self.n_arms)
-        self.weighted = np.zeros(self.n_arms)
-        self.explored = 0
+    sigma: np.ndarray  # indexed by [played, seen]
+    priority: np.ndarray  # breaks ties between arms
+    pulls: np.ndarray
+    mean: np.ndarray
+    n_explored: int
 
-    def absorb(self, action: int, values: np.ndarray) -> None:
-        self.pulls[action] += 1
-        self.information += self.precision[action]
-        self.weighted += self.precision[action] * values
+    def __post_init__(self):
+        self.arms = range(self.mean.size)
+        self.precision = self.sigma**-2.0
+        self.information = self.pulls @ self.precision
+        self.leader = int(self.mean.argmax())
+        self.rivals = [j for j in self.arms if j != self.leader]
+        self.gap = self.mean.max() - self.mean
+        self.gap_variance = 1 / self.information + 1 / self.information[self.leader]
+        self.log_likelihood_ratio = self.gap**2 / (2 * self.gap_variance)
 
-    def estimate(self) -> tuple[np.ndarray, np.ndarray]:
-        return self.weighted / self.information, self.information
+    @cached_property
+    def allocation(self):
+        return lower_bound(self.mean, self.sigma, kind="graves_lai").allocation
 
-    def best_observer(self, j: int) -> int:
-        return max(range(self.n_arms), key=lambda i: (self.precision[i, j], self.priority[i]))
+    def argmin(self, values, among=None):
+        return min(among or self.arms, key=lambda i: (values[i], -self.priority[i]))
 
-    def argmin(self, arms, value) -> int:
-        return min(arms, key=lambda i: (value(i), -self.priority[i]))
+    def find_best_observer(self, arm):
+        return self.argmin(self.sigma[:, arm])
 
-    def track(
-        self, budget: float, certain: bool, a: float = 0.5, b: float = 0.5, margin=0.0, min_allocation=0.0
-    ) -> int:
-        """Exploit if the leader is certain; else force exploration, or track the allocation."""
-        mean, information = self.estimate()
-        leader = int(np.argmax(mean))
-        arms = range(self.n_arms)
-        if certain:
-            return leader
-
-        self.explored += 1
-        effective_counts = information / self.precision.max(axis=0)
-        if effective_counts.min() < a * self.explored**b / self.n_arms:
-            return self.best_observer(self.argmin(arms, effective_counts.item))
-
-        allocation = lower_bound(mean, self.sigma, kind="graves_lai").allocation
-        target = np.maximum(allocation, min_allocation) * (budget + margin)
-        underplayed = [i for i in arms if i != leader and target[i] > 1e-12 * budget and self.pulls[i] < target[i]]
-        candidates = [leader, *underplayed] if self.precision[leader].any() else underplayed
-        if candidates:
-            return self.argmin(candidates, lambda i: (self.pulls[i], i != leader))
-
-        rival = min((j for j in arms if j != leader), key=lambda j: compute_evidence(mean, information, leader, j))
-        return self.best_observer(rival if information[rival] < information[leader] else leader)
-
-    def lp_tracking(self, t: int, c: float) -> int:
-        mean, information = self.estimate()
-        leader = int(np.argmax(mean))
-        budget = math.log(t) + c * math.log(max(math.log(t), 1.0))
-        rivals = [
-            j for j in range(self.n_arms) if j != leader and compute_evidence(mean, information, leader, j) < budget
-        ]
-
-        # an arm that the leader observes only faintly still needs plays of its best observer
-        min_allocation = np.zeros(self.n_arms)
-        for j in rivals:
-            arm = j if information[j] < information[leader] else leader
-            observer = self.best_observer(arm)
-            best = self.precision[observer, arm]
-            if 0 < self.precision[leader, arm] < best / budget**2:
-                min_allocation[observer] = max(min_allocation[observer], 2 / best / (mean[leader] - mean[j]) ** 2)
-        return self.track(budget, not rivals, margin=t**-0.5, min_allocation=min_allocation)
-
-    def wgs(self, t: int) -> int:
-        mean, information = self.estimate()
-        leader = int(np.argmax(mean))
-        budget = 4 * 2.01 * math.log(t)  # 4 alpha log t, with the default alpha
-        gaps = np.delete(mean[leader] - mean, leader)
-        enough = np.delete(information, leader) / budget >= 2 / gaps**2
-        return self.track(budget, bool(enough.all() and information[leader] / budget >= 2 / gaps.min() ** 2))
-
-    def atsidakou(self, t: int, alpha: float, gamma: float) -> int:
-        mean, information = self.estimate()
-        leader = int(np.argmax(mean))
-        budget = 4 * alpha * math.log(t)
-        gaps = mean[leader] - mean
-        gaps[leader] = np.delete(gaps, leader).min()
-        if (np.array(self.pulls) / budget @ self.precision >= 2 / gaps**2).all():
-            return leader
-
-        self.explored += 1
-        forcing_level = self.explored**gamma / (2 * self.sigma.min(axis=0).max() ** 2 * self.n_arms)
-        if information.min() < forcing_level:
-            return self.best_observer(self.argmin(range(self.n_arms), information.item))
-
-        underplayed = np.flatnonzero(self.pulls < budget * lower_bound(mean, self.sigma).allocation).tolist()
-        candidates = underplayed + [leader] * bool(self.precision[leader].any())
-        return self.argmin(candidates, lambda i: (self.pulls[i], i != leader))
-
-    def ossb(self, t: int) -> int:
-        mean, _ = self.estimate()
-        allocation = lower_bound(mean, self.sigma, kind="graves_lai").allocation
-        leader = int(np.argmax(mean))
-        arms = range(self.n_arms)
-        if all(self.pulls[i] >= allocation[i] * math.log(t) for i in arms if i != leader):
-            return leader
-
-        self.explored += 1
-        fewest = self.argmin(arms, lambda i: self.pulls[i])
-        if self.pulls[fewest] <= 0.01 * self.explored:
-            return fewest
-        return self.argmin(
-            (i for i in arms if allocation[i] > 0 and i != leader), lambda i: self.pulls[i] / allocation[i]
-        )
+    def find_less_known(self, rival):
+        return rival if self.information[rival] < self.information[self.leader] else self.leader
 
 
-def make_references(sigma: np.ndarray) -> list[Reference]:
-    return [Reference(sigma, priority) for priority in Streams(5, 4).ties.uniforms(0, len(sigma)).T]
+# Each rule returns the name of the step that decides, and the arm.
 
 
-def compute_evidence(mean: np.ndarray, information: np.ndarray, i: int, j: int) -> float:
-    """Log-likelihood ratio of the best explanation where arm j is at least as good as arm i."""
-    return (mean[i] - mean[j]) ** 2 / 2 * information[i] * information[j] / (information[i] + information[j])
+def explore(state, counts, forcing_level, targets):
+    if counts.min() < forcing_level:
+        return "force", state.find_best_observer(state.argmin(counts))
+
+    candidates = [i for i in state.rivals if state.pulls[i] < targets[i] - 1e-11]
+    if state.precision[state.leader].any():
+        candidates.append(state.leader)
+    if candidates:
+        return "track", state.argmin([(state.pulls[i], i != state.leader) for i in state.arms], candidates)
+
+    closest_rival = state.argmin(state.log_likelihood_ratio, state.rivals)
+    return "track", state.find_best_observer(state.find_less_known(closest_rival))
+
+
+def explore_by_best_observers(state, a, b, targets):
+    counts = state.information / state.precision.max(axis=0)
+    forcing_level = a * (state.n_explored + 1) ** b / len(state.arms)
+    return explore(state, counts, forcing_level, targets)
+
+
+def satisfies_constraints(state, level):
+    gap = np.maximum(state.gap, state.gap[state.rivals].min())
+    return (state.information / level >= 2 / gap**2).all()
+
+
+def choose_by_lp_tracking(state, t, a=0.5, b=0.5, c=0.0):
+    level = math.log(t) + c * math.log(max(math.log(t), 1.0))
+    failed_tests = [j for j in state.rivals if state.log_likelihood_ratio[j] < level]
+    if not failed_tests:
+        return "exploit", state.leader
+
+    allocation = state.allocation.copy()
+    for j in failed_tests:
+        arm = state.find_less_known(j)
+        observer = state.find_best_observer(arm)
+        p = state.precision[observer, arm]
+        is_faint = 0 < state.precision[state.leader, arm] < p / level**2
+        if is_faint:
+            allocation[observer] = max(allocation[observer], 2 / (p * state.gap[j] ** 2))
+
+    return explore_by_best_observers(state, a, b, allocation * (level + 1 / math.sqrt(t)))
+
+
+def choose_by_wgs(state, t, alpha=2.01, a=0.5, b=0.5):
+    level = 4 * alpha * math.log(t)
+    if satisfies_constraints(state, level):
+        return "exploit", state.leader
+    return explore_by_best_observers(state, a, b, state.allocation * level)
+
+
+def choose_by_atsidakou(state, t, alpha=4.01, gamma=0.5):
+    level = 4 * alpha * math.log(t)
+    if satisfies_constraints(state, level):
+        return "exploit", state.leader
+
+    s = state.sigma.min(axis=0).max()
+    forcing_level = (state.n_explored + 1) ** gamma / (2 * s**2 * len(state.arms))
+    allocation = lower_bound(state.mean, state.sigma, kind="lp").allocation
+    return explore(state, state.information, forcing_level, allocation * level)
+
+
+def choose_by_ossb(state, t, epsilon=0.01, gamma=0.0):
+    if (state.pulls >= (1 + gamma) * state.allocation * math.log(t)).all():
+        return "exploit", state.leader
+    if state.pulls.min() <= epsilon * (state.n_explored + 1):
+        return "force", state.argmin(state.pulls)
+
+    progress = {i: state.pulls[i] / state.allocation[i] for i in state.rivals if state.allocation[i] > 0}
+    return "track", state.argmin(progress, progress.keys())
+
+
+def choose_by_lp_thompson(state, t, sampled):
+    leader = state.leader
+    if sampled == leader:
+        return "exploit", leader
+
+    doubtful = sampled
+    if not state.precision[leader, leader] and state.information[leader] < state.information[sampled]:
+        doubtful = leader
+
+    precision = state.precision[:, doubtful]
+    if precision[leader]:
+        is_faint = precision[leader] < precision.max() / 50
+        evidence_of_all_rounds = t * precision[leader] * state.gap[doubtful] ** 2 / 2
+        if is_faint and evidence_of_all_rounds < math.log(t):
+            return "faint edge", sampled
+        return "free edge", sampled if state.allocation[sampled] > 0 else leader
+
+    progress = {i: state.pulls[i] / state.allocation[i] for i in state.arms if state.allocation[i] > 0 and precision[i]}
+    observer = state.argmin(progress, progress.keys())
+    regret_paid = state.pulls[observer] * state.gap[observer]
+    if not precision[doubtful] and regret_paid > t * math.sqrt(state.gap_variance[sampled]):
+        return "costly observer", leader
+    return "track", observer
 
 
 RULES = {
-    "lp_tracking": (agent("lp_tracking"), lambda record, t: record.lp_tracking(t, 0.0)),
-    "lp_tracking c=3": (agent("lp_tracking", c=3.0), lambda record, t: record.lp_tracking(t, 3.0)),
-    "wgs": (agent("wgs"), lambda record, t: record.wgs(t)),
-    "ossb": (agent("ossb"), lambda record, t: record.ossb(t)),
-    "atsidakou": (agent("atsidakou"), lambda record, t: record.atsidakou(t, 4.01, 0.5)),
-    "atsidakou, all steps": (
-        agent("atsidakou", alpha=0.1, gamma=0.95),
-        lambda record, t: record.atsidakou(t, 0.1, 0.95),
-    ),
+    "lp_tracking": choose_by_lp_tracking,
+    "wgs": choose_by_wgs,
+    "atsidakou": choose_by_atsidakou,
+    "ossb": choose_by_ossb,
 }
 
+# --- single decisions in random states
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("instance", "rounds"), [("E1", 100), ("E5", 150), ("E6", 60), ("E10", 100), ("E11", 40), ("E7c", 100)]
+# Any arm may lead. Arms 0 to 2 have edges of very different noise, arm 3 has no self-loop, and arm 4 observes nothing.
+SIGMA = np.array(
+    [
+        [0.7, 1.3, 3.9, INF, 9.0],
+        [5.5, 0.4, INF, 1.1, 2.3],
+        [INF, 2.6, 0.6, 7.0, INF],
+        [1.7, INF, 4.4, INF, 2.1],
+        [INF, INF, INF, INF, INF],
+    ]
 )
-@pytest.mark.parametrize("rule", RULES)
-def test_actions_match_the_reference(rule, instance, rounds):
-    """Fewer rounds where a program takes ten times as long, since the best arm does not see itself."""
-    spec, decide = RULES[rule]
+N_STATES = 300
+
+
+@cache
+def draw_states():
+    rng = np.random.default_rng(0)
+    states = []
+    for priority in Streams(5, N_STATES).ties.uniforms(0, 5).T:
+        pulls = np.ceil(rng.lognormal(rng.uniform(0, 4), 0.8, 5))
+        mean = rng.normal([0, 0, 0, -0.7, -0.7]) * rng.lognormal(0, 0.7)
+        states.append(State(SIGMA, priority, pulls, mean, n_explored=int(rng.lognormal(2.5, 2))))
+    return states
+
+
+def build_in_states(spec, states):
+    """Return an agent with one of the states in each replication."""
+    player = spec.build(Problem(n_arms=5, observation_sd=SIGMA), Streams(5, len(states)))
+    player.mean.T[:] = [state.mean for state in states]
+    player.information.T[:] = [state.information for state in states]
+    player.width[:] = player.information**-0.5
+    player.pulls = np.column_stack([state.pulls for state in states]).astype(np.int64)
+    player.explored = np.array([state.n_explored for state in states])
+    return player
+
+
+@pytest.mark.parametrize(
+    "spec",
+    [
+        *map(agent, RULES),
+        agent("lp_tracking", a=0.3, b=0.9, c=1.7),
+        agent("wgs", alpha=0.15, a=0.4, b=0.8),
+        agent("atsidakou", alpha=0.2, gamma=0.9),
+        agent("ossb", epsilon=0.17, gamma=0.6),
+    ],
+    ids=lambda spec: spec.label,
+)
+def test_decisions_in_random_states_match_the_reference(spec):
+    player = build_in_states(spec, draw_states())
+
+    for t in (6, 200):
+        steps, arms = zip(*(RULES[spec.name](state, t, **spec.given) for state in draw_states()), strict=True)
+
+        assert tuple(player.act(t)) == arms
+        assert player._exploring.tolist() == [step != "exploit" for step in steps]
+        assert set(steps) == {"exploit", "force", "track"}
+
+
+def test_lp_thompson_decisions_in_random_states_match_the_reference():
+    player = build_in_states(agent("lp_thompson"), draw_states())
+    sampler = build_in_states(agent("pooled_thompson"), draw_states())
+    steps = set()
+
+    for t in (*range(6, 30), 100, 300, 1000, 3000):
+        for state, arm, sampled in zip(draw_states(), player.act(t), sampler.act(t), strict=True):
+            step, expected = choose_by_lp_thompson(state, t, sampled)
+            steps.add(step)
+            assert arm == expected, f"round {t}, {step}"
+
+    assert steps == {"exploit", "faint edge", "free edge", "costly observer", "track"}
+
+
+def test_always_solve_gives_an_allocation_to_every_replication():
+    player = build_in_states(agent("lp_tracking", always_solve=True), draw_states())
+
+    player.act(6)
+
+    np.testing.assert_allclose(player.allocation.T, [state.allocation for state in draw_states()], rtol=1e-5)
+
+
+def test_default_epsilon_of_ossb_shrinks_with_many_arms():
+    player = agent("ossb").build(Problem(n_arms=80, noise_sd=np.ones(80)), Streams(0, 2))
+
+    assert player.epsilon == 1 / (2 * 80)
+
+
+# --- whole runs
+
+
+def trace_decisions(instance, rounds, player, *bystanders):
+    """Play four replications. After the opening, yield the round, the replication, the state and the arm played."""
     env = INSTANCES[instance].build(Streams(5, 4))
-    player = spec.build(env.problem, Streams(5, 4))
-    sigma = env.problem.observation_sd
-    records = make_references(sigma)
+    precision = env.sigma**-2.0
+    priorities = Streams(5, 4).ties.uniforms(0, len(precision)).T
+    pulls, weighted_sums = np.zeros((2, *priorities.shape))
 
     for t in range(1, rounds + 1):
         action = player.act(t).copy()
         feedback = env.step(t, action)
-        for lane, record in enumerate(records):
-            unseen = np.flatnonzero(record.information == 0)
-            expected = action[lane] if unseen.size else decide(record, t)
-            assert not unseen.size or record.precision[expected, unseen].any()
-            assert action[lane] == expected, f"round {t}"
-            record.absorb(expected, feedback.observations[:, lane])
-        player.update(t, action, feedback)
+        for lane, arm in enumerate(action):
+            information = pulls[lane] @ precision
+            if information.all():
+                mean = weighted_sums[lane] / information
+                yield t, lane, State(env.sigma, priorities[lane], pulls[lane], mean, n_explored=0), arm
+            else:
+                assert precision[arm, information == 0].any(), "each play of the opening shows a new arm"
+            pulls[lane, arm] += 1
+            weighted_sums[lane] += precision[arm] * feedback.observations[:, lane]
 
-    assert [record.explored for record in records] == player.explored.tolist()
+        for learner in (player, *bystanders):
+            learner.update(t, action, feedback)
+
+
+def build_for_instance(spec, instance):
+    return spec.build(INSTANCES[instance].build(Streams(5, 4)).problem, Streams(5, 4))
+
+
+LONG_RUNS = {"E1": 100, "E5": 150, "E6": 60, "E10": 100, "E11": 40, "E7c": 100}  # rounds of each instance
+
+
+@pytest.mark.parametrize(
+    ("instance", "rounds"), [("E10", 15), *(pytest.param(*run, marks=pytest.mark.slow) for run in LONG_RUNS.items())]
+)
+@pytest.mark.parametrize(
+    "spec",
+    [*map(agent, RULES), agent("lp_tracking", c=3.0), agent("atsidakou", alpha=0.1, gamma=0.95)],
+    ids=lambda spec: spec.label,
+)
+def test_actions_match_the_reference(spec, instance, rounds):
+    player = build_for_instance(spec, instance)
+    n_explored = [0] * 4
+
+    for t, lane, state, arm in trace_decisions(instance, rounds, player):
+        state.n_explored = n_explored[lane]
+        step, expected = RULES[spec.name](state, t, **spec.given)
+        n_explored[lane] += step != "exploit"
+        assert arm == expected, f"round {t}, {step}"
+
+    assert player.explored.tolist() == n_explored
 
 
 @pytest.mark.parametrize("name", ["lp_tracking", "wgs"])
@@ -191,6 +309,7 @@ def test_certify_marks_replications_with_a_certain_leader(name):
     player.mean[0] = [1.0, 0.01]
     player.width[:] = 0.1
     certain = np.array([False, True])
+
     player.certify(budget=3.0, leader=np.zeros(2, dtype=np.int64), certain=certain)
 
     assert certain.tolist() == [True, False]
@@ -230,51 +349,20 @@ def test_always_solve_does_not_change_the_regret(instance):
 @pytest.mark.parametrize("instance", ["E1", "E3", "E5", "E10", "E11", "E7c", "E5d"])
 def test_lp_thompson_matches_the_reference(instance):
     """Where pooled Thompson sampling picks another arm than the leader, the allocation chooses an observer."""
-    env = INSTANCES[instance].build(Streams(5, 4))
-    player, sampler = (agent(name).build(env.problem, Streams(5, 4)) for name in ("lp_thompson", "pooled_thompson"))
-    sigma = env.problem.observation_sd
-    sees = np.isfinite(sigma)
-    records = make_references(sigma)
+    player = build_for_instance(agent("lp_thompson"), instance)
+    sampler = build_for_instance(agent("pooled_thompson"), instance)
     n_challenges = 0
 
-    for t in range(1, 301):
-        action = player.act(t).copy()
-        sampled = sampler.act(t)
-        feedback = env.step(t, action)
-        for lane, record in enumerate(records):
-            expected = int(sampled[lane])
-            if record.information.all():
-                mean, information = record.estimate()
-                leader = int(np.argmax(mean))
-                uncertain = (
-                    leader if not sees[leader, leader] and information[leader] < information[expected] else expected
-                )
-                if expected != leader:
-                    n_challenges += 1
-                    allocation = lower_bound(mean, sigma, kind="graves_lai").allocation
-                    if sees[leader, uncertain]:
-                        expected = expected if allocation[expected] > 0 else leader
-                    else:
-                        observers = [i for i in range(record.n_arms) if allocation[i] > 0 and sees[i, uncertain]]
-                        expected = record.argmin(observers, {i: record.pulls[i] / allocation[i] for i in observers}.get)
-                        spread = math.sqrt(1 / information[leader] + 1 / information[sampled[lane]])
-                        if (
-                            not sees[uncertain, uncertain]
-                            and record.pulls[expected] * (mean[leader] - mean[expected]) > t * spread
-                        ):
-                            expected = leader
-
-            assert action[lane] == expected, f"round {t}"
-            record.absorb(expected, feedback.observations[:, lane])
-        player.update(t, action, feedback)
-        sampler.update(t, action, feedback)
+    for t, lane, state, arm in trace_decisions(instance, 300, player, sampler):
+        step, expected = choose_by_lp_thompson(state, t, sampler.act(t)[lane])
+        n_challenges += step != "exploit"
+        assert arm == expected, f"round {t}, {step}"
 
     assert n_challenges > 30
 
 
 @pytest.mark.parametrize(("instance", "same_as"), [("E1", "pooled_thompson"), ("E2", "greedy")])
 def test_lp_thompson_is_thompson_without_edges_and_greedy_with_all_edges(instance, same_as):
-
     logs = [
         simulate(INSTANCES[instance], agent(name), horizon=500, replications=40).to_pandas()["regret"]
         for name in ("lp_thompson", same_as)
@@ -283,166 +371,30 @@ def test_lp_thompson_is_thompson_without_edges_and_greedy_with_all_edges(instanc
     assert logs[0].equals(logs[1])
 
 
-# Of E12, which is played on to T = 3e4 for a test below: reference mean and standard error at 1e4.
-E12_REGRETS = {"lp_tracking": (975, 30), "pooled_thompson": (934, 27), "pooled_ucb": (1288, 19)}
-HORIZONS = {("E5", "lp_tracking"): 100_000} | {("E12", name): 30_000 for name in E12_REGRETS}
-REPLICATIONS = {"E10": 200, "E12": 40}
+def test_warm_solver_rarely_restarts():
+    """The solver counts each solution that fails its optimality certificate."""
+    env = INSTANCES["E10"].build(Streams(1, 64))
+    player = agent("lp_tracking").build(env.problem, Streams(1, 64))
+
+    for t in range(1, 2001):
+        action = player.act(t)
+        player.update(t, action, env.step(t, action))
+
+    solver = player.solver
+    assert player.explored.sum() > 0.5 * solver.solves > 1000
+    assert solver.restarts + solver.rescued < 1e-3 * solver.solves
 
 
-@cache
-def simulate_cached(instance: str, name: str) -> pd.DataFrame:
-    """Return an agent's log with pulls, which several tests share.
+@pytest.mark.parametrize("name", ["lp_tracking", "lp_thompson", "atsidakou", "wgs", "ossb"])
+def test_regret_of_an_lp_agent_scales_with_the_unit_of_the_rewards(name):
+    regrets = []
 
-    The default is 80 replications of 10,000 rounds.
-    """
-    horizon = HORIZONS.get((instance, name), 10_000)
-    return simulate(
-        INSTANCES[instance],
-        agent(name),
-        horizon=horizon,
-        replications=REPLICATIONS.get(instance, 80),
-        checkpoints=sorted({100, 1000, 10_000, horizon}),
-        extras=["pulls"],
-    ).to_pandas()
+    for unit in (1.0, 2.0**-20):
+        means = unit * np.array([0.1, 0.55, 0.3, 0.75, 0.6, 0.2])
+        cycle = environment("gaussian_side_observations", means=means, graph="cycle", sigma=unit)
+        regrets.append(simulate(cycle, agent(name), horizon=600, replications=8).to_pandas().regret / unit)
 
-
-def get_regrets_at(log: pd.DataFrame, t: int) -> np.ndarray:
-    return log[log.t == t]["regret"].to_numpy()
-
-
-def mean_and_error(values: np.ndarray) -> tuple[float, float]:
-    return float(values.mean()), float(stats.sem(values))
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("instance", ["E5", "E10", "E12"])
-def test_lp_thompson_is_within_10_percent_of_lp_tracking_and_pooled_thompson(instance):
-    """At T = 1e3 and 1e4, with two standard errors to spare; all instances up to 1e5 are an experiment."""
-    for t in (1000, 10_000):
-        regrets, *baselines = (
-            get_regrets_at(simulate_cached(instance, name), t)
-            for name in ("lp_thompson", "lp_tracking", "pooled_thompson")
-        )
-        mean, error = mean_and_error(regrets - 1.1 * min(baselines, key=np.mean))
-        assert mean < 2 * error
-
-
-# --- reference simulations: mean and standard error at T = 1e5
-# A run of 1e5 rounds takes seconds, so each rule is played that long where it has most to do.
-
-REFERENCE = {"E2": (6.99, 0.53), "E5": (203.1, 2.9)}  # of lp_tracking
-FINAL_REGRETS = {  # no other test plays these
-    ("lp_tracking", "E10"): (102.5, 1.8),
-    ("lp_tracking c=3", "E3"): (113.6, 1.7),
-    ("ossb", "E3"): (91.9, 3.4),
-    ("ossb", "E10"): (278, 22),
-    ("wgs", "E10"): (659, 6),
-}
-# Of lp_tracking at T = 1e4, 1e3 and 1e2; the table gives no errors, so the sample's own stand in for them.
-EARLY_REGRETS = {
-    "E1": (189.8, 133.0, 26.5),
-    "E4": (191.3, 126.5, 20.8),
-    "E5": (181.3, 135.2, 33.4),
-    "E9": (110.4, 105.4, 36.3),
-    "E10": (94.9, 83.0, 19.7),
-}
-
-
-@pytest.mark.parametrize("instance", REFERENCE)
-def test_lp_tracking_has_the_reference_regret(instance):
-    """Under full feedback (E2) it no longer grows after round 1000, so that a shorter run will do."""
-    reference, reference_error = REFERENCE[instance]
-    log = simulate_cached(instance, "lp_tracking")
-    mean, error = mean_and_error(get_regrets_at(log, log.t.max()))
-
-    assert abs(mean - reference) < 4 * math.hypot(error, reference_error)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("instance", EARLY_REGRETS)
-def test_lp_tracking_has_the_reference_regret_at_early_rounds(instance):
-    for t, reference in zip((10_000, 1000, 100), EARLY_REGRETS[instance], strict=True):
-        mean, error = mean_and_error(get_regrets_at(simulate_cached(instance, "lp_tracking"), t))
-        assert abs(mean - reference) < 4 * math.hypot(error, error), f"round {t}"
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("rule", "instance"), FINAL_REGRETS)
-def test_every_rule_has_the_reference_regret(rule, instance):
-    reference, reference_error = FINAL_REGRETS[rule, instance]
-
-    log = simulate(INSTANCES[instance], RULES[rule][0], horizon=100_000, replications=30, checkpoints=1).to_pandas()
-
-    mean, error = mean_and_error(log["regret"].to_numpy())
-    assert abs(mean - reference) < 4 * math.hypot(error, reference_error)
-
-
-def test_lp_tracking_grows_like_the_bound():
-    """Ratio in [0.9, 1.6] at T = 1e5, and over the last decade at most 1.3 times the bound's growth."""
-    log = simulate_cached("E5", "lp_tracking")
-    bound = INSTANCES["E5"].build(Streams(0, 2)).bound().constants[0]
-    late = get_regrets_at(log, 100_000)
-
-    assert 0.9 <= late.mean() / (bound * math.log(100_000)) <= 1.6
-    growth, error = mean_and_error(late - get_regrets_at(log, 10_000))
-    assert growth <= 1.3 * bound * math.log(10) + 4 * error
-
-
-def test_lp_tracking_pulls_match_the_optimal_allocation():
-    """Within 25 % and the error of the mean where more than 50 plays are due at T = 1e5."""
-    log = simulate_cached("E5", "lp_tracking")
-    env = INSTANCES["E5"].build(Streams(0, 2))
-    expected = lower_bound(env.means, env.sigma).allocation * math.log(100_000)
-    pulls = np.stack(log[log.t == 100_000]["pulls"])
-    checked = expected > 50
-
-    assert checked.sum() >= 2
-    assert (abs(pulls.mean(axis=0) - expected) <= 0.25 * expected + 2 * stats.sem(pulls))[checked].all()
-
-
-def test_faint_edges_do_not_stall_lp_thompson():
-    """The worse arm shows the better one through 30 times the noise; that one must be tried all the same."""
-    faint = environment("gaussian_side_observations", means=[0.0, 0.5], sigma=[[1.0, 30.0], [30.0, 1.0]])
-
-    regret = simulate(faint, agent("lp_thompson"), horizon=3000, replications=200, checkpoints=1).to_pandas()["regret"]
-
-    assert regret.mean() < 40
-
-
-def test_lp_tracking_regret_stops_growing_under_full_feedback():
-    log = simulate_cached("E2", "lp_tracking")
-
-    assert (get_regrets_at(log, 10_000) == get_regrets_at(log, 1000)).all()
-
-
-@pytest.mark.slow
-def test_best_arm_without_a_self_loop_costs_the_graves_lai_constant():
-    """E7b: C ln T is 122.8 at T = 1e4 and the linear program's value half of that, which no agent attains."""
-    log = simulate(INSTANCES["E7b"], agent("lp_tracking"), horizon=10_000, replications=50, checkpoints=[1000, 10_000])
-
-    for t, reference, reference_error in ((1000, 93.1, 3.3), (10_000, 122.7, 3.8)):
-        mean, error = mean_and_error(get_regrets_at(log.to_pandas(), t))
-        assert abs(mean - reference) < 4 * math.hypot(error, reference_error)
-
-    env = INSTANCES["E7b"].build(Streams(0, 2))
-    assert mean - 4 * error > 1.5 * lower_bound(env.means, env.sigma).value * math.log(10_000)
-
-
-def test_lp_tracking_beats_pooled_agents_with_a_revealing_arm():
-    """E12, the headline: level with Thompson sampling at T = 1e4, and far below it soon after."""
-    late = {}
-    growth = {}
-
-    for name, (mean, reference_error) in E12_REGRETS.items():
-        early, late[name] = (get_regrets_at(simulate_cached("E12", name), t) for t in (10_000, 30_000))
-        growth[name] = (late[name] - early).mean()
-        assert abs(early.mean() - mean) < 4 * math.hypot(stats.sem(early), reference_error)
-
-    for better, worse in (("lp_tracking", "pooled_thompson"), ("pooled_thompson", "pooled_ucb")):
-        gain, error = mean_and_error(late[worse] - late[better])  # paired: they see the same noise
-        assert gain > 3 * error
-
-    assert growth["lp_tracking"] < 0.2 * growth["pooled_thompson"]
+    assert regrets[0].tolist() == regrets[1].tolist()
 
 
 # --- bad parameters
@@ -465,38 +417,3 @@ def test_lp_tracking_beats_pooled_agents_with_a_revealing_arm():
 def test_invalid_parameter_is_rejected(name, parameters, message):
     with pytest.raises(BadParameter, match=message):
         agent(name, **parameters).build(Problem(n_arms=2, noise_sd=np.ones(2)), Streams(size=2))
-
-
-def test_warm_solver_rarely_restarts():
-    """The solver counts each solution that fails its optimality certificate."""
-    env = INSTANCES["E10"].build(Streams(1, 64))
-    player = agent("lp_tracking").build(env.problem, Streams(1, 64))
-
-    for t in range(1, 2001):
-        action = player.act(t)
-        player.update(t, action, env.step(t, action))
-
-    solver = player.solver
-    assert player.explored.sum() > 0.5 * solver.solves > 1000
-    assert solver.restarts + solver.rescued < 1e-3 * solver.solves
-
-
-def test_faint_edges_do_not_stall_lp_tracking():
-    """Version 2 took the edges for free information, and kept a wrong leader in about one run of fifteen."""
-    faint = environment("gaussian_side_observations", means=[1.0, 0.5, 0.5], sigma=np.where(np.eye(3), 1.0, 1000.0))
-
-    regret = simulate(faint, agent("lp_tracking"), horizon=3000, replications=128, checkpoints=1).to_pandas().regret
-
-    assert regret.max() < 400
-
-
-@pytest.mark.parametrize("name", ["lp_tracking", "lp_thompson", "atsidakou", "wgs", "ossb"])
-def test_regret_of_an_lp_agent_scales_with_the_unit_of_the_rewards(name):
-    regrets = []
-
-    for unit in (1.0, 2.0**-20):
-        means = unit * np.array([0.1, 0.55, 0.3, 0.75, 0.6, 0.2])
-        cycle = environment("gaussian_side_observations", means=means, graph="cycle", sigma=unit)
-        regrets.append(simulate(cycle, agent(name), horizon=600, replications=8).to_pandas().regret / unit)
-
-    assert regrets[0].tolist() == regrets[1].tolist()

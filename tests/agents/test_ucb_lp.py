@@ -43,12 +43,12 @@ def test_cover_has_the_known_sum_and_shows_every_arm(case):
     assert (player.side.sees.T @ player.cover_plays >= 1 - 1e-9).all()
 
 
-def play_reference_ucb_lp(horizon: int, sigma: np.ndarray, cover: np.ndarray, gaps: bool):
+def play_reference_ucb_lp(horizon: int, sigma: np.ndarray, cover: np.ndarray, cover_while="arms", scale=None):
     """One replication as a generator: yields the arm to play, is sent the observations."""
     n_arms = len(sigma)
     values = [[] for _ in range(n_arms)]
     plays = np.zeros(n_arms)
-    noise = 2 * sigma[np.isfinite(sigma)].max()
+    scale = scale or sigma[np.isfinite(sigma)].max()
 
     def pull(arm):
         observations = yield arm
@@ -63,16 +63,18 @@ def play_reference_ucb_lp(horizon: int, sigma: np.ndarray, cover: np.ndarray, ga
         delta = 2.0**-m
         n_observations = math.ceil(2 * math.log(horizon * delta**2) / delta**2)
 
-        if cover.sum() <= (2 * len(active) * delta if gaps else len(active)) + 1e-9:
+        max_cover = 2 * len(active) * delta if cover_while == "gaps" else len(active)
+        if cover.sum() <= max_cover + 1e-9:
             for arm in range(n_arms):
                 while plays[arm] < math.ceil(cover[arm] * n_observations - 1e-9):
                     yield from pull(arm)
         else:
             for arm in active:
+                observer = arm if sigma[arm, arm] < INF else sigma[:, arm].argmin()
                 while len(values[arm]) < n_observations:
-                    yield from pull(arm)
+                    yield from pull(observer)
 
-        radius = noise * math.sqrt(math.log(horizon * delta**2) / (2 * n_observations))
+        radius = 2 * scale * math.sqrt(math.log(horizon * delta**2) / (2 * n_observations))
         top = max(fmean(values[k]) for k in active)
         active = [k for k in active if fmean(values[k]) + radius >= top - radius]
 
@@ -86,19 +88,21 @@ PROBLEMS = {
         "gaussian_side_observations", means=[0.2, 1.0, 0.8, 0.6, 0.4], graph="revealing", sigma=0.3
     ),
     "standard": environment("gaussian_side_observations", means=[0.9, 0.1, 0.3], graph="standard", sigma=0.4),
+    "no self-loop": environment(
+        "gaussian_side_observations", means=[0.8, 0.9, 0.6], sigma=[[0.4, 0.7, INF], [0.2, INF, INF], [INF, 0.3, 0.6]]
+    ),
 }
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("rule", ["arms", "gaps"])
+@pytest.mark.parametrize("horizon", [300, pytest.param(1500, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("parameters", [{}, {"cover_while": "gaps"}, {"scale": 0.8}], ids=str)
 @pytest.mark.parametrize("case", PROBLEMS)
-def test_ucb_lp_matches_the_reference(case, rule):
-    horizon = 1500
+def test_ucb_lp_matches_the_reference(case, parameters, horizon):
     size = 4
     env = PROBLEMS[case].build(Streams(8, size))
     problem = Problem(n_arms=env.problem.n_arms, observation_sd=env.problem.observation_sd, horizon=horizon)
-    player = UCBLP(problem, Streams(8, size), cover_while=rule)
-    references = [play_reference_ucb_lp(horizon, env.sigma, player.cover_plays, rule == "gaps") for _ in range(size)]
+    player = UCBLP(problem, Streams(8, size), **parameters)
+    references = [play_reference_ucb_lp(horizon, env.sigma, player.cover_plays, **parameters) for _ in range(size)]
     expected = [next(loop) for loop in references]
 
     for t in range(1, horizon):
@@ -131,12 +135,13 @@ def play_round(player: Spec, env: Spec, t: int, size: int, before: int) -> np.nd
     return policy.act(t)
 
 
-def test_epsilon_greedy_lp_explores_in_proportion_to_the_cover():
-    """Two cliques and an isolated arm without noise: arm 0 leads, Z = 3, and at t = 60 epsilon = 1 * 3 / 60."""
+@pytest.mark.parametrize(("parameters", "c"), [({}, 5.0), ({"c": 2.6}, 2.6)])
+def test_epsilon_greedy_lp_explores_in_proportion_to_the_cover(parameters, c):
+    """Two cliques and an isolated arm without noise: arm 0 leads, and the cover has the sum Z = 3."""
     env = environment("gaussian_side_observations", means=[1.0, 0.1, 0.2, 0.3, 0.4], graph=[[0, 1], [2, 3]], sigma=0.0)
-    size = 200_000
-    epsilon = 3 / 60
-    player = agent("epsilon_greedy_lp", d=1.0, c=1.0)
+    size = 20_000
+    epsilon = c * 3 / (0.7**2 * 60)
+    player = agent("epsilon_greedy_lp", d=0.7, **parameters)
     policy = EpsilonGreedyLP(make_problem(5, graph=[[0, 1], [2, 3]]), Streams(size=2), d=1.0)
 
     counts = np.bincount(play_round(player, env, 60, size, 5), minlength=5)

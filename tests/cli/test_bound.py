@@ -219,6 +219,21 @@ def test_facts_give_bound_of_structure(bandits, facts, expected):
     assert json.loads(result.out)["value"] == pytest.approx(expected)
 
 
+def test_structured_table_and_json_show_plays_and_regret_at_the_horizon(bandits):
+    """Only the neighbour of the best arm needs plays: 2 / 0.2^2 = 50 per ln T."""
+    arguments = (*STANDARD, "--unimodal", "--horizon", 100)
+
+    text = " ".join(bandits(*arguments).out.split())
+    bound = bandits(*arguments, "--json").json
+
+    assert "0 0.9000 0 free free 1 0.7000 0.2000 50.00 230.3 2 0.5000 0.4000 0 0" in text
+    assert "regret per ln T 10.000" in text
+    assert text.endswith("without the facts 18.333 regret by T 46.052")
+    assert bound["status"] == "optimal"
+    assert bound["allocation"] == pytest.approx([0, 50, 0, 0], rel=1e-5)
+    assert [bound["unstructured"], bound["regret"]] == pytest.approx([10 + 5 + 10 / 3, 10 * math.log(100)])
+
+
 def test_false_fact_is_named(bandits):
     result = bandits(*STANDARD, "--lipschitz", 0.3, "--positions", "0,1,2,2.5")
 

@@ -7,6 +7,7 @@ import math
 
 import numpy as np
 import pytest
+from scipy import stats
 
 from bandits import Experiment, Streams, agent, environment, simulate
 from bandits.environments import GaussianSideObservations
@@ -18,9 +19,8 @@ SIGMA = [[1.0, 0.5, INF], [2.0, 1.0, 0.0], [INF, 0.7, 1.5]]
 
 
 def build(size: int = 2, seed: int = 1, means=MEANS, **parameters):
-    return environment("gaussian_side_observations", means=means, **(parameters or {"sigma": SIGMA})).build(
-        Streams(seed, size)
-    )
+    parameters = parameters or {"sigma": SIGMA}
+    return environment("gaussian_side_observations", means=means, **parameters).build(Streams(seed, size))
 
 
 def draw_observations(env, t: int, arm: int, size: int) -> np.ndarray:
@@ -226,15 +226,13 @@ def test_bound_is_the_graves_lai_constant(means, sigma, constant):
 
 def test_unobservable_arm_leaves_no_bound():
     with pytest.warns(UserWarning, match="arm 1 is never observed"):
-        world = environment("gaussian_side_observations", means=[0.5, 0.9], sigma=[[1, INF], [1, INF]]).build(
-            Streams(0, 2)
-        )
+        world = build(means=[0.5, 0.9], sigma=[[1, INF], [1, INF]])
 
     assert world.bound() is None
 
 
 def test_bound_counts_every_best_arm_as_free():
-    """Arms 0 and 1 are best: only arm 2 asks for 2 / 0.4 plays; if all are best nothing is asked, nor lost."""
+    """With two best arms, only arm 2 adds to the bound: 2 / gap = 5. With three, the bound and the regret are 0."""
 
     def make_spec(*means):
         return environment("gaussian_side_observations", means=means, graph="standard")
@@ -250,9 +248,7 @@ def test_bounds_of_degenerate_instances_match_closed_forms():
     """One arm; no noise; duplicate arms; a best arm seen only by another; levels from 1e-6 to 1e6."""
 
     def compute_bound(means, sigma):
-        return (
-            environment("gaussian_side_observations", means=means, sigma=sigma).build(Streams(0, 2)).bound().constants
-        )
+        return build(means=means, sigma=sigma).bound().constants
 
     assert compute_bound([0.3], [[1.0]]) == [0.0]
     assert compute_bound([0.5, 0.3], [[0, 0], [0, 0]]) == [0.0]
@@ -315,9 +311,15 @@ def test_density_and_sigma_determine_edges_and_noise_levels():
     assert (make_random_spec(1, density=0.0).build(Streams(0, 2)).sigma[0, 1:] == INF).all()
     assert np.isfinite(make_random_spec(1, density=1.0).build(Streams(0, 2)).sigma).all()
     assert set(make_random_spec(1, sigma=0.7).build(Streams(0, 2)).sigma.ravel()) == {0.7, INF}
-    assert (
-        make_random_spec(1, sigma=[2.0, 8.0]).build(Streams(0, 2)).sigma[0, 0] == 4.0
-    )  # the geometric mean of 2 and 8
+
+
+def test_random_graph_has_the_density_and_uniform_noise_levels():
+    sigma = make_random_spec(1, n_arms=60, sigma=[2.0, 8.0]).build(Streams(0, 2)).sigma
+    levels = sigma[np.isfinite(sigma) & ~np.eye(60, dtype=bool)]
+
+    assert levels.size / (60 * 59) == pytest.approx(0.3, abs=0.025)
+    assert stats.kstest(levels, stats.uniform(2, 6).cdf).pvalue > 1e-3
+    assert set(sigma.diagonal()) == {math.sqrt(2 * 8)}
 
 
 def test_means_alone_or_the_graph_alone_may_be_drawn():

@@ -1,4 +1,4 @@
-"""The layer graph_feedback: its graphs, observations and bounds, on built-in environments and on users' own."""
+"""The layer `graph_feedback`: graphs, observations and bounds, on built-in and user-defined environments."""
 
 import json
 
@@ -21,7 +21,7 @@ GAUSSIAN = environment("gaussian", means=MEANS)
 BERNOULLI = environment("bernoulli", means=MEANS)
 DRAWN = environment("bernoulli", prior="uniform", n_arms=6)
 WEIGHTED = {"graph": [[0, 1, 0.5], [1, 2, 2.5], [3, 4, 0.25]], "weights": "sigma"}
-EACH_OBSERVATION = "each_observation(learner='ucb1')"
+EACH_OBSERVATION = agent("each_observation", learner="ucb1")
 
 
 def on_graph(of, **parameters):
@@ -29,7 +29,7 @@ def on_graph(of, **parameters):
 
 
 def play(problem, player="pooled_ucb", **options):
-    player = agent("each_observation", learner="ucb1") if player == EACH_OBSERVATION else agent(player)
+    player = player if isinstance(player, Spec) else agent(player)
     rows = SimulationJob(Cell(problem, player, 0, (40,), 4), **options).rows(0, 4)
     return rows.select(["reward", "regret"]).to_pydict()
 
@@ -124,6 +124,57 @@ def test_fast_path_reveals_the_outcomes(graph):
 
     assert first.observations == pytest.approx(second.observations, abs=1e-12)
     assert first.reward.tolist() == second.reward.tolist()
+
+
+UNEQUAL_NOISE = environment("gaussian", means=[0.25, 0.5, 0.625], sd=[2, 3, 4])
+INF = np.inf
+
+
+@pytest.mark.parametrize(
+    ("parameters", "expected"),
+    [
+        ({"graph": "star"}, [[2, 3, 4], [2, 3, INF], [2, INF, 4]]),
+        ({"graph": "star", "sigma": 0.7}, [[2, 0.7, 0.7], [0.7, 3, INF], [0.7, INF, 4]]),
+        ({"graph": [[2, 0], [0, 1]], "edge_sd": [5, 6]}, [[2, 6, 5], [6, 3, INF], [5, INF, 4]]),
+        ({"graph": [[2, 0, 0.04], [0, 1, 16.0]], "weights": "precision"}, [[2, 0.25, 5], [0.25, 3, INF], [5, INF, 4]]),
+        ({"graph": [["a", "b"]], "arm_names": ["b", "c", "a"]}, [[2, INF, 4], [INF, 3, INF], [2, INF, 4]]),
+        ({"graph": "similar", "radius": 0.25}, [[2, INF, INF], [INF, 3, 4], [INF, 3, 4]]),
+        ({"graph": "similar", "radius": 0.3, "sigma": 7.0}, [[2, 7, INF], [7, 3, 7], [INF, 7, 4]]),
+        ({"graph": "similar", "radius": 0.3, "self_loops": False}, [[INF, 3, INF], [2, INF, 4], [INF, 3, INF]]),
+    ],
+)
+def test_parameters_give_the_noise_matrix(parameters, expected):
+    problem = on_graph(UNEQUAL_NOISE, **parameters).build(Streams(0, 2)).problem
+
+    assert problem.observation_sd.tolist() == expected
+    assert list(problem.arm_names or ()) == parameters.get("arm_names", [])
+
+
+@pytest.mark.parametrize(
+    ("of", "default"), [("reward_sequence(rewards=[[10, 90]])", 40), ("arms(family='poisson', means=[3, 2])", 1)]
+)
+def test_scale_sets_the_stated_noise_and_leaves_the_observations(of, default):
+    plain = on_graph(of, graph="full").build(Streams(0, 2))
+    scaled = on_graph(of, graph="full", scale=2.5).build(Streams(0, 2))
+
+    assert (plain.problem.observation_sd == default).all()
+    assert (scaled.problem.observation_sd == 2.5).all()
+    assert np.array_equal(scaled.step(1, np.arange(2)).observations, plain.step(1, np.arange(2)).observations)
+
+
+def test_row_of_adjacency_lists_the_arms_that_a_play_reveals():
+    class RevealsWorseArms(Bernoulli):
+        def adjacency(self):
+            return self.means[:, None] > self.means
+
+    layer = on_graph(environment(RevealsWorseArms, **DRAWN.given)).build(Streams(0, 3, first=5))
+    action = np.array([4, 0, 2])
+
+    layer.use_graphs([5, 6, 7])
+    revealed = layer.step(1, action).revealed(layer.problem, action)
+
+    for b, means in enumerate(layer.means.T):
+        assert list(revealed.of_replication(b)) == np.flatnonzero(means <= means[action[b]]).tolist()
 
 
 def test_nodes_are_matched_to_arm_names_and_stored_without_the_file(tmp_path):
@@ -300,11 +351,10 @@ def test_malformed_outcomes_are_rejected(corrupt, message):
 
 
 def test_bound_of_poisson_arms_explores_with_the_cheaper_neighbour():
-    layer = on_graph("arms(family='poisson', means=[3, 2, 1])", graph=[[1, 2]])
-    divergence = 1 + 2 * np.log(2 / 3)
+    layer = on_graph("arms(family='poisson', means=[3.5, 2, 1])", graph=[[1, 2]])
+    divergence = 3.5 - 2 + 2 * np.log(2 / 3.5)  # KL(Poisson(2), Poisson(3.5))
 
-    # arm 1 has gap 1; the divergence is KL(Poisson(2), Poisson(3))
-    assert layer.build(Streams()).bound().constant == pytest.approx(1 / divergence)
+    assert layer.build(Streams()).bound().constant == pytest.approx((3.5 - 2) / divergence)
 
 
 def test_bounds_of_drawn_instances_match_the_built_in_environment():
@@ -351,6 +401,10 @@ def test_figure_of_the_graph_has_a_panel_for_the_bound_and_the_agent():
         (GAUSSIAN, {"graph": "similar", "radius": 0.1, "graphs": ["star"]}, "exclude each other"),
         (GAUSSIAN, {"sigma": np.full((5, 5), 2.0)}, "its reward has 1"),
         (BERNOULLI, WEIGHTED, "need Gaussian rewards"),
+        (GAUSSIAN, {"graph": "similar", "radius": -0.1}, "radius must be positive"),
+        (GAUSSIAN, {"graph": "similar", "radius": 0.1, "density": 0.3}, "density needs a given or random graph"),
+        (GAUSSIAN, {"graph": [[2, 2]], "edge_sd": [3.0]}, "arm 2 observes itself at the noise level 3"),
+        (GAUSSIAN, WEIGHTED | {"sigma": 2.0}, "Remove sigma"),
         ("wheel", {"graph": "similar", "radius": 0.1}, "without contexts"),
         ("river_swim", {"graph": "cycle"}, "does not support episodes"),
         ("collaborative", {"graph": "cycle"}, r"use multi_agent\(of=graph_feedback"),

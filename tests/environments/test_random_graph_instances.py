@@ -2,6 +2,7 @@
 
 import numpy as np
 import pytest
+from scipy import stats
 
 from bandits import Experiment, Streams, agent, environment, register_agent, simulate
 from bandits.errors import BadParameter, UnsupportedProblem
@@ -81,7 +82,27 @@ def test_replications_have_different_means_and_graphs():
     assert not np.array_equal(np.isfinite(sigma), np.isfinite(other_sigma))
 
 
-@pytest.mark.parametrize("name", ["information_index", "pooled_ucb", "ucb_n", "lp_thompson", "ucb1"])
+@pytest.mark.parametrize(
+    ("family", "parameters", "distribution"),
+    [
+        ("gaussian", {"prior": "normal:5,2"}, stats.norm(5, 2)),
+        ("gaussian", {"prior": "uniform:2,5"}, stats.uniform(2, 3)),
+        ("gaussian", {"draw": "each"}, stats.uniform(0, 1)),
+        ("bernoulli", {"prior": "beta:2,5"}, stats.beta(2, 5)),
+    ],
+)
+def test_means_follow_the_prior_and_determine_each_best_arm_and_gap(family, parameters, distribution):
+    env = environment(f"{family}_side_observations", graph="cycle", n_arms=4, **parameters).build(Streams(SEED, 500))
+    action = np.arange(500) % 4
+    gap = env.means.max(axis=0) - env.means[action, np.arange(500)]
+
+    assert stats.kstest(env.means.ravel(), distribution.cdf).pvalue > 1e-3
+    assert np.array_equal(env.best_action(1), env.means.argmax(axis=0))
+    assert np.array_equal(env.gap_of(1, action), gap)
+    assert np.array_equal(env.step(1, action).regret, gap)
+
+
+@pytest.mark.parametrize("name", ["information_index", "pooled_ucb", "ucb_n", "ucb_max_n", "lp_thompson", "ucb1"])
 def test_drawn_instance_plays_like_a_fixed_copy(name):
     means, sigma = draw_instance(FAMILY, 3)
     fixed = environment("gaussian_side_observations", means=means, sigma=sigma)
@@ -109,14 +130,12 @@ def test_log_has_the_bound_of_each_instance():
 
 
 def test_bound_of_an_instance_grows_where_feedback_is_missing():
-    constants = [
-        play_cell(
-            make_cell(environment("gaussian_side_observations", **RANDOM, draw="each", missing=missing), "greedy")
-        )
-        for missing in (0.0, 0.5)
-    ]
+    complete = environment("gaussian_side_observations", **RANDOM, draw="each")
+    lossy = complete.late(missing=0.2)
 
-    assert constants[1]["bound_constant"].to_numpy() == pytest.approx(2 * constants[0]["bound_constant"].to_numpy())
+    constants = [play_cell(make_cell(world, "greedy"))["bound_constant"].to_numpy() for world in (complete, lossy)]
+
+    assert constants[1] == pytest.approx(constants[0] / 0.8)
 
 
 def test_users_class_gives_the_same_numbers_alone_and_in_a_batch():
@@ -143,9 +162,8 @@ def test_stack_of_graphs_has_no_single_matrix_but_one_for_each_replication():
 
     assert np.array_equal(stack.matrices(3), np.stack(sigmas, axis=-1))
     revealed = Revealed.of_table(stack, np.array([2, 2, 2]), np.ones((7, 3)))
-    assert [list(revealed.of_replication(b)) for b in range(3)] == [
-        np.isfinite(s[2]).nonzero()[0].tolist() for s in sigmas
-    ]
+    for b, sigma in enumerate(sigmas):
+        assert list(revealed.of_replication(b)) == np.flatnonzero(np.isfinite(sigma[2])).tolist()
 
     with pytest.raises(UnsupportedProblem, match="each has its own graph"):
         stack.matrix()

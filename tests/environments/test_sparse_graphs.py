@@ -3,6 +3,7 @@
 import json
 import math
 import pickle
+import re
 import tracemalloc
 
 import networkx as nx
@@ -130,10 +131,11 @@ def test_sparse_graph_needs_less_memory_than_a_dense_matrix():
     world = cell.build_environment(Streams(0, 2))
 
     world.step(1, np.zeros(2, dtype=np.int64))
-
-    assert world.bound().constant > 0
+    bound = world.bound()
     peak = tracemalloc.get_traced_memory()[1]
     tracemalloc.stop()
+
+    assert bound.constant > 0
     assert peak < 4000**2  # less than a matrix of bools
 
 
@@ -150,6 +152,76 @@ def test_50_000_arms_play_and_only_the_matrix_is_refused():
 
     with pytest.raises(UnsupportedProblem, match="as a matrix, which takes"):
         _ = world.problem.observation_sd
+
+
+@pytest.mark.parametrize(("parameters", "m"), [({}, 3), ({"attachments": 2}, 2)])
+def test_barabasi_albert_graph_has_the_limiting_degree_distribution(parameters, m):
+    graph = build(graph="barabasi_albert", n_arms=5000, **parameters).problem.feedback_graph
+    k = np.arange(m, m + 6)
+
+    shares = np.bincount(graph.degrees - 1) / 5000  # without the self-loops
+
+    assert shares[k] == pytest.approx(2 * m * (m + 1) / (k * (k + 1) * (k + 2)), abs=0.015)
+
+
+@pytest.mark.parametrize(
+    "parameters",
+    [
+        {"graph": "random", "density": 0.3, "draw": 4},
+        {"graph": "barabasi_albert", "attachments": 2, "draw": 7},
+        {"graph": [[0, 1, 2.5], [2, 5, 0.3], [3, 4, 1.5]], "weights": "ignore"},
+        {"graph": [["a", "b"], ["b", "f"]], "arm_names": list("fedcba"), "directed": True},
+    ],
+)
+def test_bernoulli_arms_get_the_means_and_graph_of_gaussian_arms(parameters):
+    bernoulli = build(BERNOULLI, n_arms=6, **parameters)
+    gaussian = build(GAUSSIAN, n_arms=6, sigma=0.5, **parameters)
+
+    assert np.array_equal(bernoulli.means, gaussian.means)
+    assert np.array_equal(bernoulli.problem.observation_sd, gaussian.sigma)
+    assert bernoulli.problem.arm_names == gaussian.problem.arm_names
+
+
+def test_random_graphs_that_take_turns_are_independent():
+    world = build(graphs=["random", "random"], n_arms=50, density=0.3, sigma=[1, 2], self_loops=False)
+
+    first, second = (graph.matrix() for graph in world.graphs)
+    in_both = np.isfinite(first + second)
+
+    assert in_both.mean() == pytest.approx(0.3**2, abs=0.02)
+    assert [first[in_both].mean(), second[in_both].mean()] == pytest.approx([1.5, 1.5], abs=0.07)
+
+
+@pytest.mark.parametrize(
+    ("parameters", "note"),
+    [
+        ({"graph": "cycle"}, ""),
+        ({"graph": [[0, 1]]}, "Feedback graph: .*"),
+        ({"graph": "cycle", "edge_probability": 0.3}, "Edges fire with probability 0.3."),
+        ({"graph": "cycle", "noise_factor": 2.5}, "The true noise.* is 2.5 times what agents are told."),
+        ({"graphs": ["cycle", "star"]}, "2 feedback graphs take turns.*"),
+        ({"graph": "random", "density": 0.3, "draw": "each"}, "Each replication has a feedback graph of its own."),
+    ],
+)
+def test_note_describes_the_graph_and_the_true_noise(parameters, note):
+    assert re.fullmatch(note, build(n_arms=5, **parameters).note or "")
+
+
+@pytest.mark.parametrize(
+    ("parameters", "name", "status"),
+    [
+        ({"graph": "star"}, "Graves-Lai bound", "proved"),
+        ({"graph": "revealing", "self_loops": False}, "relaxed Graves-Lai bound", "proved"),
+        ({"graphs": ["star", "standard"]}, "Graves-Lai bound", "conjectured"),
+    ],
+)
+def test_bernoulli_bound_is_labelled_and_allocates_plays_to_the_hub(parameters, name, status):
+    divergence = 0.3 * math.log(0.3 / 0.8) + 0.7 * math.log(0.7 / 0.2)
+
+    bound = build(BERNOULLI, means=[0.2, 0.8, 0.3, 0.3], edge_probability=0.9, **parameters).bound()
+
+    assert (bound.name, bound.status) == (name, status)
+    np.testing.assert_allclose(bound.allocation, [1 / (0.9 * divergence), np.nan, 0, 0], atol=1e-12)
 
 
 @pytest.mark.parametrize("kind", [nx.Graph, nx.DiGraph])
@@ -222,6 +294,7 @@ def test_graphs_take_turns_and_the_bound_explores_in_each():
     assert world.problem.graph_at(2).degrees[4] == 2
     assert world.problem.feedback_graph.degrees[4] == 4
 
+    # rows: arms 1 to 4; columns: plays of arms 1 to 3, and of arm 4 in each graph
     shows = np.column_stack([np.eye(4)[:, :3], [1, 1, 0, 1], [0, 0, 1, 1]])
     least = linprog([0.1, 0.1, 0.1, 0.11, 0.11], A_ub=-shows, b_ub=-2 / np.array([0.1, 0.1, 0.1, 0.11]) ** 2)
     assert world.bound().constant == pytest.approx(least.fun) == 42  # the union of the graphs would give 22

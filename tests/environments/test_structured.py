@@ -30,7 +30,7 @@ def test_log_has_bound_and_allocation():
     log = simulate(environment("structured", of=ARMS, unimodal=True), "uniform", horizon=10, replications=2)
 
     bound = log.cells[0].bound
-    assert bound.constant == pytest.approx(2 * 0.25 / 0.4 + 2 * 4 / 0.2)
+    assert bound.constant == pytest.approx(2 * 0.25 / 0.4 + 2 * 4 / 0.2)  # 2 sd^2 / gap of the two neighbours
     np.testing.assert_allclose(bound.allocation, [0, 2 * 0.25 / 0.4**2, np.nan, 2 * 4 / 0.2**2, 0], rtol=1e-5)
 
 
@@ -49,9 +49,9 @@ def test_log_has_bound_and_allocation():
 )
 def test_layer_without_facts_keeps_bound_and_rewards(inner):
     expected = inner.build(Streams(3, 4, 2)).bound().constants
+    player = "ucb1" if inner.name == "bernoulli" else "information_index"
 
     np.testing.assert_allclose(build(inner, 4, 2).bound().constants, expected, rtol=1e-5)
-    player = "ucb1" if inner.name == "bernoulli" else "information_index"
     assert play(environment("structured", of=inner), player) == play(inner, player)
 
 
@@ -89,6 +89,7 @@ def test_violation_beyond_noted_replications_warns():
         ({"high": [1, np.inf, 1, 0.5, 1]}, "high at arm 3, by 0.2"),
         ({"features": np.eye(4)[[0, 1, 2, 3, 3]]}, "features at arms 3 and 4, by 0.05"),
         ({"constraints": lambda means: [means[4] <= means[0]]}, "constraints at arms 0 and 4, by 0.5"),
+        ({"rows": [[0, 1, 0, 1, 0]], "limits": [0.9]}, "at arms 1 and 3, by 0.3"),
         ({"of": "gaussian(means=[0.5, 0.1, 0.5])"}, "arms 0 and 2 are both best"),
         ({"of": "drifting(n_arms=3)"}, "needs the arms of gaussian or bernoulli"),
         ({"of": environment("graph_feedback", of=ARMS, graph="similar", radius=0.15)}, "depends on the means"),

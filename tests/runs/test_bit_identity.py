@@ -86,6 +86,26 @@ def test_ray_gives_the_same_bits(reference, tmp_path, monkeypatch):
     assert "dashboard.py" not in recorder.programs, "the dashboard would query cloud metadata addresses"
 
 
+@pytest.mark.slow
+def test_structured_run_has_the_same_bits_under_ray(tmp_path):
+    """Workers get the cvxpy constraints as coefficients, and compute the bound of each drawn graph."""
+    arms = environment("gaussian", means=[0.1, 0.5, 0.8, 0.6, 0.2], sd=0.7)
+    on_graph = environment("graph_feedback", of=arms, graph="random", density=0.3, draw="each")
+    facts = {"unimodal": True, "lipschitz": 2.0, "constraints": lambda means: [means[0] <= means[4]]}
+    study = EXPERIMENT.replace(
+        environments=[environment("structured", of=inner, **facts) for inner in (arms, on_graph)],
+        agents=[agent(name) for name in ("structured_index", "osub", "imed_ub", "ckl_ucb")],
+        replications=8,
+    )
+
+    assert start(study, tmp_path / "serial", Settings("serial")).failures == []
+    assert start(study, tmp_path / "ray", Settings("ray", workers=2), batch=3).failures == []
+
+    assert RunFolder.open(tmp_path / "ray").facts()["backend"] == "ray"
+    assert len(study.cells()) == 8
+    assert_same_logs(tmp_path / "serial", tmp_path / "ray", study.cells())
+
+
 class SocketRecorder(SilentProgress):
     """Notes which programs our descendants are, and on which addresses they listen."""
 

@@ -14,7 +14,7 @@ from bandits.theory.best_arm import characteristic_time, fewest_samples
     ("means", "time", "weights"),
     [
         ((1.0, 0.5), 32.0, (0.5, 0.5)),
-        ((0.9, 0.7, 0.5, 0.3), 220.16095732, (0.45693528, 0.45152324, 0.06483242, 0.02670906)),
+        ((0.5, 0.7, 0.9, 0.3), 220.16095732, (0.06483242, 0.45152324, 0.45693528, 0.02670906)),
         ((1.0, 0.8, 0.8), 100 * (1 + math.sqrt(2)) ** 2 / 2, (0.41421356, 0.29289322, 0.29289322)),
         ((1.0, 0.9, 0.5, 0.5, 0.5), 824.48971786, None),
     ],
@@ -68,3 +68,14 @@ def test_tied_best_arms_have_infinite_characteristic_time():
 def test_sample_complexity_is_characteristic_time_times_kl_of_delta():
     # kl(0.1, 0.9) = 0.8 log 9
     assert fewest_samples(np.array([1.0, 0.5]), 0.1, sd=1.0) == pytest.approx(32 * 0.8 * math.log(9))
+
+
+def test_error_probability_above_one_half_needs_no_samples():
+    assert fewest_samples(np.array([1.0, 0.5]), 0.7, sd=1.0) == 0
+
+
+def test_deterministic_bernoulli_arms_are_sampled_equally():
+    time, weights = characteristic_time(np.array([0.0, 1.0]))
+
+    assert time == pytest.approx(1 / math.log(2))  # the nearest alternative has both means at 1/2
+    assert weights == pytest.approx([0.5, 0.5])

@@ -22,7 +22,7 @@ def instances(draw):
     return means, sigma, rng
 
 
-few_examples = settings(max_examples=60, deadline=None)
+few_examples = settings(max_examples=60, deadline=None, derandomize=True)
 
 
 @pytest.mark.slow
@@ -61,7 +61,7 @@ def test_strong_duality_and_complementary_slackness(instance):
 @few_examples
 @given(instances())
 def test_allocation_stays_optimal_under_permutation(instance):
-    """Whatever the order of the arms, it gathers the information, costs the value, and plays no best arm."""
+    """In any order of the arms, the allocation is feasible, costs the bound's value, and omits the best arm."""
     means, sigma, rng = instance
     order = rng.permutation(means.size)
 
@@ -69,8 +69,8 @@ def test_allocation_stays_optimal_under_permutation(instance):
     permuted = lower_bound(means[order], sigma[np.ix_(order, order)])
     allocation = np.empty(means.size)
     allocation[order] = permuted.allocation
-    check_feasible(means, sigma, allocation)
 
+    check_feasible(means, sigma, allocation)
     assert (means.max() - means) @ allocation == pytest.approx(bound.value, rel=1e-8)
     assert allocation[means.argmax()] == 0.0
 
@@ -94,7 +94,7 @@ def test_graves_lai_constant_is_between_one_and_two_lp_values(instance):
 @few_examples
 @given(instances(), st.integers(2, 4))
 def test_tied_best_arms_pool_observations_and_get_no_allocation(instance, copies):
-    """Tied arms are one arm that sees with all their precisions at once: HiGHS solves that one's rows."""
+    """Only arms that no best arm observes have a constraint. HiGHS solves the program of these constraints."""
     means, sigma, rng = instance
     best = rng.permutation(means.size)[:copies]
     means[best] = 2.0

@@ -226,9 +226,12 @@ def test_revealing_arm_bound_matches_the_closed_form():
         means = rng.random(12)
         means[1] = 1.1
         gap = 1.1 - means
-        need = 2 / np.delete(gap, 1) ** 2  # of arm 0 first
-        rates = np.delete(gap, 1)[1:]
-        costs = [gap[0] * r + (rates * np.maximum(need[1:] - r, 0)).sum() for r in [need[0], *need[1:]] if r >= need[0]]
+        need = 2 / gap[2:] ** 2
+        hub_need = 2 / gap[0] ** 2
+        # The cost is piecewise linear in the plays n of the revealing arm 0, so the least cost is at a corner.
+        corners = [hub_need, *need[need >= hub_need]]
+        costs = [gap[0] * n + gap[2:] @ np.maximum(need - n, 0) for n in corners]
+
         assert lower_bound(means, revealing(12)).value == pytest.approx(min(costs), rel=1e-12)
 
 
@@ -305,7 +308,6 @@ def test_duplicate_arms_leave_the_value_alone():
     bound = lower_bound(means, sigma)
 
     assert bound.value == pytest.approx(2 / 0.2 + 2 / 0.4)
-
     check_feasible(np.array(means), sigma, bound.allocation)
 
 
@@ -340,8 +342,21 @@ def test_simplex_failure_falls_back_to_highs_and_is_counted(monkeypatch):
         bound = lower_bound(means, sigma, kind)
         assert bound.value == pytest.approx(value, abs=1e-8)
         assert bound.allocation == pytest.approx(allocation, abs=1e-7)
+        check_certificate(np.array(means), sigma)
         assert bound.solver == "highs"
         assert bound.retries >= 1
+
+
+@pytest.mark.parametrize("name", ["E1b", "E5b", "E10"])
+def test_sparse_solver_gives_the_known_allocation_and_dual(name, monkeypatch):
+    monkeypatch.setattr("bandits.theory.information_lp._MAX_DENSE_ENTRIES", 0)
+    sigma, means, kind, _, allocation, dual = WORKED[name]
+
+    bound = lower_bound(means, sigma, kind)
+
+    assert bound.solver == "highs"
+    assert bound.allocation == pytest.approx(allocation, abs=1e-7)
+    assert bound.dual == pytest.approx(dual, abs=1e-7)
 
 
 def test_highs_failure_falls_back_to_rational_arithmetic(monkeypatch):
@@ -353,4 +368,5 @@ def test_highs_failure_falls_back_to_rational_arithmetic(monkeypatch):
         bound = lower_bound(means, sigma, kind)
         assert bound.value == pytest.approx(value, abs=1e-8)
         assert bound.allocation == pytest.approx(allocation, abs=1e-7)
+        check_certificate(np.array(means), sigma)
         assert bound.solver == "rational"

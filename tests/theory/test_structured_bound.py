@@ -227,12 +227,25 @@ def test_user_oracle_gives_lipschitz_bound():
         ({"constraints": lambda means: [cp.norm(means) <= -1]}, "contradicts"),
         ({"lipschitz": 1}, "break lipschitz at arms 0 and 1, by 0.2"),
         ({"sigma": [1, 1, np.inf]}, "no arm observes arm 2"),
+        ({"tolerance": 1.0}, "tolerance must"),
         ({"sigma": [1, 1]}, "sigma has shape"),
     ],
 )
 def test_invalid_arguments_are_rejected(arguments, message):
     with pytest.raises(BadParameter, match=message):
         structured_bound([0.2, 0.9, 0.5], **arguments)
+
+
+@pytest.mark.parametrize("tolerance", [0.2, 3e-3])
+def test_value_and_upper_enclose_the_constant_within_the_tolerance(tolerance):
+    means = np.array([1.0, 0.7, 0.5])
+    sigma = [[np.inf] * 3, [1, 0.5, 2], [2, 1, 0.5]]  # the best arm has no self-loop, so no finite set of cuts is exact
+
+    bound = structured_bound(means, sigma, tolerance=tolerance)
+
+    assert bound.value < lower_bound(means, sigma, "graves_lai").value < bound.upper <= (1 + tolerance) * bound.value
+    assert (1 - means) @ bound.allocation == pytest.approx(bound.upper)
+    assert bound.iterations < structured_bound(means, sigma).iterations
 
 
 def test_unconverged_solver_raises(monkeypatch):

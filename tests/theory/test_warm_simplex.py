@@ -112,6 +112,19 @@ def test_recheck_of_the_sorted_tableau_gives_the_bits_of_the_simplex():
     assert (allocation[:, 32:] > 0).sum() > 8
 
 
+@pytest.mark.parametrize("name", WORKED)
+def test_worked_instance_is_solved_from_another_basis_without_fallback(name):
+    sigma, means, kind, _, expected, _ = WORKED[name]
+    warm = WarmSimplex(precisions(sigma), 1, kind=kind)
+    allocation = np.zeros((len(means), 1))
+
+    for estimates in (means[::-1], means):
+        warm.solve(np.array(estimates, dtype=float)[:, None], np.arange(1), allocation)
+
+    assert allocation[:, 0] == pytest.approx(expected, abs=1e-6)
+    assert (warm.restarts, warm.rescued) == (0, 0)
+
+
 def test_unlisted_lanes_are_unchanged():
     warm = WarmSimplex(precisions(standard(1, 1, 1)), 3)
     allocation = np.full((3, 3), 7.0)
