@@ -5,8 +5,9 @@ from functools import cache
 import numpy as np
 import pytest
 from scipy import stats
+from scipy.optimize import brentq
 
-from bandits import Policy, agent, environment, simulate
+from bandits import Feedback, Policy, Problem, Streams, agent, environment, simulate
 from bandits.agents.stochastic import gittins
 from bandits.agents.stochastic.bayes_optimal import plan
 from bandits.errors import UnsupportedProblem
@@ -14,25 +15,70 @@ from bandits.errors import UnsupportedProblem
 indices = gittins.tabulate_indices
 
 
+def compute_action_value(rounds_left, played, other):
+    """Return the expected wins of playing one arm now, and then optimally. Each arm is a Beta posterior (a, b)."""
+    a, b = played
+    after_win = 1 + compute_optimal_value(rounds_left - 1, (a + 1, b), other)
+    after_loss = compute_optimal_value(rounds_left - 1, (a, b + 1), other)
+    return (a * after_win + b * after_loss) / (a + b)
+
+
 @cache
-def compute_optimal_value(left, *state):
-    """Wins to be expected in the rounds that are left, after so many successes and failures of both arms."""
-    if not left:
+def compute_optimal_value(rounds_left, first, second):
+    if not rounds_left:
         return 0.0
-    action_values = []
-    for arm in (0, 2):
-        win_probability = (1 + state[arm]) / (2 + state[arm] + state[arm + 1])
-        won, lost = (tuple(n + (i == entry) for i, n in enumerate(state)) for entry in (arm, arm + 1))
-        action_values.append(
-            win_probability * (1 + compute_optimal_value(left - 1, *won))
-            + (1 - win_probability) * compute_optimal_value(left - 1, *lost)
-        )
-    return max(action_values)
+    return max(compute_action_value(rounds_left, first, second), compute_action_value(rounds_left, second, first))
 
 
-def test_planned_value_matches_the_bellman_recursion():
-    for horizon in (1, 2, 11):
-        assert plan(1.0, 1.0, horizon).value == pytest.approx(compute_optimal_value(horizon, 0, 0, 0, 0), rel=1e-12)
+@pytest.mark.parametrize("prior", [(1.0, 1.0), (0.75, 4.5)])
+@pytest.mark.parametrize("horizon", [1, 2, 11])
+def test_planned_value_matches_the_bellman_recursion(horizon, prior):
+    assert plan(*prior, horizon).value == pytest.approx(compute_optimal_value(horizon, prior, prior), rel=1e-12)
+
+
+def test_bayes_optimal_actions_attain_the_bellman_value_of_the_given_prior():
+    size = 30
+    problem = Problem(n_arms=2, reward_range=(0.0, 1.0), horizon=11)
+    player = agent("bayes_optimal", a=0.75, b=4.5).build(problem, Streams(0, size))
+    posteriors = np.tile([0.75, 4.5], (size, 2, 1))
+    random = np.random.default_rng(0)
+
+    for t in range(1, 12):
+        action = player.act(t)
+        for arm, posterior in zip(action, posteriors, strict=True):
+            state = (12 - t, tuple(posterior[arm]), tuple(posterior[1 - arm]))
+            assert compute_action_value(*state) == pytest.approx(compute_optimal_value(*state))
+
+        lost = random.integers(2, size=size)
+        posteriors[range(size), action, lost] += 1
+        player.update(t, action, Feedback(1.0 - lost, np.zeros(size)))
+
+
+def calibrate_gittins_index(a, b, discount):
+    """Return the sure reward at which retiring is worth as much as playing a Beta(a, b) arm, 25 rounds ahead."""
+
+    def compute_advantage(sure_reward):
+        advantage = np.zeros(26)  # of playing on over retiring, by the number of successes
+        for n in reversed(range(25)):
+            mean = (a + np.arange(n + 1)) / (a + b + n)
+            later = np.maximum(advantage, 0)
+            advantage = mean - sure_reward + discount * (mean * later[1:] + (1 - mean) * later[:-1])
+        return advantage[0]
+
+    return brentq(compute_advantage, 0, 1)
+
+
+def test_gittins_index_matches_the_calibration_for_the_given_prior_and_discount():
+    problem = Problem(n_arms=2, reward_range=(0.0, 1.0))
+    player = agent("gittins", a=0.75, b=2.5, discount=0.7).build(problem, Streams(0, 1))
+    for t, reward in enumerate([1.0, 0.0, 1.0], start=1):
+        player.update(t, np.array([1]), Feedback(np.array([reward]), np.zeros(1)))
+    index = np.empty((2, 1))
+
+    player.index(4, index)
+
+    expected = [calibrate_gittins_index(0.75, 2.5, 0.7), calibrate_gittins_index(0.75 + 2, 2.5 + 1, 0.7)]
+    assert index[:, 0] == pytest.approx(expected, abs=1e-4)
 
 
 @pytest.mark.slow

@@ -192,15 +192,14 @@ def test_learn_each_equals_sequential_updates(name, monkeypatch):
                 player.update(t, action, feedback)
 
 
-def test_plays_are_outstanding_until_the_reward_arrives_or_is_lost():
+@pytest.mark.parametrize("name", ["delayed_ucb", "delayed_thompson"])
+def test_plays_are_outstanding_until_the_reward_arrives_or_is_lost(name):
     """Rewards take up to 7 rounds, and half are lost: all on their way count, and none that is older than 14 rounds."""
     n_arms = 2
     size = 3
     longest = 7
     rng = np.random.default_rng(1)
-    player = agent("delayed_ucb", longest_delay=longest).build(
-        Problem(n_arms=n_arms, reward_range=(0.0, 1.0)), Streams(0, size)
-    )
+    player = agent(name, longest_delay=longest).build(Problem(n_arms=n_arms, reward_range=(0.0, 1.0)), Streams(0, size))
     sent = []  # round of the play and of the reward, replication, arm
 
     for t in range(1, 200):

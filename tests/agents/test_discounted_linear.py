@@ -149,6 +149,26 @@ def test_parameters_change_at_the_given_rounds():
     assert seen == {1: [1, 0], 1000: [1, 0], 1001: [-1, 0], 2000: [-1, 0], 2001: [0, 1], 2002: [0, 1]}
 
 
+def test_drawn_parameter_is_that_of_linear_until_an_independent_draw_at_the_change_point():
+    options = {"features": "cube", "shared": True, "link": "logistic", "parameter_norm": 2.5}
+    changing = environment("changing_linear", n_arms=3, n_features=2, starts=[1, 3], **options).build(Streams(4, 400))
+    stationary = environment("linear", n_arms=3, n_features=2, **options).build(Streams(4, 400))
+
+    for t in (1, 2):
+        np.testing.assert_array_equal(changing.observe(t), stationary.observe(t))
+        np.testing.assert_array_equal(changing.means, stationary.means)
+
+    changing.observe(3)
+    assert np.linalg.norm(changing.theta, axis=0) == pytest.approx(2.5)
+    assert abs(np.corrcoef(changing.theta.ravel(), stationary.theta.ravel())[0, 1]) < 0.1
+
+
+def test_parameter_norm_is_that_of_the_longest_given_parameter():
+    spec = ABRUPT_CHANGES.with_parameters(parameters=[[1, 0], [3, -4], [0, 2]])
+
+    assert spec.build(Streams(0, 2)).problem.context.parameter_norm == 5
+
+
 def test_drift_has_the_given_step_length():
     """In 20 dimensions a step of 1 % is nearly all across the parameter: its length stays, and it moves by 0.01 S."""
     env = environment("changing_linear", n_arms=2, n_features=20, drift=0.01, parameter_norm=3.0).build(Streams(4, 400))

@@ -14,12 +14,19 @@ COINS = Problem(n_arms=3, reward_range=(0.0, 1.0), horizon=1000)
 
 
 def test_gamma_one_equals_thompson_beta():
-    agents = [agent("discounted_thompson", gamma=1.0, a=2.0), agent("thompson_beta", a=2.0, sampler="plain")]
+    agents = [
+        agent("discounted_thompson", gamma=1.0, a=2.0, b=3.5),
+        agent("thompson_beta", a=2.0, b=3.5, sampler="plain"),
+    ]
 
     log = simulate(environment("bernoulli", means=[0.6, 0.5, 0.2]), agents, horizon=300, replications=20)
 
     discounted, undiscounted = (log.values(facts)[1] for facts in log.cells)
     np.testing.assert_array_equal(discounted, undiscounted)
+
+
+def test_default_discount_follows_the_number_of_changes():
+    assert DiscountedThompson(COINS, Streams(0, 2), changes=3).gamma == pytest.approx(1 - math.sqrt(3 / 1000) / 4)
 
 
 def test_posteriors_match_the_discounted_sums():

@@ -38,8 +38,10 @@ def has_changed(rewards, delta, every):
     return n % every == 0 and max(ratios, default=0.0) >= math.log(3 * n**1.5 / delta)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(("every", "restart"), [(1, "arm"), (1, "all"), (7, "arm")])
+@pytest.mark.parametrize(
+    ("every", "restart"),
+    [pytest.param(1, "arm", marks=pytest.mark.slow), pytest.param(1, "all", marks=pytest.mark.slow), (7, "arm")],
+)
 def test_actions_and_restarts_match_the_reference(every, restart):
     n_arms = 3
     horizon = 500
@@ -119,6 +121,19 @@ def test_index_matches_the_paper(t, forgotten, pulls, mean, index):
     np.testing.assert_allclose(out, index, rtol=1e-12)
 
 
+@pytest.mark.parametrize(("budget", "level"), [("code", math.log(70)), ("thesis", 3 * math.log(70))])
+def test_budget_sets_the_exploration_level(budget, level):
+    player = GLRKLUCB(Problem(n_arms=2, reward_range=UNIT, horizon=100), Streams(0, 1), budget=budget)
+    player.pulls[:] = 20
+    player.mean[:] = 0.3
+    player.forgotten[:] = 30
+    index = np.empty((2, 1))
+
+    player.index(100, index)
+
+    assert 20 * kl(0.3, index[0, 0]) == pytest.approx(level)
+
+
 def test_published_regret_comes_from_the_budget_of_the_thesis():
     """74, with a standard deviation of 31, on Problem 1 of Besson (2019, Chapter 6)."""
     means = [[0.3, 0.5, 0.9], [0.3, 0.2, 0.9], [0.3, 0.2, 0.1], [0.7, 0.2, 0.1], [0.7, 0.5, 0.1]]
@@ -151,6 +166,13 @@ def test_default_delta_and_exploration_follow_the_horizon():
 
     with pytest.raises(UnsupportedProblem, match="pass delta= and exploration="):
         GLRKLUCB(Problem(n_arms=2, reward_range=UNIT), Streams(0, 1))
+
+
+def test_defaults_leave_out_k_if_all_arms_restart():
+    player = GLRKLUCB(Problem(n_arms=3, reward_range=UNIT, horizon=5000), Streams(0, 1), changes=4, restart="all")
+
+    assert math.exp(player.log_delta) == pytest.approx(1 / math.sqrt(4 * 5000))
+    assert player.period == math.floor(3 / (math.sqrt(4 * math.log(5000) / 5000) / 20))
 
 
 @pytest.mark.parametrize(("name", "value"), [("changes", 0), ("delta", 0.0), ("exploration", 1.5), ("every", 0)])

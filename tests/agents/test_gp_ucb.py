@@ -11,8 +11,7 @@ from bandits import Feedback, Problem, Streams, agent, environment, simulate
 from bandits.errors import BadParameter, BanditsError
 
 PRICES = [5.0, 7.0, 8.0, 12.0]
-# the length is a share of 12 - 5
-LENGTH = 0.4
+LENGTH = 0.4  # as a share of 12 - 5
 CENTER = 2.0
 SPREAD = 0.7
 NOISE = np.array([0.5, 1.0, 0.3, 2.0])
@@ -64,6 +63,32 @@ def test_posterior_and_actions_match_the_textbook(name):
         for b in np.flatnonzero(seen):
             played[b].append(int(action[b]))
             rewards[b].append(reward[b])
+
+
+def test_width_follows_c_and_delta_and_the_default_prior_spans_the_interval():
+    player = agent("gp_ucb", c=0.7, delta=0.3).build(Problem(n_arms=4, reward_range=(-0.2, 1.4)), Streams(1, 2))
+
+    player.act(5)
+
+    beta = 2 * math.log(4 * 5**2 * math.pi**2 / (6 * 0.3))
+    assert player._scores == pytest.approx(0.6 + 0.7 * math.sqrt(beta) * 0.8, abs=1e-5)
+
+
+@pytest.mark.parametrize("name", ["gp_ucb", "gp_thompson", "gp_ei", "gp_kg"])
+def test_scale_replaces_the_noise_level_of_the_problem(name):
+    prior = {"positions": PRICES, "length": LENGTH, "center": CENTER, "spread": SPREAD}
+    player = agent(name, scale=NOISE[2], **prior).build(Problem(n_arms=4, noise_sd=np.ones(4)), Streams(1, 2))
+
+    player.update(1, np.full(2, 2), Feedback(np.full(2, 3.1), np.zeros(2)))
+
+    mean, _ = compute_posterior([2], [3.1])
+    assert player.estimate_rewards()[:, 0] == pytest.approx(mean, abs=1e-6)
+
+
+def test_random_ties_are_uniform_among_equal_prior_means():
+    player = agent("gp_ucb", c=0.0, tie="random").build(Problem(n_arms=4, reward_range=(0.0, 1.0)), Streams(1, 1000))
+
+    assert np.bincount(player.act(1)) / 1000 == pytest.approx([0.25] * 4, abs=0.05)
 
 
 def test_smooth_means_are_similar_where_arms_are_close():

@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 from scipy import stats
 
+from bandits import Feedback, Problem, Streams, agent
 from bandits.agents.stochastic._information import draw_from_best_mixture, weigh_best
 
 POSTERIORS = {
@@ -55,3 +56,23 @@ def test_no_mixture_of_two_arms_has_a_smaller_ratio():
         mixture = np.bincount(drawn, minlength=4) / len(drawn)
         mixtures = [share * values[:, None] + (1 - share) * values[:, None, None] for values in (regret, gain)]
         assert (mixture @ regret) ** 2 / (mixture @ gain) <= (mixtures[0] ** 2 / mixtures[1]).min() * 1.001
+
+
+def test_prior_counts_as_earlier_successes_and_failures():
+    """Beta(2, 6) is the uniform prior after one success and five failures."""
+    size = 100
+    problem = Problem(n_arms=3, reward_range=(0.0, 1.0))
+    informed = agent("ids", a=2.0, b=6.0).build(problem, Streams(0, size))
+    uniform = agent("ids").build(problem, Streams(0, size))
+    for arm in range(3):
+        for reward in [1.0] + [0.0] * 5:
+            uniform.update(1, np.full(size, arm), Feedback(np.full(size, reward), np.zeros(size)))
+    random = np.random.default_rng(0)
+
+    for t in range(1, 11):
+        action = random.integers(3, size=size)
+        feedback = Feedback(1.0 * random.integers(2, size=size), np.zeros(size))
+        informed.update(t, action, feedback)
+        uniform.update(t, action, feedback)
+
+    np.testing.assert_array_equal(informed.act(11), uniform.act(11))

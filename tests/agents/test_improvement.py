@@ -66,6 +66,21 @@ def test_improvement_counts_from_the_best_arm_that_was_tried():
     np.testing.assert_allclose(out[:, 0], expected, atol=1e-12)
 
 
+def test_slopes_of_the_knowledge_gradient_follow_from_covariance_and_noise():
+    means = np.array([1.0, 1.3, 0.8])
+    noise = np.array([0.3, 1.7, 0.6])
+    root = np.random.default_rng(0).normal(size=(3, 3))
+    player = agent("gp_kg", center=0.0, spread=1.0).build(Problem(n_arms=3, noise_sd=noise), Streams(0, 1))
+    player.root[..., 0] = root
+    scores = means[:, None].copy()
+
+    player.score(1, scores)
+
+    covariance = root @ root.T
+    slopes = covariance / np.sqrt(np.diag(covariance) + noise**2)
+    assert scores[:, 0] == pytest.approx([compute_gradient(means, slopes[:, k]) for k in range(3)])
+
+
 def measure_simple_regret(name: str, noise: float, size: int = 300) -> float:
     """Return the mean simple regret after 30 rounds on 30 arms with smooth means."""
     problem = Problem(n_arms=30, noise_sd=np.full(30, noise))

@@ -116,6 +116,7 @@ POLICIES = [
 ]
 NAMES = [name + "".join(f"-{k}" for k in parameters) for name, parameters, _, _ in POLICIES]
 
+RATE = math.log(100) / 10  # log(t) / pulls
 KNOWN_INDICES = [
     ("ucb_alpha", {"alpha": 2.0}, 1.25970518),
     ("ucb_tuned", {}, 0.63930702),
@@ -127,6 +128,13 @@ KNOWN_INDICES = [
     ("kl_ucb_plus_plus", {}, 0.78213701),
     ("imed", {}, -4.14045407),
     ("bayes_ucb", {}, 0.66041676),
+    ("bayes_ucb", {"c": 1.5}, stats.beta(1 + 3, 1 + 7).isf(1 / (100 * math.log(1000) ** 1.5))),
+    ("ucb1", {"c": 0.7, "scale": 1.6}, 0.3 + 1.6 * math.sqrt(0.7 * RATE)),
+    ("ucb_alpha", {"alpha": 0.7, "scale": 1.6}, 0.3 + 1.6 * math.sqrt(0.7 * RATE)),
+    ("ucb_chernoff", {}, 0.3 + math.sqrt(0.3 * RATE) + RATE),
+    ("ucb_v", {"zeta": 1.3, "c": 0.4}, 0.3 + math.sqrt(2 * 0.21 * 1.3 * RATE) + 3 * 0.4 * 1.3 * RATE),
+    ("moss", {"scale": 1.6}, 0.3 + 1.6 * math.sqrt(math.log(1000 / 50) / 10)),
+    ("moss", {"anytime": True, "alpha": 0.4}, 0.3 + math.sqrt((1 + 0.4) / 2 * math.log(100 / 50) / 10)),
 ]
 
 
@@ -149,6 +157,25 @@ def test_index_matches_the_known_value(name, parameters, value):
     policy.index(100, index)
 
     assert index[0] == pytest.approx(value, abs=6e-9)
+
+
+@pytest.mark.parametrize(
+    ("name", "formula"),
+    [
+        ("ucb_tuned", lambda mean, variance, rate: mean + math.sqrt(rate * (variance + math.sqrt(2 * rate)))),
+        # UCB-V subtracts the lower end of the interval, but keeps the unit of the rewards.
+        ("ucb_v", lambda mean, variance, rate: 5 * (mean + math.sqrt(2 * variance * rate) + 3 * rate)),
+    ],
+)
+def test_variance_aware_index_adapts_to_the_reward_interval(name, formula):
+    """On [0, 1], the rewards are 0.2 and 0.6. After 400 pulls, the variance bound of UCB-Tuned is below 1/4."""
+    policy = build(name, {}, Problem(n_arms=N_ARMS, reward_range=(-2.0, 3.0)))
+    feed_rewards(policy, 0, [-1, 1] * 200)
+    index = np.empty((N_ARMS, 2))
+
+    policy.index(500, index)
+
+    assert index[0] == pytest.approx(formula(0.4, 0.04, math.log(500) / 400))
 
 
 def test_gaussian_bayes_ucb_index_matches_the_known_value():
@@ -307,24 +334,28 @@ def test_results_do_not_depend_on_the_batch(name, parameters, formula, gaussian,
         assert SimulationJob(cell, 1).run(14, 1).equals(whole.slice(14 * len(cell.checkpoints)))
 
 
-def test_random_ties_are_uniform_among_equal_arms():
-    for name in ("kl_ucb", "bayes_ucb", "imed", "moss", "ucb_tuned"):
-        size = 3000
-        n_arms = 3
-        problem = Problem(n_arms=n_arms, reward_range=(0.0, 1.0), horizon=100)
-        policy = build(name, {"tie": "random"}, problem, size)
-        for arm in range(n_arms):
-            feed_rewards(policy, arm, [1, 0], size)
-        counts = np.bincount(policy.act(10), minlength=n_arms)
-        assert np.abs(counts - size / n_arms).max() < 4 * math.sqrt(size * 2 / 9), name
+@pytest.mark.parametrize(
+    ("name", "parameters"),
+    [
+        *((name, {}) for name in ("kl_ucb", "kl_ucb_plus", "kl_ucb_plus_plus", "bayes_ucb", "imed", "moss")),
+        *((name, {}) for name in ("ucb1", "ucb_alpha", "ucb_tuned", "ucb_v", "sw_ucb", "delayed_ucb")),
+        ("d_ucb", {"gamma": 1.0}),
+        ("epsilon_greedy", {"epsilon": 0.0}),
+        ("etc", {"m": 2}),
+        ("glr_kl_ucb", {"exploration": 0.0}),
+    ],
+)
+def test_random_ties_are_uniform_among_equal_arms(name, parameters):
+    size = 3000
+    n_arms = 3
+    problem = Problem(n_arms=n_arms, reward_range=(0.0, 1.0), horizon=100)
+    policy = build(name, {"tie": "random", **parameters}, problem, size)
+    for arm in range(n_arms):
+        feed_rewards(policy, arm, [1, 0], size)
 
+    counts = np.bincount(policy.act(10), minlength=n_arms)
 
-def test_ucb_alpha_2_is_ucb1():
-    env = environment("gaussian", means=[0.5, 0.6])
-
-    assert (
-        simulate_regrets("ucb_alpha", {"alpha": 2.0}, env, 200, 20) == simulate_regrets("ucb1", {}, env, 200, 20)
-    ).all()
+    assert np.abs(counts - size / n_arms).max() < 4 * math.sqrt(size * 2 / 9)
 
 
 def test_ucb_v_regret_stays_below_the_proved_bound():

@@ -122,10 +122,23 @@ def test_epsilon_greedy_regret_matches_the_reference(decay):
     assert abs(regrets.mean() - np.mean(reference_regrets)) < tolerance
 
 
-def test_epsilon_of_the_decay_is_the_formula():
-    policy = EpsilonGreedy(Problem(n_arms=10), Streams(0, 2), decay=True, d=0.5)
+@pytest.mark.parametrize(("parameters", "c_over_d_squared"), [({"d": 0.5}, 5 / 0.25), ({"c": 3.0, "d": 0.3}, 3 / 0.09)])
+def test_epsilon_of_the_decay_is_the_formula(parameters, c_over_d_squared):
+    policy = EpsilonGreedy(Problem(n_arms=10), Streams(0, 2), decay=True, **parameters)
 
-    assert [policy.epsilon(t) for t in (1, 200, 1000)] == [1.0, 1.0, pytest.approx(5 * 10 / (0.25 * 1000))]
+    assert [policy.epsilon(t) for t in (1, 200, 1000)] == [1.0, 1.0, pytest.approx(c_over_d_squared * 10 / 1000)]
+
+
+def test_epsilon_greedy_explores_uniformly_with_probability_epsilon():
+    policy = EpsilonGreedy(Problem(n_arms=3), Streams(0, 4000), epsilon=0.36, initial=0.0)
+
+    policy.update(1, np.full(4000, 1), Feedback(np.ones(4000), np.zeros(4000)))
+
+    assert np.bincount(policy.act(2)) / 4000 == pytest.approx([0.12, 0.76, 0.12], abs=0.025)
+
+
+def test_always_plays_the_given_arm():
+    assert agent("always", arm=2).build(Problem(n_arms=4), Streams(0, 2)).act(1).tolist() == [2, 2]
 
 
 def test_uniform_regret_is_the_mean_gap_times_t():

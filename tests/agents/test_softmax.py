@@ -21,6 +21,7 @@ def measure_frequencies(player, t):
     [
         (agent("softmax", temperature=0.2), 4, np.exp(np.array(MEANS) / 0.2)),
         (agent("boltzmann_gumbel", scale=0.8), 4, np.exp(np.array(MEANS) / 0.4)),  # 0.8 / sqrt(4)
+        (agent("boltzmann_gumbel"), 9, np.exp(np.array(MEANS) * 6)),  # half the interval, over sqrt(9)
     ],
 )
 def test_action_frequencies_are_the_softmax_of_the_means(spec, pulls, weights):

@@ -42,6 +42,17 @@ def test_actions_match_a_worked_example(cls):
 
 
 @pytest.mark.parametrize("cls", PLAYERS)
+@pytest.mark.parametrize(("lead", "arm"), [(0.89, 1), (0.90, 0)])
+def test_leader_is_played_once_the_lead_exceeds_the_difference_of_the_bonuses(cls, lead, arm):
+    """After 4 pulls and 1 pull, the bonuses differ by 1.6 sqrt(0.7 ln 6) (1 - 1/2) = 0.896."""
+    player = cls(Problem(n_arms=2), Streams(size=2), c=0.7, scale=1.6)
+
+    feed_plays(player, [(0, lead)] * 4 + [(1, 0.0)])
+
+    assert player.act(6).tolist() == [arm, arm]
+
+
+@pytest.mark.parametrize("cls", PLAYERS)
 def test_every_arm_is_tried_in_order_first(cls):
     problem = Problem(n_arms=3, noise_sd=np.array([0.0, 5.0, 1.0]))
     player = cls(problem, Streams(size=2))

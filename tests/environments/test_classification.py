@@ -94,6 +94,33 @@ def test_round_draws_a_row_and_rewards_the_correct_label(table):
         assert (feedback.regret == (label != arm)).all()
 
 
+def test_best_single_arm_gaps_and_uniform_regret_weigh_the_classes_by_frequency():
+    rows = pd.DataFrame({"x": [0.5, 1.5, 0.2, 3.5], "kind": ["a", "a", "b", "a"]})
+    rewards = {"a": [1, 4, 0], "b": [9, [-2, 0, 8], 2]}
+
+    env = environment("classification", data=rows, label="kind", rewards=rewards, intercept=False).build(Streams(1, 3))
+
+    # The arms' means are 3, 3.5 and 0.5, and the best arm of each class earns 5.25.
+    assert env.best_single_arm(1).tolist() == [1, 1, 1]
+    assert env.gap_of(1, np.arange(3)) == pytest.approx([0.5, 0, 3])
+    assert env.uniform_regret == pytest.approx(5.25 - 7 / 3)
+    assert env.problem.reward_range == (-2, 9)
+    assert env.problem.context.n_features == 1
+
+
+@pytest.mark.parametrize(("decimal", "is_largest"), [(".", True), (",", False)])
+@pytest.mark.parametrize("name", ["classification", "logged", "click_model"])
+def test_decimal_mark_settles_an_ambiguous_feature(name, decimal, is_largest, tmp_path):
+    """The outlier is 1250 or 1.25. Standardised among four equal numbers, the outlier becomes 2 or -2."""
+    path = tmp_path / "table.csv"
+    path.write_text("x;kind;y\n1,250;a;1\n900;b;0\n900;a;0\n900;b;1\n900;a;0\n")
+    roles = {"label": "kind"} if name == "classification" else {"action": "kind", "reward": "y", "propensity": "equal"}
+
+    env = environment(name, data=path, features=["x"], decimal=decimal, **roles).build(Streams(1, 2))
+
+    assert env.problem.context.feature_range == pytest.approx((-0.5, 2) if is_largest else (-2, 1))
+
+
 def test_parquet_and_csv_are_the_same_data(table):
     table.to_parquet("flowers.parquet")
     from_csv = _data.load_labelled_data("flowers.csv", "kind", None, True)

@@ -74,3 +74,25 @@ def test_expected_betting_wealth_is_bounded_under_correct_propensities(probabili
         expected += propensities.prod() * np.exp(_place_bets("kind", kind, np.array(shown), propensities, 3).wealth)
 
     assert 0.5 < expected < REJECTION_WEALTH / 1000
+
+
+@pytest.mark.parametrize("two_sided", [False, True])
+def test_wealth_is_the_mean_over_groups_arms_and_stakes_of_a_product_over_rows(two_sided):
+    group = np.array([0, 0, 1, 0, 1, 0, 0])
+    shown = np.array([2, 2, 0, 2, 1, 0, 2])
+    propensity = np.array([0.2, 0.3, 0.6, 0.2, 0.4, 0.7, 0.25])
+
+    bet = _place_bets("group", group, shown, propensity, 3, two_sided)
+
+    largest_weight = 5
+    fractions = 0.5 ** np.arange(1, 9)  # five, and ceil(log2(largest_weight)) more for bets on a surplus
+    wealths = []
+    for rows, arm in itertools.product([group == 0, group == 1], range(3)):
+        weight = (shown[rows] == arm) / propensity[rows]
+        slack = 0.05 / np.sqrt(rows.mean())
+        wealths += [np.prod(1 + stake * (weight - 1 - slack)) for stake in fractions / (1 + slack)]
+        if two_sided:
+            wealths += [np.prod(1 + stake * (1 - slack - weight)) for stake in fractions[:5] / (largest_weight + slack)]
+
+    assert bet.wealth == pytest.approx(np.log(np.mean(wealths)))
+    assert bet.arm == 2

@@ -86,10 +86,39 @@ def test_fixed_features_match_a_gaussian_bandit_with_equal_means():
     assert (logs[0].reward == logs[1].reward).all()
 
 
-@pytest.mark.parametrize("name", ["oracle"])
-def test_oracle_has_no_regret(name):
+@pytest.mark.parametrize(
+    ("parameters", "feature_norm", "feature_range", "parameter_norm"),
+    [
+        ({"parameter_norm": 2.5}, 1.0, (-1.0, 1.0), 2.5),
+        ({"features": "cube", "parameter": [3, 0, -4, 0]}, 1.0, (-0.5, 0.5), 5.0),
+        ({"features": "gaussian", "parameter": [[1, 0, 0, 0], [2, 1, 0, 2]]}, None, None, 3.0),
+        ({"features": [[1, 0, 0, 0], [2, 3, 0, 6]], "parameter_norm": 0.3}, 7.0, None, 0.3),
+    ],
+)
+def test_agents_know_the_bounds_on_features_and_parameter(parameters, feature_norm, feature_range, parameter_norm):
+    env = build(2, n_arms=2, n_features=4, **parameters)
+
+    context = env.problem.context
+    assert context.feature_norm == feature_norm
+    assert context.feature_range == feature_range
+    assert context.parameter_norm == parameter_norm
+    assert np.linalg.norm(env.theta, axis=0).max() == pytest.approx(parameter_norm)
+
+
+@pytest.mark.parametrize("name", ["linear", "changing_linear", "misspecified_linear"])
+def test_each_arm_has_the_given_noise_level(name):
+    env = environment(name, n_arms=2, n_features=3, sd=[0.3, 1.7]).build(Streams(2, SIZE))
+    env.observe(1)
+
+    noise = [env.step(1, np.full(SIZE, arm)).reward - env.means[arm] for arm in (0, 1)]
+
+    assert np.std(noise, axis=1) == pytest.approx([0.3, 1.7], rel=0.03)
+    assert env.problem.noise_sd.tolist() == [0.3, 1.7]
+
+
+def test_oracle_has_no_regret():
     for parameters in ({"n_arms": 5, "n_features": 2}, {"n_arms": 3, "n_features": 2, "shared": True}):
-        log = simulate(environment("linear", **parameters), agent(name), horizon=50, replications=5)
+        log = simulate(environment("linear", **parameters), agent("oracle"), horizon=50, replications=5)
         assert (log.to_pandas().regret == 0).all()
 
 

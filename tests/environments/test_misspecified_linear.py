@@ -8,7 +8,7 @@ import cvxpy
 import numpy as np
 import pytest
 
-from bandits import Context, Problem, Streams, agent, environment
+from bandits import Context, Feedback, Problem, Streams, agent, environment
 from bandits.agents import GOptimal, NetElimination, ball_net, g_optimal_design
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.simulation.declaring.experiment import Cell
@@ -58,6 +58,19 @@ def test_features_are_the_same_for_all_replications_of_a_seed():
 
     assert (one.features == other.features).all()
     assert (one.features != elsewhere.features).any()
+
+
+def test_hide_best_lowers_the_arms_within_2_epsilon_of_the_best():
+    env = build(features=[[0.9], [0.81], [0.79], [-0.4]], adversary="hide_best", size=8)
+
+    expected = {1: [0.85, 0.76, 0.84, -0.35], -1: [-0.85, -0.76, -0.74, 0.35]}  # by theta
+    np.testing.assert_allclose(env.means.T, [expected[round(theta)] for theta in env.theta.ravel()])
+
+
+def test_random_adversary_raises_half_of_the_means():
+    env = build(100, n_arms=40, n_features=2)
+
+    assert np.mean(env.means > env.linear) == pytest.approx(0.5, abs=0.03)
 
 
 def test_least_squares_adversary_maximises_the_loss_of_the_fit():
@@ -221,6 +234,31 @@ def test_g_optimal_repeats_queries_to_reach_the_accuracy():
     assert (learner.repeats == np.maximum(1, expected)).all()
     loss, _ = loss_after_queries(300, 1, agent("g_optimal", accuracy=0.2, delta=0.1), **sizes)
     assert (loss > 2 * 0.2).mean() <= 0.1
+
+
+@pytest.mark.parametrize("slack", [0.3, 1e-4])
+def test_g_optimal_stops_the_ascent_within_the_slack(slack):
+    env = build(n_arms=30, n_features=5)
+
+    design = GOptimal(env.problem, Streams(1, 4), slack=slack).design
+
+    x = env.features[:, :, 0]
+    squared_norms = np.diag(x.T @ np.linalg.inv(design * x @ x.T) @ x)
+    assert slack / 10 < squared_norms.max() / 5 - 1 <= slack
+
+
+def test_g_optimal_repeats_each_query_for_the_largest_noise_and_then_commits():
+    """Each arm has the weight 1/3, and ceil(2 * 0.3^2 * log(6 / 0.2) / 0.6^2) = 2."""
+    learner = GOptimal(make_problem(noise_sd=np.array([0.1, 0.3, 0.0])), Streams(1, 1), accuracy=0.6, delta=0.2)
+    arms = []
+
+    for t, reward in enumerate([0.9, 0.1, 0.4, 0.8, 0.0, 0.2, -5.0, -5.0], start=1):
+        action = learner.act(t)
+        learner.update(t, action, Feedback(np.array([reward]), np.zeros(1)))
+        arms.append(action[0])
+
+    assert arms == [0, 0, 1, 1, 2, 2, 1, 1]
+    assert learner.estimate_rewards()[:, 0] == pytest.approx([0.5, 0.6, 0.1])
 
 
 # --- unsupported problems

@@ -61,6 +61,15 @@ def test_regret_is_measured_against_the_best_item_that_the_user_has_rated():
     )
 
 
+def test_best_single_arm_is_the_rated_item_with_the_best_mean_rating():
+    world = environment("scored", data=RATINGS, **COLUMNS).build(Streams(0, 8))
+
+    world.observe(1)
+
+    assert world.gap_of(1, np.arange(3)).tolist() == [0, 1, 3]  # the mean ratings are 5, 4 and 2
+    assert world.best_single_arm(1).tolist() == world.user(1).tolist()  # user 1 has not rated item 0
+
+
 def test_complete_long_table_matches_the_pivot_table():
     long = RATINGS.fillna(2).query("film != 7")
     wide = long.pivot(index="user", columns="film", values="stars")
@@ -75,6 +84,8 @@ def test_arm_features_are_products_of_item_and_user_features():
     age = [20, 40][world.row[0]]
 
     assert context.T[~world.problem.absent(1)[:, 0]].tolist() == [[age * new, age, new, 1] for new in (1, 0)]
+    assert world.problem.context.feature_norm == pytest.approx(np.hypot(40, 1) * np.hypot(1, 1))
+    assert world.problem.context.feature_range == (0, 40)
 
 
 @pytest.mark.parametrize("name", ["linucb_auto", "hashed_ucb"])
@@ -150,6 +161,12 @@ def test_costs_of_vowpal_wabbit_are_negative_scores_and_other_classes_are_absent
     assert read_scores(data=tmp_path / "costs") == [{"1": 0, "2": -1.5, "3": None}, {"1": None, "2": -0.5, "3": -2}]
 
 
+def test_binary_costs_of_vowpal_wabbit_are_subtracted_from_1(tmp_path):
+    (tmp_path / "costs").write_text("1:0 2:1 | a\n1:1 2:1 | b\n")
+
+    assert read_scores(data=tmp_path / "costs") == [{"1": 1, "2": 0}, {"1": 0, "2": 0}]
+
+
 def test_classification_points_to_scored_where_classes_combine_labels():
     table = pd.DataFrame({"x": [0.5, 1.5, 2.5], "genres": ["war", "war|drama", "drama"]})
     world = environment("classification", data=table, label="genres").build(Streams(0, 2))
@@ -157,9 +174,9 @@ def test_classification_points_to_scored_where_classes_combine_labels():
     assert "use scored with labels=['genres']" in world.note
 
 
-@pytest.mark.parametrize(("rule", "stars"), [("first", 1), ("last", 3), ("mean", 3), ("sum", 9), ("max", 5)])
+@pytest.mark.parametrize(("rule", "stars"), [("first", 1), ("last", 2), ("mean", 3), ("sum", 9), ("max", 6)])
 def test_repeated_ratings_are_aggregated_by_the_given_rule(rule, stars):
-    table = pd.concat([RATINGS, *(RATINGS[:1].assign(stars=again) for again in (5, 3, 99))])
+    table = pd.concat([RATINGS, *(RATINGS[:1].assign(stars=again) for again in (6, 2, 99))])
 
     assert read_scores(data=table, **COLUMNS, repeated=rule, not_rated=99)[1] == {"2": None, "7": 4, "10": stars}
 

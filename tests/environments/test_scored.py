@@ -58,6 +58,28 @@ def test_reward_is_score_minus_cost(table):
     assert (env.best_action(1) == value.argmax(axis=1)).all()
 
 
+def test_best_single_arm_gaps_and_reward_range_include_the_weighted_costs():
+    rows = pd.DataFrame({"a": [2, 4], "b": [9, 3], "c": [3, 7]})
+
+    env = environment("scored", data=rows, scores=[*rows], costs=[0.2, 1.0, 0.4], cost_weight=2.5).build(Streams(1, 3))
+
+    # The rewards of the two rows are (1.5, 6.5, 2) and (3.5, 0.5, 6).
+    assert env.best_single_arm(1).tolist() == [2, 2, 2]
+    assert env.gap_of(1, np.arange(3)) == pytest.approx([1.5, 0.5, 0])
+    assert env.uniform_regret == pytest.approx(6.25 - 20 / 6)
+    assert env.problem.reward_range == (2 - 2.5, 9 - 0.5)
+
+
+def test_numbers_named_as_categories_are_one_hot_encoded():
+    rows = pd.DataFrame({"zone": [30, 10, 20], "a": [2, 4, 1], "b": [9, 3, 0]})
+
+    env = environment("scored", data=rows, scores=["a", "b"], features=["zone"], categories=["zone"]).build(
+        Streams(1, 9)
+    )
+
+    np.testing.assert_array_equal(env.observe(1)[:3].T, np.eye(3)[[2, 0, 1]][env.row])
+
+
 def test_reward_range_allows_a_costly_arm_to_score_zero(table):
     table.assign(large=1.0).to_csv("answers.csv", index=False)
 

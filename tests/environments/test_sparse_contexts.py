@@ -72,6 +72,22 @@ def test_hashing_keeps_zeros_and_makes_a_feature_of_each_word():
     assert not build(spec, agent("linucb_auto")).problem.context.sparse
 
 
+@pytest.mark.parametrize(
+    ("column", "standardise", "expected"),
+    [
+        pytest.param([1, 0, -7, 0], "all", [0.2, 0, -1.4, 0], id="half zeros: root mean square of the non-zeros"),
+        pytest.param([1, 1, 0, 1], "all", [1, 1, 0, 1], id="indicator: unchanged"),
+        pytest.param([8, 0, 14, 6], "all", [0.2, -1.4, 1.4, -0.2], id="few zeros: standardised"),
+        pytest.param([8, 0, 14, 6], "none", [8, 0, 14, 6], id="none"),
+    ],
+)
+def test_sparse_column_is_centred_only_if_most_values_are_not_zero(column, standardise, expected):
+    frame = pd.DataFrame({"x": column, "y": [0, 1, 0, 1]})
+    spec = environment("classification", data=frame, label="y", standardise=standardise, replacement=False)
+
+    assert [row.get(0, 0) for row in read_sparse_rows(spec, 4)] == pytest.approx(expected)
+
+
 def test_small_matrix_is_dense_for_a_linear_agent_and_sparse_for_a_sparse_one():
     x = np.array([[0, 0.5, 0], [0.25, 0, 0], [0, 0, 0], [0, 0, 1]])
     spec = environment("classification", data=(sparse.csr_array(x), [0, 1, 0, 1]), replacement=False)

@@ -40,6 +40,24 @@ def test_rewards_and_regret_match_the_reference_means():
     assert world.gap_of(1, np.array([0, 4])) == pytest.approx([0, 1 + 0.51 * 49 / 4 - 1.2])
 
 
+def test_outcomes_of_all_arms_have_the_reference_means_and_the_given_noise():
+    world = environment("wheel", delta=0.7, sigma=0.05).build(Streams(0, 500))
+    expected = [compute_reference_means(x, y, 0.7) for x, y, _ in world.observe(1).T]
+
+    means, rewards = world.outcomes(1)
+
+    np.testing.assert_array_equal(means.T, expected)
+    assert np.std(rewards - means) == pytest.approx(0.05, rel=0.06)
+    assert world.problem.noise_sd.tolist() == [0.05] * 5
+    assert world.problem.context.feature_norm == pytest.approx(np.sqrt(2))
+
+
+@pytest.mark.parametrize(("delta", "arm"), [(0.99, 0), (0.995, 4)])
+def test_safe_arm_is_the_best_single_arm_only_with_a_thin_rim(delta, arm):
+    """The means 1 + 49 (1 - delta^2) / 4 and 1.2 are equal at delta = 0.9918."""
+    assert environment("wheel", delta=delta).build(Streams(0, 2)).best_single_arm(1).tolist() == [arm, arm]
+
+
 @pytest.mark.parametrize("parameters", [{"delta": 1.5}, {"delta": -0.1}, {"sigma": 0}])
 def test_bad_parameters_are_refused(parameters):
     with pytest.raises(BadParameter, match="must be"):

@@ -71,6 +71,33 @@ def test_conversions_arrive_in_time_or_not_at_all():
     assert {reward for *_, reward in record_updates(rewards=converts, delay=3, window=2)} == {0.0}
 
 
+@pytest.mark.parametrize(
+    ("parameters", "delays", "rewards"),
+    [
+        ({"delay": 3.9, "window": 3}, [3, 3], [0.7, 0]),
+        ({"delay": 4, "window": 3}, [3, 3], [0, 0]),
+        ({"delay": 2, "window": 6, "batch_every": 5}, [3, 8], [0.7, 0]),
+        ({"delay": 3.9, "batch_every": 5}, [3, 3], [0.7, 0]),
+    ],
+)
+def test_window_and_batch_apply_to_the_rounded_delay(parameters, delays, rewards):
+    """A conversion and a zero reward of round 7. Batches end in the rounds 10 and 15."""
+    waits, observed = Arrivals(**parameters).delays(7, np.array([0.7, 0.0]), Streams(3, 2).delay)
+
+    assert np.floor(waits).tolist() == delays
+    assert observed.tolist() == rewards
+
+
+def test_delays_are_drawn_as_often_as_in_the_file_and_lost_independently(tmp_path):
+    (tmp_path / "days.csv").write_text("2\n7\n2\ninf\n2\n")
+    arrivals = environment("bernoulli", **COINS, delay=str(tmp_path / "days.csv"), missing=0.3).arrivals
+
+    waits, _ = arrivals.delays(1, np.ones(5000), Streams(3, 5000).delay)
+
+    assert [np.mean(waits == 2), np.mean(waits == 7)] == pytest.approx([0.7 * 3 / 5, 0.7 / 5], abs=0.025)
+    assert arrivals.share_seen == pytest.approx(0.7 * 4 / 5)
+
+
 def test_delays_and_losses_have_the_declared_distribution():
     rounds = 4000
     stream = Streams(3, 1).delay
