@@ -4,10 +4,7 @@ Linear attention fails on a cosine, as on every even function. On lines through 
 expected, and on 442 real patients by a little. No layer is needed for lines: least squares in each context is better
 than both.
 
-At full size a small GPT-2 reads the same contexts. Five replications took 24 minutes on a CPU core. GPT-2 leaves 4 %
-[3, 5] of the variance unexplained on cosines and 2.5 % [2.2, 2.9] on lines: unlike one softmax layer, which averages
-nearby labels, the model learns the curves themselves. GPT-2 memorises the training patients, and leaves 100 % [85, 116]
-on new patients.
+At full size a small GPT-2 reads the same contexts. The results are in docs/results/learning-theory.md.
 """
 
 from bandits import NeuralExperiment, register_experiment, run_as_script, trial

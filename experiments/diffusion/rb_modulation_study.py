@@ -8,20 +8,7 @@ the judges of style and digit are networks that the methods never see. "none" ig
 the gradient of the same cost taken through the model, as in DPS. "proximal" and "exact" are RB-Modulation's two optimal
 controls. Every method had six hyperparameter candidates.
 
-Results: one network and 150 images (``bandits run rb_modulation --smoke --replications 150``; 95 % intervals
-over images; other networks may differ):
-
-                            in style               digit asked for        both                   colour_error
-    none                    0.20 [0.14, 0.27]      0.91 [0.86, 0.96]      0.18 [0.12, 0.25]      0.98 [0.89, 1.06]
-    guidance                0.85 [0.79, 0.90]      0.89 [0.84, 0.94]      0.77 [0.70, 0.84]      0.35 [0.26, 0.44]
-    proximal                0.99 [0.98, 1.00]      0.89 [0.85, 0.95]      0.89 [0.84, 0.94]      0.11 [0.08, 0.15]
-    exact                   0.85 [0.79, 0.90]      0.90 [0.85, 0.95]      0.77 [0.70, 0.84]      0.30 [0.22, 0.39]
-    proximal, published     0.23 [0.17, 0.31]      0.72 [0.65, 0.79]      0.19 [0.13, 0.26]      0.94 [0.85, 1.03]
-
-Proximal minus guidance, image by image: 0.12 [0.06, 0.18] of "both", with half of the work. Measured by the colours
-themselves, which are known here, the proximal control is ahead, too: the colour error is 0.24 [0.15, 0.32] lower. So
-the claim holds here, for the proximal control; the exact control is no better than guidance. The optimiser and rate of
-the authors' code ("published") change digits before colours.
+The results are in docs/results/diffusion.md.
 
 Images are clipped to the displayable range before evaluation. The control leaves this
 range more often than guidance. Without clipping, the control would seem to miss the true colours.

@@ -8,30 +8,9 @@ RB-Modulation.
 The network is a small transformer that is told the digit and shown a reference. In training each image was its own
 reference, as for Stable Cascade. So the digit of a reference can leak; that digit always differs from the target digit.
 Every method had eight hyperparameter candidates. Guidance is by the digit alone, with the reference in the empty
-prompt, too. The last three rows follow the authors: no reference there, and a weight of 3.
+prompt, too. Three further trials follow the authors: no reference there, and a weight of 3.
 
-Results: three networks and 150 images (``bandits run reference_attention --full --replications 150``; 95 %
-intervals over images and networks):
-
-                      leaked               in style             digit asked for      both                 colour_error
-    none              0.01                 0.24 [0.17, 0.31]    0.96 [0.92, 0.98]    0.22 [0.15, 0.29]    0.94
-    concat            0.00                 0.99                 0.93 [0.88, 0.97]    0.92 [0.87, 0.96]    0.08
-    afa               0.01                 0.29 [0.22, 0.37]    0.93 [0.88, 0.97]    0.27 [0.21, 0.35]    0.82
-    control           0.01                 0.99                 0.94 [0.88, 0.98]    0.93 [0.86, 0.99]    0.27
-    concat+control    0.01                 1.00                 0.93 [0.87, 0.98]    0.93 [0.87, 0.98]    0.11
-    afa+control       0.00                 1.00                 0.96 [0.92, 0.99]    0.96 [0.91, 0.99]    0.25
-
-    with the guidance of the authors' code
-    none              0.02                 0.22 [0.16, 0.29]    0.88 [0.80, 0.95]    0.20 [0.14, 0.27]    0.94
-    concat            0.38 [0.28, 0.48]    1.00                 0.36 [0.26, 0.46]    0.36 [0.26, 0.46]    0.04
-    afa               0.02                 0.49 [0.31, 0.68]    0.87 [0.80, 0.93]    0.42 [0.28, 0.58]    0.58
-
-With the authors' guidance the claim holds: image by image, AFA leaks less than concat by 0.36 [0.27, 0.45]. The price
-is style, which every second image loses; so AFA and concat get both style and digit right about equally often. Guidance
-by the digit alone ends the leak without that price: there concat is ahead by 0.65 [0.57, 0.72] of "both".
-
-With control, AFA, concat and no attention to the reference bring the style about equally often. Concat's colour error
-is 0.14 [0.10, 0.19] below AFA's. The networks train for only minutes; other networks may differ.
+The results are in docs/results/diffusion.md.
 
 An added branch of attention, as in IP-Adapter, is not part of this study. The smoke size is one network and 24 images,
 the full size three networks and 500 images.

@@ -6,43 +6,7 @@ validation images (`editing_tuning`). RF-Inversion's controllers pull towards fr
 inversion, and towards the image with strength eta during editing. "published" has the authors' strengths (gamma 0.5,
 and eta 0.9 for a quarter of the steps).
 
-Results: one network, 154 images and 24 calls (``bandits run rf_inversion --smoke --replications 154``;
-edit_score with 95 % intervals over images; other networks may differ):
-
-                                   digit                    strokes
-    the image itself          0.02 [0.00, 0.04]        0.37 [0.33, 0.42]
-    nearest real digit        0.60 [0.57, 0.63]        0.60 [0.58, 0.63]
-    SDEdit                    0.50 [0.47, 0.53]        0.59 [0.57, 0.61]
-    ODE inversion             0.57 [0.53, 0.60]        0.60 [0.58, 0.62]
-    DDIM inversion            0.58 [0.56, 0.60]        0.61 [0.59, 0.63]
-    BDIA                      0.55 [0.51, 0.58]        0.60 [0.58, 0.62]
-    null-text, three steps    0.43 [0.41, 0.45]        not done
-    no pull                   0.53 [0.50, 0.56]        0.58 [0.56, 0.60]
-    RF-Inversion              0.56 [0.53, 0.59]        0.61 [0.60, 0.63]
-    RF-Inversion, SDE         0.44 [0.43, 0.46]        0.48 [0.46, 0.50]
-    published                 0.50 [0.46, 0.53]        0.57 [0.55, 0.59]
-
-"no pull" is RF-Inversion with gamma = eta = 0: the image is inverted to pure noise and comes back by the network alone.
-With the pull towards the image, edits of strokes are better, image by image by 0.035 [0.029, 0.040]. Edits of digits
-gain 0.03 [0.00, 0.06], which is not significant. So the paper's claim, that the pull improves edits, holds here in
-part. But inverting only part of the way (70 % was best) does nearly as well without a pull: RF-Inversion minus "ODE
-inversion" is -0.01 [-0.04, 0.02] and 0.015 [0.006, 0.024], and RF-Inversion is not significantly different from DDIM
-inversion. Validation images chose gamma = 0, no pull towards fresh noise, for the ODE. Looking up the nearest real
-digit is as good as the best method.
-
-With 12 and 48 calls (24 images) no method gains or loses more than its interval, except for the SDE, which needs many
-steps. Null-text inversion spends most calls on fitting the empty prompts, and has few steps left.
-
-A round trip of 24 calls without an edit ends 0.18 from the start in latents of unit size with Euler's steps, 0.10 with
-DDIM's, 6e-7 with BDIA, and 0.97 with gamma = 0.5 and no pull back: the image is lost then, and comes back by eta alone.
-
-On a normal law in ten dimensions (the paper's Table 5) a round trip of 100 steps misses by 0.078 with gamma = eta = 0,
-by 4.13 with gamma = 0.5, by 0.066 with eta = 0.5 and by 0.20 with both; the paper has 0.092, 4.78, 1.22 and 0.63. The
-last two differ, and the paper does not say in full how the errors were measured. The paper's conclusion holds: a pull
-towards noise loses the image, and a pull towards the image brings the image back.
-
-The paper has photographs of bedrooms and churches from strokes (L2 82.65 against 86.72 and more for SDEdit and DDIM
-inversion) with a far larger network, compares with SDEdit at the published strength, and measures realism by KID.
+The results are in docs/results/diffusion.md.
 
 The smoke size is one network, 24 images and 24 calls. The full size has three networks, 500 images and 12, 24 and 48
 calls; intervals and differences are over images and networks (`bandits.analysis.statistics.crossed`).

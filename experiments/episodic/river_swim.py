@@ -5,10 +5,7 @@ best of eight settings each, chosen by the mean regret of 50 other replications 
 even weaker prior. linucb_disjoint and thompson_beta are bandits, which do not know that actions change the state. Less
 than a minute on two cores.
 
-Results (100 replications, 95 % intervals): ucbvi_practical loses 23 +- 1 (56 +- 1 with the default bonus), ucbvi
-36 +- 2 (3,299 with the paper's bonus), psrl 41 +- 2 (98 +- 2 with the default prior) and q_learning 1,116 +- 19. Random
-play loses 3,354 +- 6, and linucb_disjoint 3,319 +- 5: this agent learns to drift downstream. thompson_beta does not see
-the state, and in some replications commits to swimming up: 2,593 +- 267.
+The results are in docs/results/standard-settings.md.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script

@@ -6,11 +6,8 @@ too, on a made-up language of that kind whose entropy is known. Controls: the sa
 is half of the gain in the paper's own tables; common words in place of rare words; all words; and the very word that
 decides.
 
-No gain from anchors showed. The smoke size has a language of half as many words, which is learnt in 120 steps. With 20
-languages, two stages without anchors exceed the entropy by at most 0.217 nats per word. ADLM's excess is
-0.0003 +- 0.0003 less with the paper's gamma of 0.003, 0.002 +- 0.002 less with 0.1, and 0.004 +- 0.005 less with 1;
-with the deciding word as the anchor 0.001 +- 0.004 more. One network has an excess of 0.185, an autoregressive network
-0.138. The paper's networks are a thousand times larger.
+The smoke size has a language of half as many words, which is learnt in 120 steps. No gain from anchors showed. The
+results are in docs/results/language-models.md.
 
 `adlm_text` asks the same of real text, and so does this study with ``--model``.
 """

@@ -4,18 +4,8 @@ Networks read 12 characters at a time of Python's language reference. A network 
 pairs of letters has not learnt to use the context, and is not compared. Two fifths of the reference occur twice, so
 networks have seen some of the test texts in training.
 
-Results: three runs of the smoke size (1200 steps; negative log-likelihood, logged as ``surprise``, in nats per
-character, with 95 % intervals). No effect of anchors shows: ADLM and the same networks without anchors differ by 0.00
-[-0.02, 0.03].
-
-                              surprise              better than pairs by
-    ADLM, gamma = 0.003       2.29 [2.22, 2.36]     0.18 [0.11, 0.25]
-    two stages, no anchors    2.29 [2.21, 2.38]     0.18 [0.13, 0.23]
-    MDLM                      2.25 [2.19, 2.30]     0.23 [0.17, 0.28]
-    autoregressive            1.60 [1.56, 1.65]     0.87 [0.81, 0.92]
-
-For the autoregressive model the number is exact, for the other models an upper bound. The smoke size takes 25 CPU
-minutes. The full size, with 5000 steps, has not been run.
+The smoke size has 1200 steps. The full size, with 5000 steps, has not been run. The results are in
+docs/results/language-models.md.
 
 With ``--text`` networks read the characters of your own text. With ``--model`` they read the tokens of GPT-2 or BERT,
 as in the paper. The full size is then the paper's [1]: texts of 1024 tokens, 18 blocks, and a million steps of 512

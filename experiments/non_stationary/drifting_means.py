@@ -5,11 +5,7 @@ replications (seed 1, the same environment and horizon), but not with equal effo
 for d_ucb, ucb1 and exp3_s, 42 for glr_kl_ucb, sw_ucb and thompson_beta, and 57 for discounted_thompson. Half a minute
 on two cores.
 
-Results (300 replications, 95 % intervals): d_ucb 493 +- 9, glr_kl_ucb 536 +- 9, sw_ucb 598 +- 11, discounted_thompson
-722 +- 10, ucb1 755 +- 23, thompson_beta 1,298 +- 31, exp3_s 1,729 +- 15. So forgetting pays, if tuned. With the
-published formula for sudden changes (``changes=20``), sw_ucb loses 1,751 +- 12, more than twice as much as the ucb1 of
-the textbooks, 790 +- 18, which forgets nothing: ucb1 leaves an arm once that arm pays less than the others did on
-average.
+The results are in docs/results/standard-settings.md.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script

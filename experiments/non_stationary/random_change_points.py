@@ -3,8 +3,7 @@
 All means are drawn anew every 2,000 rounds on average, at other times in every replication. Agents that take the number
 of changes are told the right one, 5. A minute on two cores.
 
-Results (500 replications, 95 % intervals): discounted_thompson is best with three arms, 293 +- 6, and glr_kl_ucb with
-ten, 408 +- 18. With click rates below 10 % no non-stationary agent beats kl_ucb, 122 +- 4.
+The results are in docs/results/standard-settings.md.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script

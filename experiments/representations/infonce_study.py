@@ -1,16 +1,8 @@
 """Contrastive learning: conditions under which InfoNCE preserves the clusters of the data (Parulekar et al. 2023).
 
 Four squares of the plane, with a simple encoder (frequency 0.5) and a complex one (8), and MNIST. The controls are
-encoders before training, the pixels themselves, and the pixels' principal components. Look at the loss, too: with
-small augmentations the loss ends at 2.810 whether clusters are kept (simple) or lost (complex). On MNIST, k-means on
-what was learnt from strong augmentations agrees better with the digits than k-means on the pixels, and from weak
-augmentations worse:
-
-    normalised mutual information      smoke size (5)    full size (10)
-    strong augmentations               +0.145            +0.254 [0.247, 0.260]
-    weak augmentations                 -0.085            -0.150 [-0.167, -0.133]
-
-The smoke size takes 50 CPU seconds, the full one 10 minutes on two cores.
+encoders before training, the pixels themselves, and the pixels' principal components. The results are in
+docs/results/learning-theory.md.
 """
 
 from typing import Any

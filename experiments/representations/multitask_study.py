@@ -4,12 +4,7 @@ In theory, few samples of a new task are then enough in any dimension, while ran
 images the same holds for tasks about the same digits. On digits that no old task knew, the features are worse than
 random features: the theory promises nothing there.
 
-Accuracy of a new task with 200 samples, at full size (20 networks; 6 minutes on two cores):
-
-    dimensions                  10      40      160
-    features of many tasks      0.93    0.92    0.92
-    features of one task        0.78    0.70    0.66
-    random features             0.80    0.65    0.56
+The results are in docs/results/learning-theory.md.
 """
 
 from bandits import NeuralExperiment, register_experiment, run_as_script, trial

@@ -4,10 +4,7 @@ In every round the best arm is ahead by 0.125, as on the stochastic arms. But in
 the next nothing. An agent that compares means of different phases is led astray. The phases follow Zimmert and
 Seldin (2021, experiments): the lengths grow by a factor of 1.6. A minute on two cores.
 
-Results (100 replications, 95 % intervals): tsallis_inf loses 548 +- 31 on stochastic arms and 533 +- 26 against the
-adversary, "best of both worlds". ucb1 loses 1,019 +- 15 and 6,384 +- 1,143, thompson_beta 171 +- 12 and 2,935 +- 523.
-glr_kl_ucb notices such long phases, and loses 451 +- 11 and 310 +- 24. Where all phases last 30 rounds glr_kl_ucb loses
-789 +- 78 in 20,000 rounds, and tsallis_inf 350 +- 15.
+The results are in docs/results/standard-settings.md.
 
 References:
     Zimmert and Seldin, "Tsallis-INF: An Optimal Algorithm for Stochastic and Adversarial Bandits", Journal of Machine

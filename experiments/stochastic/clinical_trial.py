@@ -4,9 +4,8 @@ Success rates are uniform on (0, 1). The Bayes-optimal policy is known by dynami
 loses 2.016 patients on average, and no agent can lose less. So this experiment also checks the simulation against a
 number that is exact. The size of 148 is that of a trial in Villar, Bowden and Wason (2015).
 
-Results (20,000 replications, no setting was tuned; 95 % intervals are +- 0.05 or less for the first seven):
-bayes_optimal 2.00, gittins 2.06, ids 2.24, bayes_ucb 2.44, kl_ucb 2.96, imed 3.17, thompson_beta 3.20, ucb1 7.16,
-epsilon_greedy 5.5, and 24.7 for uniform. Agents that have a prior have the right one. Half a minute on two cores.
+Agents that have a prior have the right one. Half a minute on two cores. The results are in
+docs/results/standard-settings.md.
 """
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script
