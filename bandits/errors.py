@@ -23,8 +23,10 @@ from __future__ import annotations
 
 import linecache
 import re
+import sys
 import sysconfig
 import traceback
+import warnings
 from collections.abc import Iterable
 from itertools import accumulate, groupby
 from pathlib import Path
@@ -197,6 +199,18 @@ def location_in(file: str, line: int, function: str) -> str:
 
 _NUMBA_PREAMBLE = "Failed in nopython mode pipeline (step: nopython frontend)\n"
 _ENGINE_MODULE = re.compile(r"bandits\.(?!agents\b|environments\b|experiments\b|neural\.methods\b)")
+
+
+def warn_at_caller(message: str) -> None:
+    """Issue a warning that points at the line which called this package, however many calls lie in between."""
+    skipped_packages = ("bandits", "contextlib")  # a context manager that decorates a function adds a frame
+    frame = sys._getframe()
+    stacklevel = 1
+    while frame.f_back and frame.f_globals.get("__name__", "").partition(".")[0] in skipped_packages:
+        frame = frame.f_back
+        stacklevel += 1
+
+    warnings.warn(message, stacklevel=stacklevel)
 
 
 def _is_from_numba(error: BaseException) -> bool:

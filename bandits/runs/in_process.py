@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Iterable, Sequence
 
 import pyarrow as pa
 
 from ..analysis.results.log import Log
-from ..errors import BadParameter
+from ..errors import BadParameter, warn_at_caller
 from ..scheduler.settings import Settings
 from ..simulation.cell import format_skipped_pairs
 from ..simulation.declaring.experiment import Experiment
@@ -100,7 +99,7 @@ def play_here(experiment: Experiment) -> Log:
             "write it to a folder with bandits.runs.start(Experiment(...))"
         )
     for line in format_skipped_pairs(left_out):
-        warnings.warn(line, stacklevel=3)
+        warn_at_caller(line)
 
     tables = {}
     with progress_line() as show:

@@ -13,13 +13,12 @@ Every agent plays every environment that it can play.
 from __future__ import annotations
 
 import dataclasses
-import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from ...errors import BadParameter, BanditsError, UnsupportedProblem, UsageError, in_one_line
+from ...errors import BadParameter, BanditsError, UnsupportedProblem, UsageError, in_one_line, warn_at_caller
 from ...interfaces import SupportsRemarks, supports
 from ...registry import lookup
 from ..cell import Cell, LeftOut, describe_problem_kind
@@ -290,7 +289,7 @@ class Experiment:
 
             if not env_spec.built_in:
                 for line in list_ignored_traits(env):
-                    warnings.warn(f"{env_spec.label}: {line}", stacklevel=2)
+                    warn_at_caller(f"{env_spec.label}: {line}")
             kind = describe_problem_kind(env_spec, env.problem)
             for agent_spec in (spec for spec in self.agents if should_play(self.tied, env_spec, spec)):
                 cell = Cell(env_spec, agent_spec, *cell_fields, problem_kind=kind)
@@ -302,7 +301,7 @@ class Experiment:
                             ignored = _list_ignored_declarations(agent_spec, player)
                         inspected_ids.add(id(agent_spec))
                         for remark in [*ignored, *_collect_remarks(env, player)]:
-                            warnings.warn(f"{cell.label}: {remark}", stacklevel=2)
+                            warn_at_caller(f"{cell.label}: {remark}")
                         check_memory(cell.label, env, player, min(workers, max_tasks))
                 except (UnsupportedProblem, *tolerated_errors) as error:
                     left_out.append(LeftOut(env_spec.label, agent_spec.label, str(error.__cause__ or error)))
@@ -324,7 +323,7 @@ class Experiment:
         for spec in self.agents:
             if not any(spec.meets(env_spec) for env_spec in self.environments):  # a mistyped group, most likely
                 groups = ", ".join(spec.groups)
-                warnings.warn(f"{spec.label} plays nowhere: no environment is in its group {groups}", stacklevel=2)
+                warn_at_caller(f"{spec.label} plays nowhere: no environment is in its group {groups}")
         return list(cells.values()), left_out
 
     def _check_size(self) -> None:

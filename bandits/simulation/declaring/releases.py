@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import re
-import warnings
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import cache
 from typing import Any
 
-from ...errors import BadParameter
+from ...errors import BadParameter, warn_at_caller
 from ...io.tables.revisions import MULTI_HOT, REVISED
 from ...registry import Entry, Kind, entries
 from ...version import RELEASES, __version__, _find_equivalent_release
@@ -36,7 +35,7 @@ def warn_of_corrections(release: str | None) -> None:
     """Warn of a release whose numbers have changed in more ways than versions record."""
     if release is not None and _find_equivalent_release(release) != _find_equivalent_release(__version__):
         advice = "the changelog lists them. Install that release to be sure of its numbers"
-        warnings.warn(f"some results of release {release} were corrected without a new version: {advice}", stacklevel=3)
+        warn_at_caller(f"some results of release {release} were corrected without a new version: {advice}")
 
 
 def is_up_to(release: str, last_release: str) -> bool:
