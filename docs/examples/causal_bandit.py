@@ -74,7 +74,8 @@ def main():
     problems = [environment(ParallelCauses, m=m) for m in (2, 8, 20, 48)]
 
     log = simulate(problems, [WatchThenAct, "sequential_halving"], horizon=400, replications=100)
-    print(log)
+    summary = log.summary(column="simple_regret")
+    print(summary[["environment", "agent", "simple_regret", "low", "high"]].round(3).to_string(index=False))
     log.plot(against="m", column="simple_regret").savefig("causal_bandit.png")
 
 

@@ -11,6 +11,8 @@ the authors' code uses the largest degree of the whole graph.
     python changing_networks.py
 """
 
+import warnings
+
 import numpy as np
 
 from bandits import agent, environment, simulate
@@ -58,6 +60,8 @@ def main():
         agent("centralised", learner="thompson_gaussian").named("centralised"),
     ]
 
+    # The centralised reference ignores failing links on purpose.
+    warnings.filterwarnings("ignore", "centralised .* bypasses the network")
     log = simulate(teams, agents, horizon=200, replications=200)
     print(log)
     log.plot(bound=False).savefig("changing_networks.png")
