@@ -12,6 +12,7 @@ from agent_rules import cell_of, same_in_two_batches
 from scipy import sparse
 
 from bandits import Context, Feedback, Policy, Problem, Streams, agent, environment
+from bandits.agents.contextual._hashed.weights import hash_index
 from bandits.agents.contextual._stacked.stack import restack
 from bandits.agents.contextual.hashed_ucb import HashedUCB
 from bandits.applications.serving import file
@@ -272,6 +273,11 @@ def test_spare_replication_has_no_table_and_plays_available_arms():
         player.update(t, action, Feedback(np.full(2, float(t)), np.zeros(2)))
 
     assert len(player.weights.slots) == 1
+
+
+def test_hash_is_that_of_release_0_6_0():
+    """A saved policy stores weights by slot, so another hash would assign the weights to other features."""
+    assert [hash_index(index) for index in (0, 1, 12345)] == [201180407, 1691257637, 1571287077]
 
 
 def test_policy_with_the_table_layout_of_0_4_0_is_loaded(tmp_path):

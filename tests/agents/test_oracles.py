@@ -64,11 +64,11 @@ def test_oracle_learns_a_rule_that_is_not_linear(name, oracle, options):
     assert is_right[140:].mean() > 0.8  # a linear rule reaches at most 0.75
 
 
-@pytest.mark.parametrize("per_arm", [False, True])
-def test_scikit_learn_ridge_matches_the_built_in_ridge(per_arm):
+@pytest.mark.parametrize(("per_arm", "disjoint"), [(False, True), (True, False), (True, True)])
+def test_scikit_learn_ridge_matches_the_built_in_ridge(per_arm, disjoint):
     problem = Problem(n_arms=2, context=Context(n_features=2, per_arm=per_arm))
     built_in, external = (
-        agent("epsilon_greedy_linear", epsilon=1.0, **more).build(problem, Streams(0, 2))
+        agent("epsilon_greedy_linear", epsilon=1.0, disjoint=disjoint, **more).build(problem, Streams(0, 2))
         for more in ({"ridge": 3.0}, {"oracle": Ridge(3.0, fit_intercept=False), "refit": 0})
     )
     random = np.random.default_rng(0)

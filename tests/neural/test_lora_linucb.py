@@ -12,6 +12,7 @@ import torch
 from stand_in_encoder import hashed_words, tiny_transformer
 
 from bandits import Policy, Streams, agent, environment, simulate
+from bandits.agents import LoraLinUCB
 from bandits.errors import BadParameter, PlayError, UnsupportedProblem
 from bandits.io.tables.encoders import load
 from bandits.neural.agents.placement import Placement, use_placement
@@ -86,6 +87,17 @@ def test_lora_linucb_matches_linucb_auto_before_first_training(animals):
 
     assert np.array_equal(rows, control_rows)
     assert np.array_equal(arms, control_arms)
+
+
+def test_adapters_have_the_given_rank_and_are_trained_when_rewards_have_doubled(animals, monkeypatch):
+    trained_at = []
+    monkeypatch.setattr(LoraLinUCB, "_fine_tune", lambda player, t, *rounds: trained_at.append(t))
+
+    player, _, _ = play(agent("lora_linucb", layers=5, rank=3, first=3, trainings=3), animals, 25)
+
+    ranks = [min(weight.shape[1:]) for name, weight in player.nets.weights.items() if "lora_" in name]
+    assert ranks == [3] * (2 * 6 * 2)  # A and B of six linear maps, in both layers of the encoder
+    assert trained_at == [3, 6, 12]
 
 
 @pytest.mark.parametrize("loss", ["softmax", "squared"])
