@@ -57,6 +57,19 @@ def test_thompson_sampling_draws_from_the_jeffreys_posterior(family: str, poster
     assert stats.kstest(compute_indices("thompson_jeffreys", family, 9, 4000)[1], posterior.cdf).pvalue > 1e-3
 
 
+def list_duel_winners(rewards_by_arm, min_pulls, uniforms):
+    """Return the arms of RB-SDA's next phase: the challengers that win against the leader, or else the leader."""
+    leader = max(rewards_by_arm, key=lambda rewards: (len(rewards), sum(rewards)))
+    winners = []
+    for arm, challenger in enumerate(rewards_by_arm):
+        n = len(challenger)
+        start = int(uniforms[arm] * (len(leader) - n + 1))
+        wins_duel = sum(challenger) >= sum(leader[start : start + n])
+        if n < len(leader) and (wins_duel or n < min_pulls):
+            winners.append(arm)
+    return winners or [rewards_by_arm.index(leader)]
+
+
 @pytest.mark.parametrize("forced", [False, True])
 def test_rb_sda_matches_the_reference(forced: bool):
     """Rewards are often equal, and no sums of binary fractions: ties count as wins whatever the rounding."""
@@ -75,12 +88,8 @@ def test_rb_sda_matches_the_reference(forced: bool):
 
         if not waiting:
             phase += 1
-            leader = max(seen, key=lambda rewards: (len(rewards), sum(rewards)))
-            for k, (own, u) in enumerate(zip(seen, streams.agent.uniforms(phase, 3)[:, 0], strict=True)):
-                block = leader[int(u * (len(leader) - len(own) + 1)) :][: len(own)]
-                if len(own) < len(leader) and (sum(own) >= sum(block) or len(own) ** 2 < forced * math.log(phase)):
-                    waiting.append(k)
-            waiting = waiting or [seen.index(leader)]
+            min_pulls = math.sqrt(math.log(phase)) if forced else 0
+            waiting = list_duel_winners(seen, min_pulls, streams.agent.uniforms(phase, 3)[:, 0])
 
 
 @pytest.mark.slow

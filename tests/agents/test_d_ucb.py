@@ -57,8 +57,9 @@ def test_delayed_rewards_are_discounted_from_the_round_of_arrival(check_delayed_
         weights = [gamma ** (arrived[-1][0] - s) for s, _, _ in arrived]
         weight = sum(w for w, (_, arm, _) in zip(weights, arrived, strict=True) if arm == k)
         total = sum(w * reward for w, (_, arm, reward) in zip(weights, arrived, strict=True) if arm == k)
-        bonus = 2 * scale * math.sqrt(xi * math.log(max(sum(weights), 1)) / weight) if weight else math.inf
-        return total / weight + bonus if weight else math.inf
+        if not weight:
+            return math.inf
+        return total / weight + 2 * scale * math.sqrt(xi * math.log(sum(weights)) / weight)
 
     check_delayed_index(DUCB, index, gamma=gamma, xi=xi, scale=scale)
 

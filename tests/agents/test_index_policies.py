@@ -63,12 +63,11 @@ class ArmHistory:
         return bisect_kl_upper_bound(self.mean, budget / self.n)
 
     def divergence(self):
-        return kl(self.mean, min(self.best, 1 - 1e-300)) if self.sd is None and self.best < 1 else self._edge()
-
-    def _edge(self):
         if self.sd is not None:
             return (self.best - self.mean) ** 2 / (2 * self.sd**2)
-        return 0.0 if self.mean == 1 else 1e6
+        if self.best < 1:
+            return kl(self.mean, self.best)
+        return 0.0 if self.mean == 1 else 1e6  # stands for infinity
 
     def posterior_quantile(self):
         if self.sd is not None:

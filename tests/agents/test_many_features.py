@@ -73,6 +73,7 @@ def test_compiled_vector_kernels_match_python():
         rotate(lower, d, x.copy(), np.empty(d), np.empty(d), np.empty(64))
 
     assert factors[0].tobytes() == factors[1].tobytes() != start.tobytes()
+
     block = np.empty(64)
     vectors.read_block(np.arange(80.0), tuple(range(0, 80, 10)), 1, block)
     assert np.array_equal(block.reshape(8, 8), np.arange(80.0).reshape(8, 10)[:, 1:9].T)
@@ -143,6 +144,7 @@ def test_policy_goes_on_after_saving_pickling_and_new_arms(name, tmp_path):
 
     models = policy._agent.models
     assert np.array_equal(grown.gram[:ARMS], models.gram)
+
     policy._agent.models = pickle.loads(pickle.dumps(models))
     for x in contexts:
         t, arm = policy.act(x)

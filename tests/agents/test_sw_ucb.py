@@ -14,6 +14,14 @@ from bandits.errors import UnsupportedProblem
 UNIT = (0.0, 1.0)
 
 
+def compute_index(rewards, t, window, xi, scale):
+    """Return the index of an arm from the arm's rewards within the window."""
+    if not rewards:
+        return math.inf
+    pulls = len(rewards)
+    return math.fsum(rewards) / pulls + scale * math.sqrt(xi * math.log(min(t, window)) / pulls)
+
+
 @pytest.mark.parametrize("window", [2, 7, 40, 1000])
 def test_actions_match_the_reference(window):
     n_arms = 4
@@ -31,8 +39,7 @@ def test_actions_match_the_reference(window):
             index = []
             for k in range(n_arms):
                 seen = [reward for arm, reward in played[b][-window:] if arm == k]
-                bonus = scale * math.sqrt(xi * math.log(min(t, window)) / len(seen)) if seen else math.inf
-                index.append(math.fsum(seen) / len(seen) + bonus if seen else math.inf)
+                index.append(compute_index(seen, t, window, xi, scale))
 
             assert action[b] == int(np.argmax(index))
             played[b].append((action[b], rewards[t - 1, action[b], b]))
@@ -49,8 +56,7 @@ def test_delayed_rewards_leave_the_window_by_round_of_arrival(check_delayed_inde
 
     def index(t, arrived, k):
         held = [reward for s, arm, reward in arrived[-window:] if arm == k and s > arrived[-1][0] - window]
-        bonus = scale * math.sqrt(xi * math.log(min(t, window)) / len(held)) if held else math.inf
-        return math.fsum(held) / len(held) + bonus if held else math.inf
+        return compute_index(held, t, window, xi, scale)
 
     check_delayed_index(SWUCB, index, window=window, xi=xi, scale=scale)
 

@@ -68,6 +68,7 @@ def test_action_frequencies_match_the_posterior_probabilities(name, sampler):
     expected = integrate_joint_cdf(name)[1][:, -1]
 
     assert expected.sum() == pytest.approx(1, abs=1e-6), "the quadrature is not fine enough"
+
     is_frequent = expected * size > 10  # pool the rare arms into one cell of the chi-squared test
     counts = np.append(np.bincount(action, minlength=len(expected))[is_frequent], 0)
     counts[-1] = size - counts.sum()
