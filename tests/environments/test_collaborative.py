@@ -292,6 +292,7 @@ def test_means_are_read_from_a_file(tmp_path):
     assert spec.build(Streams(0, 2)).means.tolist() == [[0.5, 0.25], [0.125, 1.0]]
 
 
+@pytest.mark.slow
 def test_command_line_logs_each_learner_and_warns_of_unreachable_learners(bandits, plugin):
     path = plugin(
         "from bandits import *\n"

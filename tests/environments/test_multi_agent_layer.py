@@ -13,6 +13,7 @@ from bandits.errors import BanditsError
 from bandits.network import Network
 from bandits.protocol import Traits
 from bandits.registry import entries
+from bandits.simulation.cell import Cell
 from bandits.simulation.wrappers.learner_streams import LearnerStreams
 
 LINEAR = environment("linear", n_arms=10, n_features=5, sd=0.5)
@@ -283,7 +284,7 @@ def test_answers_leave_the_adversarial_regret_of_other_replications_unchanged(ow
     rows = simulate_final_rows(clients, StopsAtRandom, replications=6, extras=("learners",))
 
     at_stop = totals[rows["learner"], rows["rounds"] - 1]
-    assert rows["regret"].tolist() == pytest.approx(at_stop.max(axis=1) - at_stop[:, 1])
+    assert rows["regret"].tolist() == pytest.approx(list(at_stop.max(axis=1) - at_stop[:, 1]))
     assert not rows["wrong"].any()
 
 
@@ -470,6 +471,69 @@ def test_network_of_a_users_environment_is_logged():
             return Feedback(action / 2, 1 - action / 2)
 
     assert simulate_final_rows(OwnTeam, "uniform")[["messages", "bits"]].to_numpy().tolist() == [[80, 640]] * 3
+
+
+# --- notes and warnings
+
+ADVERSARY = environment("reward_sequence", rewards=np.eye(3))
+
+
+@pytest.mark.parametrize(
+    ("spec", "name", "warning"),
+    [
+        (make_team(LINEAR), "dis_linucb", None),
+        (make_team(LINEAR, n_bandits=2), "dis_linucb", "fits one model to all bandits"),
+        (make_team(LINEAR), "gossip", "the best arm changes with the context"),
+        (make_team(DRIFT, n_bandits=2, arrival="cyclic"), "uniform", None),
+        (make_team(ADVERSARY, arrival="cyclic"), "uniform", None),
+        (make_team(ADVERSARY, n_bandits=2, arrival="cyclic"), "uniform", "benchmark for the whole run"),
+    ],
+)
+def test_only_misleading_combinations_give_a_warning(spec, name, warning):
+    cell = Cell(spec, agent(name), 0, (3,), 2)
+    env = cell.build_environment(Streams(0, 2))
+
+    remarks = env.remarks(cell.build_agent(env, Streams(0, 2)))
+
+    if warning is None:
+        assert remarks == []
+    else:
+        assert warning in remarks[-1]
+
+
+@pytest.mark.parametrize(
+    ("inner", "arrival", "shared"),
+    [
+        (Plain, "all", "all draws of the constructor"),
+        (OnArrays, "all", "the draws from streams.instance"),
+        (OnArrays, "random", "play one environment"),
+    ],
+)
+def test_note_names_the_state_that_learners_share(inner, arrival, shared):
+    env = make_team(inner, n_bandits=3, arrival=arrival).build(Streams(0, 2))
+
+    assert shared in env.note
+
+
+def test_learners_with_separate_bandits_get_no_note():
+    assert make_team(OnArrays, n_bandits=4).build(Streams(0, 2)).note is None
+
+
+def test_context_parameter_with_the_name_from_act_gives_no_warning(recwarn):
+    class Shopper:
+        def __init__(self, view):
+            self.seen = []
+
+        def act(self, t, shelf):
+            return 0
+
+        def update(self, t, arm, reward, shelf):
+            self.seen.append(shelf)
+
+    (played,) = step_through(make_team(LINEAR), Shopper, horizon=1)
+
+    assert (played.agent[2].seen[0] == played.context[..., 2]).all()
+    assert not [warning for warning in recwarn if "shelf" in str(warning.message)]
 
 
 # --- limits
