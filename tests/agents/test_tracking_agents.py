@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache, cached_property
 
 import numpy as np
@@ -232,6 +232,32 @@ def test_lp_thompson_decisions_in_random_states_match_the_reference():
             assert arm == expected, f"round {t}, {step}"
 
     assert steps == {"exploit", "faint edge", "free edge", "costly observer", "track"}
+
+
+def keep_allocation(player, allocation):
+    """Let an agent with ``growth`` take this allocation for a recent solution."""
+    player.allocation.T[:] = allocation
+    player.solved_leader[:] = player.mean.argmax(axis=0)
+    player.solved_information[:] = player.information
+
+
+def test_leader_without_edges_yields_to_an_observer_of_the_closest_pair_once_targets_are_met():
+    states = [replace(state, mean=np.append(state.mean[:4], state.mean.max() + 0.3)) for state in draw_states()]
+    player = build_in_states(agent("wgs", alpha=1e6, a=1e-6, growth=0.3), states)
+    keep_allocation(player, 0.0)
+
+    expected = [explore(state, state.information, forcing_level=0, targets=np.zeros(5))[1] for state in states]
+
+    assert player.act(6).tolist() == expected
+
+
+def test_lp_thompson_reads_only_the_proportions_of_the_allocation():
+    exact = build_in_states(agent("lp_thompson"), draw_states())
+    scaled = build_in_states(agent("lp_thompson", growth=0.3), draw_states())
+    keep_allocation(scaled, [1e-6 * state.allocation for state in draw_states()])
+
+    for t in range(6, 12):
+        assert np.array_equal(scaled.act(t), exact.act(t))
 
 
 def test_always_solve_gives_an_allocation_to_every_replication():

@@ -162,6 +162,12 @@ def test_scale_sets_the_stated_noise_and_leaves_the_observations(of, default):
     assert np.array_equal(scaled.step(1, np.arange(2)).observations, plain.step(1, np.arange(2)).observations)
 
 
+def test_adjacency_matrix_as_lists_has_the_key_of_the_edge_list():
+    as_matrix = on_graph(UNEQUAL_NOISE, graph=[[0, 1, 1], [1, 0, 0], [1, 0, 0]])
+
+    assert as_matrix.identity == on_graph(UNEQUAL_NOISE, graph=[[0, 1], [0, 2]]).identity
+
+
 def test_row_of_adjacency_lists_the_arms_that_a_play_reveals():
     class RevealsWorseArms(Bernoulli):
         def adjacency(self):
@@ -322,6 +328,22 @@ def test_layer_preserves_the_inner_state_regret_and_log():
     assert alone[["reward", "regret", "left"]].equals(layered[["reward", "regret", "left"]])
 
 
+def test_regret_other_than_the_gap_is_kept_if_declared():
+    class WithFee(Gaussian):
+        regret_is_gap = False
+
+        def outcomes(self, t):
+            return super().outcomes(t)
+
+        def step(self, t, action):
+            feedback = super().step(t, action)
+            return Feedback(feedback.reward, feedback.regret + 0.25)
+
+    layer = on_graph(environment(WithFee, means=MEANS), graph="cycle").build(Streams(0, 2))
+
+    assert layer.step(1, np.array([0, 1])).regret == pytest.approx([0.5 + 0.25, 0.25])
+
+
 def test_edges_fire_with_edge_probability():
     layer = on_graph("drifting(n_arms=5)", graph="full", edge_probability=0.25).build(Streams(0, 4000))
 
@@ -405,6 +427,7 @@ def test_figure_of_the_graph_has_a_panel_for_the_bound_and_the_agent():
         (GAUSSIAN, {"graph": "similar", "radius": 0.1, "density": 0.3}, "density needs a given or random graph"),
         (GAUSSIAN, {"graph": [[2, 2]], "edge_sd": [3.0]}, "arm 2 observes itself at the noise level 3"),
         (GAUSSIAN, WEIGHTED | {"sigma": 2.0}, "Remove sigma"),
+        (Coins, {"graph": "similar", "radius": 0.1}, "needs built-in arms"),
         ("wheel", {"graph": "similar", "radius": 0.1}, "without contexts"),
         ("river_swim", {"graph": "cycle"}, "does not support episodes"),
         ("collaborative", {"graph": "cycle"}, r"use multi_agent\(of=graph_feedback"),

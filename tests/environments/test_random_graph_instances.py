@@ -191,6 +191,7 @@ COMPILED = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("world", COMPILED)
 @pytest.mark.parametrize("name", [*WITH_KERNELS, "thompson_gaussian"])
 def test_compiled_loop_is_bit_identical_to_the_python_loop(world, name, monkeypatch):

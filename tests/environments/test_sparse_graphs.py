@@ -26,7 +26,7 @@ from bandits import (
 from bandits.analysis.plots import kinds_for
 from bandits.environments.side_observations.gaussian_side_observations import GaussianSideObservations
 from bandits.errors import BadParameter, NotLogged, UnsupportedProblem
-from bandits.feedback_graph import FeedbackGraph
+from bandits.feedback_graph import FeedbackGraph, Revealed
 from bandits.simulation.specs import Spec
 from bandits.theory.information_lp import lower_bound
 from bandits.theory.observability import fractional_domination_number, observability
@@ -298,6 +298,14 @@ def test_graphs_take_turns_and_the_bound_explores_in_each():
     shows = np.column_stack([np.eye(4)[:, :3], [1, 1, 0, 1], [0, 0, 1, 1]])
     least = linprog([0.1, 0.1, 0.1, 0.11, 0.11], A_ub=-shows, b_ub=-2 / np.array([0.1, 0.1, 0.1, 0.11]) ** 2)
     assert world.bound().constant == pytest.approx(least.fun) == 42  # the union of the graphs would give 22
+
+
+@pytest.mark.parametrize(("graphs", "is_fixed"), [(["cycle"], True), (["cycle", "star"], False)])
+def test_only_a_fixed_graph_has_a_kernel_for_side_observations(graphs, is_fixed):
+    world = build(graphs=graphs, n_arms=5)
+
+    assert world.is_capturable() == is_fixed
+    assert (world.revealing_kernel(Revealed.nothing(5, 4)) is not None) == is_fixed
 
 
 def test_graph_sequence_shares_node_names():

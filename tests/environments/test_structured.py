@@ -55,6 +55,7 @@ def test_layer_without_facts_keeps_bound_and_rewards(inner):
     assert play(environment("structured", of=inner), player) == play(inner, player)
 
 
+@pytest.mark.filterwarnings("error:The means of replication")  # the note names these violations already
 def test_drawn_means_have_bound_only_where_facts_hold():
     drawn = environment("gaussian", prior="normal", n_arms=3)
     layer = build(drawn, 12, unimodal=True)
@@ -222,3 +223,13 @@ def test_overridden_step_is_played_and_has_no_bound(player):
 
     assert play(environment("structured", of=inner), player, 10_000) == play(inner, player, 10_000)
     assert build(inner).bound() is None
+
+
+def test_inner_class_with_user_code_is_not_captured():
+    class Observing(Gaussian):
+        def observe(self, t):
+            return None
+
+    assert build(ARMS).is_capturable()
+    assert not build(environment(NegatedGaussian, means=MEANS)).is_capturable()
+    assert not build(environment(Observing, means=MEANS)).is_capturable()

@@ -37,6 +37,7 @@ def test_small_basis_matches_highs_without_fallback(density, sigma, unit):
     assert (solver.restarts, solver.rescued, solver.state.age[:, 1].sum()) == (0, 0, 0), "no tableau was needed"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["lp_tracking", "lp_thompson", "ossb"])
 @pytest.mark.parametrize("sigma", [1.0, [0.5, 2]])
 def test_small_basis_and_tableau_give_the_same_regret(name, sigma, monkeypatch):

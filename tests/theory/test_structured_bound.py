@@ -5,7 +5,7 @@ from __future__ import annotations
 import cvxpy as cp
 import numpy as np
 import pytest
-from scipy.optimize import linprog, minimize_scalar
+from scipy.optimize import linprog
 from scipy.special import rel_entr
 
 from bandits import structured_bound
@@ -174,12 +174,15 @@ def test_bound_on_graph_equals_conic_dual(seed, own_sd, structure):
     assert structured_bound(means, sigma, positions=x, **structure).value == pytest.approx(expected, rel=1e-4, abs=1e-4)
 
 
-def test_bernoulli_best_arm_without_self_loop_can_be_lowered():
-    divergence = minimize_scalar(lambda x: bernoulli_kl(0.1, x) + bernoulli_kl(0.7, x), bounds=(0.1, 0.7)).fun
+@pytest.mark.parametrize(("worse", "best"), [(0.1, 0.7), (0.9, 0.999), (0.0, 0.02), (0.6, 1.0)])
+def test_bernoulli_best_arm_without_self_loop_can_be_lowered(worse, best):
+    """Arm 0 shows both arms equally often, so the most confusing means meet halfway."""
+    middle = (worse + best) / 2
+    divergence = bernoulli_kl(worse, middle) + bernoulli_kl(best, middle)
 
-    bound = structured_bound([0.1, 0.7], [[1, 1], [np.inf, np.inf]], family="bernoulli")
+    bound = structured_bound([worse, best], [[1, 1], [np.inf, np.inf]], family="bernoulli")
 
-    assert bound.value == pytest.approx(0.6 / divergence, rel=1e-5)
+    assert bound.value == pytest.approx((best - worse) / divergence, rel=1e-5)
 
 
 @seeds
