@@ -98,7 +98,7 @@ class ProgramPolicy(PooledPolicy):
 
     Args:
         gap_floor: Floor on the estimated gaps in the linear program, relative to the range of the means or, if that
-            is larger, to the noise level.
+            is larger, to the noise level, rounded down to a power of 2.
         growth: Keep a solution of the linear program until the leader changes, or some arm's information has grown by
             this share, such as 0.1. This saves time with many arms. Proofs cover only 0, which keeps no solution.
 

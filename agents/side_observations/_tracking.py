@@ -4,7 +4,7 @@ In every round after each arm has been observed once, a lane
 
 1. plays the leader, the arm with the largest mean, if the agent's certificate confirms that arm as the best;
 2. else, if some arm has too few observations whatever the estimates say, plays that arm's best observer (forced
-   exploration): with n rounds spent on exploration so far, arm j must have
+   exploration): with n rounds spent on exploration, the present one included, arm j must have
    ``information[j] >= best_precision[j] * a n^b / K``;
 3. else solves the program of `bandits.theory.information_lp` at the estimates and plays, of the leader and the arms
    with fewer than ``allocation[i] f(t)`` pulls, the one with the fewest pulls.

@@ -16,6 +16,7 @@ and H stands for the rounds that profit. An arm that can at most tie with others
 
 - An unobserved arm gets a low mean of almost no weight, so the structure decides whether the arm needs a play.
 - Bounded rewards count as Gaussian, with the Bernoulli variance at two thirds of the way from their mean to the best.
+  That point is shrunk towards the middle of the range by one observation.
 - A chosen arm is held for a tenth of its plays so far. Plays whose feedback is delayed are not taken into account.
 - Each rival keeps the half-space that supports its last projection, which bounds D[j] from below. Projections are
   renewed until the leader is certain, and half of the winner's bonus is exact.
