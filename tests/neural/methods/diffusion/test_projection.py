@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import time
-
 import cvxpy as cp
 import daqp
 import pytest
@@ -366,22 +364,15 @@ def test_daqp_failure_falls_back_to_cvxpy(monkeypatch):
     assert len(calls) == 5
 
 
-def test_formulas_and_daqp_are_much_faster_than_cvxpy():
-    """A hundred constraints on 24 bars, and bars alone by formula; CPU time of both in one run."""
+@pytest.mark.parametrize("n_sets", [1, 3], ids=["formula", "daqp"])
+def test_linear_constraints_are_projected_without_cvxpy(n_sets, monkeypatch):
     shape = (24, 4)
+    members = [sets.ohlc(shape), sets.mean(shape, 0.3, 3), sets.value_at(shape, 3, 1.0)]
+    constraints = Constraints(shape, members[:n_sets])
+    x = draw_normal(8, *shape)
+    expected = ConvexProgram(constraints).solve(x.flatten(1))
+    monkeypatch.delattr(ConvexProgram, "solve")
 
-    for members in ([sets.ohlc(shape)], [sets.ohlc(shape), sets.mean(shape, 0.3, 3), sets.value_at(shape, 3, 1.0)]):
-        constraints = Constraints(shape, members)
-        x = draw_normal(64, *shape)
-        program = ConvexProgram(constraints)
-        constraints.project(x)  # warm-up
-        program.solve(x.flatten(1)[:1])
+    projected = constraints.project(x)
 
-        start = time.process_time()
-        constraints.project(x)
-        seconds_per_sample = (time.process_time() - start) / 64
-
-        start = time.process_time()
-        program.solve(x.flatten(1)[:8])
-        cvxpy_seconds_per_sample = (time.process_time() - start) / 8
-        assert cvxpy_seconds_per_sample > 5 * seconds_per_sample
+    torch.testing.assert_close(projected.flatten(1), expected, atol=1e-4, rtol=0)
