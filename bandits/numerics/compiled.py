@@ -194,10 +194,20 @@ def _compile_without_gc(compile_: Callable[..., Any], *arguments: Any, **keyword
     try:
         return compile_(*arguments, **keywords)
     finally:
-        if not gc.get_freeze_count():  # move the new objects to the oldest generation, without two passes over them
-            gc.freeze()
-            gc.unfreeze()
+        _promote_new_objects()
         gc.enable()
+
+
+_has_frozen_objects = False  # remembered, because counting visits every frozen object, as in a worker
+
+
+def _promote_new_objects() -> None:
+    """Move all objects to the oldest generation without two collections, unless that would unfreeze any."""
+    global _has_frozen_objects
+    _has_frozen_objects = _has_frozen_objects or gc.get_freeze_count() > 0
+    if not _has_frozen_objects:
+        gc.freeze()
+        gc.unfreeze()
 
 
 def _again(function: Callable[..., Any], options: dict[str, Any]) -> Compiled:

@@ -1,5 +1,7 @@
 """The short compiler pipeline, and kernels that run in Python until compiling pays off."""
 
+from unittest.mock import Mock
+
 import numba
 import numpy as np
 import pytest
@@ -67,6 +69,18 @@ def test_changed_numba_falls_back_to_the_standard_pipeline(monkeypatch, tmp_path
 
     assert kernel(lambda x: double(x) + 1)(3) == 7
     assert numba_internals.lost == {"the short compiler pipeline"}
+
+
+def test_compilation_counts_frozen_objects_once_and_unfreezes_none(monkeypatch):
+    collector = Mock(**{"get_freeze_count.return_value": 5})
+    monkeypatch.setattr("bandits.numerics.compiled.gc", collector)
+    monkeypatch.setattr("bandits.numerics.compiled._has_frozen_objects", False)
+    triple = kernel(lambda x: 3 * x)
+
+    assert (triple(2), triple(0.5)) == (6, 1.5)
+
+    collector.get_freeze_count.assert_called_once()
+    collector.unfreeze.assert_not_called()
 
 
 def test_kernel_is_compiled_once_the_budget_is_spent():
