@@ -28,8 +28,8 @@ def test_readme_examples_print_the_shown_output(tmp_path, monkeypatch):
 def test_core_agent_gives_the_pinned_numbers(name):
     pinned_tests = runpy.run_path(str(snippets.ROOT / "tests/agents/test_pinned_numbers.py"))
     entry = find("agent", name)
-    problems = pinned_tests["candidate_problems"](entry)
-    pinned = pinned_tests["pinned_numbers"](entry, entry.version)
+    problems = pinned_tests["list_candidate_problems"](entry)
+    pinned = pinned_tests["read_pinned_numbers"](entry, entry.version)
 
     played = {label: pinned_tests["play"](entry, entry.version, problems[label]) for label in pinned}
 
