@@ -32,6 +32,7 @@ from agent_rules import (
 
 from bandits import Problem, Streams, agent, environment, registry
 from bandits.errors import BadParameter, UnsupportedProblem
+from bandits.interfaces import SupportsRecommendation, supports
 from bandits.neural.agents import TorchAgent
 from bandits.registry import Entry, entries
 from bandits.simulation.declaring.experiment import Cell
@@ -288,8 +289,9 @@ def assert_valid_arms(cell: Cell):
     log = same_in_two_batches(cell)
     problem = get_environment(cell.environment).problem
     pulls_per_round = 1 if problem.arriving_learner else problem.n_learners or problem.n_places or 1
-    rounds = log["samples" if "samples" in log.column_names else "t"]  # an agent that has answered stops
-    assert (np.array(log["pulls"].to_pylist()).sum(axis=1) == pulls_per_round * rounds.to_numpy()).all(), cell.label
+    stops = "samples" in log.column_names  # an agent that has answered stops; samples are the plays of all learners
+    expected = log["samples"].to_numpy() if stops else pulls_per_round * log["t"].to_numpy()
+    assert (np.array(log["pulls"].to_pylist()).sum(axis=1) == expected).all(), cell.label
 
 
 def test_every_agent_of_gaussian_arms_tries_an_arm_that_has_no_noise():
@@ -348,12 +350,13 @@ TEAM = environment("collaborative", n_learners=5, n_bandits=2, n_arms=7, delay=1
 @pytest.mark.slow
 @every_agent
 def test_agent_keeps_the_rules_inside_multi_agent_wrappers(entry: Entry):
-    """All that play as independent copies can be centralised, and can gossip if they leave out arms."""
+    """Regret minimisers that play as independent copies can be centralised, and can gossip if they leave out arms."""
     learner = list_examples(entry)[0]
     plays = can_play(cell_of(TEAM, learner)) and not entry.abilities.plays_population and not entry.abilities.is_oracle
+    is_learner = plays and not supports(entry.target, SupportsRecommendation)
     wrappers = [
-        (agent("centralised"), plays),
-        (agent("gossip", first_phase=3), plays and entry.abilities.leaves_out_arms),
+        (agent("centralised"), is_learner),
+        (agent("gossip", first_phase=3), is_learner and entry.abilities.leaves_out_arms),
     ]
 
     for wrapper, accepts in wrappers:

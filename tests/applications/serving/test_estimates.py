@@ -11,6 +11,7 @@ from bandits import Context, Policy, Problem, agent
 from bandits.errors import UnsupportedProblem
 from bandits.interfaces import SupportsRewardEstimates, supports
 from bandits.registry import entries
+from bandits.structure import Structure
 
 ROUNDS = 300
 RELATIVE_MEANS = np.array([0.2, 0.7])  # of the two arms, within the reward range
@@ -22,6 +23,7 @@ PROBLEM_KINDS = (
     {"observation_sd": np.array([[0.5, np.inf], [np.inf, 0.5]])},
     {"n_places": 1},
     {"budgets": np.array([1000.0])},
+    {"structure": Structure(2, unimodal=True, lipschitz=20.0)},
 )
 EXCLUDED_AGENTS = {"thompson_jeffreys", "lora_linucb", "net_elimination"}  # these play none of the kinds above
 ESTIMATING_AGENTS = [

@@ -32,6 +32,7 @@ ENVIRONMENTS = [
     environment("labels", side=8),
     environment("arms", family="poisson", means=[2, 1]),
     environment("graph_feedback", of="linear(n_arms=4, n_features=2)", graph="star"),
+    environment("structured", of=BERNOULLI, unimodal=True, lipschitz=0.4),
 ]
 AGENTS = [entry for entry in entries("agent") if entry.built_in and not issubclass(entry.target, TorchAgent)]
 
