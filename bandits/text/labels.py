@@ -114,7 +114,6 @@ def shorten_labels(labels: Sequence[str]) -> tuple[list[str], list[str]]:
 
     if len(set(short)) < len(set(labels)):
         return list(labels), []
-    short = list(map(shorten_paths(short).__getitem__, short))
     shared = {name: _nest_settings(common) for name, common in shared.items()}
     if one_name:
         (name,) = shared

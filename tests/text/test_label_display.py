@@ -15,7 +15,8 @@ def test_title_of_nested_sweep_names_parameter_without_path():
     log = simulate(problems, "uniform", horizon=5, replications=2)
 
     assert repr(log).splitlines()[1].startswith("ring(sd=0.5) ")
-    assert log.table().columns == ["sd=0.5", "sd=2.5"]
+    assert log.table().to_markdown().startswith("| agent | sd=0.5 | sd=2.5 |")
+    assert log.table().columns == ["of.sd=0.5", "of.sd=2.5"]  # programs of 0.6.0 use these keys
     assert log.summary()["environment"][0] == "ring(of.sd=0.5)"
 
 
@@ -28,7 +29,10 @@ def test_path_stays_if_two_layers_share_a_name():
 def test_caption_writes_shared_nested_parameters_as_calls():
     labels = [f"team(of=graph(of=shop(n_arms=4, jitter={jitter})), n=3)" for jitter in (1, 2)]
 
-    assert shorten_labels(labels) == (["jitter=1", "jitter=2"], ["All are team(of=graph(of=shop(n_arms=4)), n=3)."])
+    short, shared = shorten_labels(labels)
+
+    assert short == ["of.of.jitter=1", "of.of.jitter=2"]
+    assert shared == ["All are team(of=graph(of=shop(n_arms=4)), n=3)."]
 
 
 @pytest.mark.parametrize("export", [lambda log: log.table().to_latex(), lambda log: as_latex("summary", log.summary())])

@@ -128,7 +128,7 @@ class Grid:
         name = full_name
         if not get_style().titled and get_style().axes is None:  # in print, what the panels share goes into the caption
             short, shared = shorten_labels(list(self.panels))
-            name = short[list(self.panels).index(environment)]
+            name = shorten_paths(short)[short[list(self.panels).index(environment)]]
             self.caption.extend(line for line in shared if line not in self.caption)
         if len(self.panels) == 1:
             name = full_name

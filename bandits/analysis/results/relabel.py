@@ -26,11 +26,12 @@ def relabel_cells(cells: Sequence[CellInfo], labels: Mapping[str, str]) -> list[
     return list(cells)
 
 
-def round_cell_labels(cells: Sequence[CellInfo]) -> list[CellInfo]:
-    """Return the cells with their labels shortened by `round_labels` and `shorten_paths`."""
+def round_cell_labels(cells: Sequence[CellInfo], keep_paths: bool) -> list[CellInfo]:
+    """Return the cells with their labels shortened by `round_labels` and, unless paths are kept, `shorten_paths`."""
     for kind in ("agent", "environment"):
         cells = _apply_labels(cells, kind, round_labels({getattr(cell, kind) for cell in cells}))
-        cells = _apply_labels(cells, kind, shorten_paths({getattr(cell, kind) for cell in cells}))
+        if not keep_paths:
+            cells = _apply_labels(cells, kind, shorten_paths({getattr(cell, kind) for cell in cells}))
     return list(cells)
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from ...errors import NotLogged
 from ...text import latex
 from ...text.html import html, join_html
-from ...text.labels import round_labels, shorten_labels
+from ...text.labels import round_labels, shorten_labels, shorten_paths
 from ...text.markdown import markdown_table, markdown_text
 from ...text.tables import TextTable
 from .cells import CellInfo, by_environment, name_clock, name_kind, name_quantities, name_units
@@ -90,11 +90,12 @@ class ResultsTable:
             return len(latex.choose_layout(head, groups).blocks) * (2 + sum(len(group.rows) for group in groups))
 
         decimals = self._decimals
+        titles = self._group_titles
         entries = {key: list(map(_make_latex_entry, row, decimals)) for key, row in self.rows.items()}
         head = [make_entry(self.kinds[1]), *map(make_entry, self._headings)]
         groups = [
             latex.Group(make_entry(title), [[make_entry(key[1]), *entries[key]] for key in keys])
-            for title, keys in group_by(entries, lambda key: key[0]).items()
+            for title, keys in group_by(entries, lambda key: titles[key[0]]).items()
         ]
 
         if not self._has_groups and len(latex.choose_layout(head, groups).blocks) > 1:
@@ -130,8 +131,14 @@ class ResultsTable:
     def _headings(self) -> list[str]:
         """The printed column headings. In a sweep, each has the form "parameter = value"."""
         if self.heading == self.kinds[0]:
-            return self.columns
+            short = shorten_paths(self.columns)
+            return [short[column] for column in self.columns]
         return [f"{self.heading} = {value}" for value in self.columns]
+
+    @property
+    def _group_titles(self) -> dict[str, str]:
+        """The printed title of each group."""
+        return shorten_paths(group for group, _ in self.rows)
 
     @property
     def _decimals(self) -> list[int]:
@@ -142,11 +149,12 @@ class ResultsTable:
         """Return the heads and the rows, with the best entries in bold, and the labels escaped."""
         first_column = 0 if self._has_groups else 1
         decimals = self._decimals
+        titles = self._group_titles
         body = []
-        for key, row in self.rows.items():
+        for (group, agent), row in self.rows.items():
             texts = [" ± ".join(_format_result(*pair)) or "-" for pair in zip(row, decimals, strict=True)]
             entries = [bold(text) if result.best else text for text, result in zip(texts, row, strict=True)]
-            body.append([*map(escape, key[first_column:]), *entries])
+            body.append([*map(escape, (titles[group], agent)[first_column:]), *entries])
         return [escape(text) for text in (*self.kinds, *self._headings)[first_column:]], body
 
 
@@ -188,7 +196,7 @@ def table(
         >>> log.table().to_pandas()["gap 0.7", "best"].to_dict()
         {'ucb1': True, 'uniform': False}
     """
-    log = log._round_labels()
+    log = log._round_labels(keep_paths=True)  # programs look up columns and rows by these labels
     column = log.column(column)
     estimates = {cell.key: estimate_column(log, cell, column, cell.checkpoint(at), level) for cell in log.cells}
     sizes = {cell.key: cell.block * len(estimates[cell.key][0]) for cell in log.cells}

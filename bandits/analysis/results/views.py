@@ -89,9 +89,9 @@ class LogView(Records):
         """
         return self._rename(lambda cells: relabel_cells(cells, labels))
 
-    def _round_labels(self) -> Self:
+    def _round_labels(self, *, keep_paths: bool = False) -> Self:
         """Return the log with computed values in its labels rounded to a few digits."""
-        return self._rename(round_cell_labels)
+        return self._rename(lambda cells: round_cell_labels(cells, keep_paths))
 
     def _rename(self, rename: Callable[[list[CellInfo]], list[CellInfo]]) -> Self:
         cells_by_key = {cell.key: cell for cell in (*self._whole, *self.cells)}

@@ -138,7 +138,7 @@ def test_parameters_of_a_nested_environment_are_averaged_and_swept():
     for name in ("of.n_arms", "n_arms", "multi_agent.of.n_arms", "gaussian_side_observations.n_arms"):
         assert log.over("of.draw").pivot(name).to_numpy().ravel() == pytest.approx(means)
 
-    assert log.over("draw").table().columns == ["n_arms=3", "n_arms=5"]
+    assert log.over("draw").table().columns == ["of.n_arms=3", "of.n_arms=5"]
 
 
 def test_one_draw_under_several_settings_is_one_instance():
