@@ -306,3 +306,15 @@ def test_provenance_of_a_checkout_is_the_head_commit():
     head = subprocess.run(["git", "-C", root, "rev-parse", "HEAD"], capture_output=True, text=True, check=True).stdout
 
     assert provenance.read_commit().removesuffix("-dirty") == head.strip()
+
+
+def test_sources_follow_an_edited_import(tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(tmp_path)
+    (tmp_path / "bonus_a.py").touch()
+    (tmp_path / "bonus_b.py").touch()
+    study = tmp_path / "study.py"
+
+    for module in ("bonus_a", "bonus_b", "bonus_a"):
+        study.write_text(f"import {module}\n")
+
+        assert [source.module for source in read_local_sources(study)] == ["study", module]

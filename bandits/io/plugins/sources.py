@@ -17,7 +17,7 @@ import warnings
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import cache, cached_property
+from functools import cache, cached_property, lru_cache
 from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
 
@@ -130,7 +130,8 @@ def _read_with_imports(pending: list[tuple[Path, Path]]) -> tuple[Source, ...]:
     return tuple(sources.values())
 
 
-def _parse_imports(text: bytes) -> set[str]:
+@lru_cache(maxsize=4096)  # a run reads the user's whole package for each class from that package
+def _parse_imports(text: bytes) -> frozenset[str]:
     """Return the top-level packages that a source imports, also inside functions; empty after a syntax error."""
     names: set[str] = set()
     with suppress(SyntaxError, ValueError), warnings.catch_warnings(action="ignore"):  # importing reports the error
@@ -139,7 +140,7 @@ def _parse_imports(text: bytes) -> set[str]:
                 names |= {alias.name for alias in node.names}
             elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
                 names.add(node.module)
-    return {name.partition(".")[0] for name in names} - sys.stdlib_module_names - {"bandits"}
+    return frozenset(name.partition(".")[0] for name in names) - sys.stdlib_module_names - {"bandits"}
 
 
 def read_loaded_modules() -> tuple[Source, ...]:
