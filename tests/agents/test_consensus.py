@@ -406,6 +406,7 @@ def test_peers_without_a_link_give_a_warning():
         simulate(TWO_BANDITS.with_parameters(network="ring"), agent("consensus_ucb", r=3), horizon=5, replications=2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", FAULTS, ids=str)
 @pytest.mark.parametrize("name", AGENTS)
 def test_faults_change_the_play_and_no_bit_depends_on_the_batch(name, fault):

@@ -38,6 +38,7 @@ def make_offers(n: int, size: int) -> np.ndarray:
 
 
 # a table of cases, which the formatter would spread over a line each
+@pytest.mark.slow
 @pytest.mark.parametrize(("n", "group", "phases"), [(24, 6, 17.508527), (40, 5, 32.501412), (20, 10, 10.746780),
                                                     (15, 15, 5.996704), (6, 6, 3.809038)])  # fmt: skip
 def test_spreading_time_matches_the_markov_chain(n, group, phases):
@@ -292,6 +293,7 @@ FAULTS = [{"loss": 0.5}, {"loss": 1.0}, {"delay": 100}, {"budget": 2}, {"away": 
           {"splits": [[1, 200, 3]]}, {"loss": 0.2, "delay": 5, "budget": 4, "splits": [[1, 100, 2]]}]  # fmt: skip
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", FAULTS, ids=str)
 @pytest.mark.parametrize("name", GOSSIP)
 def test_log_under_faults_is_complete_and_independent_of_the_batch(name, fault):

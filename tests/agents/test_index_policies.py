@@ -300,6 +300,7 @@ def simulate_reference_regrets(formula, env, horizon, replications, seed=5):
     return regret
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "parameters", "formula", "gaussian"), POLICIES, ids=NAMES)
 def test_regret_matches_the_reference(name, parameters, formula, gaussian):
     """Common random numbers allow a comparison in each replication.
@@ -314,6 +315,7 @@ def test_regret_matches_the_reference(name, parameters, formula, gaussian):
     assert expected.mean() < 0.5 * 0.6 * horizon, "uniform play"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "parameters", "formula", "gaussian"), POLICIES, ids=NAMES)
 @pytest.mark.parametrize("tie", ["first", "random"])
 def test_results_do_not_depend_on_the_batch(name, parameters, formula, gaussian, tie):

@@ -98,6 +98,7 @@ def test_arms_with_the_same_record_share_one_index(monkeypatch):
     assert len(looks) <= 3 * 4
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("means", [[0.6, 0.55, 0.5, 0.3], [0.999, 0.99, 0.9], [0.02, 0.01, 0.0]])
 @pytest.mark.parametrize(
     ("cls", "as_kernels"), [(KLUCB, True), (BayesUCB, True), (KLUCBPlus, False), (KLUCBPlusPlus, False)]

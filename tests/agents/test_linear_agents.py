@@ -38,6 +38,7 @@ def make_rescaled_problem(features, rewards, **options):
     return environment("linear", features=(arms * features).tolist(), parameter=theta.tolist(), **noise, **options)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
     ["linucb", "linucb_disjoint", "oful", "lin_ts", "squarecb", "bootstrapped_linear", "epsilon_greedy_linear",

@@ -37,6 +37,7 @@ def draw_linear_data(rounds: int, d: int, per_arm: bool = False):
     return x, means + random.normal(size=means.shape)
 
 
+@pytest.mark.slow
 @both_agents
 @pytest.mark.parametrize(("d", "per_arm"), [(4, False), (4, True), (33, False)])
 def test_actions_are_invariant_to_feature_and_reward_units(name, d, per_arm):

@@ -87,6 +87,7 @@ def make_job(name, d, replications, batch=None, **options):
     return SimulationJob(*experiment.cells(), batch=batch)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["linucb_disjoint", "lin_ts", "logistic_thompson", "neural_linear"])
 def test_logs_depend_neither_on_the_batch_nor_on_the_layout(name, monkeypatch):
     logs = [make_job(name, MANY_FEATURES + 1, 17, batch, shared=True).run(0, 17) for batch in (3, 17)]

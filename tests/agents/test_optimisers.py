@@ -32,6 +32,7 @@ def entry(request):
     return request.param
 
 
+@pytest.mark.slow
 def test_log_is_independent_of_the_batch_and_global_generators_are_unchanged(entry):
     cell = replace(cell_of(BRANIN, agent(entry.name), replications=4), checkpoints=(1, 5, 12))
     before = np.random.get_state()[1].tobytes(), random.getstate()

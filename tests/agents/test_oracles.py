@@ -149,6 +149,7 @@ def test_model_is_refitted_on_a_geometric_schedule():
     assert fits == [2, 3, 5, 8, 12, 18, 27]
 
 
+@pytest.mark.slow
 @all_agents
 def test_random_estimator_plays_the_same_in_any_batch(name):
     spec = agent(name, oracle=RANDOM_TREE, refit=1)

@@ -94,7 +94,13 @@ VERSIONS = [
 ]
 
 
-@pytest.mark.parametrize(("entry", "version"), VERSIONS, ids=[f"{entry.name}-{version}" for entry, version in VERSIONS])
+def make_case(entry: Entry, version: int):
+    """Former versions are slow tests, because many compile kernels that no other test needs."""
+    marks = () if version == entry.version else pytest.mark.slow
+    return pytest.param(entry, version, id=f"{entry.name}-{version}", marks=marks)
+
+
+@pytest.mark.parametrize(("entry", "version"), [make_case(entry, version) for entry, version in VERSIONS])
 def test_agent_version_reproduces_the_pinned_numbers(entry, version):
     pinned = read_pinned_numbers(entry, version)
 

@@ -405,6 +405,7 @@ def test_arms_that_observe_only_each_other_give_finite_regret(player):
     simulate_finite_regrets(INSTANCES["E7c"], player)
 
 
+@pytest.mark.slow
 @all_agents
 @pytest.mark.parametrize("scale", [1e-300, 1e-6, 1e6, 1e200])
 def test_noise_of_any_size_gives_no_nan(player, scale):

@@ -51,6 +51,7 @@ def compute_renumbering_p_value(player: Spec, means: list[float], edges: list[li
     return stats.ttest_ind(first, simulate_regrets(backwards, player, 30, 400, seed=1)).pvalue
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(AGENTS.keys() - {"ucb_lp"}))  # its phases go through the arms by number
 def test_renumbering_the_arms_does_not_change_the_mean_regret(name):
     assert compute_renumbering_p_value(AGENTS[name], *HUB) > 1e-3
@@ -86,6 +87,7 @@ def test_two_best_arms_that_observe_nothing_cost_less_than_linear_regret(name):
     assert late.mean() < 6.5 * early.mean()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sd", [0.0, 1e-9, 1e-4])
 @pytest.mark.parametrize("name", ["pooled_ids", "information_index"])
 def test_almost_noiseless_observer_is_not_overplayed(name, sd):
@@ -123,6 +125,7 @@ def test_policy_file_without_a_version_goes_on_as_version_1(tmp_path):
 # --- large graphs
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(AGENTS.keys() - DENSE))
 def test_sparse_graph_is_not_made_dense(name):
     """A matrix of 2,000 arms has 4 MB even as bools."""

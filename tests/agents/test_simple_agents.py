@@ -35,6 +35,7 @@ SPECS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spec", SPECS, ids=lambda spec: spec.label)
 @pytest.mark.parametrize("family", ["bernoulli", "gaussian"])
 def test_results_do_not_depend_on_the_batch(spec, family):

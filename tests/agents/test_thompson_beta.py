@@ -84,6 +84,7 @@ def test_action_frequencies_match_the_posterior_probabilities(name, sampler):
     assert stats.chisquare(counts, probabilities * counts.sum()).pvalue > 1e-3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", POSTERIORS)
 def test_largest_sample_has_the_right_conditional_distribution(name):
     action, largest = draw_actions(name, "thinned")

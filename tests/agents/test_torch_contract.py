@@ -78,6 +78,7 @@ def test_unsupported_problem_is_rejected_before_torch_is_needed(spec: Spec, monk
         spec.build(Problem(n_arms=3), Streams(SEED, 2))
 
 
+@pytest.mark.slow
 def test_agents_are_listed_without_importing_torch():
     code = "import sys; from bandits.registry import entries; entries('agent'); sys.exit('torch' in sys.modules)"
     subprocess.run([sys.executable, "-c", code], check=True)

@@ -411,6 +411,7 @@ def test_warm_solver_rarely_restarts():
     assert solver.restarts + solver.rescued < 1e-3 * solver.solves
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["lp_tracking", "lp_thompson", "atsidakou", "wgs", "ossb"])
 def test_regret_of_an_lp_agent_scales_with_the_unit_of_the_rewards(name):
     regrets = []

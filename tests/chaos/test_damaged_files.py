@@ -86,6 +86,7 @@ def test_damage_to_any_file_gives_a_one_line_error_or_correct_numbers(study, tmp
             shutil.rmtree(folder)
 
 
+@pytest.mark.slow
 def test_flipped_bit_never_changes_a_number(study, copy, tries, tally):
     rng = random.Random(3)
     expected = read_contents(study)

@@ -231,6 +231,7 @@ def test_stdout_on_a_full_disk_gives_a_one_line_error(arguments):
     assert "No space left on device" in line
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="shells differ there")
 def test_command_succeeds_with_closed_output_streams():
     """A job may be started with stdout and stderr closed."""

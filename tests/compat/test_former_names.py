@@ -174,6 +174,7 @@ def test_solve_lanes_works_without_a_workspace_argument():
     assert (plays[1, 0], plays[0, 1]) == pytest.approx((8.0, 2.0))
 
 
+@pytest.mark.slow
 def test_simplex_kernel_takes_the_arguments_of_both_releases_in_python_and_in_kernels():
     """Minimise c0 + 2 c1 with c0 >= 3 and c0 + c1 >= 4: the solution is (4, 0)."""
     from bandits.kernels import kernel

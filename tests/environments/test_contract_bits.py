@@ -32,6 +32,7 @@ def test_seed_determines_the_feedback(spec: Spec):
     assert first.tobytes() != other.tobytes()
 
 
+@pytest.mark.slow
 @every_example
 def test_any_window_of_replications_gives_the_same_bits(spec: Spec):
     env = build(spec)
@@ -44,6 +45,7 @@ def test_any_window_of_replications_gives_the_same_bits(spec: Spec):
         assert part.tobytes() == np.ascontiguousarray(whole[window]).tobytes(), f"{size} from {first}"
 
 
+@pytest.mark.slow
 @every_example
 def test_replications_are_not_copies_of_each_other(spec: Spec):
     env = build(spec)
@@ -70,6 +72,7 @@ def test_job_is_independent_of_batch_size(spec: Spec):
         assert SimulationJob(cell, batch).run(first, n).combine_chunks().equals(same), f"batches of {batch}"
 
 
+@pytest.mark.slow
 @every_example
 def test_actions_of_one_replication_do_not_affect_others(spec: Spec):
     env = build(spec)
@@ -85,6 +88,7 @@ def test_actions_of_one_replication_do_not_affect_others(spec: Spec):
     assert n_arms == 1 or (before[1, ..., 4] != after[1, ..., 4]).any()
 
 
+@pytest.mark.slow
 @every_example
 def test_environment_continues_identically_after_pickling(spec: Spec):
     env = build(spec)

@@ -26,6 +26,7 @@ def test_each_prediction_is_checked_once_and_each_error_is_rewarded():
     assert set(env.log(600)["patterns"]) == {3, 4}  # four groups of 25 fail; two of them can lie side by side
 
 
+@pytest.mark.slow
 def test_neighbour_search_finds_more_errors_than_uniform():
     """Without learning, a fifth of the checks finds a fifth of the errors: 20 of about 100."""
     spec = environment("failures", batch_every=25)

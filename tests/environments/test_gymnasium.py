@@ -185,6 +185,7 @@ def test_missing_gymnasium_error_names_the_extra(monkeypatch):
         simulate_means(environment("gymnasium"), "uniform", 5)
 
 
+@pytest.mark.slow
 def test_public_names_and_registry_do_not_import_gymnasium():
     code = """
 import sys

@@ -95,6 +95,7 @@ def test_recommended_arm_of_a_malicious_learner_has_no_gap():
     assert gaps[:, 0] == pytest.approx([0.4, 0, 0, 0.6])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "affected"),
     [

@@ -88,6 +88,7 @@ def test_arm_features_are_products_of_item_and_user_features():
     assert world.problem.context.feature_range == (0, 40)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["linucb_auto", "hashed_ucb"])
 @pytest.mark.parametrize("item_features", [[], ["genre"]])
 def test_dense_and_sparse_agents_learn_tastes_from_features(name, item_features):

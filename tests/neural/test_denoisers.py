@@ -227,6 +227,7 @@ def test_stable_diffusion_xl_restores_user_images_and_detects_changed_file(
         assert "have changed" in refused.err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["psld", "stsl"])
 def test_stable_diffusion_3_restores_photographs(sd3_folder, method):
     batch = Batch(1, [0, 1], torch.device("cpu"))

@@ -56,6 +56,7 @@ def test_trial_without_at_once_runs_once_for_each_replication(tmp_path, batch_si
     assert "warning" not in str(load(tmp_path))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("set_seed", "expected"),
     [(torch.manual_seed, "torch's seed 42"), (np.random.seed, "NumPy's global"), (random.seed, "Python's random")],
@@ -93,6 +94,7 @@ def test_equal_results_are_reported(tmp_path, compute_loss, at_once, expected):
     assert expected in str(load(tmp_path))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("shape", "is_refused"), [((), True), ((4,), False)])
 def test_only_copied_replications_cannot_be_resumed(tmp_path, monkeypatch, shape, is_refused):
     study = declare_study(lambda batch: torch.rand(shape if batch.size == 4 else ()))

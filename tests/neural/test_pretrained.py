@@ -170,6 +170,7 @@ def own_images(tmp_path):
     return folder
 
 
+@pytest.mark.slow
 def test_user_photographs_are_restored_and_may_move_but_not_change(
     bandits, pipeline, pipeline_study, own_images, tmp_path, unmeasured
 ):
@@ -335,6 +336,7 @@ def test_model_parameter_is_required():
 # --- identity and loading of a pipeline ---
 
 
+@pytest.mark.slow
 def test_digest_depends_only_on_weights_and_settings(pipeline, tmp_path):
     digest = StableDiffusion.load(pipeline).digest
     pickled = tmp_path / "pickled"
@@ -378,6 +380,7 @@ def test_pipeline_is_found_by_name_in_hub_cache(pipeline, tmp_path, monkeypatch)
     assert pretrained.resolve_model_path("some-owner/some-model") == "some-owner/some-model"
 
 
+@pytest.mark.slow
 def test_pipeline_is_loaded_once_to_be_checked_and_once_to_be_used(pipeline, tmp_path):
     new = shutil.copytree(pipeline, tmp_path / "new")
     cell = TrialCell(trial("restore_photographs", model=str(new), steps=1, operator="random"), 0, 6)

@@ -329,6 +329,7 @@ def test_files_of_all_replications_are_stored_and_oversized_files_stay_on_disk(
     assert str(kept.parents[1]) in stderr
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("by", "budget"), [("asha(steps=16)", 2), ("ucb1", 8)])
 def test_search_resumes_after_edit_only_if_results_are_reproduced(search_uneven, by, budget):
     search_uneven(by=by, budget=budget)

@@ -80,6 +80,7 @@ def collect_played_arms(reference) -> set[int]:
     return {step.action for step in step_through(TABLE, agent("trained_linear", weights=reference), horizon=3)}
 
 
+@pytest.mark.slow
 def test_path_best_resolves_to_search_winner():
     study = NeuralExperiment(name="training", trials=[trial("favourite", shift=n) for n in range(3)], replications=1)
 
@@ -89,6 +90,7 @@ def test_path_best_resolves_to_search_winner():
     assert weights.read_weights("run/best/1") == weights.read_weights("run/favourite(shift=1)/1")
 
 
+@pytest.mark.slow
 def test_run_path_resolves_to_only_weights_file():
     train(trial("favourite", shift=2))
 

@@ -39,6 +39,7 @@ def train_and_get_digest(name="ae16", seed=0, **settings):
     return trained(name, seed, **{**SMALL, **settings}).facts["digest"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["ae16", "pix_eps"])
 def test_killed_training_ends_at_the_same_weights(name, cache, monkeypatch):
     whole = trained(name, **SMALL).facts
@@ -340,6 +341,7 @@ def test_model_that_fails_quality_gate_is_not_cached(cache):
     assert learnt.facts["gates"] == {"weight": [pytest.approx(-1.0), -3.0]}
 
 
+@pytest.mark.slow
 def test_briefly_trained_autoencoder_halves_error_of_mean_image():
     digits = load_digits()
     mean_image_error = float((digits.test - digits.train.mean(0)).square().mean())

@@ -215,6 +215,7 @@ def test_run_stored_without_variant_columns_is_read_trial_by_trial(study, tmp_pa
     assert set(log.summary()["networks"]) == {1}
 
 
+@pytest.mark.slow
 def test_all_pairs_are_compared_when_reference_is_not_run(bandits, plugin, tmp_path):
     """The declared reference is the default method, thin, which is removed from the trials."""
     text = STUDY.replace('against=[trial("lens", operator=op, method="thin")', 'against=[trial("lens", operator=op)')

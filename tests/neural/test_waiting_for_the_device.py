@@ -109,6 +109,7 @@ def make_constraint_sets(kind):
     }[kind]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "kind"),
     [

@@ -85,6 +85,7 @@ def test_gamma_table_uses_the_shape_of_each_slot():
     assert (abs(((draws - shapes[:, :, None]) ** 2).mean(axis=2) - shapes) < 4.5 * se).all()
 
 
+@pytest.mark.slow
 def test_normal_tail_has_the_right_weight_and_ends_at_8_6_sigma():
     draws = draw_flat_sample(lambda s, t: s.normal(t), range(1, 201), size=20011)
 
@@ -240,6 +241,7 @@ KINDS = {
 SAME_TRIALS = {("gammas", "gammas below 1")}  # one distribution at two shapes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pair", [p for p in itertools.combinations(KINDS, 2) if p not in SAME_TRIALS], ids="-".join)
 def test_distributions_at_the_same_round_and_slot_are_uncorrelated(pair):
     """At even rounds t = 2j and at rounds j too: series number their blocks by t / 2, tables by t."""

@@ -161,6 +161,7 @@ def is_running(process: psutil.Process) -> bool:
     return False
 
 
+@pytest.mark.slow
 def test_resume_after_sigkill_gives_the_same_bits(tmp_path):
     """SIGKILL, so that nothing can tidy up: workers end by themselves, and finished parts are not written again."""
     big = EXPERIMENT.replace(replications=10_000)
@@ -207,6 +208,7 @@ def test_fresh_process_gives_the_same_bytes(tmp_path, bandits):
         assert (tmp_path / "a" / file).read_bytes() == (tmp_path / "b" / file).read_bytes()
 
 
+@pytest.mark.slow
 def test_verify_accepts_a_true_log_and_finds_one_changed_bit(tmp_path):
     """The changed part has valid checksums."""
     small = EXPERIMENT.replace(replications=5)

@@ -25,6 +25,7 @@ STUDY = Experiment(
 SERIAL = Settings(backend="serial", workers=1)
 
 
+@pytest.mark.slow
 def test_predicted_time_size_and_tasks_match_the_run(tmp_path):
     predicted = costs.predict(STUDY, SERIAL)
 
@@ -38,6 +39,7 @@ def test_predicted_time_size_and_tasks_match_the_run(tmp_path):
     assert predicted.tasks == len(files)
 
 
+@pytest.mark.slow
 def test_more_cores_than_tasks_save_no_time():
     """A single replication cannot be cut."""
     long = STUDY.replace(agents=[agent("ucb1_numpy")], horizon=10**7, replications=1)

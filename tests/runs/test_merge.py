@@ -73,6 +73,7 @@ def test_resumed_part_plays_only_the_assigned_replications(tmp_path):
         continue_until_separated(part)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("field", ["agents", "environments"])
 def test_runs_split_by_agents_or_environments_merge(tmp_path, field):
     study = STUDY.replace(environments=[*STUDY.environments, environment("bernoulli", means=[0.9, 0.1])])

@@ -70,6 +70,7 @@ def forget_defaults(metadata) -> None:
         del spec["defaults"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", [lambda facts: None, forget_defaults], ids=["now", "0.1.0"])
 def test_resume_uses_the_stored_defaults(bandits, study, change):
     edit_metadata(change)

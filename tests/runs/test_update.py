@@ -74,6 +74,7 @@ def matches_fresh_run(folder: str, experiment: Experiment) -> bool:
     return bool(load(folder).to_pandas().equals(play_here(experiment).to_pandas()))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "message"),
     [

@@ -45,6 +45,7 @@ def test_two_versions_play_side_by_side():
     assert log.parameters()["agent.version"].tolist() == [2, 3]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("lines", "options"),
     [
@@ -127,6 +128,7 @@ def test_parent_that_cannot_be_replaced_is_refused():
         STUDY.replace(agents=[Subclass], release="0.1.0").agents[0].build()
 
 
+@pytest.mark.slow
 def test_halves_with_different_parents_are_not_joined(tmp_path):
     study = STUDY.replace(agents=[Variant])
     old = store_as_of_0_4_0(study, tmp_path / "a", replace(SERIAL, part=(1, 2)))
@@ -140,6 +142,7 @@ def test_halves_with_different_parents_are_not_joined(tmp_path):
     assert ({cell.key}, cell.agent.versions["lp_tracking"]) == (old.logged_cells(), 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("release", "cells"), [(None, 2), ("0.4.0", 1)])
 def test_seeds_are_pooled_only_within_a_version(tmp_path, release, cells):
     store_as_of_0_4_0(STUDY, tmp_path / "a")

@@ -9,6 +9,7 @@ from bandits.analysis.plots import as_svg
 from bandits.analysis.plots.trials import pictures
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("task", ["operator=random", "operator=a_long_name_of_an_operator"])
 def test_no_label_reaches_beyond_the_figure(monkeypatch, task):
     columns = {method: dict.fromkeys(range(4), np.zeros((1, 4, 4))) for method in "abcdef"}

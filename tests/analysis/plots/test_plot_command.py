@@ -83,6 +83,7 @@ def test_title_reaches_tables_figures_and_report_and_survives_resume(bandits, ru
     assert "ucb1: alone" in page
 
 
+@pytest.mark.slow
 def test_plot_and_report_without_pulls_suggest_the_flag(bandits, run_study, tmp_path):
     run_study("")  # no --pulls
     expected = "did not record how often each arm was played: run it again with --pulls"

@@ -69,6 +69,7 @@ def test_publication_style_embeds_true_type_fonts_and_prints_the_caption(bandits
     assert width == pytest.approx(7.2 * 72, abs=0.1)  # 7.2 inches, in points
 
 
+@pytest.mark.slow
 def test_sweep_figure_is_named_after_the_parameter(bandits, swept_run):
     both = bandits("plot", swept_run, "--kind", "regret", "--kind", "ratio", "--against", "environment.gap")
 

@@ -49,6 +49,7 @@ def test_pseudo_value_intervals_cover_and_naive_intervals_do_not(monkeypatch):
     assert covered[:, 1].mean() <= 0.6
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("n", [2, 5])
 def test_intervals_of_few_replays_keep_nominal_coverage(n):
     """Only learning varies between replays: the 64 half-samples hold just n independent values."""

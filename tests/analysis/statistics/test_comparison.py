@@ -50,6 +50,7 @@ def test_skewed_differences_need_more_replications():
     assert paired_test(np.zeros(4), np.array([1.0, 2.0, 3.0, 4.0])).enough == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["t", "normal", "bootstrap"])
 @pytest.mark.parametrize("law", ["normal", "exponential"])
 def test_interval_of_95_percent_covers_93_to_97_percent(rng, method, law):

@@ -22,6 +22,7 @@ def select_signs(training, test):
     )
 
 
+@pytest.mark.slow
 def test_reusable_holdout_does_not_overfit_pure_noise():
     """N variables without any signal. The formula is that of a sum of the normal variables that were selected."""
     rng = np.random.default_rng(5)

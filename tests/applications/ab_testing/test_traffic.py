@@ -85,6 +85,7 @@ def test_power_of_a_148_patient_trial_matches_enumeration():
     assert test.lost == pytest.approx(148 * 0.1, abs=0.1)  # half of the patients lose 0.2
 
 
+@pytest.mark.slow
 def test_thompson_split_has_the_regret_of_thompson_beta():
     """With one visitor a day, both are the same algorithm."""
     log = simulate(environment("bernoulli", means=[0.3, 0.5]), agent("thompson_beta"), horizon=148, replications=1000)
@@ -124,6 +125,7 @@ def test_control_is_shipped_without_any_conversion(split):
     assert split(np.zeros((3, 1), dtype=int), np.array([[9], [8], [7]]))[1] == [0]
 
 
+@pytest.mark.slow
 def test_false_positive_rate_is_nominal_except_with_uncorrected_peeking():
     false_positives = {result.method: result.found for result in compare_methods(Plan((0.05, 0.05), 1000, 28), 3000)}
 

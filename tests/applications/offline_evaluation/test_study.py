@@ -169,6 +169,7 @@ def test_shares_that_were_not_equal_are_named_and_can_be_used(tmp_path):
     assert [row["visitors"] for row in analyse_log(str(tmp_path / "log.csv"), "shares").arms.rows] == [100, 900]
 
 
+@pytest.mark.slow
 def test_misspecified_simulator_is_flagged(tmp_path):
     """Arm a is clicked in the middle only, which no logistic regression sees, but this policy knows."""
 
@@ -214,6 +215,7 @@ def test_policy_without_sales_gets_the_rule_of_three_as_upper_limit(worth, tmp_p
     assert (row["per_1000"], row["high"]) == (0, 3 * worth * 1000 / 20)
 
 
+@pytest.mark.slow
 def test_unit_of_sales_does_not_matter():
     """In thousands, all rewards lie in [0, 1], and most are near 0."""
     rng = np.random.default_rng(3)

@@ -38,6 +38,7 @@ def test_file_holds_public_names_only(tmp_path):
     assert not [name for name in names if name.startswith("_")]
 
 
+@pytest.mark.slow
 def test_plan_for_200_rounds_is_not_stored(tmp_path):
     """The Bayes-optimal plan has 69 million states."""
     train_policy("bayes_optimal", horizon=200).save(tmp_path / "plan.npz")

@@ -60,6 +60,7 @@ def test_lowest_wins_by_default_and_a_large_budget_is_not_spent():
     assert (result.best.settings, len(result.tries), result.exhausted) == ({"prompt": "e"}, 200, True)
 
 
+@pytest.mark.slow
 def test_equal_settings_win_equally_often():
     results = [search_prompts(lambda prompt, item: item % 2, 10, seed=seed) for seed in range(100)]
 
@@ -69,6 +70,7 @@ def test_equal_settings_win_equally_often():
     assert not results[0].runner_up.significant
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("at_once", [1, 7])
 def test_resumed_or_extended_search_repeats_no_evaluation(tmp_path, at_once):
     def interrupt(number, attempt):

@@ -125,6 +125,7 @@ def test_sampler_optimises_both_objectives_in_the_given_directions(by):
     assert late["x"].min() < 0.3 < 0.7 < late["x"].max(), "one objective alone would lead to one end"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("by", ["tpe", "nsga2"])
 def test_resumed_and_extended_search_equals_an_uninterrupted_search(by, tmp_path):
     pytest.importorskip("optuna", reason="optuna is not installed")

@@ -63,6 +63,7 @@ def test_sequential_halving_spends_more_on_the_better_half(tmp_path):
         tune(STUDY, "energy_distance", 48, out=tmp_path / "tuned", settings=SERIAL)
 
 
+@pytest.mark.slow
 def test_finished_search_goes_on_with_a_larger_budget(tmp_path):
     """The allocation equals that of a search with the larger budget from the start."""
     short, longer = (tune(STUDY, "energy_distance", n, out=tmp_path / "tuned", settings=SERIAL) for n in (16, 48))

@@ -97,6 +97,7 @@ def test_bandit_spends_the_budget_on_the_best_setting_in_any_unit(tmp_path):
         search(bowl, GRID, tries=100, by="ucb1")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("by", "at_once"), [("random_search", 3), ("nelder_mead", 1), ("cma", 4), ("tpe", 2)])
 def test_deterministic_objective_is_never_repeated_even_after_a_resume(by, at_once, tmp_path):
     pytest.importorskip({"cma": "cma", "tpe": "optuna"}.get(by, "scipy"))
@@ -121,6 +122,7 @@ def test_optimiser_that_is_stuck_does_not_hold_up_the_search():
     assert len({attempt.label for attempt in search(bowl, GRID, tries=6, by="stuck").tries}) == 6
 
 
+@pytest.mark.slow
 def test_nelder_mead_descends_on_whole_numbers():
     """25 random settings of 91 have the best one in 27 % of searches."""
     assert sum(search(bowl, GRID, tries=25, by="nelder_mead", seed=s).best.value == 0 for s in range(10)) >= 8

@@ -81,6 +81,7 @@ def test_in_float64_the_batch_does_not_matter_wherever_a_method_starts(pipeline,
     assert float((together[2] - restore_images(restorer, [2])[0]).abs().max()) < 1e-9
 
 
+@pytest.mark.slow
 def test_final_alpha_offset_and_empty_prompt_come_from_the_pipeline(pipeline, monkeypatch):
     received = {}
 

@@ -78,6 +78,7 @@ def test_polars_and_duckdb_read_parts_with_outlines(original_run):
     assert duckdb.read_parquet(str(part)).sum("regret").fetchall()[0][0] == pytest.approx(total)
 
 
+@pytest.mark.slow
 def test_flipped_bit_never_changes_a_number(run):
     part = find_first_part(run)
     cell = load(run).cells[0]

@@ -148,6 +148,7 @@ def test_predicted_noise_in_single_precision_keeps_small_noise():
     assert torch.allclose(single.eps(z.float(), t).double(), mixture_eps().eps(z, t), rtol=2e-5)
 
 
+@pytest.mark.slow
 def test_samples_have_the_moments_of_the_mixture():
     law = mixture_eps().law
 

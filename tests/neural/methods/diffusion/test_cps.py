@@ -130,6 +130,7 @@ MOMENTS_OF_Z2 = {  # (gamma schedule, eta_d): (mean, variance)
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("gamma", "eta_d"), MOMENTS_OF_Z2)
 def test_cps_bias_on_a_correlated_prior_matches_the_moment_recursion(gamma, eta_d):
     """The exact conditional of z_2 given z_1 = 1.5 has mean 1.2 and variance 0.36."""
@@ -253,6 +254,7 @@ def test_diff_time_step_matches_closed_form():
     assert (projected.forward, projected.backward) == (1, 1)
 
 
+@pytest.mark.slow
 def test_cop_ends_at_a_fixed_point_of_projected_gradient_descent():
     """With a Gaussian prior x - D(x) is linear, H (x - mu), so that the minimiser is that of a quadratic program."""
     t = 100
@@ -349,6 +351,7 @@ def run_method(name, samples, schedule=SCHEDULE, model=None):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", METHODS)
 def test_samples_do_not_depend_on_the_batch(name):
     full_batch = run_method(name, range(8))

@@ -29,6 +29,7 @@ def make_networks():
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", list(make_networks()))
 @pytest.mark.parametrize("dtype", [torch.float32, torch.float64])
 def test_noise_prediction_does_not_depend_on_the_batch(name, dtype):

@@ -29,6 +29,7 @@ def make_fixed_rollouts(*values, reward):
     return Rollouts(identity, reward, (1,), Drawn(tensor(values)[None, :, None]))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", METHODS)
 def test_policy_moves_to_the_noise_with_the_best_reward(method):
     learning_rate = 3 * METHODS[method].keywords["learning_rate"]
@@ -39,6 +40,7 @@ def test_policy_moves_to_the_noise_with_the_best_reward(method):
     assert policy.stddev.max() < 0.8
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["find", "reinforce", "cross_entropy"])
 def test_defaults_improve_high_dimensional_noise_and_keep_unit_scale(method):
     policy = fit_noise(identity, lambda x: x.mean((1, 2, 3)), (3, 32, 32), calls=600, method=method)

@@ -163,6 +163,7 @@ def test_penalised_projection_costs_less_than_perturbed_points():
             assert (sum(cost_terms(best + size * draw_normal(5, *SHAPE, seed=seed))) > sum(cost_terms(best))).all()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 def test_degenerate_polyhedra_are_solved(seed):
     """Rows have entries -1, 0 and 1: many are parallel, dependent or meet in one vertex, often the solution."""

@@ -98,6 +98,7 @@ def test_eta_and_stop_pull_the_edit_towards_the_image(eta, stop, edited):
     assert float(result) == pytest.approx(edited, abs=2e-6)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("gamma", "eta", "error"),
     [(0.0, 0.0, 0.0780), (0.5, 0.0, 4.132), (0.0, 0.5, 0.0656), (0.5, 0.5, 0.195), (1, 1, 0)],

@@ -63,6 +63,7 @@ def choose_stochastic_parameters(name):
     return {"omega": 0.3, "eta_d": 0.5}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", METHODS)
 def test_samples_do_not_depend_on_the_batch(name):
     full_batch = run_stochastic_method(name, range(8), torch.float32)
@@ -74,6 +75,7 @@ def test_samples_do_not_depend_on_the_batch(name):
         assert (subset.forward, subset.backward) == (full_batch.forward, full_batch.backward)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", METHODS)
 def test_changed_measurement_affects_only_the_matching_sample(name):
     operator, y = make_problem(range(3))
@@ -86,6 +88,7 @@ def test_changed_measurement_affects_only_the_matching_sample(name):
     assert not torch.allclose(before.x[1], after.x[1], atol=1e-3)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", METHODS)
 def test_same_streams_give_the_same_result_and_leave_the_input_alone(name):
     operator, y = make_problem(range(2))
@@ -100,6 +103,7 @@ def test_same_streams_give_the_same_result_and_leave_the_input_alone(name):
     assert first.x.shape == (2, *SHAPE)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", METHODS)
 def test_measurement_that_fits_exactly_gives_no_nan(name):
     """The norm of a residual of 0 has the gradient 0."""

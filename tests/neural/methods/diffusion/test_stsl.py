@@ -223,6 +223,7 @@ def test_trace_term_has_no_effect_on_a_gaussian(trace_mode, trace_weight):
     assert torch.allclose(runs[0].z, runs[1].z, atol=1e-10)
 
 
+@pytest.mark.slow
 def test_trace_term_changes_the_result_on_a_mixture():
     runs = [stsl(mixture_eps(), CODEC, THREE, Y, noise(), SD, eta=eta, steps=20, omega=0.1) for eta in (0.0, 0.02)]
 
