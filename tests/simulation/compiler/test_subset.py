@@ -1,7 +1,8 @@
 """Every listed operation against the real one, on seeded random operands with empty arrays, NaN and large integers.
 
 The property: compiled code either stops, or has the bits, type and memory order of Python's result. Where Python
-raises, compiled code must stop. The cases are in `tests/compiler_cases.py`.
+raises, compiled code must stop. The cases are in `tests/compiler_cases.py`. Code that must not compile at all is
+in `tests/compiler_refusals.py`.
 """
 
 import ast
@@ -16,6 +17,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 from compiler_cases import CASES
+from compiler_refusals import GLOBALS, REFUSALS, Unusual
 
 from bandits import Feedback
 from bandits.numerics.global_generators import GeneratorSwitch
@@ -89,14 +91,14 @@ def define_class(case):
     last_draws = "".join(f", {name}.random()" for name in names if name in ("rng", "old", "py"))
     lines = [*(f"{name} = self.{name}" for name in names), *statements, f"return {result}{last_draws}"]
     source = "def play(self):\n" + "".join(f"    {line}\n" for line in lines)
-    namespace = dict(MODULES)
+    namespace = MODULES | GLOBALS
     exec(compile(source, "case", "exec"), namespace)
 
     def construct(self, seed):
         draws = draw_operands(seed)
         vars(self).update({name: draws[name]() for name in names})
 
-    return type("Case", (), {"__init__": construct, "play": namespace["play"]}), source
+    return type("Case", (Unusual,), {"__init__": construct, "play": namespace["play"]}), source
 
 
 def summarise(value):
@@ -149,6 +151,29 @@ def test_operation_stops_or_has_the_bits_of_python(case):
 
     assert n_valid > 16
     assert n_equal > n_valid / 4  # code that always stops must not pass
+
+
+def find_refusal(case):
+    """Return the reason why a case is left to Python; "compiled" if there is none."""
+    cls, source = define_class(case)
+    program = Program([cls(0)], {"case": source})
+    batch = Batch(program)
+    with closing(batch.heap):
+        try:
+            program.add_entries({"play": lambda: Callee(cls, "play").compile(program)})
+            table = batch.add_objects([cls(0)], GeneratorSwitch([]))
+            batch.make_stand_ins(cls, table, ["play"])[0].play()
+        except NotCompilable as refusal:
+            return refusal.reason
+        except Interruption as interruption:
+            return str(interruption.__cause__)
+    return "compiled"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("case", REFUSALS)
+def test_code_outside_the_subset_is_refused_with_the_reason(case):
+    assert REFUSALS[case] in find_refusal(case)
 
 
 def list_operations(case):
