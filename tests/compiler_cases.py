@@ -131,6 +131,8 @@ ARRAYS = [
     "mask[k] = x; mask",
     "A[k] = v; A",
     "v[:k] = x; v",
+    "v[:] = w[None]; v",
+    "v[:] = xs; v",
     "v[1:] = v[:-1]; v",
     "v[mask] = x; v",
     "v[ks] += 1; v",
@@ -200,6 +202,7 @@ CONTAINERS = [
     "d.clear(); d",
     "max(d, key=d.get)",
     '{k: x, i: y}, {z: v for z in ks}, dict(zip(ks, xs)), {"a": x, "b": v}["b"]',
+    'z = {"a": x, "b": i, "a": y}; len(z), z',
     "z = {}; z[k] = x; z",
     *(["float(sum(xs))"] if sys.version_info < (3, 12) else []),
 ]

@@ -7,6 +7,7 @@ may also use `GLOBALS` and the members of `Unusual`.
 import sys
 from collections import deque
 from functools import cached_property
+from typing import ClassVar
 
 import numpy as np
 from compiler_cases import expand
@@ -88,7 +89,7 @@ ARRAYS = {
     "arrays with 4 axes": ["np.array([T, T])", "T[None]"],
 }
 INDICES = {
-    UNLISTED_FORM: ["v[x:]", "v[:x]", "v[::x]", "v[0] = w; v"],
+    UNLISTED_FORM: ["v[x:]", "v[:x]", "v[::x]", "v[0] = w; v", "v[mask] = w[None]; v", "v[:] = [w]; v"],
     "this index with arrays": ["A[n, m]", "T[0, :, n]"],
     "give one part for each": ["v[0, 0]", "v[..., 0]", "A[0, ...]"],
     "as an index is not compiled": ["A[A > 0]", "v[n[None]]", "v[w]", "v[x]", "v[p]"],
@@ -167,8 +168,8 @@ SYNTAX = {
     "name each item": ["max(*xs)", "z, *c = xs; z", "[z for z, *c in A]"],
     "a function by its global name": ["xs[0]()"],
     "write a loop": ["any(rng.random() < z for z in xs)", "all(xs.pop() for z in v)", "list(zip(z for z in v))"],
-    "pass one list and the key": ["max(x, y, key=abs)", "max(xs, key=abs, default=x)"],
-    "a lambda with one parameter": ["max(ks, key=dict(d).get)"],
+    "pass one list and the key": ["max(x, y, key=abs)", *expand("max(xs, key=abs, ?=p)", "default reverse")],
+    "a lambda with one parameter": ["max(ks, key=dict(d).get)", "max(ks, key=lambda z, c=1: z)"],
     "` is not compiled: use what": [
         "{**d}",
         "del x; y",
@@ -232,9 +233,10 @@ class Unusual:
 
     long_tuple = tuple(range(20))
     list_in_tuple = ([1], 2)
-    counts = same_counts = [1, 2]
+    counts: ClassVar = [1, 2]
+    same_counts = counts
     huge = -(2**53)
-    queue = deque([1])
+    queue = GLOBALS["QUEUE"]
     without_axes = np.array(1.0)
     forwarding = Forwarding()
     intercepting = Intercepting()

@@ -353,7 +353,8 @@ class ExpressionRewriter:
 
     def _pair_with_keys(self, node: ast.Call, key: ast.expr) -> ast.expr:
         """Turn ``max(items, key=lambda x: f(x))`` into the list ``[(f(x), x) for x in items]``."""
-        if len(node.args) != 1 or any(keyword.arg not in ("key", "reverse") for keyword in node.keywords):
+        allowed = ("key", "reverse") if self.resolve(node.func) is sorted else ("key",)
+        if len(node.args) != 1 or any(keyword.arg not in allowed for keyword in node.keywords):
             raise self.refuse(node, "pass one list and the key")
 
         item = ast.Name(self.make_name(), ast.Load())
@@ -361,7 +362,7 @@ class ExpressionRewriter:
         if isinstance(key, ast.Lambda) and ast.unparse(key.args).isidentifier():
             item.id = ast.unparse(key.args)
             value = key.body
-        elif _has_call(key):
+        elif isinstance(key, ast.Lambda) or _has_call(key):
             raise self.refuse(key, "pass a lambda with one parameter as the key")
         pair = ast.copy_location(ast.Tuple([value, item], ast.Load()), key)
         return self._rewrite_comprehension(pair, [ast.comprehension(item, node.args[0], [], 0)])
@@ -391,7 +392,8 @@ def _build_dict(*parts: Term) -> Term:
     if not parts:
         return apply(dict)
     if all(isinstance(key.constant, str) for key in keys):
-        return tag(as_term(values), NAMED, tuple(key.constant for key in keys))
+        by_name = {key.constant: value for key, value in zip(keys, values, strict=True)}
+        return tag(as_term(tuple(by_name.values())), NAMED, tuple(by_name))
     return apply(dict, build_list(*map(_build_tuple, keys, values)))
 
 

@@ -9,6 +9,9 @@ from compiled_plays import COINS, LATE, Drift, Rotation, compare_with_python, pl
 
 from bandits import (
     Experiment,
+    Feedback,
+    Problem,
+    environment,
     register_agent,
 )
 from bandits.errors import PlayError
@@ -17,6 +20,8 @@ from bandits.simulation.job import SimulationJob
 
 slow = pytest.mark.slow
 SEEN = [0]
+PRICES = [0.1, 0.4, 0.3, 0.2]
+TEAM = environment("multi_agent", of=COINS, n_learners=3, network="ring")
 
 
 class Unlisted(Rotation):
@@ -100,6 +105,149 @@ def test_other_code_plays_in_python_with_one_note(cls, advice):
     assert advice in note
     assert "\n" not in note
     assert all(f"test_fallback.py, line {line}," in note for line in marked)
+
+
+class StaticChoice(Rotation):
+    @staticmethod
+    def select_arm():
+        return 1
+
+
+class FloatArm(Rotation):
+    def select_arm(self, t):
+        return self.arm if t > 0 else 0.5
+
+
+class TwoGenerators(Rotation):
+    def __init__(self, n_arms, rng):
+        super().__init__(n_arms)
+        self.rng = rng
+
+    def select_arm(self, t):
+        return self.rng.integers(4) if t > 0 else np.random.randint(4)
+
+
+class Ramp:
+    problem = Problem(n_arms=4)
+
+    def step(self, arm):
+        return arm / 4, (3 - arm) / 4
+
+
+class SleepingArm(Ramp):
+    problem = Problem(n_arms=4, absent=lambda t: np.arange(4) == t % 4)
+
+
+class FunctionInInfo(Ramp):
+    problem = Problem(n_arms=4, info={"price": lambda t: t / 2})
+
+
+class ListInInfo:
+    problem = Problem(n_arms=4, info={"prices": PRICES})
+
+    def step(self, arm):
+        return PRICES[arm], max(PRICES) - PRICES[arm]
+
+
+class LateCosts(Ramp):
+    def step(self, t, arm):
+        return Feedback(arm / 4, (3 - arm) / 4, costs=np.ones(1) if t > LATE else None)
+
+
+class ReadsCosts(Rotation):
+    def update(self, arm, reward, costs=None):
+        self.arm = (arm + (costs is None)) % 4
+
+
+class SendsList:
+    def __init__(self, view):
+        self.view = view
+        self.arm = view.number
+
+    def act(self, t):
+        return self.arm
+
+    def update(self, t, arm, reward):
+        self.arm = (arm + int(reward)) % 4
+
+    def send(self, t):
+        return [self.arm]
+
+    def receive(self, t, sender, message):
+        self.arm = int(message[0])
+
+
+class MarksFloat(SendsList):
+    def send(self, t):
+        return (self.view.as_arm(self.arm if t > 0 else 0.5),)
+
+
+class MarksInConstructor(SendsList):
+    def __init__(self, view):
+        super().__init__(view)
+        self.favourite = view.as_arm(view.number)
+
+    def send(self, t):
+        return (self.favourite,)
+
+
+@slow
+@pytest.mark.parametrize(
+    ("world", "cls", "advice"),
+    [
+        (COINS, StaticChoice, "an ordinary method"),
+        (COINS, FloatArm, "a result that may be float"),
+        (COINS, TwoGenerators, "beside a generator of its own"),
+        (LateCosts, ReadsCosts, "only in some rounds"),
+        (TEAM, SendsList, "send numbers, arrays or tuples"),
+        (TEAM, MarksFloat, "as_arm(int, float) is not compiled"),
+        (TEAM, MarksInConstructor, "call as_arm in send"),
+    ],
+)
+def test_agent_that_the_adapter_refuses_plays_in_python(world, cls, advice):
+    (note,) = compare_with_python(lambda register: (world, register(cls)))
+
+    assert advice in note
+
+
+@slow
+@pytest.mark.parametrize(
+    ("cls", "advice"),
+    [
+        (SleepingArm, "a function in its Problem"),
+        (FunctionInInfo, "a function in its Problem"),
+        (ListInInfo, "that Problem.info shares"),
+    ],
+)
+def test_environment_that_shares_state_through_the_problem_plays_in_python(cls, advice):
+    (note,) = compare_with_python(lambda register: (register(cls), "uniform"))
+
+    assert advice in note
+
+
+@slow
+@pytest.mark.parametrize("holder", ["list", "number"])
+def test_value_that_python_changes_after_the_pilot_leaves_the_agent_in_python(holder):
+    hints = [0]
+    offset = 0
+
+    class Hinting(Ramp):
+        def observe(self, t):
+            nonlocal offset
+            if holder == "list":
+                hints[0] = int(t > LATE)
+            else:
+                offset = int(t > LATE)
+
+    class Follower(Rotation):
+        shared = hints
+
+        def select_arm(self):
+            return self.shared[0] + offset
+
+    (note,) = compare_with_python(lambda register: (Hinting, register(Follower)))
+
+    assert "a value that other code changes" in note
 
 
 @slow

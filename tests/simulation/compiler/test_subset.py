@@ -176,6 +176,24 @@ def test_code_outside_the_subset_is_refused_with_the_reason(case):
     assert REFUSALS[case] in find_refusal(case)
 
 
+@pytest.mark.slow
+def test_objects_that_differ_from_the_example_are_refused():
+    cls, source = define_class("len(v)")
+    program = Program([cls(0)], {"case": source})
+    program.add_entries({"play": lambda: Callee(cls, "play").compile(program)})
+    batch = Batch(program)
+    other = cls(0)
+
+    with closing(batch.heap), pytest.raises(NotCompilable, match="objects of several classes"):
+        batch.add_objects([cls(0), Unusual()], GeneratorSwitch([]))
+
+    for value in (np.ones(3, dtype=int), np.ones((3, 1)), [1.0], 1.0, None):
+        other.v = value
+        batch = Batch(program)
+        with closing(batch.heap), pytest.raises(NotCompilable, match="give all replications one type"):
+            batch.add_objects([cls(0), other], GeneratorSwitch([]))
+
+
 def list_operations(case):
     """Yield the operations that the text of a case names."""
     examples = MODULES | {name: draw() for name, draw in draw_operands(0).items()} | {"k": 2}

@@ -55,6 +55,10 @@ def _write_items(a: Term, index: Term, value: Term) -> Term | None:
     view = _take_view(a, selection)
     if not view.ndim:
         return call(operator.setitem, a, selection.basic, cast_items(value, a.dtype)) if value.kind in NUMBERS else None
+
+    drops_unit_axes = selection.positions is None and value.family == "ndarray"  # elsewhere NumPy may raise
+    if as_numeric(value).ndim > view.ndim and not drops_unit_axes:
+        return None
     if selection.positions is None:
         return assign(view, value)
 
