@@ -10,6 +10,7 @@ from scipy.optimize import brentq, nnls
 from scipy.special import rel_entr
 
 from bandits import Feedback, Policy, Streams, agent, environment, simulate
+from bandits.errors import BanditsError
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.recording.record import Record
@@ -380,3 +381,19 @@ def test_saved_policy_keeps_structure_and_choices(name, tmp_path):
     policy.save(tmp_path / "policy.npz")
 
     assert serve(Policy.load(tmp_path / "policy.npz"), rewards[20:]) == serve(policy, rewards[20:])
+
+
+@pytest.mark.parametrize("name", ["structured_index", "imed_ub"])
+def test_estimates_are_the_sample_means(name):
+    policy = Policy(agent(name), GAUSSIAN)
+
+    for arm, reward in [(1, 0.25), (4, -0.5), (1, 1.0)]:
+        t, _ = policy.act(arm=arm)
+        policy.update(t, reward)
+
+    np.testing.assert_allclose(policy.estimates(), [np.nan, 0.625, np.nan, np.nan, -0.5, np.nan])
+
+
+def test_structured_index_refuses_too_many_arms():
+    with pytest.raises(BanditsError, match="at most 500 arms, got 501"):
+        Policy(agent("structured_index"), environment("gaussian", means=np.linspace(0, 1, 501)))

@@ -94,6 +94,7 @@ def test_violation_beyond_noted_replications_warns():
         ({"of": "gaussian(means=[0.5, 0.1, 0.5])"}, "arms 0 and 2 are both best"),
         ({"of": "drifting(n_arms=3)"}, "needs the arms of gaussian or bernoulli"),
         ({"of": environment("graph_feedback", of=ARMS, graph="similar", radius=0.15)}, "depends on the means"),
+        ({"of": environment("gaussian", means=np.linspace(0, 1, 501))}, "above 500 arms"),
     ],
 )
 def test_run_explains_missing_bound(facts, note):
@@ -116,6 +117,9 @@ def test_run_explains_missing_bound(facts, note):
         ({"unimodal": [[0, 1], [1, 2], [2, 0], [3, 4]]}, "no path joins arms 0 and 3"),
         ({"unimodal": [[0, 1], [1, 2], [2, 3], [3, 5]]}, "contains arm 5"),
         ({"unimodal": [[0, 1]]}, "4 edges of a tree"),
+        ({"features": [[0, 0]] * 5}, "features are all 0"),
+        ({"low": np.inf}, "low must have finite numbers, got inf"),
+        ({"rows": [[0] * 5] * 2, "limits": [0, -2]}, "row 1 of the constraints is the contradiction 0 <= -2"),
         ({"rows": [[1, 0, 0, 0, 0]]}, "give both"),
         ({"constraints": [[1, 0]]}, "5 coefficients and a limit"),
         ({"constraints": lambda means: [cp.norm(means) <= 3]}, "not affine"),

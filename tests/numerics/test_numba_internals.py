@@ -1,5 +1,7 @@
 """Private names of numba: a missing name costs speed, and changes no result."""
 
+import os
+import subprocess
 import sys
 
 import numpy as np
@@ -7,7 +9,7 @@ import pytest
 from numba.core import compiler, cpu
 
 from bandits.cli import doctor
-from bandits.numerics import numba_internals
+from bandits.numerics import numba_internals, pipeline
 from bandits.numerics.compiled import Compiled
 from bandits.numerics.kernels import inline, kernel
 from bandits.scheduler.worker import _exit_on_timeout
@@ -33,9 +35,31 @@ def can_compile():
 
 
 def test_this_numba_has_all_private_names(lost):
+    pipeline._check_libraries.cache_clear()
+
     with _exit_on_timeout(None):
         assert can_compile()
     assert not lost
+
+
+COLD_START = """
+from bandits import simulate
+from bandits.numerics import numba_internals, program
+
+simulate("bernoulli(means=[0.2, 0.6])", "ucb1", horizon=20, replications=2)
+print(program.can_run_programs(), sorted(numba_internals.lost))
+"""
+
+
+@pytest.mark.slow
+def test_new_process_loses_no_fast_path_with_empty_or_filled_cache(tmp_path):
+    variables = os.environ | {"NUMBA_CACHE_DIR": str(tmp_path)}
+
+    for cache in ("empty", "filled"):
+        output = subprocess.check_output([sys.executable, "-c", COLD_START], env=variables, text=True)
+
+        assert output.strip() == "True []", cache
+        assert any(path.is_file() for path in tmp_path.rglob("*"))
 
 
 def test_kernels_compile_without_private_names_and_doctor_reports_the_loss(lost, monkeypatch):

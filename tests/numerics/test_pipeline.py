@@ -38,10 +38,13 @@ def is_odd(n):
     return is_even(n - 1)
 
 
-def test_helper_has_no_machine_code():
-    assert numba.njit(lambda n: halve(n))(8) == 4
+def test_helper_has_no_machine_code(monkeypatch, tmp_path):
+    monkeypatch.setattr("numba.config.CACHE_DIR", str(tmp_path))
+    decrement = inline(lambda n: n - 1)
 
-    (helper,) = halve._for_kernels.overloads.values()
+    assert numba.njit(lambda n: decrement(n))(8) == 7
+
+    (helper,) = decrement._for_kernels.overloads.values()
     assert not list(helper.library._final_module.functions)
 
 

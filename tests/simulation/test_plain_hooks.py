@@ -17,6 +17,7 @@ from bandits import (
     register_environment,
     simulate,
 )
+from bandits.errors import BanditsError
 from bandits.interfaces import list_optional_methods
 from bandits.simulation.wrappers.roles import HOOKS
 
@@ -235,3 +236,35 @@ def test_class_on_arrays_may_name_the_streams_rng():
             return Feedback(self.rewards, 1.0 * action)
 
     assert play("on_arrays")["regret"].tolist() == [16] * 3
+
+
+class DrawnWorld(World):
+    def __init__(self, rng):
+        self.level = 1 + rng.random()
+
+
+def test_log_without_a_dict_warns_and_adds_no_column():
+    with pytest.warns(UserWarning, match="adds no columns"):
+        table = play(extend(World, log=lambda self: 1.5))
+
+    assert list(table) == list(play())
+
+
+def test_columns_that_differ_between_replications_are_refused():
+    with pytest.raises(BanditsError, match="same columns and lengths in every replication"):
+        play(extend(DrawnWorld, log=lambda self: {f"level_{self.level}": 1.0}))
+
+
+def test_self_loops_that_differ_between_replications_are_refused():
+    problem = property(lambda self: Problem(n_arms=3, observation_sd=np.full((3, 3), self.level)))
+
+    with pytest.raises(BanditsError, match="diagonal of observation_sd differs"):
+        play(extend(DrawnWorld, problem=problem, step=lambda self, arm: Feedback(MEANS[arm], 0.0, MEANS)))
+
+
+@pytest.mark.parametrize("fields", [{"n_places": 2}, {"observation_sd": np.ones((3, 3))}])
+def test_plain_step_for_learners_refuses_slates_and_graphs(fields):
+    world = extend(World, problem=Problem(n_arms=3, n_learners=2, **fields), step=lambda self, arms: MEANS[arms])
+
+    with pytest.raises(BanditsError, match="each learner plays one arm"):
+        play(world, Learner)

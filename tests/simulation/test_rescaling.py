@@ -3,8 +3,10 @@
 import numpy as np
 import pytest
 
-from bandits import Policy, Problem, agent, environment, simulate
-from bandits.errors import BanditsError
+from bandits import Feedback, Policy, Problem, agent, environment, simulate
+from bandits.errors import BanditsError, NeedsUnitRewards, UnsupportedProblem
+from bandits.feedback_graph import FeedbackGraph
+from bandits.simulation.playing.rescaling import Rescaled, RewardScale
 
 slow = pytest.mark.slow
 
@@ -88,3 +90,63 @@ def test_conversion_window_refuses_shifted_rewards():
 
     with pytest.raises(BanditsError, match=r"needs rewards in \[0, 1\], got \[1, 5\]"):
         simulate(censored, "thompson_beta", horizon=10, replications=2)
+
+
+NOISE = np.array([[2.0, 4.0, np.inf], [np.inf, 1.0, np.inf], [6.0, np.inf, 2.0]])
+
+
+def make_scale(player=None, **fields):
+    """Return the map from [-3, 5] to [0, 1]."""
+    problem = Problem(n_arms=3, reward_range=(-3.0, 5.0), **fields)
+    return RewardScale.of(problem, player or agent("exp3"), NeedsUnitRewards("needs rewards in [0, 1]"))
+
+
+def test_noise_levels_are_divided_by_the_width():
+    scale = make_scale(
+        noise_sd=NOISE.diagonal(), observation_sd=NOISE, graph_at=lambda t: FeedbackGraph.of_matrix(t * NOISE)
+    )
+
+    problem = scale.rescale_problem()
+
+    assert problem.noise_sd.tolist() == [0.25, 0.125, 0.25]
+    assert problem.graph_at(2).sd.tolist() == [0.5, 1.0, 0.25, 1.5, 0.5]
+
+
+def test_rewards_of_learners_in_turn_are_rescaled():
+    scale = make_scale(n_learners=2, play_in_turn=lambda t, learners, arm: t - learners + 2.0 * arm)
+
+    rewards = scale.rescale_problem().play_in_turn(1, np.array([0, 1]), np.array([1, 0]))
+
+    assert rewards.tolist() == [6 / 8, 3 / 8]
+
+
+def test_reward_of_slate_is_shifted_once_for_each_filled_position():
+    slates = np.array([[0, 2], [1, -1]])
+    feedback = Feedback(np.array([4.0, -1.0]), np.zeros(2), np.array([[1.0, -1.0], [3.0, 0.0]]))
+
+    rescaled = make_scale(n_places=2).rescale_feedback(slates, feedback)
+
+    assert rescaled.reward.tolist() == [10 / 8, 2 / 8]
+    assert rescaled.observations[slates >= 0].tolist() == [4 / 8, 2 / 8, 6 / 8]
+
+
+def test_unobserved_arms_keep_zero_in_a_negative_range():
+    observations = np.array([[1.0, 0.0], [0.0, -1.0], [0.0, 0.0]])
+    feedback = Feedback(np.array([1.0, -1.0]), np.zeros(2), observations)
+
+    rescaled = make_scale(observation_sd=NOISE).rescale_feedback(np.array([0, 1]), feedback)
+
+    assert rescaled.observations.tolist() == [[4 / 8, 0], [3 / 8, 2 / 8], [0, 0]]
+
+
+def test_rescaled_agent_keeps_the_recommendation():
+    class Decided:
+        def answer(self):
+            return np.array([2, 1])
+
+    assert Rescaled(Decided(), make_scale()).answer().tolist() == [2, 1]
+
+
+def test_agent_with_epsilon_is_not_rescaled():
+    with pytest.raises(UnsupportedProblem, match="epsilon has their unit"):
+        make_scale(agent("lucb", epsilon=0.1))
