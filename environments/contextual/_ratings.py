@@ -167,13 +167,17 @@ def _make_owner_features(
 
 
 def _number_cells(table: Table, name: str, encoding: Encoding) -> FloatArray | IntArray:
-    """Encode each cell of a column as a row of numbers, so that equal cells have equal rows."""
-    if not is_lists(table.column(name)):
-        return np.asarray(table.column(name).factorize()[0][:, None])
+    """Encode each cell of a column as a row of numbers, which is equal for equal cells or sets of labels."""
+    column = table.column(name)
+    has_lists = is_lists(column)
+    cell_of_row = np.arange(len(table)) if has_lists else np.asarray(column.factorize(use_na_sentinel=False)[0])
     if not (separators := find_separators(table, [name], encoding)):
-        return table.vectors(name)
+        return table.vectors(name) if has_lists else cell_of_row[:, None]
+
+    distinct = table.rows(np.diff(np.maximum.accumulate(cell_of_row), prepend=-1) > 0)  # each cell's first row
     codes: dict[tuple[str, ...], int] = {}
-    return np.array([[codes.setdefault((*row,), len(codes))] for row in read_label_sets(table, name, separators[name])])
+    set_of_cell = [codes.setdefault((*row,), len(codes)) for row in read_label_sets(distinct, name, separators[name])]
+    return np.take(set_of_cell, cell_of_row)[:, None]
 
 
 def _combine_with_items(

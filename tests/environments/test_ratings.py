@@ -88,6 +88,40 @@ def test_arm_features_are_products_of_item_and_user_features():
     assert world.problem.context.feature_range == (0, 40)
 
 
+@pytest.mark.parametrize(
+    ("cells", "expected"),
+    [
+        ([[1.5, 2.5], [0.5, -3.5], [0.5, -3.5], [1.5, 2.5]], [[0.5, -3.5], [1.5, 2.5]]),
+        ([["b", "c", "d"], ["a", "b"], ["b", "a"], ["d", "c", "b"]], [[1, 0, 0], [0, 1, 1]]),
+        (["b|c|d", "a|b", "a|b", "d|c|b"], [[1, 0, 0], [0, 1, 1]]),
+    ],
+    ids=["vectors", "labels in any order", "labels with a separator"],
+)
+@pytest.mark.parametrize("in_file", [False, True])
+def test_lists_are_features_if_all_rows_of_a_user_agree(cells, expected, in_file, tmp_path):
+    """Both users have the label b, so b is no feature."""
+    table = RATINGS.dropna().assign(taste=cells)
+    table.to_parquet(tmp_path / "ratings.parquet")
+    data = tmp_path / "ratings.parquet" if in_file else table
+
+    world = environment("scored", data=data, **COLUMNS, features=["taste"], standardise="none").build(Streams(0, 8))
+
+    assert world.observe(1)[:-1].T.tolist() == [expected[user] for user in world.user(1)]
+    with pytest.raises(BadParameter, match="column 'taste' differs between the rows 1 and 4"):
+        build(data=table.assign(taste=[*cells[:3], cells[1]]), **COLUMNS, features=["taste"])
+
+
+def test_hashing_gives_the_item_features_that_a_sparse_agent_gets():
+    columns = {"data": RATINGS, **COLUMNS, "features": ["age"], "item_features": ["new"]}
+    expected = build(**columns)
+    expected.show_contexts("sparse")
+
+    hashed = build(**columns, encoder="hashing")
+
+    assert hashed.problem.context.sparse
+    np.testing.assert_array_equal(hashed.observe(1), expected.observe(1))
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["linucb_auto", "hashed_ucb"])
 @pytest.mark.parametrize("item_features", [[], ["genre"]])
@@ -115,6 +149,8 @@ def test_policy_trains_on_ratings_and_takes_a_raw_user():
         ({"rating": None}, "a long table needs three columns"),
         ({"item": "user"}, "three different columns"),
         ({"scores": ["age", "new"]}, "only one of these"),
+        ({"features": ["age"], "categories": ["new"]}, "'new' is not among the features"),
+        ({"data": RATINGS.query("film == 10")}, "has 1 different items"),
     ],
 )
 def test_inconsistent_long_table_is_rejected(changes, message):
@@ -154,6 +190,31 @@ def test_any_label_of_a_row_in_a_file_earns_1(tmp_path, text, labels):
     (tmp_path / "tags").write_text(text)
 
     assert read_scores(data=tmp_path / "tags", labels=labels) == LABEL_SCORES
+
+
+def test_single_labels_without_features_have_no_context():
+    columns = {"data": pd.DataFrame({"tags": ["b", "a", "b"]}), "labels": ["tags"]}
+    world = build(**columns)
+
+    world.show_contexts("sparse")
+
+    assert world.problem.context is None
+    assert read_scores(**columns) == [{"a": 0, "b": 1}, {"a": 1, "b": 0}, {"a": 0, "b": 1}]
+
+
+@pytest.mark.parametrize(
+    ("cells", "roles", "message"),
+    [
+        ([0, 1, 5], {"labels": ["a", "b"]}, "column 'b', row 3 is 5, expected 0 or 1"),
+        ([0, 1, None], {"scores": ["a", "b"]}, "column 'b', row 3 is empty"),
+        ([9, 9, 9], {"scores": ["a", "b"], "not_rated": 9}, "column 'b' has only not_rated=9"),
+        ([0, 1, 1], {"labels": ["a", "b"], "not_rated": 9}, "not_rated=9 needs the columns"),
+        ([0, 1, 1], {}, "scores must name two or more"),
+    ],
+)
+def test_inconsistent_wide_table_is_rejected(cells, roles, message):
+    with pytest.raises(BadParameter, match=message):
+        build(data=pd.DataFrame({"a": [1, 0, 1], "b": cells}), **roles)
 
 
 def test_costs_of_vowpal_wabbit_are_negative_scores_and_other_classes_are_absent(tmp_path):
