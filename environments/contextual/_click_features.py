@@ -122,7 +122,9 @@ def encode_column(log: Table, name: str, column: pd.Series) -> dict[str, dict[So
 
     if (times := log.times(name)) is not None:
         if missing := int(times.isna().sum()):
-            raise ValueError(f"{log.name}: column '{name}' is empty in {missing:,} rows, expected a time in every row")
+            raise ValueError(
+                f"{log.name}: column '{name}' is empty in {count(missing, 'row')}, expected a time in every row"
+            )
         parts = make_cyclic_features(times)
         if (times.max() - times.min()).days < YEAR:  # in a shorter log, the month is a trend and not a season
             parts.pop("month", None)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from bandits import Feedback, Streams, agent, environment, simulate
+from bandits import Context, Feedback, Problem, Streams, agent, environment, simulate
 from bandits.errors import BadParameter
 
 SCALE = 0.7
@@ -112,3 +112,19 @@ def test_neural_agents_learn_an_interval_and_lin_ts_does_not(tmp_path):
 def test_invalid_parameter_is_rejected(parameters):
     with pytest.raises((BadParameter, ValueError), match=next(iter(parameters))):
         simulate(environment("linear", n_arms=2, n_features=2), agent("neural_ucb", **parameters), horizon=5)
+
+
+@pytest.mark.parametrize("name", ["neural_ucb", "neural_linear"])
+@pytest.mark.parametrize(("scale", "offset"), [(None, 500.0), (SCALE, 0.0)], ids=["learnt noise", "given noise"])
+def test_estimates_have_the_unit_and_offset_of_the_rewards(name, scale, offset):
+    problem = Problem(n_arms=3, reward_range=(-1000, 1000), context=Context(n_features=2, per_arm=True))
+    player = agent(name, scale=scale, ridge=0.01).build(problem, Streams(1, 2))
+    contexts = np.random.default_rng(0).uniform(-1, 1, (101, 2, 3, 2))
+    means = offset + 30 * contexts[:, 0] - 10 * contexts[:, 1]
+
+    for t in range(1, 101):
+        player.act(t, contexts[t])
+        player.update(t, np.full(2, t % 3), Feedback(means[t, t % 3], np.zeros(2)))
+
+    errors = [player.estimate_rewards(context) for context in contexts] - means
+    assert np.abs(errors).mean() < 0.05 * means.std()

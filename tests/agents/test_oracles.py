@@ -232,3 +232,17 @@ def test_invalid_oracle_is_rejected_in_one_line(given, message):
     with pytest.raises(BadParameter, match=message) as refusal:
         play(agent("squarecb", gamma=0, **given), 80, reward=lambda x: x[0])
     assert "\n" not in str(refusal.value)
+
+
+def test_classifier_without_probabilities_predicts_the_reward_of_its_class():
+    spec = agent("epsilon_greedy_linear", oracle="RidgeClassifier")
+
+    player = train_on_log(spec, [0, 0, 0, 0, 1, 1, 1, 1], [7.0, 7.0, 7.0, 2.0, 2.0, 2.0, 2.0, 7.0])
+
+    assert player.estimate_rewards(np.ones((2, 1)))[:2, 0].tolist() == [7, 2]
+
+
+def test_estimates_without_an_oracle_are_those_of_ridge_regression():
+    player = train_on_log(agent("epsilon_greedy_linear", ridge=3.0), [0, 1, 1], [2.0, 3.0, 8.0])
+
+    assert player.estimate_rewards(np.ones((2, 1)))[:, 0] == pytest.approx([2 * 2 / (2 + 3), 2 * 11 / (4 + 3), 0])

@@ -449,3 +449,35 @@ def test_horizon_may_be_shorter_than_the_number_of_arms():
 def test_pooled_ucb_rejects_a_negative_or_infinite_c(c):
     with pytest.raises(BadParameter, match="c must be"):
         agent("pooled_ucb", c=c).build(Problem(n_arms=1, noise_sd=np.ones(1)), Streams(size=2))
+
+
+UNEQUAL_NOISE = np.array([[1.0, 0.5, INF], [2.0, 0.25, INF], [INF, 1.0, 1.0]])
+
+
+class InverseSdWeights(PooledUCB):
+    def weigh(self):
+        return super().weigh() * np.where(self.side.sees, self.side.sigma, 0.0)
+
+
+@pytest.mark.parametrize(
+    ("learner", "power"),
+    [("pooled_ucb", -2), pytest.param("information_index", -2, marks=pytest.mark.slow), (InverseSdWeights, -1)],
+)
+def test_estimates_are_weighted_means_and_nan_for_an_unseen_arm(learner, power):
+    player = agent(learner).build(Problem(n_arms=3, observation_sd=UNEQUAL_NOISE), Streams(0, 1))
+    observations = np.array([[3.0, -1.0, 0.0], [8.0, 4.0, 0.0]])
+
+    for arm, row in enumerate(observations):
+        player.update(arm + 1, np.array([arm]), Feedback(row[[arm]], np.zeros(1), row[:, None].copy()))
+
+    expected = np.average(observations[:, :2], weights=UNEQUAL_NOISE[:2, :2] ** power, axis=0)
+    np.testing.assert_allclose(player.estimate_rewards()[:, 0], [*expected, np.nan])
+
+
+def test_feedback_without_observations_updates_only_the_played_arm():
+    player = PooledUCB(Problem(n_arms=3, observation_sd=UNEQUAL_NOISE), Streams(0, 1))
+
+    player.update(1, np.array([1]), Feedback(np.array([2.5]), np.zeros(1)))
+
+    assert player.information[:, 0].tolist() == [0, 16, 0]
+    assert player.mean[1, 0] == 2.5

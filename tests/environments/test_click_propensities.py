@@ -96,3 +96,14 @@ def test_wealth_is_the_mean_over_groups_arms_and_stakes_of_a_product_over_rows(t
 
     assert bet.wealth == pytest.approx(np.log(np.mean(wealths)))
     assert bet.arm == 2
+
+
+def test_sample_of_a_long_log_keeps_features_and_arms_aligned(monkeypatch):
+    monkeypatch.setattr(f"{check_propensities.__module__}.MAX_CHECKED_ROWS", 500)
+    rng = np.random.default_rng(7)
+    features = {"mobile": rng.integers(2, size=2000).astype(float)}
+    probability = 0.2 + 0.6 * features["mobile"]
+    shown = (rng.random(2000) < probability).astype(int)
+
+    assert is_rejected(shown, np.full(2000, 0.5), features)
+    assert not is_rejected(shown, np.where(shown == 1, probability, 1 - probability), features)

@@ -200,8 +200,27 @@ def make_edgeless_graph(*names):
         (make_edgeless_graph(1, "1", 2, 3), {}, "two nodes of the graph have the same name"),
         (networkx.DiGraph([(0, 1), (2, 3)]), {"directed": False}, "the graph is directed, but directed=False"),
         (networkx.path_graph(4), {"directed": True}, "the graph is undirected, but directed=True"),
+        ([[0, 1, 0.5], [2, 3, 2.5]], {"weights": "sigma", "sigma": [1, 2]}, "sigma must be one number beside"),
     ],
 )
 def test_incompatible_graph_is_rejected(graph, options, message):
     with pytest.raises(BadParameter, match=message):
         _ = make_graph_spec(graph, **options).parameters
+
+
+@pytest.mark.parametrize("directed", [False, True])
+def test_symmetric_weights_without_self_loops_give_both_directions(directed):
+    weights = np.array([[0, 4, 0], [4, 0, 0.25], [0, 0.25, 0]])
+
+    world = make_spec(graph=weights, weights="precision", directed=directed, self_loops=False).build(Streams(0, 2))
+
+    assert world.problem.feedback_graph.matrix().tolist() == [[INF, 0.5, INF], [0.5, INF, 2], [INF, 2, INF]]
+
+
+def test_noise_matrix_keeps_its_order_if_the_header_names_no_arm(tmp_path):
+    pd.DataFrame(SIGMA, columns=["V3", "V1", "V2"]).to_csv(tmp_path / "noise.csv", index=False)
+
+    problem = make_spec(sigma=tmp_path / "noise.csv", arm_names=["c", "a", "b"]).build(Streams(0, 2)).problem
+
+    assert problem.feedback_graph.matrix().tolist() == SIGMA
+    assert problem.arm_names == ("c", "a", "b")

@@ -432,6 +432,13 @@ def test_figure_of_the_graph_has_a_panel_for_the_bound_and_the_agent():
         ("river_swim", {"graph": "cycle"}, "does not support episodes"),
         ("collaborative", {"graph": "cycle"}, r"use multi_agent\(of=graph_feedback"),
         (on_graph(GAUSSIAN, graph="star"), {"graph": "cycle"}, "is there already"),
+        ("logged(data=news_like)", {"graph": "cycle"}, "a replayed log has one"),
+        (GAUSSIAN, {"graphs": ["cycle", "star"], "weights": "sigma"}, "graphs have one noise level"),
+        (GAUSSIAN, {"graphs": ["cycle", WEIGHTED["graph"]]}, r"graphs\[1\]: "),
+        (GAUSSIAN, {"graph": "cycle", "edge_sd": [0.5]}, "edge_sd needs a list of pairs"),
+        (GAUSSIAN, {"graph": [[0, 1, 0.5], [1, 0, 2.5]], "weights": "sigma"}, "Keep one, or pass directed=True"),
+        (GAUSSIAN, {"graph": "similar", "radius": 0.2, "sigma": [1, 2]}, "a computed graph has one noise level"),
+        ("linear(n_arms=5, n_features=2, sd=0)", WEIGHTED, "but an arm has none"),
     ],
 )
 def test_invalid_combination_is_rejected(of, parameters, message):
@@ -451,3 +458,29 @@ def test_first_version_of_exp3_set_warns_of_rewards_outside_the_unit_interval():
             agent("exp3_set", version=1),
             horizon=5,
         )
+
+
+@pytest.mark.parametrize(
+    ("matrices", "message"),
+    [
+        (np.ones((5, 4)), r"must return the shape \(5, 5\) or \(5, 5, 2\), got \(5, 4\)"),
+        (np.full((5, 5), 0.5), "True or False for each pair, got 0.5"),
+        (np.dstack([np.ones((5, 5)), 1 - np.eye(5)]), "the same self-loops"),
+    ],
+)
+def test_malformed_adjacency_is_rejected(matrices, message):
+    class Malformed(Gaussian):
+        def adjacency(self):
+            return matrices
+
+    with pytest.raises(BadParameter, match=message):
+        on_graph(environment(Malformed, means=MEANS), self_loops=False).build(Streams(0, 2))
+
+
+def test_computed_graph_of_a_replication_outside_the_batch_follows_its_means():
+    means = DRAWN.build(Streams(0, 8)).means[:, 5]
+    world = on_graph(DRAWN, graph="similar", radius=0.3).build(Streams(0, 2))
+
+    world.use_graphs([5])
+
+    np.testing.assert_array_equal(world.problem.feedback_graph.matrix() < INF, abs(means[:, None] - means) < 0.3)

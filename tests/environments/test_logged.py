@@ -294,3 +294,32 @@ def test_fixed_seed_draws_the_same_log():
 
     assert (first.reward == second.reward).all()
     assert (first.propensity != other.propensity).any()
+
+
+def make_untidy_clicks():
+    """Return the clicks with a column of 200 pages, and times of which one is missing."""
+    header, *rows = CLICKS.splitlines()
+    rows = [f"{row},page{i // 2},{'2024-03-05 10:00' if i else ''}" for i, row in enumerate(rows)]
+    return "\n".join([f"{header},page,time", *rows])
+
+
+@pytest.mark.parametrize(
+    ("feature", "message"), [("page", "holds 200 different words"), ("time", "is empty in 1 row, expected a time")]
+)
+def test_unusable_named_feature_is_rejected(log, feature, message):
+    with pytest.raises(BadParameter, match=message):
+        log(make_untidy_clicks(), features=[feature]).build(Streams(0, 2))
+
+
+def test_hashing_takes_named_features_with_many_words(log):
+    world = log(make_untidy_clicks(), features=["Page", "age"], encoder="hashing").build(Streams(0, 2))
+
+    assert "page" in world.note
+    assert "country" not in world.note
+    assert world._log.features.shape[1] == 2  # the reward model has the age and an intercept
+
+
+def test_hashing_names_the_columns_that_are_left_out(log):
+    world = log(make_untidy_clicks(), encoder="hashing").build(Streams(0, 2))
+
+    assert "Left out: time (empty in 1 row)" in world.note

@@ -16,6 +16,7 @@ from bandits.simulation.wrappers.learner_streams import LearnerStreams
 LINEAR = environment("linear", n_arms=10, n_features=5, sd=0.5)
 DRIFT = environment("drifting", n_arms=8, volatility=0.02)
 COINS = environment("bernoulli", means=[0.2, 0.5, 0.8])
+ON_CYCLE = environment("graph_feedback", of=COINS, graph="cycle")
 LINUCB = agent("linucb", alpha=1.0)
 
 
@@ -373,6 +374,13 @@ def test_server_network_needs_under_a_kilobyte_per_learner():
         (make_team(LINEAR, own_share=0.5), "linucb", "another context"),
         (make_team(LINEAR, network="ring"), "dis_linucb", "needs a server"),
         (make_team(LINEAR, delay=3), PooledLinUCB, "update needs the context"),
+        (make_team("logged(data=news_like)"), "uniform", "does not support the replay of a log"),
+        (make_team(COINS, per_bandit={"delay": [1, 2]}), "ucb1", "per_bandit sets delays"),
+        (make_team(COINS, per_bandit={"means": [__file__]}), "ucb1", "names a file"),
+        (make_team(ON_CYCLE, malicious=[1]), "ucb1", "falsify rewards, but not side observations"),
+        (make_team(ON_CYCLE.with_parameters(graph="random", density=0.5, draw="each"), n_bandits=2), "ucb1", "its own"),
+        (make_team(COINS, 1001, network=[[0, 1, 2, 3], [1, 2, 3, 1001], [1] * 4]), "ucb1", "partners 0..1000"),
+        (make_team(COINS, network=[[0, 1, 2], [1, 0, 5], [1, 2, 1], [2, 3, 1]]), "ucb1", "the weights 2 and 5"),
     ],
 )
 def test_invalid_combination_is_rejected_in_one_line(spec, agent_spec, message):

@@ -211,3 +211,47 @@ def test_context_parameter_with_the_name_from_act_gives_no_warning(recwarn):
 
     assert (played.agent[2].seen[0] == played.context[..., 2]).all()
     assert not [warning for warning in recwarn if "shelf" in str(warning.message)]
+
+
+class WithUsers(OnArrays):
+    n_users = 4
+
+    def user(self, t):
+        return np.full(self.means.shape[1], t)
+
+
+class WithNegativeWeight(WithUsers):
+    user_weights = (1, 2, -1, 3)
+
+
+class Watching(OnArrays):
+    def watch(self, agent):
+        self.agent = agent
+
+
+class Mortal(OnArrays):
+    def renewed(self, t):
+        return self.means < 0.1
+
+
+class ShelfWithOutcomes(Shelf):
+    def outcomes(self, t):
+        (features,) = self.observe(t)
+        return features, features
+
+
+@pytest.mark.parametrize(
+    ("cls", "parameters", "message"),
+    [
+        (WithUsers, {"arrival": "users"}, r"must return a user 0..3 for each replication, got \[4"),
+        (WithUsers, {"arrival": "users", "n_bandits": 2}, "leave out n_bandits"),
+        (WithNegativeWeight, {"arrival": "users"}, "user_weights must be 4 frequencies"),
+        (Watching, {}, "reads the agent's state"),
+        (Mortal, {}, "arms that are replaced"),
+        (Shelf, {"own_share": 0.5}, "own_share needs the means of all arms"),
+        (ShelfWithOutcomes, {"malicious": [1]}, "malicious needs the means of all arms, but some arms .* sleep"),
+    ],
+)
+def test_unsuitable_inner_class_is_rejected(cls, parameters, message):
+    with pytest.raises(BanditsError, match=message):
+        simulate_final_rows(make_team(environment(cls), **parameters), "uniform")

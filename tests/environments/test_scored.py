@@ -143,6 +143,9 @@ def test_table_without_features_is_a_bandit_without_contexts(tmp_path, monkeypat
         ({"features": ["length", "large"]}, "'large' is a score or a cost.* Remove it from features"),
         ({"costs": [0.1]}, r"costs must be 2 .* got \[0.1\]"),
         ({"costs": [0.1, float("inf")]}, "costs must be 2 finite numbers"),
+        ({"cost_weight": float("inf")}, "cost_weight must be a finite number"),
+        ({"repeated": "mean"}, "repeated='mean' needs a long table"),
+        ({"features": [], "categories": ["length"]}, "'length' is not among the features"),
     ],
 )
 def test_invalid_parameters_are_rejected_in_one_line(table, parameters, message):

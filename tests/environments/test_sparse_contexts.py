@@ -203,3 +203,27 @@ def test_replay_supports_an_arm_pool_per_event(tmp_path):
     assert build(log).problem.n_arms == 4
     assert simulate_mean_reward(log, agent("uniform"), 500) == pytest.approx(0.375, abs=0.05)
     assert simulate_mean_reward(log, HASHED, 500) > 0.85
+
+
+def test_constant_column_is_centred_to_0():
+    table = pd.DataFrame({"x": [0.5, 1.5, 3.5, 2.5], "y": list("abab")})
+    plain = environment("classification", data=table, label="y", replacement=False)
+    with_constant = environment("classification", data=table.assign(c=7.5), label="y", replacement=False)
+
+    assert read_sparse_rows(with_constant, 4) == read_sparse_rows(plain, 4)
+
+
+@pytest.mark.parametrize(
+    ("name", "parameters", "message"),
+    [
+        ("logged", {"data": "news_like"}, "encoder='hashing' needs a file"),
+        ("logged", {"data": "log.vw", "features": ["a"]}, "takes all features of the events"),
+        ("classification", {"data": "rows.vw", "features": ["a"]}, "name columns of a file: leave them out"),
+    ],
+)
+def test_option_that_the_data_cannot_have_is_rejected(name, parameters, message, tmp_path):
+    (tmp_path / "log.vw").write_text("1:0:0.5 | a\n2:-1:0.5 | b\n")
+    (tmp_path / "rows.vw").write_text("1 | a\n2 | b\n")
+
+    with pytest.raises(BadParameter, match=message):
+        build(environment(name, encoder="hashing", **parameters))

@@ -232,6 +232,9 @@ def test_user_oracle_gives_lipschitz_bound():
         ({"sigma": [1, 1, np.inf]}, "no arm observes arm 2"),
         ({"tolerance": 1.0}, "tolerance must"),
         ({"sigma": [1, 1]}, "sigma has shape"),
+        ({"constraints": lambda means: [True]}, "constraints must be of cvxpy"),
+        ({"constraints": lambda means: [means <= cp.Parameter()]}, "constraint 0 has a parameter without a value"),
+        ({"family": "bernoulli", "oracle": lambda information: [1.0, 0.9, 0.5]}, "strictly between 0 and 1"),
     ],
 )
 def test_invalid_arguments_are_rejected(arguments, message):
@@ -288,3 +291,21 @@ def test_cold_and_warm_projections_equal_cvxpy(seed, n_features):
 )
 def test_candidates_omit_arms_that_can_at_most_tie(structure, expected):
     assert list_candidates(Structure(4, **structure)) == expected
+
+
+def test_bernoulli_mean_above_1_is_rejected():
+    with pytest.raises(BadParameter, match=r"must lie in \[0, 1\], got 0.2 to 1.5"):
+        structured_bound([0.2, 1.5], family="bernoulli")
+
+
+def test_bound_is_0_if_the_oracle_finds_no_confusing_means():
+    assert structured_bound([0.2, 0.9, 0.5], oracle=lambda information: []).value == 0
+
+
+def test_features_hold_beside_a_non_affine_constraint():
+    """Arm 2 catches up if theta[1] rises by 0.5. Plays of arm 1, which cost 0.8, rule that out: 2 / 0.5^2 of them."""
+    features = np.array([[1, 0], [0, 1], [0.86, 0.2]])
+
+    bound = structured_bound(features @ [1, 0.2], features=features, constraints=lambda means: [cp.norm(means) <= 9])
+
+    assert bound.value == pytest.approx(0.8 * 8, rel=1e-3)
