@@ -370,8 +370,8 @@ def command_line_page() -> str:
         blocks.append(f"**{title}:** {', '.join(links)}")
 
     for name, command in commands().items():
-        text, _, example = inspect.cleandoc(command.help).partition("Example: ")
-        blocks += [f"## bandits {name}", inline(" ".join(text.split())), f"    {' '.join(example.split())}"]
+        text, *examples = " ".join(command.help.split()).split(" Example: ")
+        blocks += [f"## bandits {name}", inline(text), "\n".join(f"    {example}" for example in examples)]
         rows = [f"| {option} | {meaning} |" for option, meaning in describe_options(command.params)]
         blocks.append("\n".join(["| argument or option | meaning |", "|---|---|", *rows]) if rows else "")
     return "\n\n".join(blocks)
