@@ -32,7 +32,11 @@ def import_if_installed(name):
 
 
 def accepts_arguments(target, arguments: list[str]) -> bool:
-    """Whether these arguments can be given by name, by position, and without those that had a default."""
+    """Whether these arguments can be given by name, by position, and without those that had a default.
+
+    A function whose arguments have changed is wrapped with an adapter: either a dict from former to present names of
+    arguments, or the path of a function with the former signature.
+    """
     function = target.__init__ if inspect.isclass(target) else target
     is_wrapped = inspect.isfunction(function) and "adapter" in function.__code__.co_freevars
     adapter = inspect.getclosurevars(function).nonlocals["adapter"] if is_wrapped else {}
@@ -60,32 +64,34 @@ def accepts_arguments(target, arguments: list[str]) -> bool:
         return False
 
 
+def find_broken_names(module, entries: list[str]):
+    """Yield the names that are missing or refuse their arguments. An entry is like ``Log`` or ``.plot(kind=)``."""
+    missing = ...
+    for entry in entries:
+        name, has_signature, arguments = entry.removesuffix(")").partition("(")
+        if not name.startswith("."):
+            is_exported = name in getattr(module, "__all__", [name])
+            owner = target = getattr(module, name, missing) if is_exported else missing
+            owner_name = path = name
+        else:
+            target = getattr(owner, name[1:], missing)
+            path = owner_name + name
+
+        is_checked = has_signature and callable(target)
+        refuses_arguments = is_checked and not accepts_arguments(target, arguments.replace(",", " ").split())
+        if target is missing or refuses_arguments:
+            yield path
+
+
 @pytest.mark.parametrize("release", sorted(Path(__file__).parent.glob("names_*.txt")), ids=lambda path: path.stem)
 def test_released_names_exist_and_accept_released_arguments(release):
-    broken = set()
+    broken = []
     for line in release.read_text().splitlines():
-        module_name, *words = line.split()
-        module = import_if_installed(module_name)
-        for word in words if module else ():
-            name, has_signature, arguments = word.removesuffix(")").partition("(")
-            if not name.startswith("."):
-                is_exported = name in getattr(module, "__all__", [name])
-                target = getattr(module, name, ...) if is_exported else ...  # the ellipsis marks a missing name
-                owner_name = name
-                path = name
-                owner = target
-            else:
-                path = owner_name + name
-                target = getattr(owner, name[1:], ...)
+        module_name, *entries = line.split()
+        if module := import_if_installed(module_name):
+            broken += [f"{module_name}:{path}" for path in find_broken_names(module, entries)]
 
-            if target is ... or (
-                has_signature
-                and callable(target)
-                and not accepts_arguments(target, arguments.replace(",", " ").split())
-            ):
-                broken.add(f"{module_name}:{path}")
-
-    assert not broken, "\n".join(sorted(broken))
+    assert not broken, "\n".join(broken)
 
 
 def test_every_entry_of_the_compat_tables_resolves():

@@ -131,48 +131,73 @@ def test_pixel_pipeline_sampling_matches_diffusers(prediction):
     assert np.mean((expected > 0) & (expected < 1)) > 0.5, "most pixels must be unclipped for the comparison to count"
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("flat_layout", [False, True])
-def test_pixel_pipeline_runs_pixel_methods_and_rejects_latent_methods(bandits, tmp_path, flat_layout):
+@pytest.fixture(params=["subfolders", "flat"])
+def pixel_model(request, tmp_path):
+    """Folder of a tiny pipeline on pixels. The oldest pipelines on the Hub have the flat layout."""
     model = tmp_path / "model"
-    run = tmp_path / "run"
     diffusers.DDPMPipeline(**tiny_pixels(channels=1).components).save_pretrained(model)
-    if flat_layout:  # as in the oldest pipelines on the Hub
+    if request.param == "flat":
         for file in (*model.glob("unet/*"), *model.glob("scheduler/*")):
             file.rename(model / file.name)
         (model / "unet").rmdir()
         (model / "scheduler").rmdir()
+    return model
 
-    full = INVERSE_PROBLEMS.with_model(str(model))
+
+def read_steps_by_method(experiment):
+    return {spec.parameters["method"]: spec.parameters["steps"] for spec in experiment.trials}
+
+
+@pytest.mark.slow
+def test_smoke_run_of_a_pixel_pipeline_leaves_out_dps_and_mcg(bandits, pixel_model):
+    full = INVERSE_PROBLEMS.with_model(str(pixel_model))
+
     smoke = full.smoked()
-    steps = [{spec.parameters["method"]: spec.parameters["steps"] for spec in size.trials} for size in (smoke, full)]
-    assert steps[0] == {"zero_fill": 1, "tikhonov": 1, "ddrm": 20}
-    assert steps[1] == steps[0] | {"dps": 1000, "mcg": 1000}
+
+    assert read_steps_by_method(smoke) == {"zero_fill": 1, "tikhonov": 1, "ddrm": 20}
+    assert read_steps_by_method(full) == read_steps_by_method(smoke) | {"dps": 1000, "mcg": 1000}
+    assert "without method=mcg or dps (--full" in choose_size(full, Settings(device="cpu"))[1]
+    assert "use --full" in bandits("run", "inverse_problems", "--model", pixel_model, "--only", "dps", "--smoke").err
 
     options = INVERSE_PROBLEMS.options_for(smoke.as_json())
-    assert options == {"model": str(model), "smoke": True, "replications": 10, "seed": 4}
+    assert options == {"model": str(pixel_model), "smoke": True, "replications": 10, "seed": 4}
 
-    for spec in full.override("*.steps", 2).trials[:5]:
+
+@pytest.mark.slow
+def test_pixel_pipeline_runs_every_pixel_method(pixel_model):
+    experiment = INVERSE_PROBLEMS.with_model(str(pixel_model)).override("*.steps", 2)
+
+    for spec in experiment.trials[:5]:
         batch = Batch(1, [0, 1], torch.device("cpu"))
         restoration = spec.build()
         restoration.check()
         restoration.run(batch)
         assert batch.tensors["restored"].shape == (2, 1, 8, 8)
 
-    if not flat_layout:
-        for name in ("stsl", "rf_inversion", "rb_modulation", "psld"):
-            refused = bandits("run", name, "--model", model, "--out", run)
-            assert refused.code == 2
-            (line,) = refused.err.splitlines()
-            assert line.endswith(f"Try: bandits run inverse_problems --model {model}")
-        assert re.search("psld.*codec_ceiling .*latents.*dps, mcg, ddrm", line)
-        assert "without method=mcg or dps (--full" in choose_size(full, Settings(device="cpu"))[1]
-        assert "use --full" in bandits("run", "inverse_problems", "--model", model, "--only", "dps", "--smoke").err
 
-    next(model.rglob("*.safetensors")).unlink()
-    (line,) = bandits("run", "inverse_problems", "--model", model, "--out", run).err.splitlines()
+@pytest.mark.slow
+def test_latent_methods_reject_a_pixel_pipeline(bandits, pixel_model, tmp_path):
+    names = ("stsl", "rf_inversion", "rb_modulation", "psld")
+
+    results = {name: bandits("run", name, "--model", pixel_model, "--out", "run") for name in names}
+
+    for result in results.values():
+        (line,) = result.err.splitlines()
+        assert result.code == 2
+        assert line.endswith(f"Try: bandits run inverse_problems --model {pixel_model}")
+    assert re.search("psld.*codec_ceiling .*latents.*dps, mcg, ddrm", results["psld"].err)
+    assert not (tmp_path / "run").exists()
+
+
+@pytest.mark.slow
+def test_pixel_pipeline_without_weights_is_rejected(bandits, pixel_model, tmp_path):
+    next(pixel_model.rglob("*.safetensors")).unlink()
+
+    result = bandits("run", "inverse_problems", "--model", pixel_model, "--out", "run")
+
+    (line,) = result.err.splitlines()
     assert re.search("no weights for its unet.*hf download", line)
-    assert not run.exists()
+    assert not (tmp_path / "run").exists()
 
 
 def test_prompt_embeddings_match_diffusers(sdxl_folder, sd3_folder):
