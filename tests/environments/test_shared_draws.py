@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 from bandits import Bound, Experiment, Feedback, Problem, Streams, agent, environment, simulate
+from bandits.environments.side_observations._second_draw import warn_of_second_draw
 from bandits.errors import BanditsError
 from bandits.registry import lookup
 from bandits.simulation.job import SimulationJob
@@ -268,6 +269,17 @@ def test_state_that_follows_a_second_draw_causes_a_warning():
 
     with pytest.warns(UserWarning, match=r"changes 'left'.*step\(arm, reward\)"):
         assert "Rewards come from outcomes" in play(on_graph(SecondDraw))[1]
+
+
+def test_check_for_a_second_draw_plays_from_round_1():
+    class FilledInRoundOne(Stock):
+        def observe(self, t):
+            if t == 1:
+                self.rounds = []
+            self.rounds.append(t)
+            assert len(self.rounds) == t
+
+    assert warn_of_second_draw(environment(FilledInRoundOne)) == []
 
 
 def test_step_with_a_reward_needs_outcomes():
