@@ -9,7 +9,7 @@ from __future__ import annotations
 import numpy as np
 
 from ..numerics.arrays import FloatArray, IntArray
-from ..numerics.kernels import kernel
+from ..numerics.kernels import copy_vector, kernel
 
 
 @kernel
@@ -35,7 +35,7 @@ def _find_best(attraction: FloatArray, prices: FloatArray, best: IntArray) -> No
             improved = income / all_attractions > best_revenue
             if improved:
                 best_revenue = income / all_attractions
-                best[:, b] = assortment
+                copy_vector(assortment, best[:, b])
 
 
 def best_assortment(attraction: FloatArray, prices: FloatArray, n_places: int) -> IntArray:

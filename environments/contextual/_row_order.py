@@ -10,7 +10,7 @@ from __future__ import annotations
 import numpy as np
 
 from bandits.numerics import philox
-from bandits.numerics.kernels import kernel
+from bandits.numerics.kernels import copy_vector, kernel
 from bandits.numerics.philox import Key, block, unit
 from bandits.numerics.streams import Stream
 from bandits.protocol import IntArray
@@ -22,7 +22,7 @@ _BLOCK_SIZE = 64  # positions that `RowOrder.in_turn` computes at once
 @kernel
 def _permute_position(key: Key, pivots: IntArray, n: int, position: IntArray, row: IntArray) -> None:
     """Write the row (B,) at each lane's position (B,), given the pivots (PASSES, B)."""
-    row[:] = position
+    copy_vector(position, row)
     for i in range(pivots.shape[0]):
         for b in range(row.size):
             partner = pivots[i, b] - row[b] + (n if pivots[i, b] < row[b] else 0)
