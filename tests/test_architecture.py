@@ -68,7 +68,11 @@ def test_imports_point_down():
 
 def test_imports_have_no_cycle():
     graph = {module: find_imports(module) for module, path in FILES.items() if path.name != "__init__.py"}
-    TopologicalSorter({module: imported & graph.keys() for module, imported in graph.items()}).prepare()
+    sorter = TopologicalSorter({module: imported & graph.keys() for module, imported in graph.items()})
+
+    order = list(sorter.static_order())  # raises a `CycleError` that names the modules of a cycle
+
+    assert set(order) == set(graph)
 
 
 def test_scripts_use_absolute_imports():
