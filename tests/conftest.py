@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from functools import cache, partial
 from pathlib import Path
 from types import SimpleNamespace
+from weakref import WeakKeyDictionary
 
 import pytest
 import snippets
@@ -23,6 +24,7 @@ from bandits import registry
 from bandits.cli import main
 from bandits.io.plugins import callables
 from bandits.io.plugins import files as plugins
+from bandits.numerics import compiled
 from bandits.numerics.compile_notice import notice
 from bandits.runs import provenance, run
 
@@ -96,6 +98,15 @@ def registrations_stay_in_their_file():
     """A fixture of a file may register a class, and with any user code later runs would plan in another process."""
     with pytest.MonkeyPatch.context() as patch:
         copy_the_registry(patch)
+        yield
+
+
+@pytest.fixture(autouse=True, scope="module")
+def kernels_stay_in_their_file(request):
+    """Every run hashes all users' kernels, and the collection has defined those of all test files."""
+    own = {kernel: None for kernel in compiled._user_kernels if kernel.py_func.__module__ == request.module.__name__}
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(compiled, "_user_kernels", WeakKeyDictionary(own))
         yield
 
 

@@ -141,6 +141,7 @@ def test_constructor_that_exits_crashes_or_hangs_is_reported(bandits, plugin, na
     assert not Path("r").exists()
 
 
+@pytest.mark.slow
 def test_bad_constructor_does_not_affect_other_cells(bandits, plugin):
     path = plugin(CONSTRUCTORS.replace('agent("NAME")', 'agent("ends"), agent("uniform"), agent("hangs")'), "both.py")
 
