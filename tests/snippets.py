@@ -39,6 +39,7 @@ GENERATED = {"README", "agents", "command-line", "environments", "experiments", 
 DOCUMENTS = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 DOCUMENTS += [page for page in sorted((ROOT / "docs/reference").glob("*.md")) if page.stem not in GENERATED]
 LANGUAGES = {"python", "sh", "text", "csv", "toml", "yaml"}
+COMMAND = re.compile(r"(bandits|python3?|pip|pytest|make|hf|ray|git) [\w./-]|--[a-z][a-z-]+ ")
 
 
 @dataclass
@@ -75,6 +76,20 @@ def blocks(document: Path) -> list[Block]:
         assert language != "yaml" or yaml.safe_load(content)
         parsed.append(Block(language, content, line, name[1] if name else None))
     return parsed
+
+
+def list_commands(page: str) -> Iterator[str]:
+    """Yield the commands and options in a page's code. Scripts, which name their own shell, are left out."""
+    fence = re.compile(r"^```(\w*)\n(.*?)^```$", flags=re.M | re.S)
+    for language, code in fence.findall(page):
+        if language == "sh" and not code.startswith("#!"):
+            yield from code.splitlines()
+
+    prose = fence.sub("", page)
+    prose = re.sub(r"^\| `--[^`]+`", "", prose, flags=re.M)  # the syntax of an option, in a table of options
+    indented = re.findall(r"^ {4,}(.+)$", prose, flags=re.M)
+    inline = re.findall(r"`([^`]+)`", prose)
+    yield from filter(COMMAND.match, indented + inline)
 
 
 def pair_figures(document: Path, folder: Path) -> Iterator[tuple[Path, Path]]:

@@ -3,29 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 
 import pytest
-from snippets import ROOT
+from snippets import ROOT, list_commands
 
 PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *ROOT.glob("docs/**/*.md"), *ROOT.glob("benchmarks/**/*.md")]
 SOURCE_FOLDERS = ("bandits", "agents", "environments", "experiments", "benchmarks", "docs")
 SOURCES = [path for folder in SOURCE_FOLDERS for path in (ROOT / folder).rglob("*.py")]
-COMMAND = re.compile(r"(bandits|python3?|pip|pytest|make|hf|ray|git) [\w./-]|--[a-z][a-z-]+ ")
-
-
-def list_commands(page: str) -> Iterator[str]:
-    """Yield the commands and options in a page's code. Scripts, which name their own shell, are left out."""
-    fence = re.compile(r"^```(\w*)\n(.*?)^```$", flags=re.M | re.S)
-    for language, code in fence.findall(page):
-        if language == "sh" and not code.startswith("#!"):
-            yield from code.splitlines()
-
-    prose = fence.sub("", page)
-    prose = re.sub(r"^\| `--[^`]+`", "", prose, flags=re.M)  # the syntax of an option, in a table of options
-    indented = re.findall(r"^ {4,}(.+)$", prose, flags=re.M)
-    inline = re.findall(r"`([^`]+)`", prose)
-    yield from filter(COMMAND.match, indented + inline)
 
 
 def is_portable(command: str) -> bool:
