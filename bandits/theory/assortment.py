@@ -15,23 +15,30 @@ from ..numerics.kernels import copy_vector, kernel
 @kernel
 def _find_best(attraction: FloatArray, prices: FloatArray, best: IntArray) -> None:
     """Write the best assortment of each lane into ``best`` (M, B)."""
-    n_arms, slate_size = attraction.shape[0], best.shape[0]
+    n_arms = attraction.shape[0]
+    slate_size = best.shape[0]
     gain = np.empty(n_arms)
     assortment = np.empty(slate_size, dtype=np.int64)
     for b in range(best.shape[1]):
-        best_revenue, improved = 0.0, True
+        best_revenue = 0.0
+        improved = True
         best[:, b] = -1
         while improved:
             for k in range(n_arms):
                 gain[k] = attraction[k, b] * (prices[k] - best_revenue)
-            income, all_attractions = 0.0, 1.0
+
+            income = 0.0
+            all_attractions = 1.0  # that of buying nothing
             for position in range(slate_size):
                 k = int(gain.argmax())
-                assortment[position] = k if gain[k] > 0.0 else -1
                 if gain[k] > 0.0:
+                    assortment[position] = k
                     income += attraction[k, b] * prices[k]
                     all_attractions += attraction[k, b]
                     gain[k] = 0.0
+                else:
+                    assortment[position] = -1
+
             improved = income / all_attractions > best_revenue
             if improved:
                 best_revenue = income / all_attractions

@@ -10,7 +10,7 @@ from __future__ import annotations
 import numpy as np
 
 from bandits.numerics import philox
-from bandits.numerics.kernels import copy_vector, kernel
+from bandits.numerics.kernels import copy_vector, inline, kernel
 from bandits.numerics.philox import Key, block, unit
 from bandits.numerics.streams import Stream
 from bandits.protocol import IntArray
@@ -19,15 +19,21 @@ PASSES = 64  # a position is left untouched with probability 2^-PASSES
 _BLOCK_SIZE = 64  # positions that `RowOrder.in_turn` computes at once
 
 
+@inline
+def _swap_or_not(key: Key, lane: int, i: int, pivot: int, n: int, position: int) -> int:
+    """Return the position after pass i. The selections have no branches, so that callers' loops are vectorised."""
+    partner = pivot - position + (n if pivot < position else 0)
+    coin, _ = block(key, lane, max(position, partner), i, philox.BERNOULLI_TABLE, 0)
+    return partner if unit(coin) < 0.5 else position
+
+
 @kernel
 def _permute_position(key: Key, pivots: IntArray, n: int, position: IntArray, row: IntArray) -> None:
     """Write the row (B,) at each lane's position (B,), given the pivots (PASSES, B)."""
     copy_vector(position, row)
     for i in range(pivots.shape[0]):
         for b in range(row.size):
-            partner = pivots[i, b] - row[b] + (n if pivots[i, b] < row[b] else 0)
-            coin, _ = block(key, b, max(row[b], partner), i, philox.BERNOULLI_TABLE, 0)
-            row[b] = partner if unit(coin) < 0.5 else row[b]
+            row[b] = _swap_or_not(key, b, i, pivots[i, b], n, row[b])
 
 
 @kernel
@@ -40,9 +46,7 @@ def _permute_block(key: Key, pivots: IntArray, n: int, first: int, rows: IntArra
         for i in range(pivots.shape[0]):
             pivot = pivots[i, b]
             for j in range(row.size):
-                partner = pivot - row[j] + (n if pivot < row[j] else 0)
-                coin, _ = block(key, b, max(row[j], partner), i, philox.BERNOULLI_TABLE, 0)
-                row[j] = partner if unit(coin) < 0.5 else row[j]
+                row[j] = _swap_or_not(key, b, i, pivot, n, row[j])
 
 
 class RowOrder:
