@@ -72,7 +72,7 @@ def test_imports_have_no_cycle():
 
     order = list(sorter.static_order())  # raises a `CycleError` that names the modules of a cycle
 
-    assert set(order) == set(graph)
+    assert order.index("bandits.numerics.kernels") < order.index("bandits.agents.stochastic.ucb1")
 
 
 def test_scripts_use_absolute_imports():
