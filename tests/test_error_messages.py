@@ -18,7 +18,7 @@ ARRAY = np.linspace(0, 1, 1000)
         "cc": "c", "ubc1": "ucb1", "UCB": "ucb1", "KL-UCB": "kl_ucb", "klucb": "kl_ucb", "arms": "n_arms",
         "eps_greedy": "epsilon_greedy", "epsilon_gredi": "epsilon_greedy", "gama": "gamma", "x.gpa": "x.gap",
     }.items(),
-)  # fmt: skip
+)  # fmt: skip  # cases in rows
 def test_typo_or_abbreviation_gets_a_suggestion(typed, meant):
     assert find_nearest_name(typed, KNOWN_NAMES) == meant
 
@@ -39,7 +39,7 @@ def test_commands_and_options_are_suggested_alike(bandits):
     "value",
     [ARRAY, ARRAY[:200], ARRAY.tolist(), tuple(ARRAY), ARRAY.reshape(40, 25), ARRAY.reshape(10, 10, 10).tolist(),
      [f"arm {i}" for i in range(1000)], dict(enumerate(ARRAY.tolist()))],
-)  # fmt: skip
+)  # fmt: skip  # cases in rows
 @pytest.mark.parametrize("form", [str, repr])
 def test_long_value_is_cut_and_the_remedy_stays(value, form):
     message = f"got {form(value)}: give one number"

@@ -70,9 +70,19 @@ class BootstrappedDQN(DeepQAgent):
         capacity: int = 10_000,
     ) -> None:
         super().__init__(
-            problem, streams, hidden, lr, discount, batch_size, train_every, target_every, capacity,
-            members=members, prior_scale=prior_scale, mask_probability=mask_probability,
-        )  # fmt: skip
+            problem,
+            streams,
+            hidden,
+            lr,
+            discount,
+            batch_size,
+            train_every,
+            target_every,
+            capacity,
+            members=members,
+            prior_scale=prior_scale,
+            mask_probability=mask_probability,
+        )
 
     def policy(self, t: int, outputs: Tensor) -> Tensor:
         """Play the greedy action of this episode's member."""

@@ -90,9 +90,19 @@ class ProjectionEnsemble(DeepQAgent):
         checks.count("atoms", atoms, 2)
         low, high = _return_range(return_range, problem)
         super().__init__(
-            problem, streams, hidden, lr, discount, batch_size, train_every, target_every, capacity,
-            members=4, outputs=atoms, prior_scale=prior_scale,
-        )  # fmt: skip
+            problem,
+            streams,
+            hidden,
+            lr,
+            discount,
+            batch_size,
+            train_every,
+            target_every,
+            capacity,
+            members=4,
+            outputs=atoms,
+            prior_scale=prior_scale,
+        )
         from ._distributions import ModelPair
 
         self._returns = ModelPair(low, high, atoms, self.device)

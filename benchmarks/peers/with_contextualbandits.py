@@ -11,9 +11,16 @@ from harness import K, measure, play_linear
 def linear(replications, horizon, seed, workers):
     def make(seed):
         agent = LinUCB(
-            K, alpha=1.0, lambda_=1.0, fit_intercept=False, method="sm", ucb_from_empty=True, beta_prior=None,
-            random_state=seed + 1, njobs=workers,
-        )  # fmt: skip
+            K,
+            alpha=1.0,
+            lambda_=1.0,
+            fit_intercept=False,
+            method="sm",
+            ucb_from_empty=True,
+            beta_prior=None,
+            random_state=seed + 1,
+            njobs=workers,
+        )
         seen = []
 
         def choose(context):

@@ -112,9 +112,17 @@ class MDP(BaseEnvironment):
         out = self._feedback
         streams = self._streams
         move(
-            self._state, action, self._means, self._gaps[self._round(t)], self._transition_cdf,
-            streams.reward.uniform(t), streams.context.uniform(t), out.reward, out.regret, self._next_state,
-        )  # fmt: skip
+            self._state,
+            action,
+            self._means,
+            self._gaps[self._round(t)],
+            self._transition_cdf,
+            streams.reward.uniform(t),
+            streams.context.uniform(t),
+            out.reward,
+            out.regret,
+            self._next_state,
+        )
         return out
 
     def best_action(self, t: int) -> IntArray:

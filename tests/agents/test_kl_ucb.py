@@ -88,10 +88,16 @@ def test_arms_with_the_same_record_share_one_index(monkeypatch):
     for compiler in ("lean_kernel", "inline"):
         monkeypatch.setattr(_leader, compiler, lambda function: function)
     act, _ = _leader.build_lazy_kernels(
-        module.Lead, lambda t, parameter: 6.0, lambda *lead: False, None, lambda *record: 0.5,
-        lambda *record: (0.5, 0.0, 0.0, np.nan, 0.0), lambda *record: computed.append(record) or (0.9, 0.9, 0.1),
-        None, None,
-    )  # fmt: skip
+        module.Lead,
+        lambda t, parameter: 6.0,
+        lambda *lead: False,
+        None,
+        lambda *record: 0.5,
+        lambda *record: (0.5, 0.0, 0.0, np.nan, 0.0),
+        lambda *record: computed.append(record) or (0.9, 0.9, 0.1),
+        None,
+        None,
+    )
     monkeypatch.setattr(module, "_act", act)
 
     assert (policy.act(501).tolist(), len(computed)) == ([0, 0, 0], 1), "and replications share it, too"

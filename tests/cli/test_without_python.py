@@ -78,7 +78,7 @@ def test_toml_file_supports_every_field_of_an_experiment(tmp_path):
         "tied": [[{"ucb1.c": 1.0, "bernoulli.delay": 0}]], "smoke": {"horizon": 9, "agents": [agent("uniform")]},
         "agents": [agent("ucb1"), *(agent("gossip", learner=agent("ucb1", c=c)) for c in (1, 2))],
         "release": "0.5.0",
-    }  # fmt: skip
+    }  # fmt: skip  # cases in rows
 
     assert expected.keys() == {field.name for field in fields(Experiment)} - {"figures"}, "a file has no code"
     assert read_study(write_study(text, tmp_path)) == Experiment(**expected)

@@ -18,8 +18,12 @@ def test_spring_labels_match_an_ode_solver():
     for (k, w), label in zip(items[[0, 6, 15]], labels[[0, 6, 15]], strict=True):
         solution = solve_ivp(
             lambda t, x, k=k, w=w: [x[1], 0.5 * np.cos(w * t) - k * x[0] - 0.5 * x[1]],
-            (0, 20), [0.5, 0.0], rtol=1e-9, atol=1e-9, t_eval=np.linspace(0, 20, 20_001),
-        )  # fmt: skip
+            (0, 20),
+            [0.5, 0.0],
+            rtol=1e-9,
+            atol=1e-9,
+            t_eval=np.linspace(0, 20, 20_001),
+        )
         assert label == pytest.approx(solution.y[0].max(), abs=1e-4)
 
 

@@ -19,7 +19,7 @@ PORTABLE = [
     "--out", "results/a-1", "ucb1,imed", "0.10,1e3,007", "a=b,c=d", "a-b,c-d", "a,", "a,-b", "1..30", "-0.50", "-a.b",
     "my results", "Ann's", "ucb1.c=[1, 2]", "*.steps=2", "ucb1(c=1)", "{lr}", "a&b|c;d", "<a>", "a^b", "#1", "@a",
     "=ls", "95%", "UCB α", r"C:\runs\new", r"C:\My runs\1",
-]  # fmt: skip
+]  # fmt: skip  # cases in rows
 SHELL_SPECIFIC = ["$HOME", "Ann's $5", "a`b", "new!", "%PATH%", 'a=["x&y","z"]', r"\\server\run", "C:\\runs\\", "“a”"]
 SHELLS = ["cmd", "powershell", "pwsh"] if sys.platform == "win32" else ["bash", "zsh", "pwsh"]
 

@@ -145,7 +145,7 @@ def test_progress_is_shown_only_on_a_terminal(monkeypatch, terminal):
         ({"environment": None, "horizon": 9}, r"environments must be declared with environment\(...\), got None"),
         ({"environment": COINS, "agent": agent("ucb1"), "horizon": 9, "checkpoints": None}, "checkpoints must be a"),
     ],
-)  # fmt: skip
+)  # fmt: skip  # cases in rows
 def test_invalid_arguments_of_simulate_are_refused(arguments, message):
     with pytest.raises(BadParameter, match=message):
         simulate(**arguments)

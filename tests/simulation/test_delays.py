@@ -245,9 +245,10 @@ def test_delay_of_zero_changes_no_bit(name):
     """Also where each reward has a time of its own."""
     size = {"horizon": 200, "replications": 20, "seed": 2, "checkpoints": 5}
 
-    logs = [simulate(environment("bernoulli", **COINS, **late), agent(name), **size).to_pandas() for late in (
-        {}, {"delay": 0}, {"delay": [0, 0]}
-    )]  # fmt: skip
+    logs = [
+        simulate(environment("bernoulli", **COINS, **late), agent(name), **size).to_pandas()
+        for late in ({}, {"delay": 0}, {"delay": [0, 0]})
+    ]
 
     rows = [log[["regret", "reward"]] for log in logs]
     assert rows[0].equals(rows[1])

@@ -65,9 +65,14 @@ def test_empirical_best_window_matches_known_values(examples, lipschitz, noise_s
 
     for function, expected in {"affine": affine, "relu": relu}.items():
         x, y, q, target = draw_contexts(
-            make_noise(), 2400, function=function, examples=examples, basis=torch.eye(5, dtype=F64)[None],
-            lipschitz=lipschitz, noise_std=noise_std,
-        )  # fmt: skip
+            make_noise(),
+            2400,
+            function=function,
+            examples=examples,
+            basis=torch.eye(5, dtype=F64)[None],
+            lipschitz=lipschitz,
+            noise_std=noise_std,
+        )
         similarity = torch.einsum("bcnd,bcd->bcn", x, q)
         predictions = [((kappa * similarity).softmax(-1) * y).sum(-1) for kappa in grid]
         errors = [float((prediction - target).square().mean()) for prediction in predictions]

@@ -29,7 +29,7 @@ LABELS = (
 )
 LOCALES = [("", "."), ("", ","), (",", "."), (".", ","), (" ", ","), ("\u202f", ","), ("'", ".")]  # thousands, decimals
 DATES = ["%Y-%m-%d", "%Y/%m/%d", "%Y%m%d", "%d.%m.%Y", "%d/%m/%Y", "%m/%d/%Y", "%d-%m-%Y", "%m/%d/%y", "%d.%m.%y",
-         "%d-%b-%y", "%d %B %Y", "%b %d, %Y", "%a, %d %b %Y"]  # fmt: skip
+         "%d-%b-%y", "%d %B %Y", "%b %d, %Y", "%a, %d %b %Y"]  # fmt: skip  # cases in rows
 CLOCKS = ["", " %H:%M:%S", "T%H:%M:%SZ", " %I:%M:%S %p", " %H:%M:%S.000-05:00", " %H:%M:%S UTC"]
 
 

@@ -78,7 +78,7 @@ DAYS = pd.date_range("2026-03-10", periods=30)
     "form",
     ["%d-%m-%Y", "%m-%d-%Y", "%Y%m%d", "%d-%b-%y", "%d%b%Y", "%d/%m/%y", "%y/%m/%d", "%d. %m. %Y", "%A, %B %d, %Y",
      "%a %d %b %Y", "%Y-%b-%d", "%Y年%m月%d日", "%G-W%V-%u", "%m.%d.%Y"],
-)  # fmt: skip
+)  # fmt: skip  # cases in rows
 def test_dates_are_read_in_every_usual_spelling(form):
     assert parse_times([day.strftime(form) for day in DAYS]).tolist() == DAYS.tolist()
 
@@ -90,7 +90,7 @@ def test_dates_are_read_in_every_usual_spelling(form):
      "Thu, 21 May 2026 14:30:00 GMT", "Thu May 21 14:30:00 UTC 2026", "21/May/2026:14:30:00 +0200", "20260521T143000Z",
      "May 21st, 2026 at 2:30 p.m.", "21. Mai 2026, 14:30 Uhr", "21 de mayo de 2026 14:30",
      "2026-05-21 14:30 Asia/Tokyo", 202605211430, 46163 + 14.5 / 24, pd.Timestamp("2026-05-21 14:30", tz="Asia/Tokyo")],
-)  # fmt: skip
+)  # fmt: skip  # cases in rows
 def test_times_keep_the_local_clock(text):
     parsed = parse_times([text, None], "date")
 

@@ -31,8 +31,10 @@ def extract_vw_features(vw, example):
     """The sum of each feature's values, by the name that its column has."""
     values = {}
     for space in SPACES:
-        pairs = [(example.feature(space[0], k), example.feature_weight(space[0], k))
-                 for k in range(example.num_features_in(space[0]))]  # fmt: skip
+        pairs = [
+            (example.feature(space[0], k), example.feature_weight(space[0], k))
+            for k in range(example.num_features_in(space[0]))
+        ]
         for name in NAMES:
             index = vw.hash_feature(name, vw.hash_space(space))
             values[f"{space}.{name}"] = sum(value for other, value in pairs if other == index)
