@@ -11,7 +11,7 @@ from bandits.numerics.capture import ROUND, Capture, launch
 from bandits.numerics.kernels import copy_vector
 from bandits.problem import SparseFeedback
 from bandits.protocol import Agent, FloatArray, IntArray, RoundKernels
-from bandits.simulation.playing.captured_round import LastingKernels
+from bandits.simulation.captured_round import LastingKernels
 
 
 class CapturedKernels:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bandits.interfaces import list_optional_methods
-from bandits.simulation.wrappers.roles import HOOKS, ROLES, list_roles
+from bandits.simulation.plain.roles import HOOKS, ROLES, list_roles
 
 PLACES = {
     "agent": "The constructor of an agent",

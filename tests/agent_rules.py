@@ -10,7 +10,7 @@ from dataclasses import fields, replace
 import numpy as np
 
 from bandits import Feedback, Streams
-from bandits.simulation.declaring.experiment import Cell
+from bandits.simulation.experiment import Cell
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.specs import Spec
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bandits import environment
-from bandits.simulation.declaring.experiment import Cell
+from bandits.simulation.experiment import Cell
 from bandits.simulation.job import SimulationJob
 
 HORIZON = 150

@@ -14,7 +14,7 @@ from bandits import Streams, agent, environment
 from bandits.agents.multi_agent._phases import Phased
 from bandits.errors import UnsupportedProblem
 from bandits.registry import entries, lookup
-from bandits.simulation.declaring.experiment import Cell
+from bandits.simulation.experiment import Cell
 from bandits.simulation.specs import Spec
 
 SEED = 3

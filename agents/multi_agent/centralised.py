@@ -23,9 +23,9 @@ from bandits.numerics.streams import Streams
 from bandits.problem_features import Feature
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
+from bandits.simulation.plain.arguments import WithheldExtras
 from bandits.simulation.playing.pairing import build_arriving_copies, build_copies
 from bandits.simulation.specs import Spec
-from bandits.simulation.wrappers.arguments import WithheldExtras
 
 from ._population import require_field
 

@@ -35,7 +35,7 @@ from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
-from bandits.simulation.playing.captured_round import decline_capture, has_capture, is_capturable
+from bandits.simulation.captured_round import decline_capture, has_capture, is_capturable
 from bandits.simulation.playing.pairing import build_copies
 from bandits.simulation.recording.agent_log import find_log
 from bandits.simulation.specs import Spec

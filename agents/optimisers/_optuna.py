@@ -13,7 +13,7 @@ import numpy as np
 
 from bandits.applications.tuning.ranges import Range
 from bandits.protocol import FloatArray
-from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
+from bandits.simulation.plain.optimiser import OptimiserAgent
 
 from ._packages import import_optional
 

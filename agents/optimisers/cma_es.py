@@ -18,7 +18,7 @@ from bandits import checks
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
-from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
+from bandits.simulation.plain.optimiser import OptimiserAgent
 
 from ._packages import import_optional
 

@@ -14,7 +14,7 @@ import numpy as np
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
-from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
+from bandits.simulation.plain.optimiser import OptimiserAgent
 
 __all__ = ["NelderMead"]
 

@@ -22,10 +22,10 @@ from bandits.interfaces import SupportsPendingPlays, supports
 from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, Problem
 from bandits.registry import register_agent
+from bandits.simulation.plain.arguments import NeedsSideObservations
 from bandits.simulation.playing.pairing import build_adapted_agent, make_agent_problem
 from bandits.simulation.recording.agent_log import SupportsPlainObjects
 from bandits.simulation.specs import Spec
-from bandits.simulation.wrappers.arguments import NeedsSideObservations
 from bandits.simulation.wrappers.observation_updates import UNEQUAL_NOISE, ObservationUpdates, remove_graph
 
 from ._rehearsal import find_reason_to_refuse

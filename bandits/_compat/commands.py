@@ -18,7 +18,7 @@ from ..cli.signatures import adapt_for_typer
 from ..io.plugins.files import load_plugin
 from ..runs import Run, start
 from ..scheduler.settings import Settings
-from ..simulation.declaring.experiment import Experiment
+from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec
 from ..text.numbers import for_json
 from ..text.tables import print_table

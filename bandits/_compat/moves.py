@@ -60,10 +60,12 @@ _TRIAL_MACHINERY = {
     "trainer_callback trial_cells:cells trial_interfaces:interfaces trial_job:job warm"
 }
 _SIMULATION = {
-    "declaring": "class_names classes experiment hints sizes study_file sweeps toml_lines values",
-    "checking": "declarations footprint plain_methods probe unbatched validation",
-    "playing": "captured_round compiled_loop instances loop pairing stepper",
-    "recording": "agent_log blocks cell_table identification log_table record trace",
+    "declaring": "class_names classes hints sizes sweeps toml_lines values",
+    "checking": "declarations footprint probe validation",
+    "plain": "plain_methods:forms unbatched",
+    "playing": "compiled_loop loop pairing",
+    "cells": "cell_table instances stepper",
+    "recording": "agent_log blocks identification log_table record trace",
 }
 
 MOVED = {  # without "bandits."; a key is today's path of the package that held the module, then the module's old name
@@ -103,7 +105,8 @@ MOVED = {  # without "bandits."; a key is today's path of the package that held 
     **_from("simulation", "simulation", answers="identification", referee="validation"),
     **_from("simulation", "simulation.delays", arrivals="schedule", late="agent", post="queues"),
     **_from("simulation", "simulation.delays", reminder="round_state", renewal="arm_reset", withheld="masked_update"),
-    **_from("simulation", "simulation.wrappers", foreign="external_agent", foreign_optimiser="external_optimiser"),
+    **_from("simulation", "simulation.plain", foreign="agent", foreign_optimiser="optimiser"),
+    **_from("simulation.wrappers", "simulation.plain", external_agent="agent", external_optimiser="optimiser"),
     **_from("simulation", "simulation.wrappers", places="slate", shuffled="shuffled_arms"),
     **_into_folders("agents.contextual", _CONTEXTUAL_HELPERS),
     **_into_folders("experiments", _EXPERIMENTS),

@@ -271,7 +271,7 @@ NEW_NAMES = {  # by today's module, without "bandits."
     "scheduler.worker": {"_ended_after": "_exit_on_timeout"},
     "simulation.cell": {"left_out_lines": "format_skipped_pairs"},
     "simulation.checking.validation": {"first_invalid": "find_invalid_arm"},
-    "simulation.declaring.experiment": {
+    "simulation.experiment": {
         "declared": "check_specs",
         "log_spaced": "make_log_spaced_rounds",
         "whole": "check_integer",

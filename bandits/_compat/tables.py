@@ -22,7 +22,6 @@ _PIPELINES = {
     "stable_diffusion_3": "StableDiffusion3",
     "stable_diffusion_xl": "StableDiffusionXL",
 }
-_EXTERNAL = "simulation.wrappers.external_"
 RENAMED = {  # by the module that had them: names that live elsewhere, and their addresses
     "applications.ab_testing.methods": _in("applications.ab_testing.methods", Outcome="Performance"),
     "cli.ab_test": _in("applications.ab_testing.planning", describe_methods="forecast_of")
@@ -133,7 +132,7 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     ),
     "applications.ab_testing.z_test": _in("applications.ab_testing.z_test", times_as_many="sample_size_factor"),
     **{
-        f"{_EXTERNAL}{kind}": {f"foreign_{kind}": f"{_EXTERNAL}{kind}:external_{kind}"}
+        f"simulation.plain.{kind}": {f"foreign_{kind}": f"simulation.plain.{kind}:external_{kind}"}
         for kind in ("agent", "optimiser")
     },
     "theory.simplex": _in("theory.simplex", ANSWERED="SOLVED") | _in(".theory", "solve"),

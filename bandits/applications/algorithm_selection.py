@@ -13,7 +13,7 @@ import numpy as np
 
 from ..analysis.results.log import Log
 from ..errors import BadParameter
-from ..simulation.declaring.experiment import Experiment
+from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec, agent, environment
 from ..text.numbers import rate_text
 from ..text.tables import Parts, TextTable

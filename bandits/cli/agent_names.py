@@ -8,8 +8,8 @@ from typing import Any
 from ..errors import BadParameter, did_you_mean
 from ..neural.experiment import NeuralExperiment
 from ..registry import describe, entries, find
-from ..simulation.declaring.experiment import Experiment
 from ..simulation.declaring.values import read_call
+from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec, agent, to_plain_data
 from ..text.labels import split_names
 from ..text.search import suggest

@@ -16,9 +16,9 @@ from ..registry import find, list_loaded_entries, lookup
 from ..runs.held_out import Tuning
 from ..scheduler.settings import Settings
 from ..shell import shell_quote
-from ..simulation.declaring.experiment import Experiment
-from ..simulation.declaring.study_file import REPLICATIONS, read_spec, read_study
+from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec
+from ..simulation.study_file import REPLICATIONS, read_spec, read_study
 from ..text.labels import split, split_names
 from .agent_names import choose_agents, choose_trials, read_agents
 from .options import Changes, TrialChanges

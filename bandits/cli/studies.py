@@ -22,7 +22,7 @@ from .typed_numbers import make_fraction_parser, read_means, read_numbers, read_
 
 if TYPE_CHECKING:
     from ..analysis.results.log import Log
-    from ..simulation.declaring.experiment import Experiment
+    from ..simulation.experiment import Experiment
     from ..simulation.specs import Spec
 
 

@@ -118,7 +118,7 @@ def tune(
 
     if items is not None:
         raise BadParameter("--items works only with a command that has {item}, or a function that takes item")
-    from ..simulation.declaring.experiment import Experiment
+    from ..simulation.experiment import Experiment
     from .experiments import find_experiment
     from .tune_agents import tune_agents
     from .tune_trials import tune_experiment

@@ -8,8 +8,8 @@ from functools import partial
 from ..errors import BadParameter
 from ..runs.held_out import Tuning, tune_and_run
 from ..runs.update import Request
-from ..simulation.declaring.experiment import Experiment
 from ..simulation.declaring.sweeps import should_play
+from ..simulation.experiment import Experiment
 from .experiments import apply_changes, list_study_files
 from .options import Changes, Display, Execution, TrialChanges
 from .run_end import conclude_run

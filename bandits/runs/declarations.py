@@ -111,7 +111,7 @@ def read_declaration(data: Mapping[str, Any]) -> Declaration:
         from ..neural.experiment import NeuralExperiment
 
         return NeuralExperiment.from_json(data)
-    from ..simulation.declaring.experiment import Experiment
+    from ..simulation.experiment import Experiment
 
     return Experiment.from_json(data)
 

@@ -21,8 +21,8 @@ from ..errors import BadParameter, NotLogged
 from ..io.store.run_folder import TUNING, RunFolder
 from ..scheduler.processes import exit_if_worker_importing
 from ..simulation.cell import Cell
-from ..simulation.declaring.experiment import Experiment
 from ..simulation.declaring.values import format_parameters
+from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec, compute_key
 from .run import Run
 from .update import Request, check_updatable, update

@@ -10,8 +10,8 @@ from ..analysis.results.log import Log
 from ..errors import BadParameter, warn_at_caller
 from ..scheduler.settings import Settings
 from ..simulation.cell import format_skipped_pairs
-from ..simulation.declaring.experiment import Experiment
 from ..simulation.declaring.memo import fixed_definitions
+from ..simulation.experiment import Experiment
 from ..simulation.job import make_jobs
 from ..simulation.specs import Spec
 from .progress_line import progress_line

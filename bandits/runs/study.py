@@ -20,7 +20,7 @@ from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.processes import exit_if_worker_importing
 from ..scheduler.progress import bars_on_terminal
 from ..scheduler.settings import Settings
-from ..simulation.declaring.experiment import Experiment
+from ..simulation.experiment import Experiment
 from ..text.terminal import remark
 from .code_state import find_diverged_modules
 from .held_out import Tuning, tune_and_run

@@ -28,7 +28,7 @@ from ..numerics.streams import Streams
 from ..protocol import Traits
 from ..scheduler.progress import Progress, SilentProgress
 from ..scheduler.settings import Settings
-from ..simulation.declaring.experiment import Experiment
+from ..simulation.experiment import Experiment
 from ..text.wording import count
 from .declarations import reopen
 from .run import Run, resume, start

@@ -21,10 +21,10 @@ stored, but left out of keys and labels.
 
 from __future__ import annotations
 
-from typing import Any, Literal
+from typing import Any
 
-from ..errors import BadParameter
-from .declaring.specification import Spec, SpecKind, check_known_fields, parse_spec
+from .declaring.conversion import resolve_name
+from .declaring.specification import Spec, SpecKind, check_known_fields
 from .declaring.values import are_equal_declarations, compute_key, to_json_data, to_plain_data
 
 __all__ = [
@@ -60,7 +60,7 @@ def agent(name: str | type, **parameters: Any) -> Spec:
         >>> agent("ucb1", c=0.5).named("UCB").label
         'UCB'
     """
-    return Spec("agent", _resolve_name("agent", name), parameters)
+    return Spec("agent", resolve_name("agent", name), parameters)
 
 
 def environment(name: str | type, **parameters: Any) -> Spec:
@@ -83,40 +83,4 @@ def environment(name: str | type, **parameters: Any) -> Spec:
         >>> environment("bernoulli", means=[0.9, 0.8], delay=100).parameters["delay"]
         100.0
     """
-    return Spec("environment", _resolve_name("environment", name), parameters)
-
-
-def as_spec(kind: SpecKind, value: object) -> Spec:
-    """Convert an agent or environment, given as a `Spec`, a class or a text, to a `Spec`.
-
-    Raises:
-        BadParameter: The value has another type or kind.
-    """
-    if isinstance(value, Spec) and value.kind == kind:
-        return value
-    if isinstance(value, Spec) and "trial" not in (kind, value.kind):
-        raise BadParameter(f"expected an {kind}, got {value!r:.80}. Pass the environment first, and then the agent")
-    if kind != "trial" and isinstance(value, type):
-        return Spec(kind, _resolve_name(kind, value), {})
-    if kind != "trial" and isinstance(value, str) and (spec := parse_spec(kind, value)):
-        return spec
-    raise BadParameter(f"{kind}s must be declared with {kind}(...), got {value!r:.80}")
-
-
-def _resolve_name(kind: Literal["agent", "environment"], value: object) -> str:
-    """Return the name of an agent or environment that is given by its name or its class."""
-    if isinstance(value, str):
-        return value
-    if not isinstance(value, type):
-        remedy = f"pass the class itself and its parameters, as in {kind}({type(value).__name__}, ...)"
-        if isinstance(value, Spec):
-            remedy = "to change the parameters of a specification, use its method with_parameters"
-        elif callable(value):
-            remedy = "use external_environment"
-            if kind == "agent":
-                remedy = "make a class of a formula with @index_policy"
-        raise BadParameter(f"{kind}(...) takes a name or a class, got {value!r:.60}: {remedy}")
-
-    from .declaring.class_names import name_class  # imported late: it loads wrappers that are seldom needed
-
-    return name_class(kind, value)
+    return Spec("environment", resolve_name("environment", name), parameters)

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
+from enum import Enum
 from functools import lru_cache
 from logging import Logger
+from pathlib import Path
 from types import ModuleType
 from typing import Any, NamedTuple, Protocol
 
@@ -19,7 +21,6 @@ from ..numerics.philox import Key
 from ..numerics.streams import Stream, Streams
 from ..protocol import Problem
 from ..structure import Structure
-from .declaring.library_values import is_opaque
 
 
 class Leaf(NamedTuple):
@@ -134,3 +135,13 @@ def _is_traversable(value: object) -> bool:
         return True
     has_default_pickling = getattr(type(value), "__reduce__", None) is object.__reduce__
     return has_default_pickling and (hasattr(value, "__dict__") or hasattr(value, "__slots__"))
+
+
+def is_table(value: object) -> bool:
+    """Return whether a value is a series, frame or index of pandas."""
+    return type(value).__module__.startswith("pandas") and hasattr(value, "equals")
+
+
+def is_opaque(value: object) -> bool:
+    """Return whether an object is one value in an agent's state, because its attributes are a library's caches."""
+    return isinstance(value, Path | Enum) or is_table(value)

@@ -6,10 +6,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from bandits.network.edges import Edges
+from bandits.numerics.learner_streams import LearnerStreams
 from bandits.numerics.streams import Stream
 from bandits.protocol import Feedback, IntArray
 from bandits.registry import former_version
-from bandits.simulation.wrappers.learner_streams import LearnerStreams
 
 from ._inner import Arrival, ArrivingLearners
 from ._objective import MixedObjective

@@ -14,16 +14,16 @@ from numpy.typing import NDArray
 
 from bandits.feedback_graph import Revealed
 from bandits.interfaces import SupportsBestAction, SupportsLogColumns, SupportsLowerBound, SupportsUsers, supports
+from bandits.numerics.learner_streams import LearnerStreams
 from bandits.numerics.streams import Streams
 from bandits.problem import SparseFeedback
 from bandits.protocol import BoolArray, Context, Environment, Feedback, FloatArray, IntArray
 from bandits.simulation.checking.observation_checks import guard_step
 from bandits.simulation.checking.validation import RoundValidator
 from bandits.simulation.lanes import attach_extras, list_extras, split_extras
-from bandits.simulation.playing.outcomes import Outcomes, find_outcomes
+from bandits.simulation.outcomes import Outcomes, find_outcomes
+from bandits.simulation.plain.environment import is_plain_environment
 from bandits.simulation.recording.identification import find_gap_method
-from bandits.simulation.wrappers.external_environment import is_plain_environment
-from bandits.simulation.wrappers.learner_streams import LearnerStreams
 
 from ._bandits import Bandits
 from ._idle_bandits import keep_state

@@ -9,12 +9,12 @@ import numpy as np
 
 from bandits.errors import BadParameter
 from bandits.interfaces import SupportsBegin, SupportsMortalArms, SupportsRejection, find_optional_methods, supports
+from bandits.numerics.learner_streams import LearnerStreams
 from bandits.numerics.streams import Streams
 from bandits.problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from bandits.protocol import Environment, FloatArray, Problem, Traits
-from bandits.simulation.playing.instances import SupportsDrawnGraphs
+from bandits.simulation.cells.instances import SupportsDrawnGraphs
 from bandits.simulation.specs import Spec
-from bandits.simulation.wrappers.learner_streams import LearnerStreams
 
 from ..contextual.scored import Scored
 

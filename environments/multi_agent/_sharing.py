@@ -5,8 +5,8 @@ from __future__ import annotations
 from bandits.fast_paths import has_user_methods
 from bandits.protocol import IntArray
 from bandits.simulation.checking.used_names import is_package_code
+from bandits.simulation.plain.environment import is_plain_environment
 from bandits.simulation.specs import Spec
-from bandits.simulation.wrappers.external_environment import is_plain_environment
 
 from ..active_learning.failures import Failures
 from ..side_observations.graph_feedback import GraphFeedback

@@ -42,16 +42,16 @@ from bandits.interfaces import (
 from bandits.io.graphs.read import is_given_graph
 from bandits.network.adversary import Attack
 from bandits.network.schedule import ActiveLinks
+from bandits.numerics.learner_streams import LearnerStreams
 from bandits.numerics.streams import Streams
 from bandits.protocol import Agent, Bound, Environment, Feedback, FloatArray, IntArray, Traits
 from bandits.registry import register_environment
+from bandits.simulation.cells.instances import SupportsDrawnGraphs
 from bandits.simulation.checking.declarations import list_ignored_traits
-from bandits.simulation.checking.unbatched import build_batched_environment
-from bandits.simulation.playing.instances import SupportsDrawnGraphs
-from bandits.simulation.playing.outcomes import why_no_outcomes
+from bandits.simulation.outcomes import why_no_outcomes
+from bandits.simulation.plain.unbatched import build_batched_environment
 from bandits.simulation.recording.agent_log import unwrap
 from bandits.simulation.specs import Spec, to_plain_data
-from bandits.simulation.wrappers.learner_streams import LearnerStreams
 
 from ..adversarial.reward_sequence import RewardSequence, is_adversarial
 from ..stochastic.bernoulli import Bernoulli

@@ -9,6 +9,7 @@ import numpy as np
 from bandits.errors import PlayError
 from bandits.fast_paths import has_user_methods
 from bandits.feedback_graph import FeedbackGraph
+from bandits.numerics.learner_streams import LearnerStreams
 from bandits.numerics.streams import Streams
 from bandits.protocol import (
     BoolArray,
@@ -21,8 +22,7 @@ from bandits.protocol import (
     method,
 )
 from bandits.simulation.lanes import list_extras
-from bandits.simulation.playing.outcomes import Outcomes, play_outcomes
-from bandits.simulation.wrappers.learner_streams import LearnerStreams
+from bandits.simulation.outcomes import Outcomes, play_outcomes
 
 from ..stochastic.arms import AnyArms
 from ._bounds import compute_family_bound

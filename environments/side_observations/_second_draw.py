@@ -8,9 +8,9 @@ from bandits.interfaces import SupportsBegin, supports
 from bandits.numerics.streams import Streams
 from bandits.protocol import Traits, method
 from bandits.simulation.checking.state_changes import Snapshot
-from bandits.simulation.playing.outcomes import find_outcomes
+from bandits.simulation.outcomes import find_outcomes
+from bandits.simulation.plain.environment import is_plain_environment
 from bandits.simulation.specs import Spec
-from bandits.simulation.wrappers.external_environment import is_plain_environment
 
 __all__ = ["warn_of_second_draw"]
 

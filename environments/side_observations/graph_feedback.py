@@ -51,7 +51,7 @@ from bandits.protocol import (
 from bandits.registry import register_environment
 from bandits.simulation.checking.declarations import list_ignored_traits
 from bandits.simulation.checking.used_names import list_reachable_names
-from bandits.simulation.playing.outcomes import find_outcomes
+from bandits.simulation.outcomes import find_outcomes
 from bandits.simulation.recording.agent_log import unwrap
 from bandits.simulation.specs import Spec
 

@@ -26,9 +26,9 @@ from bandits.numerics.streams import Streams
 from bandits.problem_features import ARM_DESCRIPTIONS, Feature
 from bandits.protocol import Bound, Context, Environment, Feedback, FloatArray, IntArray, Traits, method
 from bandits.registry import register_environment
-from bandits.simulation.checking.unbatched import check_environment
-from bandits.simulation.playing.instances import SupportsDrawnGraphs
-from bandits.simulation.playing.outcomes import find_outcomes, why_no_outcomes
+from bandits.simulation.cells.instances import SupportsDrawnGraphs
+from bandits.simulation.outcomes import find_outcomes, why_no_outcomes
+from bandits.simulation.plain.unbatched import check_environment
 from bandits.simulation.specs import Spec
 from bandits.structure import Structure
 from bandits.theory.structured.constraints import MeanConstraints, add_constraint_table, uses_cvxpy

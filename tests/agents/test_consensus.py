@@ -13,7 +13,7 @@ from numpy.polynomial.chebyshev import Chebyshev
 from bandits import Feedback, Streams, agent, environment, simulate
 from bandits.errors import UnsupportedProblem
 from bandits.network import Network
-from bandits.simulation.declaring.experiment import Cell
+from bandits.simulation.experiment import Cell
 from bandits.simulation.job import SimulationJob
 
 KITE = np.array([[0, 1, 0, 0], [1, 0, 1, 1], [0, 1, 0, 1], [0, 1, 1, 0]])  # degrees 1, 3, 2, 2

@@ -35,9 +35,9 @@ from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.interfaces import SupportsRecommendation, supports
 from bandits.neural.agents import TorchAgent
 from bandits.registry import Entry, entries
-from bandits.simulation.declaring.experiment import Cell
+from bandits.simulation.experiment import Cell
+from bandits.simulation.plain.optimiser import OptimiserAgent
 from bandits.simulation.specs import Spec
-from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
 DOCUMENTED_AGENTS = [
     entry

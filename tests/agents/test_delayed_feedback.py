@@ -15,7 +15,7 @@ from bandits.neural.agents import TorchAgent
 from bandits.registry import entries
 from bandits.simulation.cell import Cell
 from bandits.simulation.delays.masked_update import MaskedUpdate
-from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
+from bandits.simulation.plain.optimiser import OptimiserAgent
 
 HORIZON = 60
 SIZE = 6

@@ -29,7 +29,7 @@ from gossip import (
 )
 
 from bandits import Feedback, Problem, Streams, agent
-from bandits.simulation.declaring.experiment import Cell
+from bandits.simulation.experiment import Cell
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.specs import Spec
 

@@ -22,7 +22,7 @@ from gossip import (
 from bandits import Experiment, Streams, agent, environment
 from bandits.agents import Gosine
 from bandits.network import Design, Network
-from bandits.simulation.declaring.experiment import Cell
+from bandits.simulation.experiment import Cell
 from bandits.simulation.job import SimulationJob
 
 # --- the network

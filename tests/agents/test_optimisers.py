@@ -18,8 +18,8 @@ from bandits.agents.optimisers.cma_es import CMA
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.registry import entries
 from bandits.simulation.job import SimulationJob
+from bandits.simulation.plain.optimiser import OptimiserAgent
 from bandits.simulation.specs import Spec
-from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
 OPTIMISERS = [entry for entry in entries("agent") if issubclass(entry.target, OptimiserAgent)]
 PACKAGES = {"cma": "cma", "nsga2": "optuna", "tpe": "optuna", "pypop7": "pypop7"}

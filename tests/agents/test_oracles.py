@@ -14,7 +14,7 @@ from sklearn.preprocessing import FunctionTransformer, StandardScaler
 
 from bandits import Context, Feedback, Policy, Problem, Streams, agent
 from bandits.errors import BadParameter
-from bandits.simulation.declaring.study_file import read_spec
+from bandits.simulation.study_file import read_spec
 
 all_agents = pytest.mark.parametrize("name", ["epsilon_greedy_linear", "bootstrapped_linear", "squarecb"])
 PROBLEM = Problem(n_arms=2, context=Context(n_features=2, per_arm=False))

@@ -20,8 +20,8 @@ from bandits.errors import UsageError
 from bandits.neural.agents import TorchAgent
 from bandits.registry import Entry, entries
 from bandits.simulation.declaring.classes import get_former_versions
+from bandits.simulation.plain.optimiser import OptimiserAgent
 from bandits.simulation.specs import Spec
-from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
 TABLES = Path(__file__).with_name("pinned")
 HORIZON = 300  # past the opening rounds, the first phases and the first refits

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from bandits import Experiment, agent, environment, load, simulate
-from bandits.simulation.declaring.study_file import read_study
 from bandits.simulation.declaring.values import read_call
+from bandits.simulation.study_file import read_study
 
 COINS = environment("bernoulli", means=[0.3, 0.6])
 RUN_COMMAND = ("run", "--environment", "bernoulli(means=[0.3,0.6])", "--agents", "ucb1(c=1),uniform", "--horizon", 40)

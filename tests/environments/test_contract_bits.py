@@ -18,7 +18,7 @@ from environment_examples import (
 )
 
 from bandits import agent
-from bandits.simulation.declaring.experiment import Cell
+from bandits.simulation.experiment import Cell
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.specs import Spec
 

@@ -11,7 +11,7 @@ import pytest
 from bandits import Context, Feedback, Problem, Streams, agent, environment
 from bandits.agents import GOptimal, NetElimination, ball_net, g_optimal_design
 from bandits.errors import BadParameter, UnsupportedProblem
-from bandits.simulation.declaring.experiment import Cell
+from bandits.simulation.experiment import Cell
 
 EPSILON = 0.05
 

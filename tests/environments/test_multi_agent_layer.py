@@ -9,9 +9,9 @@ import pytest
 from bandits import Feedback, Streams, agent, environment, simulate
 from bandits.environments.stochastic.bernoulli import Bernoulli
 from bandits.errors import BanditsError
+from bandits.numerics.learner_streams import LearnerStreams
 from bandits.protocol import Traits
 from bandits.registry import entries
-from bandits.simulation.wrappers.learner_streams import LearnerStreams
 
 LINEAR = environment("linear", n_arms=10, n_features=5, sd=0.5)
 DRIFT = environment("drifting", n_arms=8, volatility=0.02)

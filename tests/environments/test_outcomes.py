@@ -7,7 +7,7 @@ from environment_examples import EXAMPLES, build
 from bandits import Streams, environment
 from bandits.environments.stochastic.gaussian import Gaussian
 from bandits.protocol import Traits, method
-from bandits.simulation.playing.outcomes import find_outcomes, play_outcomes
+from bandits.simulation.outcomes import find_outcomes, play_outcomes
 
 MUSHROOMS = environment("classification", data="breast_cancer", rewards=[[0, 5], [0, [5, -35]]])
 WITH_OUTCOMES = [spec for spec in (*EXAMPLES, MUSHROOMS) if method(spec.entries[0].target, "outcomes")]

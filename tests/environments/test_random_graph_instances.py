@@ -7,9 +7,9 @@ from scipy import stats
 from bandits import Experiment, Streams, agent, environment, register_agent, simulate
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.feedback_graph import FeedbackGraph, Revealed
+from bandits.simulation.cells.instances import needs_own_batch
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.playing.compiled_loop import CompiledLoop
-from bandits.simulation.playing.instances import needs_own_batch
 from bandits.theory.information_lp import lower_bound
 
 SEED = 5

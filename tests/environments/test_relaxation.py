@@ -10,7 +10,7 @@ from textbook_sor import sor
 from bandits import Streams, agent, environment, simulate
 from bandits.environments.solver_tuning._sor_theory import jacobi_radius, sor_radius
 from bandits.errors import BadParameter, UnsupportedProblem
-from bandits.simulation.declaring.experiment import Cell
+from bandits.simulation.experiment import Cell
 
 OMEGAS = [1.0, 1.2, 1.4, 1.6, 1.8]
 # Mean iterations at OMEGAS and at omega*(c), with standard errors from 400 instances.

@@ -8,9 +8,9 @@ import pytest
 from bandits import Bound, Experiment, Feedback, Problem, Streams, agent, environment, simulate
 from bandits.environments.side_observations._second_draw import warn_of_second_draw
 from bandits.errors import BanditsError
+from bandits.numerics.learner_streams import LearnerStreams
 from bandits.registry import lookup
 from bandits.simulation.job import SimulationJob
-from bandits.simulation.wrappers.learner_streams import LearnerStreams
 
 FIRST_ARM = agent("always", arm=0)
 

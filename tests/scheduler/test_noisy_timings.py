@@ -9,7 +9,8 @@ import pytest
 from bandits import Experiment, agent, environment
 from bandits.scheduler.task_queue import TaskQueue
 from bandits.scheduler.tasks import Result
-from bandits.simulation.job import SimulationJob, _Timing
+from bandits.simulation.cells.costs import CostEstimator, Timing
+from bandits.simulation.job import SimulationJob
 
 HORIZON = 10**6
 REPLICATIONS = 200
@@ -21,11 +22,11 @@ def list_task_seconds(monkeypatch, per_round, per_lane, stalls):
     """Seconds of each task of a serial run, if the first timings are too long by the factors ``stalls``."""
     factors = chain(stalls, repeat(1))
 
-    def time_batch(job, lanes, recorded, horizon, clock):
+    def time_batch(estimator, lanes, recorded, horizon, clock):
         pace = (per_round + per_lane * lanes) * next(factors)
-        return _Timing(pace * horizon, pace, {})
+        return Timing(pace * horizon, pace, {})
 
-    monkeypatch.setattr(SimulationJob, "_time_batch", time_batch)
+    monkeypatch.setattr(CostEstimator, "time_batch", time_batch)
     monkeypatch.setattr(SimulationJob, "prepare", lambda job: None)
     job = SimulationJob(*STUDY.cells())
     seconds = []
@@ -54,12 +55,12 @@ def test_cell_with_costly_replications_is_split_despite_stalls(monkeypatch, stal
 def test_waits_for_a_core_do_not_count_as_the_cost_of_lanes(monkeypatch):
     """On a busy machine, every timing of a full batch includes waits, and no timing of the smallest batch does."""
 
-    def time_batch(job, lanes, recorded, horizon, clock):
+    def time_batch(estimator, lanes, recorded, horizon, clock):
         waits = 6 if clock is time.perf_counter and lanes == REPLICATIONS else 1
         pace = (26e-6 + 11e-6 * lanes) * waits
-        return _Timing(pace * horizon, pace, {})
+        return Timing(pace * horizon, pace, {})
 
-    monkeypatch.setattr(SimulationJob, "_time_batch", time_batch)
+    monkeypatch.setattr(CostEstimator, "time_batch", time_batch)
     monkeypatch.setattr(SimulationJob, "prepare", lambda job: None)
 
     assert SimulationJob(*STUDY.cells()).estimate().least == 10  # 26 µs a round are a quarter of 10 lanes

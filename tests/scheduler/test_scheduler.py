@@ -78,9 +78,10 @@ DEADLY = """
 import os, pathlib
 import numpy as np
 from bandits import Experiment, agent, environment, register_agent
-from bandits.simulation import job as jobs
+from bandits.simulation import job
+from bandits.simulation.cells import costs
 
-jobs._PILOT_ROUNDS = 10  # so that measuring the cost does not reach the deadly round in the driver
+job.TIMED_ROUNDS = costs.TIMED_ROUNDS = 10  # so that measuring the cost does not reach the deadly round in the driver
 
 @register_agent("deadly")
 class Deadly:

@@ -8,7 +8,7 @@ import pytest
 from mutations import LONGEST_MESSAGE, mutate
 
 from bandits.errors import BadParameter, UsageError
-from bandits.simulation.declaring.study_file import read_study
+from bandits.simulation.study_file import read_study
 
 STUDY = """\
 horizon = 40

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from bandits import Experiment, agent, environment, register_agent
 from bandits.cli.experiments import adjust_sizes
 from bandits.errors import BadParameter, UnsupportedProblem
-from bandits.simulation.declaring.experiment import make_log_spaced_rounds
+from bandits.simulation.experiment import make_log_spaced_rounds
 
 ENVIRONMENT = environment("bernoulli", means=[0.9, 0.8])
 

@@ -23,8 +23,8 @@ from bandits.registry import entries
 from bandits.simulation.cell import Cell
 from bandits.simulation.checking import overrides
 from bandits.simulation.job import SimulationJob
+from bandits.simulation.plain.optimiser import OptimiserAgent
 from bandits.simulation.recording.agent_log import unwrap
-from bandits.simulation.wrappers.external_optimiser import OptimiserAgent
 
 COINS = environment("bernoulli", means=[0.3, 0.6, 0.55])
 NEEDS_DATA = ("click_model", "logged", "logged_pages", "failures", "gymnasium")

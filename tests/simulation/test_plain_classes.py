@@ -31,8 +31,8 @@ from bandits.errors import BadParameter, BanditsError
 from bandits.numerics import python_generator
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
-from bandits.simulation.wrappers.binding import bind_method
-from bandits.simulation.wrappers.external_agent import derive_seeds
+from bandits.simulation.plain.agent import derive_seeds
+from bandits.simulation.plain.binding import bind_method
 
 COINS = environment("bernoulli", means=[0.2, 0.5, 0.8])
 LINEAR = environment("linear", n_arms=4, n_features=4)  # square, so that swapped axes raise nothing

@@ -19,7 +19,7 @@ from bandits import (
 )
 from bandits.errors import BanditsError
 from bandits.interfaces import list_optional_methods
-from bandits.simulation.wrappers.roles import HOOKS
+from bandits.simulation.plain.roles import HOOKS
 
 MEANS = np.array([0.5, 0.75, 0.125])
 

@@ -6,7 +6,7 @@ import pytest
 from bandits import Feedback, Policy, Problem, agent, environment, simulate
 from bandits.errors import BanditsError, NeedsUnitRewards, UnsupportedProblem
 from bandits.feedback_graph import FeedbackGraph
-from bandits.simulation.playing.rescaling import Rescaled, RewardScale
+from bandits.simulation.wrappers.rescaling import Rescaled, RewardScale
 
 slow = pytest.mark.slow
 

@@ -9,9 +9,9 @@ import pytest
 from bandits import agent, environment
 from bandits.errors import BadParameter
 from bandits.simulation.declaring import sweeps
-from bandits.simulation.declaring.study_file import read_spec, read_study
 from bandits.simulation.declaring.values import read_call
 from bandits.simulation.specs import Spec
+from bandits.simulation.study_file import read_spec, read_study
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,7 @@ from ...io.store.outline import Outline
 from ...io.store.parts import LATER_COLUMNS, Part, flatten_column
 from ...io.store.run_folder import RunFolder
 from ...numerics.arrays import FloatArray, IntArray
-from ...simulation.playing.instances import BOUND_COLUMN
+from ...simulation.cells.instances import BOUND_COLUMN
 from .cells import CellInfo, expand_instances
 from .derived import Derivation, find_derivation
 

@@ -15,7 +15,7 @@ from ...io.store.outline import Outline, last_decades
 from ...io.store.run_folder import RunFolder, explain_empty_runs
 from ...numerics.arrays import FloatArray, IntArray
 from ...protocol import Bound
-from ...simulation.playing.instances import BOUND_COLUMN
+from ...simulation.cells.instances import BOUND_COLUMN
 from ..statistics.crossed import Margins
 from ..statistics.intervals import (
     Interval,

@@ -14,7 +14,7 @@ from ...io.tables.logs import tabulate_feedback
 from ...io.tables.table import Table
 from ...numerics.streams import Streams
 from ...runs.in_process import play_here
-from ...simulation.declaring.experiment import Experiment
+from ...simulation.experiment import Experiment
 from ...simulation.specs import Spec, agent, environment
 from ..design.design import Design
 from ..design.questions import Reading

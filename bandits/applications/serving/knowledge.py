@@ -22,10 +22,9 @@ from ...numerics.streams import Stream, Streams
 from ...protocol import Agent
 from ...registry import lookup
 from ...simulation.declaring.classes import get_former_versions
-from ...simulation.declaring.library_values import is_table
 from ...simulation.declaring.releases import find_parent, find_version
 from ...simulation.specs import Spec
-from ...simulation.state import Leaf, walk_state
+from ...simulation.state import Leaf, is_table, walk_state
 from .ownership import Owner, Ownership, join_path
 
 FORMER_NAMES: dict[str, str] = {}  # maps the new name of a renamed attribute to the old name

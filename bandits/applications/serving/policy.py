@@ -27,9 +27,10 @@ from ...numerics.arrays import FloatArray
 from ...numerics.compiled import forget_outdated_code
 from ...numerics.streams import STREAM_VERSION, Streams
 from ...protocol import Abilities, Environment, Problem
+from ...simulation.declaring.conversion import as_spec
 from ...simulation.playing.loop import MIN_LANES
 from ...simulation.playing.pairing import match_contexts
-from ...simulation.specs import Spec, as_spec
+from ...simulation.specs import Spec
 from ...version import __version__
 from .arms import add_arms, is_per_request, make_absent_mask, make_absent_masks, transfer_state
 from .batches import (

@@ -24,8 +24,8 @@ from ...simulation.checking.validation import RoundValidator
 from ...simulation.delays.round_state import RoundState
 from ...simulation.playing.loop import MIN_LANES
 from ...simulation.playing.pairing import build_adapted_agent, make_agent_problem
-from ...simulation.playing.rescaling import RewardScale
 from ...simulation.specs import Spec
+from ...simulation.wrappers.rescaling import RewardScale
 from ...simulation.wrappers.slate import SlateAgent
 from .arms import Absence
 from .batches import Outcomes, Requests, convert_each

@@ -22,7 +22,7 @@ import numpy as np
 from ...errors import UnknownName, did_you_mean
 from ...numerics.philox import NORMAL_SERIES, UNIFORM_SERIES
 from ...numerics.streams import Streams, fill_normal_series, fill_uniform_series
-from ...simulation.declaring.experiment import Experiment
+from ...simulation.experiment import Experiment
 from ...simulation.job import SimulationJob
 from ...simulation.specs import Spec
 from ...text.tables import print_table

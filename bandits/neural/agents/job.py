@@ -108,12 +108,12 @@ class TorchJob(SimulationJob):
         rounds = min(_PILOT_ROUNDS, self.cell.horizon)
         halves = tuple(sorted({(rounds + 1) // 2, rounds}))
         with collected_warnings():
-            seconds, _, _ = timed._time_batch(timed._batch, halves, self.cell.horizon, time.perf_counter)
+            seconds, _, _ = timed._cost_estimator.time_batch(timed._batch, halves, self.cell.horizon, time.perf_counter)
 
         rough_estimate = replace(guess, seconds=seconds / timed._batch, measured=True)
         if not patience:
             return rough_estimate
-        return timed._refine_estimate(replace(rough_estimate, once=time.process_time() - start), patience)
+        return timed._cost_estimator.refine(replace(rough_estimate, once=time.process_time() - start), patience)
 
     def rows(self, first: int, count: int, progress: Progress = lambda share: None) -> pa.Table:
         """Play replications, and give each warning once, not once per batch."""

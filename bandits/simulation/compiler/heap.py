@@ -15,7 +15,7 @@ from numba import types
 from ...numerics.arrays import IntArray
 from ...numerics.kernels import kernel
 from ...protocol import Feedback
-from ..wrappers.learner_messages import Arm
+from ..plain.messages import Arm
 from .kinds import (
     BOOL,
     FEEDBACK,

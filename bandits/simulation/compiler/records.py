@@ -15,7 +15,7 @@ from typing import Any
 import numpy as np
 from numba import types
 
-from ..wrappers.learner_messages import Arm
+from ..plain.messages import Arm
 from .kinds import (
     BOOL,
     FLOAT,

@@ -1,1 +1,1 @@
-"""Declarations as data: specifications, parameters, versions, sweeps, experiments and study files."""
+"""Declarations as data: specifications, parameters, versions and sweeps."""

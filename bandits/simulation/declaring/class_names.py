@@ -8,11 +8,7 @@ import sys
 from itertools import count
 from typing import Literal
 
-from ...registry import entries, find, register_agent, register_environment
-from ..checking.plain_methods import is_learner_class, is_plain_agent_class, is_plain_environment_class
-from ..wrappers.external_agent import build_agent_class
-from ..wrappers.external_environment import build_environment_class
-from ..wrappers.plain_learner import build_learner_class
+from ...registry import adapt_class, entries, find, register_agent, register_environment
 
 Kind = Literal["agent", "environment"]
 
@@ -33,17 +29,8 @@ def name_class(kind: Kind, cls: type) -> str:
     elif "streams" in inspect.signature(cls).parameters:
         register_environment(name)(cls)
     else:
-        register_environment(name)(build_environment_class(name, cls))
+        register_environment(name)(adapt_class(kind, name, cls, is_plain=True))
     return name
-
-
-def adapt_class(kind: Kind, name: str, cls: type) -> type:
-    """Return the adapter of a plain class or a learner. A class on arrays is returned as it is."""
-    if kind == "environment":
-        return build_environment_class(name, cls) if is_plain_environment_class(cls) else cls
-    if is_learner_class(cls):
-        return build_learner_class(name, cls)
-    return build_agent_class(name, cls) if is_plain_agent_class(cls) else cls
 
 
 def _make_plain_name(kind: Kind, cls: type) -> str:

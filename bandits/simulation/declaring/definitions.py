@@ -15,7 +15,7 @@ from ...io.plugins.sources import is_installed
 from ...registry import find, list_loaded_entries
 from ...scheduler.declaration import Declaration
 from ...scheduler.jobs import AnyCell, Job
-from ..specs import Spec
+from .specification import Spec
 from .typed_values import list_references
 
 Name = tuple[str, str]  # kind and name of a definition

@@ -5,7 +5,6 @@ from __future__ import annotations
 import sys
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable, Hashable
-from enum import Enum
 from fractions import Fraction
 from functools import partial
 from graphlib import TopologicalSorter
@@ -39,16 +38,6 @@ class Codec(NamedTuple):
 def _match_types(module: str, *names: str) -> Callable[[object], bool]:
     """Return a test for these types of a module, without their subclasses. The test imports nothing."""
     return lambda value: any(type(value) is getattr(sys.modules.get(module), name, None) for name in names)
-
-
-def is_table(value: object) -> bool:
-    """Return whether a value is a series, frame or index of pandas."""
-    return type(value).__module__.startswith("pandas") and hasattr(value, "equals")
-
-
-def is_opaque(value: object) -> bool:
-    """Return whether an object is one value in an agent's state, because its attributes are a library's caches."""
-    return isinstance(value, Path | Enum) or is_table(value)
 
 
 def _take_graph_apart(graph: nx.Graph) -> tuple[Any, ...]:

@@ -11,7 +11,8 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
-from ..specs import Spec, SpecKind, as_spec
+from .conversion import as_spec
+from .specification import Spec, SpecKind
 
 MAX_HORIZON = 2**32 - 1  # rounds fill one 32-bit word of the random counter
 MAX_REPLICATIONS = 2**31 - 1  # the log numbers replications with 32 bits

@@ -16,6 +16,7 @@ from ...numerics.streams import Streams
 from ...registry import Entry, find, lookup
 from ..delays.schedule import Arrivals
 from . import releases
+from .class_names import name_class
 from .classes import advise_on_constructor, list_parameters_of_type, read_parameters, read_type_hints
 from .hints import split_union
 from .library_values import CODECS, Codec
@@ -611,8 +612,6 @@ def _read_nested_spec(outer: Entry, parameter: str, value: Any) -> Spec | None:
         return value
 
     if isinstance(value, type):
-        from .class_names import name_class  # imported late: it loads wrappers that are seldom needed
-
         return Spec(kind, name_class(kind, value), {})
     if isinstance(value, Mapping) and {"name", "parameters"} <= value.keys():
         return Spec.from_json(kind, to_plain_data(value))  # to_plain_data limits the depth

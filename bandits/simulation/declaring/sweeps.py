@@ -8,9 +8,9 @@ from itertools import islice, product
 from typing import Any
 
 from ...errors import BadParameter, did_you_mean
-from ..specs import Spec, to_json_data
 from .parameters import outline_value
-from .specification import INNER
+from .specification import INNER, Spec
+from .values import to_json_data
 
 MAX_CELLS = 20_000  # each cell has a file, and a row in every table
 

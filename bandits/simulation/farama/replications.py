@@ -23,8 +23,8 @@ from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...protocol import Environment, Feedback, Problem, Traits
 from ...text.wording import shorten_text
 from ..checking.observation_checks import guard_step
-from ..checking.unbatched import build_batched_environment
 from ..checking.validation import RoundValidator
+from ..plain.unbatched import build_batched_environment
 from ..playing.loop import MIN_LANES
 from ..specs import Spec
 

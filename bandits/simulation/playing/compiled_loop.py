@@ -25,11 +25,11 @@ from ...numerics.capture import Capture, interpret_if, launch
 from ...numerics.kernels import lean_kernel, unsigned
 from ...numerics.program import FINISHED, Program, can_run_programs, run_rows
 from ...protocol import Agent, Environment
+from ..captured_round import KernelRound, MethodRound, RoundCalls, has_built_in_kernels, has_capture, is_capturable
 from ..checking.validation import RoundValidator
 from ..delays.agent import DelayedAgent
 from ..recording.record import Record, Rows
 from ..wrappers.shuffled_arms import Shuffled
-from .captured_round import KernelRound, MethodRound, RoundCalls, has_built_in_kernels, has_capture, is_capturable
 
 _WORK_PER_CALL = 2**23  # rounds times arms times lanes: some milliseconds, after which Ctrl-C is handled
 _FIRST_METHOD_ROUNDS = 16  # such a round may take milliseconds, so the length of later calls follows the clock

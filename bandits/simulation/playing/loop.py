@@ -13,8 +13,8 @@ from ...interfaces import SupportsRejection, supports
 from ...numerics.arrays import FloatArray, IntArray
 from ...protocol import Agent, Environment, Problem, Traits
 from ..checking.observation_checks import guard_step
-from ..checking.unbatched import REMEDY, has_scalar_reward, takes_array_for_number
 from ..checking.validation import RoundValidator
+from ..plain.unbatched import REMEDY, has_scalar_reward, takes_array_for_number
 from ..recording.agent_log import AgentLog
 from ..recording.identification import Answers
 from ..recording.record import Record

@@ -30,19 +30,19 @@ from ...numerics.streams import Streams
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...protocol import Abilities, Agent, Environment, IntArray, Problem, Traits
 from ...registry import entries, lookup
-from ..checking.unbatched import build_batched_agent
 from ..declaring.memo import memoised
 from ..delays.agent import DelayedAgent
 from ..delays.inbox import RewardInbox
 from ..delays.schedule import Arrivals
+from ..plain.spare_round import find_extra_names
+from ..plain.unbatched import build_batched_agent
 from ..specs import Spec
 from ..wrappers.arriving_copies import ArrivingCopies
 from ..wrappers.copies import Copies
 from ..wrappers.observation_updates import ObservationUpdates
+from ..wrappers.rescaling import Rescaled, RewardScale
 from ..wrappers.shuffled_arms import Shuffled, why_not_shuffled
 from ..wrappers.slate import SlateAgent
-from .rescaling import Rescaled, RewardScale
-from .spare_round import find_extra_names
 
 # Features that any agent can play, if only by ignoring them. Feedback and graphs have further checks of their own.
 _FOR_ALL_AGENTS = (

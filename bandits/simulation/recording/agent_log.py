@@ -20,11 +20,11 @@ from ...interfaces import SupportsLogColumns, find_optional_methods, supports
 from ...numerics.arrays import FloatArray
 from ...protocol import Agent, Problem
 from ..delays.agent import DelayedAgent
-from ..playing.rescaling import Rescaled
+from ..plain.binding import list_parameters
 from ..wrappers.arriving_copies import ArrivingCopies
-from ..wrappers.binding import list_parameters
 from ..wrappers.copies import Copies
 from ..wrappers.observation_updates import ObservationUpdates
+from ..wrappers.rescaling import Rescaled
 from ..wrappers.shuffled_arms import Shuffled
 from ..wrappers.slate import SlateAgent
 

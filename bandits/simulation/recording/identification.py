@@ -14,7 +14,7 @@ from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...numerics.kernels import kernel
 from ...protocol import Agent, Environment, Feedback
 from ..checking.used_names import is_package_code
-from ..playing.outcomes import find_outcomes, play_outcomes, why_no_outcomes
+from ..outcomes import find_outcomes, play_outcomes, why_no_outcomes
 from ..wrappers.copies import Copies
 
 

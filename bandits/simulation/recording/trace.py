@@ -12,9 +12,9 @@ from ...numerics.arrays import FloatArray, IntArray
 from ...protocol import Abilities, Agent, Problem
 from ..checking.validation import RoundValidator
 from ..delays.agent import DelayedAgent
-from ..playing.rescaling import Rescaled
 from ..state import is_deterministic
 from ..wrappers.observation_updates import ObservationUpdates
+from ..wrappers.rescaling import Rescaled
 from ..wrappers.shuffled_arms import Shuffled
 
 

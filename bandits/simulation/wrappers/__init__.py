@@ -1,1 +1,1 @@
-"""Agent wrappers: slates from single choices, shuffled arms, and agents and optimisers of other packages."""
+"""Wrappers around any agent: independent copies, slates from single choices, rescaled rewards and shuffled arms."""

@@ -21,9 +21,9 @@ from ...numerics.kernels import kernel, unsigned
 from ...numerics.streams import Streams
 from ...problem import GrowingArms
 from ...protocol import Abilities, Agent, Feedback, Problem, RoundKernels
+from ..captured_round import decline_capture, has_built_in_kernels, launch_act
 from ..checking.validation import RoundValidator
 from ..delays.inbox import RewardInbox
-from ..playing.captured_round import decline_capture, has_built_in_kernels, launch_act
 from .single_learner import make_streams, narrow_feedback, narrow_problem
 
 

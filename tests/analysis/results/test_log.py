@@ -10,7 +10,7 @@ from bandits import Bound, agent, environment, load, simulate
 from bandits.errors import BadParameter
 from bandits.runs import resume, start
 from bandits.scheduler.settings import Settings
-from bandits.simulation.declaring.experiment import Experiment
+from bandits.simulation.experiment import Experiment
 
 ENVIRONMENT = environment("bernoulli", means=[0.9, 0.8, 0.5])
 

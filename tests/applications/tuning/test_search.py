@@ -58,7 +58,7 @@ def test_invalid_scale_is_rejected(values, message):
 
 def test_tpe_proposals_match_optuna_on_typed_ranges(monkeypatch):
     optuna = pytest.importorskip("optuna")
-    monkeypatch.setattr("bandits.simulation.wrappers.external_optimiser.derive_seeds", lambda streams: [7])
+    monkeypatch.setattr("bandits.simulation.plain.optimiser.derive_seeds", lambda streams: [7])
 
     result = search(valley, {"x": (1, 9000), "n": (-500, 500), "kind": ["better", "worse"]}, tries=14)
 

@@ -28,7 +28,7 @@ from bandits.simulation.compiler.program import Program
 from bandits.simulation.compiler.records import Records
 from bandits.simulation.compiler.refusal import NotCompilable
 from bandits.simulation.compiler.subset import OPERATIONS
-from bandits.simulation.wrappers.plain_learner import LocalView
+from bandits.simulation.plain.learner import LocalView
 
 N_EXAMPLES = 250
 MODULES = {"np": np, "math": math}

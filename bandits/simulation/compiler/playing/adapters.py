@@ -19,10 +19,10 @@ from ....numerics.capture import ROUND, interpret_if
 from ....numerics.global_generators import GeneratorSwitch
 from ....numerics.kernels import kernel
 from ....protocol import Feedback, Problem
-from ...wrappers.binding import Method
-from ...wrappers.external_agent import _ForeignAgent
-from ...wrappers.external_environment import _ExternalEnvironment
-from ...wrappers.plain_learner import _Population
+from ...plain.agent import PlainAgent
+from ...plain.binding import Method
+from ...plain.environment import PlainEnvironment
+from ...plain.learner import PlainLearners
 from ..kinds import FEEDBACK_FIELDS, NONE
 from ..program import Program
 from ..refusal import NotCompilable
@@ -31,14 +31,14 @@ from .lane_loop import Inputs, LaneLoop, split_result
 from .mail import CompiledMail, compile_routes
 
 Entries = dict[Hashable, Callable[[], object]]  # see `Program.add_entries`
-Adapter = _ForeignAgent | _ExternalEnvironment | _Population
+Adapter = PlainAgent | PlainEnvironment | PlainLearners
 
 _NO_SWITCH = GeneratorSwitch([])
 
 _with_idle_learners: WeakSet[Program] = WeakSet()
 
 
-class CompiledAgent(_ForeignAgent):
+class CompiledAgent(PlainAgent):
     """Plays the compiled objects of a plain agent."""
 
     def list_entries(self, program: Program) -> Entries:
@@ -79,7 +79,7 @@ class CompiledAgent(_ForeignAgent):
         loop.launch(self._program, t, self._table[seen[: self._used]], inputs)
 
 
-class CompiledEnvironment(_ExternalEnvironment):
+class CompiledEnvironment(PlainEnvironment):
     """Plays the compiled objects of a plain environment."""
 
     def list_entries(self, program: Program) -> Entries:
@@ -171,7 +171,7 @@ class CompiledEnvironment(_ExternalEnvironment):
         return outcomes
 
 
-class CompiledPopulation(_Population):
+class CompiledPopulation(PlainLearners):
     """Plays the compiled objects of a plain learner, and of its server."""
 
     def list_entries(self, program: Program) -> Entries:
@@ -253,9 +253,9 @@ class CompiledPopulation(_Population):
 
 def list_objects(adapter: Adapter) -> list[object]:
     """Return the user's objects in an adapter, in the order in which ``move_objects`` adds them to a batch."""
-    if isinstance(adapter, _Population):
+    if isinstance(adapter, PlainLearners):
         return [*adapter._learners.values(), *adapter._servers.values()]
-    return list(adapter._policies if isinstance(adapter, _ForeignAgent) else adapter._objects)
+    return list(adapter._policies if isinstance(adapter, PlainAgent) else adapter._objects)
 
 
 def convert_adapter(adapter: Any) -> CompiledAgent | CompiledEnvironment | CompiledPopulation:

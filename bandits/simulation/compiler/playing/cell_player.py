@@ -19,8 +19,8 @@ import numpy as np
 from ....errors import in_one_line
 from ....registry import Entry
 from ...cell import Cell
+from ...plain.adapter_list import collect_adapters
 from ...playing.loop import MIN_LANES
-from ..adapter_list import collect_adapters
 from ..option import list_compiled
 from ..program import Program
 from ..refusal import NotCompilable

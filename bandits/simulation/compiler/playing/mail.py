@@ -13,8 +13,8 @@ from numba import types
 from ....numerics.arrays import BoolArray, IntArray
 from ....numerics.capture import interpret_if
 from ....numerics.kernels import kernel
-from ...wrappers.learner_mail import Mail
-from ...wrappers.plain_learner import LocalView
+from ...plain.learner import LocalView
+from ...plain.mail import Mail
 from ..kinds import ARM, BOOL, INT, NONE, UNKNOWN, Kind, describe, join, strip_none
 from ..memory import load, measure, store
 from ..program import Program

@@ -19,13 +19,13 @@ from dataclasses import fields, replace
 from pathlib import Path
 from typing import Any
 
-from ...errors import BadParameter, UsageError, did_you_mean
+from ..errors import BadParameter, UsageError, did_you_mean
+from .declaring.hints import coerce_value
+from .declaring.releases import check_release
+from .declaring.specification import Spec, SpecKind, find_nested_kind, parse_spec
+from .declaring.sweeps import check_count, find_paths
+from .declaring.toml_lines import KeyPath, find_line
 from .experiment import Experiment
-from .hints import coerce_value
-from .releases import check_release
-from .specification import Spec, SpecKind, find_nested_kind, parse_spec
-from .sweeps import check_count, find_paths
-from .toml_lines import KeyPath, find_line
 
 REPLICATIONS = 100  # unless given, as in `simulate`
 

@@ -11,11 +11,11 @@ from typing import Any
 
 from ...fast_paths import is_built_in
 from ...protocol import method
-from ..wrappers.binding import is_required, list_parameters, select_positional
-from ..wrappers.external_agent import SELECT_METHODS
-from ..wrappers.plain_learner import can_send
-from ..wrappers.roles import is_name_for_role, list_roles
-from .used_names import is_package_code, list_class_functions
+from ..checking.used_names import is_package_code, list_class_functions
+from .agent import SELECT_METHODS
+from .binding import is_required, list_parameters, select_positional
+from .learner import can_send
+from .roles import is_name_for_role, list_roles
 
 _STREAM_ATTRIBUTES = ("size", "instance", "reward", "context")  # of `Streams`, and of no generator
 

@@ -7,10 +7,10 @@ from functools import partial
 
 import numpy as np
 
-from ...errors import PlayError
-from ...fast_paths import is_built_in, stands_for
-from ...interfaces import SupportsOutcomes, find_optional_methods, supports
-from ...protocol import BoolArray, Environment, Feedback, FloatArray, IntArray, method
+from ..errors import PlayError
+from ..fast_paths import is_built_in, stands_for
+from ..interfaces import SupportsOutcomes, find_optional_methods, supports
+from ..protocol import BoolArray, Environment, Feedback, FloatArray, IntArray, method
 
 Outcomes = Callable[[int], tuple[FloatArray, FloatArray]]
 

@@ -12,9 +12,9 @@ import numpy as np
 from ...errors import PlayError
 from ...interfaces import find_optional_methods
 from ...protocol import Bound, FloatArray
+from ..checking.used_names import is_own_helper
 from ..lanes import stack_numbers, to_numbers
-from ..wrappers.roles import HOOKS
-from .used_names import is_own_helper
+from .roles import HOOKS
 
 
 def list_ignored_hooks(instance: object, kind: str, called: Collection[str]) -> list[str]:

@@ -16,14 +16,15 @@ from ...protocol import Agent, Environment, IntArray
 from ..cell import Cell
 from ..checking.observation_checks import guard_step
 from ..checking.overrides import check_overrides
-from ..checking.unbatched import check_environment
 from ..checking.validation import RoundValidator
+from ..declaring.conversion import as_spec
 from ..declaring.sizes import MAX_HORIZON, MAX_REPLICATIONS, check_integer
+from ..plain.unbatched import check_environment
+from ..playing.loop import MIN_LANES, guard_act
 from ..recording.agent_log import SupportsPlainObjects, find_log, list_log_warnings, unwrap
 from ..recording.identification import Answers
-from ..specs import Spec, as_spec
+from ..specs import Spec
 from ..wrappers.arriving_copies import ArrivingCopies
-from .loop import MIN_LANES, guard_act
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -18,7 +18,7 @@ from ...numerics.arrays import FloatArray
 from ...protocol import Environment, Problem
 from ...registry import Entry
 from ..cell import Cell
-from .pairing import find_chooser
+from ..playing.pairing import find_chooser
 
 BOUND_COLUMN = "bound_constant"
 

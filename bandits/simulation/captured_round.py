@@ -7,16 +7,16 @@ from collections.abc import Callable
 from functools import cache, partial
 from typing import Any, NamedTuple, Protocol
 
-from ...fast_paths import is_built_in, stands_for
-from ...feedback_graph import Revealed
-from ...interfaces import SupportsRoundKernel, SupportsRoundKernels, supports
-from ...numerics.arrays import FloatArray, IntArray, empty
-from ...numerics.capture import ROUND, launch
-from ...numerics.compiled import Compiled
-from ...numerics.kernels import kernel
-from ...problem import SparseFeedback
-from ...protocol import Agent, Environment, Feedback, RoundKernels
-from ..delays.agent import DelayedAgent
+from ..fast_paths import is_built_in, stands_for
+from ..feedback_graph import Revealed
+from ..interfaces import SupportsRoundKernel, SupportsRoundKernels, supports
+from ..numerics.arrays import FloatArray, IntArray, empty
+from ..numerics.capture import ROUND, launch
+from ..numerics.compiled import Compiled
+from ..numerics.kernels import kernel
+from ..problem import SparseFeedback
+from ..protocol import Agent, Environment, Feedback, RoundKernels
+from .delays.agent import DelayedAgent
 
 
 class RoundCalls(NamedTuple):

@@ -18,17 +18,14 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from ...errors import BadParameter, BanditsError, UnsupportedProblem, UsageError, in_one_line, warn_at_caller
-from ...interfaces import SupportsRemarks, supports
-from ...registry import lookup
-from ..cell import Cell, LeftOut, describe_problem_kind
-from ..checking.declarations import list_ignored_abilities, list_ignored_traits
-from ..checking.unbatched import build_batched_environment
-from ..recording.blocks import choose_block_size
-from ..specs import Spec, are_equal_declarations, check_known_fields, to_json_data
-from .memo import fixed_definitions
-from .releases import check_release, warn_of_corrections
-from .sizes import (
+from ..errors import BadParameter, BanditsError, UnsupportedProblem, UsageError, in_one_line, warn_at_caller
+from ..interfaces import SupportsRemarks, supports
+from ..registry import lookup
+from .cell import Cell, LeftOut, describe_problem_kind
+from .checking.declarations import list_ignored_abilities, list_ignored_traits
+from .declaring.memo import fixed_definitions
+from .declaring.releases import check_release, warn_of_corrections
+from .declaring.sizes import (
     MAX_HORIZON,
     MAX_REPLICATIONS,
     check_common_fields,
@@ -37,14 +34,25 @@ from .sizes import (
     make_log_spaced_rounds,
     read_checkpoints,
 )
-from .sweeps import check_pairs, check_targets, drop_swept_duplicates, expand_specs, parse_sweep, should_play, write_row
+from .declaring.sweeps import (
+    check_pairs,
+    check_targets,
+    drop_swept_duplicates,
+    expand_specs,
+    parse_sweep,
+    should_play,
+    write_row,
+)
+from .plain.unbatched import build_batched_environment
+from .recording.blocks import choose_block_size
+from .specs import Spec, are_equal_declarations, check_known_fields, to_json_data
 
 if TYPE_CHECKING:
     import pyarrow as pa
 
-    from ...protocol import Agent, Environment
-    from ...scheduler.jobs import Job
-    from ...scheduler.settings import Settings
+    from ..protocol import Agent, Environment
+    from ..scheduler.jobs import Job
+    from ..scheduler.settings import Settings
 
 
 MAX_ARMS = 10_000_000
@@ -265,9 +273,9 @@ class Experiment:
         Raises:
             UsageError: A name or a parameter is wrong, a pair is declared twice or too large, or none can be played.
         """
-        from ...numerics.compiled import forget_outdated_code
-        from ...numerics.streams import Streams
-        from ..checking.footprint import check_memory
+        from ..numerics.compiled import forget_outdated_code
+        from ..numerics.streams import Streams
+        from .checking.footprint import check_memory
 
         self._check_size()
         warn_of_corrections(self.release)
@@ -341,7 +349,7 @@ class Experiment:
     @property
     def stream_version(self) -> int:
         """Version of the random streams."""
-        from ...numerics.streams import STREAM_VERSION
+        from ..numerics.streams import STREAM_VERSION
 
         return STREAM_VERSION
 
@@ -352,7 +360,7 @@ class Experiment:
         Raises:
             UsageError: Learners should be logged separately, but no environment has learners.
         """
-        from ..recording.cell_table import describe
+        from .cells.cell_table import describe
 
         rows, schema = describe(cells)
         if "learners" in self.extras and all(row["n_learners"] is None for row in rows):
@@ -367,7 +375,7 @@ class Experiment:
             settings: The scheduler's settings; only neural agents need them.
             batch: Replications that play at once; None chooses by the size of the cache.
         """
-        from ..job import make_jobs
+        from .job import make_jobs
 
         return [*make_jobs(cells, settings, batch)]
 
@@ -434,9 +442,9 @@ class Experiment:
 
 def _list_ignored_declarations(spec: Spec, player: Agent) -> list[str]:
     """Return warnings about the attributes of a user's agent, which ``player`` is or wraps."""
-    from ..checking.overrides import check_overrides
-    from ..playing.pairing import find_chooser
-    from ..recording.agent_log import list_log_warnings, unwrap
+    from .checking.overrides import check_overrides
+    from .playing.pairing import find_chooser
+    from .recording.agent_log import list_log_warnings, unwrap
 
     entry = lookup("agent", find_chooser(spec).name)
     if entry.built_in or not isinstance(entry.target, type):

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any, TypeVar
 
-from ...numerics.arrays import BoolArray
-from ...numerics.streams import Stream, Streams
+from .arrays import BoolArray
+from .streams import Stream, Streams
 
 E = TypeVar("E")
 

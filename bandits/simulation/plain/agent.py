@@ -18,9 +18,8 @@ from ...numerics.arrays import BoolArray
 from ...numerics.streams import Streams
 from ...protocol import Abilities, Feedback, FloatArray, IntArray, Problem
 from ...registry import register_agent
-from ..checking.plain_hooks import list_ignored_hooks
-from ..compiler.adapter_list import announce_adapter
 from ..lanes import cut, stack_numbers
+from .adapter_list import announce_adapter
 from .arguments import (
     CONTEXT_ROLES,
     Columns,
@@ -37,7 +36,8 @@ from .arguments import (
 )
 from .binding import Call, Method, bind_hooks, bind_method, format_signature
 from .factory import Factory
-from .plain_problems import split_problem
+from .hooks import list_ignored_hooks
+from .problems import split_problem
 from .roles import is_name_for_role, list_roles
 
 # The accepted names of the method that chooses an arm, and of the method that learns.
@@ -58,7 +58,7 @@ class ForeignPolicy(Protocol):
         """Learn from the reward of the arm just chosen."""
 
 
-class _ForeignAgent:
+class PlainAgent:
     """Plays one object of a plain class in each replication."""
 
     can_compile = True
@@ -141,6 +141,7 @@ class _ForeignAgent:
         return self._policies[lane : lane + 1]
 
     def act(self, t: int, context: Any = None) -> IntArray:
+        """Ask each object for its action."""
         self.context = context
         lanes = self._lanes_to_ask(t, context)
         actions = self._call(self._select, lanes, self._cut_round(self._select, t, lanes))
@@ -202,6 +203,7 @@ class _ForeignAgent:
         return lanes
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
+        """Update all objects."""
         self.update_some(t, action, feedback, np.ones(action.shape[-1], dtype=np.bool_))
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
@@ -428,12 +430,12 @@ def build_agent_class(name: str, make: Callable[..., Any]) -> type:
     return factory.build_class(
         "agent",
         name,
-        _ForeignAgent,
+        PlainAgent,
         factory=factory,
         without_features=Factory(make, ("n_arms", "seed"), other_roles),
         graph_per_replication=True,
         uses_horizon=bool(factory.call.names.keys() & {"horizon", "problem"}),
         learns_from=(*(Abilities.of(make).learns_from or ("reward",)), "observations"),
         **{ability: True for ability in _DECLARED_ABILITIES if getattr(make, ability, None) is True},
-        **declare_answers(make, _ForeignAgent._answer),
+        **declare_answers(make, PlainAgent._answer),
     )

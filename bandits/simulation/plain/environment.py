@@ -16,23 +16,23 @@ from ...errors import PlayError
 from ...interfaces import find_optional_methods
 from ...numerics.global_generators import GeneratorSwitch
 from ...numerics.held_generators import reseed_generators
+from ...numerics.learner_streams import LearnerStreams
 from ...numerics.streams import Stream, Streams
 from ...protocol import Agent, BoolArray, Bound, Feedback, FloatArray, IntArray, Problem, Traits
 from ...registry import register_environment
 from ..checking.declarations import list_ignored_traits
-from ..checking.plain_hooks import find_common_bound, list_ignored_hooks, stack_columns
-from ..compiler.adapter_list import announce_adapter
 from ..declaring.classes import read_parameters
 from ..delays.schedule import Arrivals
 from ..lanes import attach_extras, list_extras, stack_numbers
-from ..playing.outcomes import play_outcomes, why_no_outcomes
-from ..playing.spare_round import choose_spare_action
+from ..outcomes import play_outcomes, why_no_outcomes
+from .adapter_list import announce_adapter
 from .arguments import cut_actions
 from .binding import Method, bind_hooks, bind_method, is_required, list_parameters, select_positional
 from .factory import Factory
-from .learner_streams import LearnerStreams
-from .plain_problems import OwnGraphs, are_equal, join_info, read_problem
+from .hooks import find_common_bound, list_ignored_hooks, stack_columns
+from .problems import OwnGraphs, are_equal, join_info, read_problem
 from .roles import list_roles
+from .spare_round import choose_spare_action
 
 _ARM_HOOKS = ("best_action", "informed_action", "best_single_arm", "user")  # these return whole numbers
 _SPARE_HORIZON = 1000  # for begin() of the spare object, which plays one round before the horizon is known
@@ -40,7 +40,7 @@ _COMPARED_GRAPHS = 16  # if so many replications share a graph, all other replic
 _COMPARED_BOUNDS = 32  # if so many replications share a bound, it counts for all replications
 
 
-class _ExternalEnvironment:
+class PlainEnvironment:
     """Plays one object of a plain class in each replication."""
 
     can_compile = True
@@ -157,9 +157,11 @@ class _ExternalEnvironment:
         return False
 
     def draws_graphs(self) -> bool:
+        """Return whether each replication has a feedback graph of its own."""
         return self._own_graphs is not None
 
     def use_graphs(self, replications: Sequence[int]) -> None:
+        """Put the graphs of these replications into the problem."""
         assert self._own_graphs is not None
         self.problem = self.problem.replace(observation_sd=self._own_graphs.select(replications))
 
@@ -194,13 +196,16 @@ class _ExternalEnvironment:
         return self._calls[name].call_on_lanes(self._objects, self._switch, lanes, {"t": repeat(t), **columns})
 
     def begin(self, horizon: int) -> None:
+        """Tell the objects the horizon, if they ask for it."""
         if "begin" in self._calls:
             self._call("begin", 0, horizon=repeat(horizon))
 
     def remarks(self, agent: Agent) -> list[str]:
+        """Return the warnings about the class."""
         return self._remarks
 
     def observe(self, t: int) -> FloatArray | None:
+        """Begin round t, and return its contexts."""
         self._outcomes.clear()
         contexts = self._call("observe", t) if "observe" in self._calls else [None]
         if (context := self.problem.context) is None:
@@ -324,6 +329,7 @@ class _ExternalEnvironment:
         return stack_columns(self._call("log", t), is_column)
 
     def bound(self) -> Bound | None:
+        """Return the lower bound, if the first replications agree on one."""
         if "bound" not in self._calls:
             return None
         objects, switch = self._make_objects(Streams(self._seed, _COMPARED_BOUNDS))
@@ -332,7 +338,7 @@ class _ExternalEnvironment:
 
 def is_plain_environment(target: object) -> bool:
     """Return whether a registered class was made by `external_environment`."""
-    return isinstance(target, type) and issubclass(target, _ExternalEnvironment)
+    return isinstance(target, type) and issubclass(target, PlainEnvironment)
 
 
 def _draw_seeds(stream: Stream) -> list[int]:
@@ -431,4 +437,4 @@ def build_environment_class(name: str, make: Callable[..., Any]) -> type:
     factory = Factory(make, ("seed",), ("world_rng",), read_parameters(Arrivals))  # delay=3 still delays rewards
     # Runs store a fingerprint of this class, so a new attribute is set only where it differs from the default.
     declared = {"takes_world_rng": True} if "world_rng" in factory.call.names else {}
-    return factory.build_class("environment", name, _ExternalEnvironment, factory=factory, **declared)
+    return factory.build_class("environment", name, PlainEnvironment, factory=factory, **declared)

@@ -29,8 +29,8 @@ from ...numerics.global_generators import GlobalGenerators
 from ...numerics.streams import Streams
 from ...protocol import Feedback, FloatArray, IntArray, Problem
 from ...registry import register_agent
+from .agent import derive_seeds
 from .binding import bind_method
-from .external_agent import derive_seeds
 from .factory import Factory
 
 Function = Callable[[ArrayLike], float]

@@ -10,7 +10,7 @@ import numpy as np
 
 from ...network import Network
 from ...numerics.arrays import BoolArray, IntArray
-from .learner_messages import pack
+from .messages import pack
 
 
 class Node(Protocol):

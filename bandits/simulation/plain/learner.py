@@ -25,12 +25,11 @@ from ...numerics.streams import Streams
 from ...protocol import Feedback, IntArray, Problem, method
 from ...registry import register_agent
 from ...structure import Structure
-from ..checking.plain_hooks import list_ignored_hooks
 from ..checking.used_names import can_return_value
-from ..compiler.adapter_list import announce_adapter
 from ..declaring.typed_values import copy_parameters
 from ..delays.inbox import RewardInbox
 from ..lanes import cut
+from .adapter_list import announce_adapter
 from .arguments import (
     CONTEXT_ROLES,
     Columns,
@@ -55,9 +54,10 @@ from .binding import (
     match_roles_by_name,
     select_positional,
 )
-from .learner_mail import Mail, Node
-from .learner_messages import Arm
-from .plain_problems import split_problem
+from .hooks import list_ignored_hooks
+from .mail import Mail, Node
+from .messages import Arm
+from .problems import split_problem
 from .roles import is_name_for_role
 
 T = TypeVar("T", bound=type)
@@ -113,7 +113,7 @@ class LocalView:
         return Arm(number)
 
 
-class _Population:
+class PlainLearners:
     """Plays one object for each learner and replication, and carries their messages over the network."""
 
     can_compile = True
@@ -242,6 +242,7 @@ class _Population:
         self._action[:] = 0 if self._problem.absent is None else self._problem.absent(t).argmin(axis=0)
 
     def act(self, t: int, context: Any = None) -> IntArray:
+        """Ask each learner that is due for its arm."""
         self._begin_round(t, context)
         lanes, numbers = self._list_players(t, self._action)
         columns = self._cut_round(self._select, t, lanes, numbers)
@@ -365,11 +366,11 @@ def build_learner_class(name: str, learner: Any) -> type:
         "make": staticmethod(learner),
         "uses_horizon": getattr(learner, "uses_horizon", False) is True,
         "leaves_out_arms": bool(match_roles_by_name(list_parameters(learner.act, ()), ("available", "absent"))),
-        **declare_answers(learner, _Population._answer),
+        **declare_answers(learner, PlainLearners._answer),
     }
     if match_roles_by_name(list_parameters(learner.update, ()), ["observations"]):
         attributes["learns_from"] = ("reward", "observations")
-    return type(name, (_Population,), attributes)
+    return type(name, (PlainLearners,), attributes)
 
 
 def register_learner(name: str, *, source: str = "", version: int = 1, compiled: bool = False) -> Callable[[T], T]:
