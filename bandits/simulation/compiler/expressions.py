@@ -50,7 +50,7 @@ _UNRESOLVED: Any = object()
 
 
 class Host(Protocol):
-    """The methods of `Program` that a rewriter uses."""
+    """The methods of `ClassCompiler` that a rewriter uses."""
 
     def watch(self, read: Callable[[], Any]) -> Any:
         """Read a value on which the code depends."""
@@ -87,8 +87,8 @@ class ExpressionRewriter:
         always_none: The parameters that are None, such as ``observations`` without a graph.
     """
 
-    def __init__(self, program: Host, function: FunctionType) -> None:
-        self.program = program
+    def __init__(self, compiler: Host, function: FunctionType) -> None:
+        self.compiler = compiler
         self.namespace: dict[str, Any] = {"__name__": __name__}
         self.assigned: set[str] = set()
         self.doubtful: set[str] = set()
@@ -131,7 +131,7 @@ class ExpressionRewriter:
             return rule(*terms[: len(operands)], **dict(zip(named, terms[len(operands) :], strict=True)))
 
         name = self.make_name()
-        self.namespace[name] = self.program.add_operation(
+        self.namespace[name] = self.compiler.add_operation(
             apply_rule, self._locate(node), [*map(self.name_root, widens)]
         )
         packed = ast.Tuple([x for x in everything if not isinstance(x, Term)], ast.Load())
@@ -154,9 +154,9 @@ class ExpressionRewriter:
         if isinstance(node, ast.Attribute):
             owner = self.resolve(node.value)
             if inspect.ismodule(owner) or isinstance(owner, type | np.ufunc):
-                return self.program.watch(partial(getattr, owner, node.attr, _UNRESOLVED))
+                return self.compiler.watch(partial(getattr, owner, node.attr, _UNRESOLVED))
         elif isinstance(node, ast.Name) and not self._is_variable(node.id):
-            return self.program.watch(partial(_look_up, self._function, node.id))
+            return self.compiler.watch(partial(_look_up, self._function, node.id))
         return _UNRESOLVED
 
     def _is_variable(self, name: str) -> bool:
@@ -173,7 +173,7 @@ class ExpressionRewriter:
             except NotCompilable as refusal:
                 raise NotCompilable(refusal.reason, self._locate(node)) from None
         if value is not _UNRESOLVED:
-            return self.operate(node, partial(self.program.read_global, ast.unparse(node), value), SCOPE)
+            return self.operate(node, partial(self.compiler.read_global, ast.unparse(node), value), SCOPE)
 
         result = self._rewrite_operation(node)
         if isinstance(node, ast.List | ast.ListComp | ast.Dict | ast.DictComp | ast.BinOp):
@@ -221,7 +221,7 @@ class ExpressionRewriter:
             case ast.Name():
                 raise self.refuse(node, "define this name")
             case ast.Attribute(owner, name):
-                return self.operate(node, partial(self.program.read_attribute, name), SCOPE, self.rewrite(owner))
+                return self.operate(node, partial(self.compiler.read_attribute, name), SCOPE, self.rewrite(owner))
             case ast.Subscript(container, index):
                 return self._apply(node, operator.getitem, container, index)
             case ast.Slice(start, stop, step):
@@ -319,7 +319,7 @@ class ExpressionRewriter:
         arguments = [self._rewrite_argument(function, argument) for argument in node.args]
         if function is not _UNRESOLVED:
             result = self.operate(
-                node, partial(self.program.call_function, function), SCOPE, *arguments, keywords=keywords
+                node, partial(self.compiler.call_function, function), SCOPE, *arguments, keywords=keywords
             )
             if _is_among(function, (list, dict, sorted)):
                 self._new_containers.append(result)
@@ -332,7 +332,7 @@ class ExpressionRewriter:
         if isinstance(owner, ast.Call) and self.resolve(owner.func) is super:
             after = self.resolve(owner.args[0] if owner.args else ast.Name("__class__", ast.Load()))
             owner = owner.args[-1] if owner.args else ast.Name(self._code.co_varnames[0], ast.Load())
-        rule = partial(self.program.call_method, node.func.attr, after)
+        rule = partial(self.compiler.call_method, node.func.attr, after)
         return self.operate(
             node, rule, SCOPE, self.rewrite(owner), *arguments, keywords=keywords, widens=[owner, *node.args]
         )

@@ -87,7 +87,7 @@ class Layout:
 
 
 class Records:
-    """The layouts of all classes that a program uses.
+    """The layouts of all classes that a compiler uses.
 
     Args:
         examples: Objects of plain classes, both new and after some rounds in Python.

@@ -21,7 +21,7 @@ _ONLY_NONE = (NONE, types.Optional(UNKNOWN))
 
 
 def rewrite_function(
-    program: Host, function: FunctionType, definition: ast.FunctionDef, kinds: Sequence[Kind]
+    compiler: Host, function: FunctionType, definition: ast.FunctionDef, kinds: Sequence[Kind]
 ) -> FunctionType:
     """Return a function for numba. The function takes the scope, and then all its arguments by position.
 
@@ -29,7 +29,7 @@ def rewrite_function(
         NotCompilable: The function has syntax outside the subset.
     """
     parameters = [p.arg for p in (*definition.args.posonlyargs, *definition.args.args, *definition.args.kwonlyargs)]
-    rewriter = _StatementRewriter(program, function)
+    rewriter = _StatementRewriter(compiler, function)
     rewriter.assigned = set(parameters)
     stored = {node.id for node in ast.walk(definition) if isinstance(node, ast.Name) and type(node.ctx) is ast.Store}
     rewriter.always_none = {name for name, kind in zip(parameters, kinds, strict=True) if kind in _ONLY_NONE} - stored
@@ -99,11 +99,11 @@ class _StatementRewriter(ExpressionRewriter):
         match target:
             case ast.Name(name):
                 if self.is_new(value):
-                    value = self.operate(target, partial(self.program.widen_variable, self.name_root(target)), value)
+                    value = self.operate(target, partial(self.compiler.widen_variable, self.name_root(target)), value)
                 yield _assign(name, self.as_code(target, value))
                 self.assigned.add(name)
             case ast.Attribute(owner, name):
-                rule = partial(self.program.write_attribute, name)
+                rule = partial(self.compiler.write_attribute, name)
                 yield ast.Expr(self.operate(target, rule, value, self.rewrite(owner), widens=[original]))
             case ast.Subscript(container, index):
                 operands = (value, self.rewrite(container), self.rewrite(index))
@@ -131,8 +131,8 @@ class _StatementRewriter(ExpressionRewriter):
 
         owner = yield from self._evaluate_once(self.rewrite(target.value))
         if isinstance(target, ast.Attribute):
-            new = combine(self.operate(node, partial(self.program.read_attribute, target.attr), SCOPE, owner))
-            yield ast.Expr(self.operate(node, partial(self.program.write_attribute, target.attr), new, owner))
+            new = combine(self.operate(node, partial(self.compiler.read_attribute, target.attr), SCOPE, owner))
+            yield ast.Expr(self.operate(node, partial(self.compiler.write_attribute, target.attr), new, owner))
         else:
             index = yield from self._evaluate_once(self.rewrite(target.slice))
             new = combine(self.operate(node, _read_item_to_update, owner, index))

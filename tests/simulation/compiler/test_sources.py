@@ -14,7 +14,7 @@ from bandits import (
     register_agent,
     simulate,
 )
-from bandits.simulation.compiler.program import Program
+from bandits.simulation.compiler.class_compiler import ClassCompiler
 
 slow = pytest.mark.slow
 
@@ -80,10 +80,10 @@ def test_file_that_changed_after_its_import_is_not_compiled(module, tmp_path):
 
 
 @slow
-def test_cells_of_a_sweep_share_one_program(monkeypatch):
+def test_cells_of_a_sweep_share_one_compiler(monkeypatch):
     compiled = []
-    compile_function = Program._compile
-    monkeypatch.setattr(Program, "_compile", lambda *given: compiled.append(given[1]) or compile_function(*given))
+    compile_function = ClassCompiler._compile
+    monkeypatch.setattr(ClassCompiler, "_compile", lambda *given: compiled.append(given[1]) or compile_function(*given))
     register_agent("swept", compiled=True)(Rotation)
 
     simulate(COINS, [agent("swept", stride=stride) for stride in (1, 2, 3)], horizon=30, replications=2)

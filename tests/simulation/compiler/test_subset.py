@@ -21,10 +21,10 @@ from compiler_refusals import GLOBALS, REFUSALS, Unusual
 
 from bandits import Feedback
 from bandits.numerics.global_generators import GeneratorSwitch
+from bandits.simulation.compiler.class_compiler import ClassCompiler
 from bandits.simulation.compiler.expressions import OPERATORS
 from bandits.simulation.compiler.kinds import get_family
-from bandits.simulation.compiler.playing.batch import Batch, Callee, Interruption
-from bandits.simulation.compiler.program import Program
+from bandits.simulation.compiler.playing.compiled_objects import Callee, CompiledObjects, Interruption
 from bandits.simulation.compiler.records import Records
 from bandits.simulation.compiler.refusal import NotCompilable
 from bandits.simulation.compiler.subset import OPERATIONS
@@ -112,17 +112,17 @@ def summarise(value):
     return str(array.dtype), array.shape, strides, repr(array.tolist())
 
 
-def play_compiled(program, instance):
+def play_compiled(compiler, instance):
     """Return the summary of the result; None if the code stops, or if a number is too large for a record."""
-    batch = Batch(program)
-    with closing(batch.heap):
+    compiled = CompiledObjects(compiler)
+    with closing(compiled.heap):
         try:
-            table = batch.add_objects([instance], GeneratorSwitch([]))
-            return summarise(batch.make_stand_ins(type(instance), table, ["play"])[0].play())
+            table = compiled.add_objects([instance], GeneratorSwitch([]))
+            return summarise(compiled.make_stand_ins(type(instance), table, ["play"])[0].play())
         except NotCompilable:
             return None
         except Interruption:
-            if program.take_stop() is None:
+            if compiler.take_stop() is None:
                 raise
             return None
 
@@ -138,13 +138,13 @@ def play_in_python(instance):
 @pytest.mark.parametrize("case", [c if c in QUICK_CASES else pytest.param(c, marks=pytest.mark.slow) for c in CASES])
 def test_operation_stops_or_has_the_bits_of_python(case):
     cls, source = define_class(case)
-    program = Program([cls(0)], {"case": source})
-    program.add_entries({"play": lambda: Callee(cls, "play").compile(program)})
+    compiler = ClassCompiler([cls(0)], {"case": source})
+    compiler.add_entries({"play": lambda: Callee(cls, "play").compile(compiler)})
 
     n_valid = n_equal = 0
     for seed in range(N_EXAMPLES):
         expected = play_in_python(cls(seed))
-        actual = play_compiled(program, cls(seed))
+        actual = play_compiled(compiler, cls(seed))
         assert actual is None or actual == expected, f"{seed=}"
         n_valid += not isinstance(expected, Exception)
         n_equal += actual is not None
@@ -156,13 +156,13 @@ def test_operation_stops_or_has_the_bits_of_python(case):
 def find_refusal(case):
     """Return the reason why a case is left to Python; "compiled" if there is none."""
     cls, source = define_class(case)
-    program = Program([cls(0)], {"case": source})
-    batch = Batch(program)
-    with closing(batch.heap):
+    compiler = ClassCompiler([cls(0)], {"case": source})
+    compiled = CompiledObjects(compiler)
+    with closing(compiled.heap):
         try:
-            program.add_entries({"play": lambda: Callee(cls, "play").compile(program)})
-            table = batch.add_objects([cls(0)], GeneratorSwitch([]))
-            batch.make_stand_ins(cls, table, ["play"])[0].play()
+            compiler.add_entries({"play": lambda: Callee(cls, "play").compile(compiler)})
+            table = compiled.add_objects([cls(0)], GeneratorSwitch([]))
+            compiled.make_stand_ins(cls, table, ["play"])[0].play()
         except NotCompilable as refusal:
             return refusal.reason
         except Interruption as interruption:
@@ -179,19 +179,19 @@ def test_code_outside_the_subset_is_refused_with_the_reason(case):
 @pytest.mark.slow
 def test_objects_that_differ_from_the_example_are_refused():
     cls, source = define_class("len(v)")
-    program = Program([cls(0)], {"case": source})
-    program.add_entries({"play": lambda: Callee(cls, "play").compile(program)})
-    batch = Batch(program)
+    compiler = ClassCompiler([cls(0)], {"case": source})
+    compiler.add_entries({"play": lambda: Callee(cls, "play").compile(compiler)})
+    compiled = CompiledObjects(compiler)
     other = cls(0)
 
-    with closing(batch.heap), pytest.raises(NotCompilable, match="objects of several classes"):
-        batch.add_objects([cls(0), Unusual()], GeneratorSwitch([]))
+    with closing(compiled.heap), pytest.raises(NotCompilable, match="objects of several classes"):
+        compiled.add_objects([cls(0), Unusual()], GeneratorSwitch([]))
 
     for value in (np.ones(3, dtype=int), np.ones((3, 1)), [1.0], 1.0, None):
         other.v = value
-        batch = Batch(program)
-        with closing(batch.heap), pytest.raises(NotCompilable, match="give all replications one type"):
-            batch.add_objects([cls(0), other], GeneratorSwitch([]))
+        compiled = CompiledObjects(compiler)
+        with closing(compiled.heap), pytest.raises(NotCompilable, match="give all replications one type"):
+            compiled.add_objects([cls(0), other], GeneratorSwitch([]))
 
 
 def list_operations(case):

@@ -23,35 +23,35 @@ from ...plain.agent import PlainAgent
 from ...plain.binding import Method
 from ...plain.environment import PlainEnvironment
 from ...plain.learner import PlainLearners
+from ..class_compiler import ClassCompiler
 from ..kinds import FEEDBACK_FIELDS, NONE
-from ..program import Program
 from ..refusal import NotCompilable
-from .batch import LEARNER, Batch, Interruption
+from .compiled_objects import LEARNER, CompiledObjects, Interruption
 from .lane_loop import Inputs, LaneLoop, split_result
 from .mail import CompiledMail, compile_routes
 
-Entries = dict[Hashable, Callable[[], object]]  # see `Program.add_entries`
+Entries = dict[Hashable, Callable[[], object]]  # see `ClassCompiler.add_entries`
 Adapter = PlainAgent | PlainEnvironment | PlainLearners
 
 _NO_SWITCH = GeneratorSwitch([])
 
-_with_idle_learners: WeakSet[Program] = WeakSet()
+_with_idle_learners: WeakSet[ClassCompiler] = WeakSet()
 
 
 class CompiledAgent(PlainAgent):
     """Plays the compiled objects of a plain agent."""
 
-    def list_entries(self, program: Program) -> Entries:
+    def list_entries(self, compiler: ClassCompiler) -> Entries:
         """Choose the loops, and return the functions that compile their methods."""
-        self._program = program
+        self._compiler = compiler
         self._class = type(self._policies[0])
         self._loops = _find_loops(self._class, {"act": self._select, "update": self._learn}, self._problem)
-        return _list_entries(program, self._loops)
+        return _list_entries(compiler, self._loops)
 
-    def move_objects(self, batch: Batch) -> None:
+    def move_objects(self, compiled: CompiledObjects) -> None:
         """Replace the objects by compiled objects."""
-        self._table = batch.add_objects(self._policies, self._switch)
-        self._policies = batch.make_stand_ins(
+        self._table = compiled.add_objects(self._policies, self._switch)
+        self._policies = compiled.make_stand_ins(
             self._class, self._table, [self._select.name, self._learn.name, *self._hooks]
         )
         self._switch = _NO_SWITCH
@@ -67,7 +67,7 @@ class CompiledAgent(PlainAgent):
 
         self.context = context
         table = self._table if t is ROUND else self._table[self._lanes_to_ask(t, context)]
-        loop.launch(self._program, t, table, loop.gather(self._problem, t, context, self._arms), self._arms)
+        loop.launch(self._compiler, t, table, loop.gather(self._problem, t, context, self._arms), self._arms)
         return self._arms if t is ROUND else self._arms.copy()
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
@@ -76,34 +76,34 @@ class CompiledAgent(PlainAgent):
             super().update_some(t, action, feedback, seen)
             return
         inputs = loop.gather(self._problem, t, self.context, action, feedback)
-        loop.launch(self._program, t, self._table[seen[: self._used]], inputs)
+        loop.launch(self._compiler, t, self._table[seen[: self._used]], inputs)
 
 
 class CompiledEnvironment(PlainEnvironment):
     """Plays the compiled objects of a plain environment."""
 
-    def list_entries(self, program: Program) -> Entries:
+    def list_entries(self, compiler: ClassCompiler) -> Entries:
         """Choose the loops, and return the functions that compile their methods."""
         problem = self.problem
         if problem.absent or problem.graph_at or any(map(callable, (problem.info or {}).values())):
             raise NotCompilable("a function in its Problem is not compiled: pass values in the context or the Feedback")
 
-        self._program = program
+        self._compiler = compiler
         self._class = type(self._objects[0])
         names: list[str] = ["observe", "step", "outcomes"]
         methods = {name: self._calls[name] for name in names if name in self._calls}
         self._loops = _find_loops(self._class, methods, problem)
-        return _list_entries(program, self._loops)
+        return _list_entries(compiler, self._loops)
 
-    def move_objects(self, batch: Batch) -> None:
+    def move_objects(self, compiled: CompiledObjects) -> None:
         """Replace the objects by compiled objects."""
-        self._table = batch.add_objects(self._objects, self._switch)
+        self._table = compiled.add_objects(self._objects, self._switch)
         for instance in self._objects:
             info = getattr(getattr(instance, "problem", None), "info", None) or {}
-            if any(map(batch.heap.has_copied, info.values())):
+            if any(map(compiled.heap.has_copied, info.values())):
                 raise NotCompilable("a list or object that Problem.info shares is not compiled: share an array")
 
-        self._objects = batch.make_stand_ins(self._class, self._table, self._calls)
+        self._objects = compiled.make_stand_ins(self._class, self._table, self._calls)
         self._switch = _NO_SWITCH
         if "step" in self._loops and not self._returns_declared_fields():
             del self._loops["step"]
@@ -111,7 +111,7 @@ class CompiledEnvironment(PlainEnvironment):
     def _returns_declared_fields(self) -> bool:
         """Return whether the result of ``step`` is, part by part, the first fields of a batch's `Feedback`."""
         shapes = self._list_shapes()
-        parts = zip(FEEDBACK_FIELDS, split_result(self._loops["step"].compile(self._program), 2), strict=False)
+        parts = zip(FEEDBACK_FIELDS, split_result(self._loops["step"].compile(self._compiler), 2), strict=False)
         axes = {name: part.ndim for name, part in parts if part.kind != NONE}
         axes.setdefault("regret", len(shapes["regret"]))
         has_same_axes = axes == {name: len(shape) for name, shape in shapes.items()}
@@ -127,7 +127,7 @@ class CompiledEnvironment(PlainEnvironment):
         return partial(self._launch_step) if self.is_capturable() and has_plain_rounds else None
 
     def _launch_step(self, t: int, action: IntArray, reward: FloatArray, regret: FloatArray) -> None:
-        self._loops["step"].launch(self._program, t, self._table, Inputs(action), reward, regret)
+        self._loops["step"].launch(self._compiler, t, self._table, Inputs(action), reward, regret)
 
     def observe(self, t: int) -> FloatArray | None:
         """Return the contexts of a round."""
@@ -137,16 +137,16 @@ class CompiledEnvironment(PlainEnvironment):
         self._outcomes.clear()
         problem = self.problem
         if problem.context is None:
-            loop.launch(self._program, t, self._table, Inputs())
+            loop.launch(self._compiler, t, self._table, Inputs())
             return None
 
         shape = (problem.context.n_features, problem.n_arms)[: 1 + problem.context.per_arm]
         if problem.context_per_learner:
             contexts = np.empty((*shape, problem.n_learners or 1, len(self._table)))
-            loop.launch(self._program, t, self._table, Inputs(), np.moveaxis(contexts, -2, 0))
+            loop.launch(self._compiler, t, self._table, Inputs(), np.moveaxis(contexts, -2, 0))
         else:
             contexts = np.empty((*shape, len(self._table)))
-            loop.launch(self._program, t, self._table, Inputs(), contexts)
+            loop.launch(self._compiler, t, self._table, Inputs(), contexts)
         return contexts
 
     def step(self, t: int, action: IntArray) -> Feedback:
@@ -159,7 +159,7 @@ class CompiledEnvironment(PlainEnvironment):
         feedback = [np.zeros((*shape, len(self._table))) for shape in self._list_shapes().values()]
         if self.regret_unknown:
             feedback[1][(action >= 0) | (action.ndim > 1)] = np.nan
-        loop.launch(self._program, t, self._table, Inputs(action, reward), *feedback)
+        loop.launch(self._compiler, t, self._table, Inputs(action, reward), *feedback)
         return Feedback(*feedback)
 
     def _draw_outcomes(self, t: int) -> FloatArray:
@@ -167,16 +167,16 @@ class CompiledEnvironment(PlainEnvironment):
             return super()._draw_outcomes(t)
 
         outcomes = np.empty((2, self.problem.n_arms, len(self._table)))
-        loop.launch(self._program, t, self._table, Inputs(), *outcomes)
+        loop.launch(self._compiler, t, self._table, Inputs(), *outcomes)
         return outcomes
 
 
 class CompiledPopulation(PlainLearners):
     """Plays the compiled objects of a plain learner, and of its server."""
 
-    def list_entries(self, program: Program) -> Entries:
+    def list_entries(self, compiler: ClassCompiler) -> Entries:
         """Choose the loops, and return the functions that compile their methods."""
-        self._program = program
+        self._compiler = compiler
         self._class = type(self._learners[0, 0])
         methods = {"act": self._select, "update": self._learn}
         if self._inbox.is_delayed or self._observes_only_reward:
@@ -187,27 +187,27 @@ class CompiledPopulation(PlainLearners):
         if self._servers:
             server_class = type(self._servers[self._n_learners, 0])
             self._ends = [(self._class, server_class), (server_class, self._class)]
-        return _list_entries(program, self._loops) | {tuple(self._ends): partial(compile_routes, program, self._ends)}
+        return _list_entries(compiler, self._loops) | {tuple(self._ends): partial(compile_routes, compiler, self._ends)}
 
-    def move_objects(self, batch: Batch) -> None:
+    def move_objects(self, compiled: CompiledObjects) -> None:
         """Replace the objects by compiled objects."""
-        learners = self._table = batch.add_objects(list(self._learners.values()), _NO_SWITCH, self._n_learners)
+        learners = self._table = compiled.add_objects(list(self._learners.values()), _NO_SWITCH, self._n_learners)
         names = ["act", "update", *self._hooks, *["send"] * self._sends]
-        self._learners = dict(zip(self._learners, batch.make_stand_ins(self._class, learners, names), strict=True))
+        self._learners = dict(zip(self._learners, compiled.make_stand_ins(self._class, learners, names), strict=True))
 
-        routes = self._program.build_once(compile_routes, tuple(self._ends))
+        routes = self._compiler.build_once(compile_routes, tuple(self._ends))
         self._mails = []
         if self._mail is not None and self._servers:
-            servers = batch.add_objects(list(self._servers.values()), _NO_SWITCH)
+            servers = compiled.add_objects(list(self._servers.values()), _NO_SWITCH)
             servers[:, LEARNER] = self._n_learners
-            self._mails.append(CompiledMail(batch, routes[0], self._mail, learners, servers))
-            self._mails.append(CompiledMail(batch, routes[1], self._replies, servers, learners))
+            self._mails.append(CompiledMail(compiled, routes[0], self._mail, learners, servers))
+            self._mails.append(CompiledMail(compiled, routes[1], self._replies, servers, learners))
         elif self._mail is not None and routes:
-            self._mails.append(CompiledMail(batch, routes[0], self._mail, learners, learners))
+            self._mails.append(CompiledMail(compiled, routes[0], self._mail, learners, learners))
 
     def is_capturable(self) -> bool:
         """Return whether a round needs Python only for the network."""
-        all_play = self._problem.arriving_learner is None and self._program not in _with_idle_learners
+        all_play = self._problem.arriving_learner is None and self._compiler not in _with_idle_learners
         return len(self._loops) == 2 and all_play and self._sends == bool(self._mails) and self._hooks.keys() <= {"log"}
 
     def act(self, t: int, context: Any = None) -> IntArray:
@@ -217,14 +217,14 @@ class CompiledPopulation(PlainLearners):
 
         self._begin_round(t, context)
         inputs = loop.gather(self._problem, t, context, self._action)
-        loop.launch(self._program, t, self._select_players(t), inputs, self._action, by_learner=True)
+        loop.launch(self._compiler, t, self._select_players(t), inputs, self._action, by_learner=True)
         if t is ROUND:
             interpret_if(partial(_has_idle_learner, self._action), self._restart_in_python_loop)
         return self._action
 
     def _restart_in_python_loop(self) -> None:
         """Leave the compiled loop, whose rewards are only for learners that play. The methods stay compiled."""
-        _with_idle_learners.add(self._program)
+        _with_idle_learners.add(self._compiler)
         raise Interruption
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
@@ -234,7 +234,7 @@ class CompiledPopulation(PlainLearners):
             return
 
         inputs = loop.gather(self._problem, t, self._context, action, feedback)
-        loop.launch(self._program, t, self._select_players(t), inputs, by_learner=True)
+        loop.launch(self._compiler, t, self._select_players(t), inputs, by_learner=True)
         if self._sends:
             self._exchange_messages(t)
 
@@ -278,5 +278,5 @@ def _find_loops(cls: type, methods: Mapping[str, Method], problem: Problem) -> d
     return {part: loop for part, method in methods.items() if (loop := LaneLoop.of(cls, method, problem))}
 
 
-def _list_entries(program: Program, loops: Mapping[str, LaneLoop]) -> Entries:
-    return {loop: partial(loop.compile, program) for loop in loops.values()}
+def _list_entries(compiler: ClassCompiler, loops: Mapping[str, LaneLoop]) -> Entries:
+    return {loop: partial(loop.compile, compiler) for loop in loops.values()}

@@ -21,11 +21,11 @@ from ....registry import Entry
 from ...cell import Cell
 from ...plain.adapter_list import collect_adapters
 from ...playing.loop import MIN_LANES
+from ..class_compiler import ClassCompiler
 from ..option import list_compiled
-from ..program import Program
 from ..refusal import NotCompilable
 from .adapters import Adapter, convert_adapter, list_objects
-from .batch import Batch, Interruption
+from .compiled_objects import CompiledObjects, Interruption
 
 Log = dict[str, Any]
 Play = Callable[..., Log]
@@ -36,7 +36,7 @@ _PILOT_ROUNDS = 200
 _PILOT_CHECKPOINTS = 10
 _MAX_PLAYERS = 256  # the cells whose pilots a process remembers
 
-_lock = threading.RLock()  # cells share programs, whose layouts must not change under a running batch
+_lock = threading.RLock()  # cells share compilers, whose layouts must not change under a running batch
 _players: dict[Hashable, CellPlayer] = {}
 
 
@@ -64,7 +64,7 @@ class CellPlayer:
 
     def __init__(self, entries: Sequence[Entry], in_python: Play, compiled: Play) -> None:
         self._entries = {entry.target: entry for entry in entries}
-        self._programs: dict[type, Program] = {}
+        self._compilers: dict[type, ClassCompiler] = {}
         self._refusals: dict[type, NotCompilable] = {}
 
         at_start: list[Any] = []
@@ -80,7 +80,7 @@ class CellPlayer:
 
     def is_current(self) -> bool:
         """Return whether the code and the globals are those of the pilot."""
-        return all(program.is_current() for program in self._programs.values())
+        return all(compiler.is_current() for compiler in self._compilers.values())
 
     def play(self, play: Play, first: int, is_trial: bool) -> Log:
         """Play a batch. Say why a class has played in Python: in the first batch, or in the batch that finds out."""
@@ -113,42 +113,42 @@ class CellPlayer:
         return log
 
     def _try_to_play(self, play: Play, classes: list[type], played: Mapping[type, list[object]]) -> Log:
-        batches: dict[type, Batch] = {}
+        compiled_objects: dict[type, CompiledObjects] = {}
 
         def compile_objects() -> None:
             for cls in classes:
                 self._suspects = [cls]
-                if cls not in self._programs:
-                    self._programs[cls] = self._find_program(cls, [*_list_objects_of(cls, adapters), *played[cls]])
+                if cls not in self._compilers:
+                    self._compilers[cls] = self._find_compiler(cls, [*_list_objects_of(cls, adapters), *played[cls]])
                 converted = [convert_adapter(adapter) for adapter in adapters if type(adapter) is cls]
                 for adapter in converted:
-                    self._programs[cls].add_entries(adapter.list_entries(self._programs[cls]))
+                    self._compilers[cls].add_entries(adapter.list_entries(self._compilers[cls]))
 
-                batches[cls] = Batch(self._programs[cls])
-                heaps.enter_context(closing(batches[cls].heap))
+                compiled_objects[cls] = CompiledObjects(self._compilers[cls])
+                heaps.enter_context(closing(compiled_objects[cls].heap))
                 for adapter in converted:
-                    adapter.move_objects(batches[cls])
+                    adapter.move_objects(compiled_objects[cls])
             self._suspects = classes
 
         with _lock, collect_adapters() as adapters, ExitStack() as heaps:
             log = play(on_built=compile_objects)
-            for cls, batch in batches.items():
+            for cls, objects in compiled_objects.items():
                 self._suspects = [cls]
-                batch.check_shared_state()
-                if name := batch.find_difference(played.get(cls, [])):
+                objects.check_shared_state()
+                if name := objects.find_difference(played.get(cls, [])):
                     raise NotCompilable(_describe_difference(f"self.{name}"))
         return log
 
-    def _find_program(self, cls: type, examples: list[object]) -> Program:
-        """Return the program of another cell if that program fits, and else a new program."""
-        known = {player._programs[cls] for player in list(_players.values()) if cls in player._programs}
-        fitting = (program for program in known if program.is_current() and program.fits(examples))
-        return next(fitting, None) or Program(examples, dict(self._entries[cls].sources))
+    def _find_compiler(self, cls: type, examples: list[object]) -> ClassCompiler:
+        """Return the compiler of another cell if that compiler fits, and else a new compiler."""
+        known = {player._compilers[cls] for player in list(_players.values()) if cls in player._compilers}
+        fitting = (compiler for compiler in known if compiler.is_current() and compiler.fits(examples))
+        return next(fitting, None) or ClassCompiler(examples, dict(self._entries[cls].sources))
 
     def _blame(self, error: BaseException) -> None:
         """Refuse the class whose code has stopped; if that is not known, all classes."""
-        stops = {cls: stop for cls, program in self._programs.items() if (stop := program.take_stop())}
-        culprits = [cls for cls in self._suspects if cls in stops or self._programs.get(cls, cls) in error.args]
+        stops = {cls: stop for cls, compiler in self._compilers.items() if (stop := compiler.take_stop())}
+        culprits = [cls for cls in self._suspects if cls in stops or self._compilers.get(cls, cls) in error.args]
         while error.__cause__ is not None and not isinstance(error, NotCompilable):
             error = error.__cause__
 

@@ -17,15 +17,15 @@ from ....protocol import Feedback, Problem
 from ...lanes import list_extras
 from ...plain.arguments import CONTEXT_ROLES, is_returned
 from ...plain.binding import Method
+from ..class_compiler import ClassCompiler
 from ..kinds import FEEDBACK, FLOAT, INT, NONE, Kind, describe, make_array_kind
 from ..memory import get_shape
-from ..program import Program
 from ..refusal import NotCompilable, locate_refusals
 from ..rules.arrays import as_numeric, assign, copy_in_c_order, transpose
 from ..rules.indexing import wrap_index
 from ..subset import apply, unwrap
 from ..terms import NOTHING, Term, call, convert, in_order, make_intrinsic, require_equal, split, untag
-from .batch import LANE, LEARNER, RECORD, SCOPE, Callee
+from .compiled_objects import LANE, LEARNER, RECORD, SCOPE, Callee
 
 
 class Inputs(NamedTuple):
@@ -75,9 +75,9 @@ class LaneLoop(NamedTuple):
             kinds["chosen_features"] = make_array_kind(FLOAT, 1)
         return kinds | dict.fromkeys(self.unfilled, NONE)
 
-    def compile(self, program: Program) -> Term:
+    def compile(self, compiler: ClassCompiler) -> Term:
         """Compile the method, and return a term with the kind of its result."""
-        return self.callee.compile(program, *map(self._list_kinds().get, self.roles))
+        return self.callee.compile(compiler, *map(self._list_kinds().get, self.roles))
 
     def gather(
         self, problem: Problem, t: int, context: Any, action: IntArray, feedback: Feedback | None = None
@@ -103,19 +103,19 @@ class LaneLoop(NamedTuple):
         return Inputs(action, feedback.reward, context, absent, revealed)
 
     def launch(
-        self, program: Program, t: int, table: IntArray, inputs: Inputs, *outputs: Any, by_learner: bool = False
+        self, compiler: ClassCompiler, t: int, table: IntArray, inputs: Inputs, *outputs: Any, by_learner: bool = False
     ) -> None:
         """Call the method of the objects in a table, except for those whose single arm is -1.
 
         Args:
-            program: The program of the objects.
+            compiler: The compiler of the objects.
             t: The round.
-            table: The objects: see `Batch.add_objects`.
+            table: The objects: see `CompiledObjects.add_objects`.
             inputs: The arrays of the round.
             outputs: An array for each part of the method's result.
             by_learner: Whether the objects are learners, whose outputs are (N, B).
         """
-        launch(program.build_once(_build_kernel, self, by_learner), t, table, tuple(inputs), outputs)
+        launch(compiler.build_once(_build_kernel, self, by_learner), t, table, tuple(inputs), outputs)
 
 
 def split_result(result: Term, n_outputs: int) -> list[Term]:
@@ -128,7 +128,7 @@ def split_result(result: Term, n_outputs: int) -> list[Term]:
     return [result]
 
 
-def _build_kernel(program: Program, loop: LaneLoop, by_learner: bool) -> Callable[..., None]:
+def _build_kernel(compiler: ClassCompiler, loop: LaneLoop, by_learner: bool) -> Callable[..., None]:
     @make_intrinsic
     def is_idle(learner: Term, lane: Term, inputs: Term) -> Term:
         action = Inputs(*split(inputs)).action
@@ -140,11 +140,11 @@ def _build_kernel(program: Program, loop: LaneLoop, by_learner: bool) -> Callabl
     def call_method(scope: Term, record: Term, learner: Term, lane: Term, t: Term, inputs: Term, outputs: Term) -> Term:
         position = _Position(learner, lane)
         arguments = position.cut_arguments(loop, t, Inputs(*split(inputs)))
-        result = loop.callee.call(program, scope, record, *arguments)
+        result = loop.callee.call(compiler, scope, record, *arguments)
         targets = split(outputs)
         parts = zip(targets, split_result(result, len(targets)), strict=False)
         writes = [position.put(target, part, target.ndim - 1 - by_learner) for target, part in parts]
-        return in_order(result, *writes, program.leave())
+        return in_order(result, *writes, compiler.leave())
 
     def call_all_objects(t: int, table: IntArray, inputs: tuple[Any, ...], outputs: tuple[Any, ...]) -> None:
         for i in range(len(table)):

@@ -15,9 +15,9 @@ from ....numerics.capture import interpret_if
 from ....numerics.kernels import kernel
 from ...plain.learner import LocalView
 from ...plain.mail import Mail
+from ..class_compiler import ClassCompiler
 from ..kinds import ARM, BOOL, INT, NONE, UNKNOWN, Kind, describe, join, strip_none
 from ..memory import load, measure, store
-from ..program import Program
 from ..refusal import NotCompilable, locate_refusals
 from ..rules.arrays import copy_in_c_order, count_items
 from ..subset import listed
@@ -34,7 +34,7 @@ from ..terms import (
     tag,
     untag,
 )
-from .batch import LANE, LEARNER, RECORD, SCOPE, Batch, Callee
+from .compiled_objects import LANE, LEARNER, RECORD, SCOPE, Callee, CompiledObjects
 
 _LINK, _SENDER, _RECEIVER = range(3)  # the columns of a table of links
 
@@ -47,13 +47,13 @@ class Route(NamedTuple):
     message: Kind
 
 
-def compile_routes(program: Program, ends: Sequence[tuple[type, type]]) -> list[Route]:
+def compile_routes(compiler: ClassCompiler, ends: Sequence[tuple[type, type]]) -> list[Route]:
     """Compile ``send`` and ``receive`` for pairs of a sender's and a receiver's class.
 
     In Python, an arm that a learner passes on still costs the bits of an arm. So an arm arrives as a plain int only if
     no message has a plain int that could be this arm.
     """
-    sent = [_find_message_kind(Callee(sender, "send").compile(program, INT).kind) for sender, _ in ends]
+    sent = [_find_message_kind(Callee(sender, "send").compile(compiler, INT).kind) for sender, _ in ends]
     keeps_arms = any(_contains(kind, INT) for kind in sent)
 
     routes = []
@@ -61,7 +61,7 @@ def compile_routes(program: Program, ends: Sequence[tuple[type, type]]) -> list[
         if kind != UNKNOWN:
             with locate_refusals(getattr(sender, "send", None)):
                 kind = _copy_message(make_placeholder(kind), keeps_arms).kind
-            Callee(receiver, "receive").compile(program, INT, INT, kind)
+            Callee(receiver, "receive").compile(compiler, INT, INT, kind)
         routes.append(Route(sender, receiver, kind))
     return routes
 
@@ -70,17 +70,19 @@ class CompiledMail:
     """Carries messages over the links of a `Mail`, in the same order.
 
     Args:
-        batch: The batch of the objects.
+        compiled: The compiled objects of the batch.
         route: The classes and the kind of their messages.
         mail: The links.
         senders: The table of the objects that send.
         receivers: The table of the objects that receive.
     """
 
-    def __init__(self, batch: Batch, route: Route, mail: Mail, senders: IntArray, receivers: IntArray) -> None:
+    def __init__(
+        self, compiled: CompiledObjects, route: Route, mail: Mail, senders: IntArray, receivers: IntArray
+    ) -> None:
         network = mail.network
         self._mail = mail
-        self._send, self._deliver = batch.program.build_once(_build_kernels, route)
+        self._send, self._deliver = compiled.compiler.build_once(_build_kernels, route)
         self._senders = senders
         self._receivers = np.zeros((network.n_learners + 1, network.messages.shape[1], 2), dtype=np.int64)
         self._receivers[receivers[:, LEARNER], receivers[:, LANE]] = receivers[:, [SCOPE, RECORD]]
@@ -95,7 +97,7 @@ class CompiledMail:
         # A queue for each round in which messages are under way; that of round t has the number t mod their count.
         queue_kind = types.Optional(_make_queue_kind(route))
         n_queues = network.delay + 1
-        self._queues = batch.heap.allocate(queue_kind, n_queues) + measure(queue_kind) * np.arange(n_queues)
+        self._queues = compiled.heap.allocate(queue_kind, n_queues) + measure(queue_kind) * np.arange(n_queues)
 
     def exchange(self, t: int) -> None:
         """Collect the messages of round t, and deliver those that are due. Python runs only if there are any."""
@@ -111,14 +113,14 @@ class CompiledMail:
             self._deliver(t, self._receivers, self._links, self._queues, self._arrives.pop(t))
 
 
-def _build_kernels(program: Program, route: Route) -> tuple[Callable[..., bool], Callable[..., None]]:
+def _build_kernels(compiler: ClassCompiler, route: Route) -> tuple[Callable[..., bool], Callable[..., None]]:
     queue_kind = _make_queue_kind(route)
     slot_kind = types.Optional(queue_kind)
 
     @make_intrinsic
     def send(scope: Term, record: Term, t: Term) -> Term:
-        outgoing = Callee(route.sender, "send").call(program, scope, record, t)
-        return in_order(outgoing, program.leave(), convert(outgoing, join([outgoing.kind, types.Optional(UNKNOWN)])))
+        outgoing = Callee(route.sender, "send").call(compiler, scope, record, t)
+        return in_order(outgoing, compiler.leave(), convert(outgoing, join([outgoing.kind, types.Optional(UNKNOWN)])))
 
     @make_intrinsic
     def address(outgoing: Term, *neighbours: Term) -> Term:
@@ -134,7 +136,7 @@ def _build_kernels(program: Program, route: Route) -> tuple[Callable[..., bool],
 
     @make_intrinsic
     def receive(*arguments: Term) -> Term:
-        return in_order(Callee(route.receiver, "receive").call(program, *arguments), program.leave())
+        return in_order(Callee(route.receiver, "receive").call(compiler, *arguments), compiler.leave())
 
     def send_all(
         t: int, arm_bits: int, senders: IntArray, links: IntArray, starts: IntArray, queues: IntArray, sizes: IntArray,

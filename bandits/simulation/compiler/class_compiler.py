@@ -1,4 +1,4 @@
-"""A program: the compiled methods of a plain class, with all the functions that they call."""
+"""The compiler of one plain class: its methods as machine code, with all the functions that they call."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ class Scope:
         vars(self).update(values)
 
 
-class Program:
+class ClassCompiler:
     """Compiles functions on demand, for the kinds of their arguments.
 
     Args:
@@ -156,7 +156,7 @@ class Program:
         return call(store, as_address(self._running.ctypes.data), INT, number)
 
     def take_stop(self) -> Location | None:
-        """Return the line at which this program's code has stopped since the last call, if it has."""
+        """Return the line at which this compiler's code has stopped since the last call, if it has."""
         location = self._locations[int(self._running[0])]
         self._running[0] = 0
         return location

@@ -15,10 +15,10 @@ from ....numerics.arrays import IntArray
 from ....numerics.global_generators import GeneratorSwitch
 from ....numerics.kernels import kernel
 from ....protocol import Feedback
+from ..class_compiler import NUMPY_GENERATOR, PYTHON_GENERATOR, ClassCompiler, Scope
 from ..heap import Heap, make_reader
 from ..kinds import BOOL, FEEDBACK, OBJECT, Kind, list_parts
 from ..memory import load, store
-from ..program import NUMPY_GENERATOR, PYTHON_GENERATOR, Program, Scope
 from ..records import SIMPLE_KINDS
 from ..refusal import NotCompilable, locate_refusals
 from ..rules.samplers import take_spare
@@ -32,7 +32,7 @@ SCOPE, RECORD, LEARNER, LANE = range(4)
 class Interruption(BaseException):
     """Ends the play of a batch, past any code that handles a user's errors.
 
-    The argument is the program that has failed. Without a cause, the batch only restarts.
+    The argument is the compiler that has failed. Without a cause, the batch only restarts.
     """
 
 
@@ -43,34 +43,34 @@ class Callee(NamedTuple):
     name: str
     keywords: tuple[str, ...] = ()
 
-    def call(self, program: Program, scope: Term, record: Term, *arguments: Term) -> Term:
+    def call(self, compiler: ClassCompiler, scope: Term, record: Term, *arguments: Term) -> Term:
         """Return the engine's call of the method, from the addresses of a scope and of an object's record."""
-        scope = tag(scope, OBJECT, program.scope_kind.detail)
-        owner = tag(record, OBJECT, program.records.find_object_kind(self.cls).detail)
+        scope = tag(scope, OBJECT, compiler.scope_kind.detail)
+        owner = tag(record, OBJECT, compiler.records.find_object_kind(self.cls).detail)
         n_positional = len(arguments) - len(self.keywords)
         named = dict(zip(self.keywords, arguments[n_positional:], strict=True))
         with locate_refusals(getattr(self.cls, self.name, None)):
-            result = program.call_method(self.name, None, scope, owner, *arguments[:n_positional], **named)
+            result = compiler.call_method(self.name, None, scope, owner, *arguments[:n_positional], **named)
 
-        if generator := program.find_scope_field(NUMPY_GENERATOR):  # a `GeneratorSwitch` drops the spare, too
+        if generator := compiler.find_scope_field(NUMPY_GENERATOR):  # a `GeneratorSwitch` drops the spare, too
             return in_order(call(take_spare, untag(generator.read(scope))), result)
         return result
 
-    def compile(self, program: Program, *kinds: Kind) -> Term:
+    def compile(self, compiler: ClassCompiler, *kinds: Kind) -> Term:
         """Compile the method for arguments of these kinds, and return a term with the kind of its result."""
-        return self.call(program, ZERO, ZERO, *map(make_placeholder, kinds))
+        return self.call(compiler, ZERO, ZERO, *map(make_placeholder, kinds))
 
 
-class Batch:
+class CompiledObjects:
     """The objects of one registered class in one batch.
 
     Args:
-        program: The class's program, with the methods that are known to be needed.
+        compiler: The class's compiler, with the methods that are known to be needed.
     """
 
-    def __init__(self, program: Program) -> None:
-        self.program = program
-        self.heap = Heap(program.records)
+    def __init__(self, compiler: ClassCompiler) -> None:
+        self.compiler = compiler
+        self.heap = Heap(compiler.records)
         self._records: list[int] = []
         self._scope: tuple[int, Scope] | None = None
         self._frames: dict[Hashable, _Frame] = {}
@@ -89,11 +89,11 @@ class Batch:
         return table
 
     def _make_scopes(self, count: int, switch: GeneratorSwitch) -> list[Scope]:
-        if not any(map(self.program.find_scope_field, (NUMPY_GENERATOR, PYTHON_GENERATOR))):
-            return [Scope(self.program.shared)] * count
+        if not any(map(self.compiler.find_scope_field, (NUMPY_GENERATOR, PYTHON_GENERATOR))):
+            return [Scope(self.compiler.shared)] * count
         if not switch.is_needed:
             raise NotCompilable("np.random and random are not compiled beside a generator of its own: draw from that")
-        scopes = (Scope(self.program.shared | _copy_global_generators()) for _ in range(count))
+        scopes = (Scope(self.compiler.shared | _copy_global_generators()) for _ in range(count))
         return switch.collect(range(count), scopes)
 
     def make_stand_ins(self, cls: type, table: IntArray, names: Iterable[str]) -> list[Any]:
@@ -113,7 +113,7 @@ class Batch:
             frame.enter(scope, record, frame.addresses)
             return frame.read_result()
         except Exception as error:
-            raise Interruption(self.program) from error
+            raise Interruption(self.compiler) from error
 
     def _sketch(self, argument: Any) -> object:
         """Return a key that decides the kind of an argument, and is quicker to find."""
@@ -124,25 +124,25 @@ class Batch:
             return argument.dtype, argument.ndim
         if cls is dict and all(type(key) is str for key in argument):
             return *argument, *map(self._sketch, argument.values())
-        return self.program.records.find_kind([argument])
+        return self.compiler.records.find_kind([argument])
 
     def _make_frame(self, callee: Callee, arguments: Sequence[object]) -> _Frame:
-        program = self.program
-        kinds = tuple(program.records.find_kind([argument]) for argument in arguments)
-        if program.add_entries({(callee, kinds): partial(callee.compile, program, *kinds)}):
+        compiler = self.compiler
+        kinds = tuple(compiler.records.find_kind([argument]) for argument in arguments)
+        if compiler.add_entries({(callee, kinds): partial(callee.compile, compiler, *kinds)}):
             raise Interruption  # the records of this batch lack a field
 
-        result_kind = callee.compile(program, *kinds).kind
+        result_kind = callee.compile(compiler, *kinds).kind
         addresses = tuple(self.heap.allocate(kind, 1) for kind in (*kinds, result_kind))
         writers = list(map(self.heap.make_writer, addresses, kinds))
-        enter = program.build_once(_build_single_call, callee, kinds)
+        enter = compiler.build_once(_build_single_call, callee, kinds)
         return _Frame(enter, addresses, writers, make_reader(addresses[-1], result_kind))
 
     def check_shared_state(self) -> None:
         """Refuse a play in which compiled code and Python have worked on two copies of a list, dict or object."""
         if self._scope is not None and (name := self.heap.find_difference(*self._scope)):
             raise NotCompilable(f"changing the global {name.split()[0]} is not compiled: keep it in self")
-        if self.heap.has_outside_change() or not self.program.is_current():
+        if self.heap.has_outside_change() or not self.compiler.is_current():
             raise NotCompilable("a value that other code changes during a run is not compiled: share it in an array")
 
     def find_difference(self, objects: Sequence[object]) -> str | None:
@@ -179,12 +179,12 @@ def _make_stand_in_method(cls: type, name: str) -> Callable[..., object]:
     return call_compiled
 
 
-def _build_single_call(program: Program, callee: Callee, kinds: tuple[Kind, ...]) -> Callable[..., None]:
+def _build_single_call(compiler: ClassCompiler, callee: Callee, kinds: tuple[Kind, ...]) -> Callable[..., None]:
     @make_intrinsic
     def call_method(scope: Term, record: Term, addresses: Term) -> Term:
         *sources, target = split(addresses)
-        result = callee.call(program, scope, record, *map(partial(call, load), sources, kinds))
-        return in_order(call(store, target, result.kind, result), program.leave())
+        result = callee.call(compiler, scope, record, *map(partial(call, load), sources, kinds))
+        return in_order(call(store, target, result.kind, result), compiler.leave())
 
     def call_one_object(scope: int, record: int, addresses: tuple[int, ...]) -> None:
         call_method((scope, record, addresses))
