@@ -24,7 +24,7 @@ from ..simulation.cell import Cell
 from ..simulation.declaring.values import format_parameters
 from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec, compute_key
-from .run import Run
+from .run import Run, open_own_folder
 from .update import Request, check_updatable, update
 
 _TUNING_SEED_BIT = 2**63  # flipped in the seed; seed + 1 would tune on the reported data of the user's next seed
@@ -148,6 +148,7 @@ def tune_and_run(study: Experiment, tuning: Tuning, out: str | Path | None, requ
         ],
     }
 
+    open_own_folder(tuning_run)  # the study's folder may have been replaced, along with the tuning in it
     run = update(study.replace(agents=best_settings), folder.place, request, tuning=record)
     return replace(run, wall_s=run.wall_s + tuning_run.wall_s)
 

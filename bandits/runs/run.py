@@ -54,6 +54,7 @@ class Run:
         lost: If the run was stopped by the loss of its Ray cluster, the reason; else None.
         kept: Keys of the cells that an update found complete and up to date.
         tunes: For a tuning run that failed or was interrupted, the folder of the run being tuned; else None.
+        id: The entry ``id`` of run.json, which tells this run from a later run in the same folder.
     """
 
     place: str
@@ -65,6 +66,19 @@ class Run:
     lost: str | None = None
     kept: Sequence[str] = ()
     tunes: str | None = None
+    id: str | None = None
+
+
+def open_own_folder(run: Run) -> RunFolder:
+    """Open the folder of a run for a further step, such as more replications. No lock is held between the steps.
+
+    Raises:
+        StoreError: The folder was removed, or holds another run by now.
+    """
+    folder = RunFolder(run.place)
+    if not folder.is_run() or folder.facts().get("id") != run.id:
+        raise folder.make_removed_error()
+    return folder
 
 
 def start(
@@ -252,7 +266,7 @@ def extend(
     """
     settings = settings or Settings()
     progress = progress or bars_on_terminal()
-    folder, metadata, experiment = reopen(run.place, progress)
+    folder, metadata, experiment = reopen(open_own_folder(run).place, progress)
     selected_cells: Any = [cell for cell in run.cells if cell.key in replications]
     extended_cells = [replace(cell, replications=replications[cell.key]) for cell in selected_cells]
 
@@ -318,7 +332,7 @@ class RunWriter:
                 with folder.locked():
                     folder.write_cells(split.table)
                     folder.write_facts(metadata)
-            return Run(folder.place, cells, [], False, 0.0)
+            return Run(folder.place, cells, [], False, 0.0, id=metadata.get("id"))
 
         with folder.locked() as has_lock:
             if has_lock:  # otherwise the files may belong to another writer
@@ -403,6 +417,7 @@ class RunWriter:
             metadata["wall_s"],
             outcome.waiting,
             outcome.lost,
+            id=metadata.get("id"),
         )
 
     def _record_outcome(self, outcome: Outcome, started_at: float) -> None:

@@ -23,7 +23,6 @@ from ..analysis.results.pairs import pair_differences
 from ..analysis.statistics.intervals import check_level
 from ..analysis.statistics.sequential import LEAST_REPLICATIONS, Verdict, judge, looks_up_to
 from ..errors import BadParameter, RunFolderError
-from ..io.store.run_folder import RunFolder
 from ..numerics.streams import Streams
 from ..protocol import Traits
 from ..scheduler.progress import Progress, SilentProgress
@@ -31,7 +30,7 @@ from ..scheduler.settings import Settings
 from ..simulation.experiment import Experiment
 from ..text.wording import count
 from .declarations import reopen
-from .run import Run, resume, start
+from .run import Run, open_own_folder, resume, start
 
 __all__ = ["StoppingRule", "continue_until_separated", "start_until_separated"]
 
@@ -96,7 +95,7 @@ def start_until_separated(
     rule = _fit_rule(rule, experiment)
     started_at = time.monotonic()
     run = start(experiment.replace(replications=rule.first), out, settings, progress(), batch)
-    _record_looks(run.place, rule, [])
+    _record_looks(run, rule, [])
     return _run_remaining_looks(run, rule, settings, progress, batch, started_at)
 
 
@@ -142,7 +141,7 @@ def continue_until_separated(
         rule = _fit_rule(StoppingRule.of(experiment.replications, most, alpha, margin), experiment)
 
     run = resume(place, settings, progress(), batch, max(rule.first, experiment.replications))
-    _record_looks(run.place, rule, looks)
+    _record_looks(run, rule, looks)
     return _run_remaining_looks(run, rule, settings, progress, batch, started_at)
 
 
@@ -164,17 +163,17 @@ def _run_remaining_looks(
         batch: Replications per batch.
         started_at: Monotonic time from which the wall time counts.
     """
-    looks = RunFolder.open(run.place).facts()["sequential"]["looks"]
+    looks = open_own_folder(run).facts()["sequential"]["looks"]
     for n in looks_up_to(rule.first, max([rule.most, *looks])):
         if n in looks[:-1]:  # the last recorded look is judged again: it may have settled everything
             continue
         if n not in looks:
             if not (run.failures or run.interrupted) and n > max(cell.replications for cell in run.cells):
-                run = resume(run.place, settings, progress(), batch, n)
+                run = resume(open_own_folder(run).place, settings, progress(), batch, n)
             if run.failures or run.interrupted:
                 break
             looks = [*looks, n]
-            _record_looks(run.place, rule, looks)
+            _record_looks(run, rule, looks)
 
         pairs, differences = pair_differences(load_regret(run.place), rule.column, looks[-1])
         verdicts = judge(differences, looks, rule.alpha, rule.margin)
@@ -183,7 +182,7 @@ def _run_remaining_looks(
         if all(verdict.state != "open" for verdict in verdicts):
             break
 
-    _record_looks(run.place, rule, looks, is_finished=True)
+    _record_looks(run, rule, looks, is_finished=True)
     return replace(run, wall_s=time.monotonic() - started_at)
 
 
@@ -220,9 +219,9 @@ def _fit_rule(rule: StoppingRule, experiment: Experiment) -> StoppingRule:
     return replace(rule, column="samples" if all_stop else "regret")
 
 
-def _record_looks(path: str, rule: StoppingRule, looks: Sequence[int], *, is_finished: bool = False) -> None:
+def _record_looks(run: Run, rule: StoppingRule, looks: Sequence[int], *, is_finished: bool = False) -> None:
     """Write the looks to run.json. The status stays "running" until ``is_finished`` is true."""
-    folder = RunFolder.open(path)
+    folder = open_own_folder(run)
     metadata: dict[str, Any] = folder.facts()
     if metadata["status"] in ("running", "complete"):
         metadata["status"] = "complete" if is_finished else "running"

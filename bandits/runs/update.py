@@ -129,6 +129,7 @@ def update(experiment: Declaration, out: str | Path | None, request: Request, **
         check_room([job.cell for job in jobs if difference.count_missing(job)], settings, out)
         summary = _summarise_update(jobs, difference, _find_successors(folder, experiment, plan, difference))
 
+        folder.check_ownership()  # the archives have no lock of their own
         if request.rerun:
             for old_archive, archive_metadata in iter_archives(folder):
                 old_archive.write_facts(mark_for_rerun(archive_metadata, request.rerun))

@@ -14,6 +14,7 @@ from bandits import Experiment, agent, environment, load
 from bandits.errors import RunFolderError, StoreError
 from bandits.io.store.run_folder import RunFolder
 from bandits.runs import resume, start, verify
+from bandits.runs.run import extend
 from bandits.scheduler import task_queue
 from bandits.scheduler.progress import SilentProgress
 from bandits.scheduler.settings import Settings
@@ -157,6 +158,45 @@ def no_locks(monkeypatch):
         raise OSError(95, "Operation not supported")
 
     monkeypatch.setattr(fcntl, "flock", refuse)
+
+
+@pytest.mark.parametrize("has_locks", [True, False])
+@pytest.mark.parametrize("clear", [shutil.rmtree, lambda path: path.rename(path.with_name("old"))], ids=["rm", "mv"])
+def test_run_writes_nothing_into_the_folder_that_has_replaced_its_own(tmp_path, request, has_locks, clear):
+    if not has_locks:
+        request.getfixturevalue("no_locks")
+    path = tmp_path / "r"
+    second_run = {}
+
+    def start_again():
+        clear(path)
+        start(TINY.replace(replications=2), path, SERIAL)
+        second_run.update(read_files(path))
+
+    with pytest.raises(StoreError, match="has stopped"):
+        start(TINY, path, SERIAL, AfterFirstPart(start_again))
+
+    assert read_files(path) == second_run
+
+
+def test_later_steps_of_a_run_leave_a_replaced_folder_alone(tmp_path):
+    path = tmp_path / "r"
+    first_run = start(TINY.replace(replications=2), path, SERIAL)
+    opened = RunFolder.open(path)
+    shutil.rmtree(path)
+    start(TINY.replace(replications=2), path, SERIAL)
+    second_run = read_files(path)
+
+    with pytest.raises(StoreError, match="removed or replaced"):
+        extend(first_run, {first_run.cells[0].key: 4}, SERIAL)
+    with pytest.raises(StoreError, match="has stopped"):
+        opened.write("best/weights", b"old")
+
+    assert read_files(path) == second_run
+
+
+def read_files(folder):
+    return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
 def test_later_writer_takes_over_without_file_locks(tmp_path, expected, no_locks):

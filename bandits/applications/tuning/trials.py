@@ -22,7 +22,7 @@ from ...io.store.run_folder import RunFolder
 from ...neural.experiment import NeuralExperiment
 from ...neural.trials.cells import TrialCell, read_trial_properties
 from ...runs.continuity import check_search_resumable
-from ...runs.run import Run, extend, resume, start
+from ...runs.run import Run, extend, open_own_folder, resume, start
 from ...scheduler.progress import Progress, SilentProgress
 from ...scheduler.settings import Settings
 from ...scheduler.worker import IdleWorkers
@@ -121,10 +121,10 @@ def tune(
         run, best = _allocate_replications(experiment, goals, budget, player, out, settings, progress, batch)
 
     if best is not None:
-        _copy_files(run.place, "best", {"": best})
+        _copy_files(run, "best", {"": best})
         _warn_of_divergence(run.place, best, "the winner")
     if front:
-        _copy_files(run.place, "front", {f"{n}/": trial for n, trial in enumerate(front, 1)})
+        _copy_files(run, "front", {f"{n}/": trial for n, trial in enumerate(front, 1)})
     for n, trial in enumerate(front, 1):
         _warn_of_divergence(run.place, trial, f"front trial {n}")
     return Tuned(run, best, _count_replications(run.place), front)
@@ -162,7 +162,7 @@ def _allocate_replications(
             run = _start_or_resume(first_batch, out, settings, progress(), batch)
             if not run.interrupted:
                 _check_code(run.place, experiment, search, settings, progress())
-            _record_search(run.place, search)
+            _record_search(run, search)
         else:
             failed = _find_failed_trials(run, trials)
             keys = [trial.key for trial in trials]
@@ -184,7 +184,7 @@ def _allocate_replications(
     if planner.best is None:
         return run, None
     best = trials[planner.best]
-    _record_search(run.place, search | {"best": best.key})
+    _record_search(run, search | {"best": best.key})
     return run, best
 
 
@@ -195,10 +195,10 @@ def _read_costs(path: str, metric: str, goal: Goal, replications: Sequence[Repli
     return [get_cost_sign(goal) * last[trial].get(number, math.nan) for trial, number in replications]
 
 
-def _copy_files(path: str, target: str, winners: Mapping[str, TrialCell]) -> None:
+def _copy_files(run: Run, target: str, winners: Mapping[str, TrialCell]) -> None:
     """Copy the files of each winner's first replication to ``target``, replacing the files of earlier winners."""
-    folder = RunFolder.open(path)
-    log = load(path)
+    folder = open_own_folder(run)
+    log = load(run.place)
     files = {
         prefix + name: content for prefix, trial in winners.items() for name, content in log.files(trial.key).items()
     }
@@ -207,7 +207,7 @@ def _copy_files(path: str, target: str, winners: Mapping[str, TrialCell]) -> Non
     earlier = metadata.get(f"{target}_files", [])
     for name in (*earlier, *files):
         if ".." in PurePosixPath(name).parts or "\\" in name:  # a run folder is untrusted input
-            raise RunFolderError(f"{path} has a file that lies outside its folder, {name}: start a new search")
+            raise RunFolderError(f"{run.place} has a file that lies outside its folder, {name}: start a new search")
 
     for name in set(earlier) - files.keys():
         folder.remove(f"{target}/{name}")
@@ -265,9 +265,9 @@ def _check_code(
         check_search_resumable(folder, metadata, jobs, settings, progress)
 
 
-def _record_search(path: str, search: Mapping[str, Any]) -> None:
+def _record_search(run: Run, search: Mapping[str, Any]) -> None:
     """Record the search in run.json, which explains why trials have more replications than the experiment declares."""
-    folder = RunFolder.open(path)
+    folder = open_own_folder(run)
     folder.write_facts(folder.facts() | {"tuned": dict(search)})
 
 

@@ -7,7 +7,7 @@ import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 import pyarrow as pa
 from pyarrow import fs
@@ -15,7 +15,7 @@ from pyarrow import fs
 from ...errors import RunFolderError, StoreError
 from ...shell import shell_quote
 from .disk import Disk
-from .locks import LockState, lock_file
+from .locks import LockState, is_file_at, lock_file
 
 LOCK = ".lock"
 _ACCESS_DENIED = 5  # error codes of Windows; this one is also the answer to replacing an open file
@@ -37,6 +37,7 @@ class Folder:
         self.place = str(place)
         self._fs, self._root = _resolve_location(self.place)
         self._disk = Disk()
+        self._lock: IO[bytes] | None = None  # the file on which this writer holds the lock
         self._token: bytes | None = None  # identifies this writer where there is no lock
 
     @property
@@ -82,7 +83,7 @@ class Folder:
         Raises:
             StoreError: The file cannot be written, or another writer has taken over.
         """
-        self._check_token()
+        self.check_ownership()
         try:
             if self.is_local:
                 for subfolder in reversed(Path(name).parents[:-1]):
@@ -101,7 +102,7 @@ class Folder:
         Raises:
             StoreError: Another program has the file open, or another writer has taken over.
         """
-        self._check_token()
+        self.check_ownership()
         with suppress(OSError):
             with self._report_open_file("remove", name):
                 self._fs.delete_file(self._path(name))
@@ -115,7 +116,7 @@ class Folder:
         Raises:
             StoreError: The file cannot be moved, or another writer has taken over.
         """
-        self._check_token()
+        self.check_ownership()
         try:
             self.make(new_name.rpartition("/")[0])
             if self.is_local:
@@ -144,8 +145,8 @@ class Folder:
         """Become the folder's only writer.
 
         If the file system has locks, a second writer is refused. Elsewhere a killed writer cannot be told from a
-        running writer, so the later writer takes over: it stores a random token in the lock file, and every writer
-        checks its token before each change.
+        running writer, so the later writer takes over: it stores a random token in the lock file. In both cases,
+        each change begins with `check_ownership`.
 
         Yields:
             Whether a lock is held. If not, an earlier writer may still have temporary files in the folder.
@@ -163,6 +164,24 @@ class Folder:
                 yield has_lock
             finally:
                 self._token = None
+
+    def check_ownership(self) -> None:
+        """Check that the folder is still this writer's. A lock does not keep the user from removing the folder.
+
+        Raises:
+            StoreError: The folder was removed or replaced, or another writer has taken over.
+        """
+        if self._lock is not None and not is_file_at(self._lock, self.path / LOCK):
+            raise self.make_removed_error()
+        if self._is_taken_over():
+            raise self._make_second_writer_error()
+
+    def make_removed_error(self) -> StoreError:
+        """Return the error for a writer whose folder is gone. Another run may have the folder's name by now."""
+        return StoreError(
+            f"{self.place} was removed or replaced during the run, so this run has stopped. If you need its results, "
+            "start it again in a folder of its own"
+        )
 
     def is_abandoned(self) -> bool:
         """Return whether the folder's write lock is certainly free; always False for a remote folder."""
@@ -187,19 +206,21 @@ class Folder:
             with file, lock_file(file) as state:
                 if state is LockState.BUSY:
                     raise FolderInUse(f"another process is writing to {self.place}: wait for it, or stop it")
-                if state is LockState.ACQUIRED:
-                    yield True
+                if state is LockState.ACQUIRED and is_file_at(file, self.path / LOCK):
+                    self._lock = file
+                    try:
+                        yield True
+                    finally:
+                        self._lock = None
                     return
         yield False
-
-    def _check_token(self) -> None:
-        if self._is_taken_over():
-            raise self._make_second_writer_error()
 
     def _is_taken_over(self) -> bool:
         """Return whether a later writer has replaced this writer's token."""
         try:
             return self._token is not None and self.read(LOCK) != self._token
+        except FileNotFoundError as error:
+            raise self.make_removed_error() from error
         except OSError as error:
             raise self._make_write_error(LOCK, error, "read") from error
 
@@ -221,13 +242,13 @@ class Folder:
 
     def _make_write_error(self, name: str, error: OSError, verb: str = "write") -> StoreError:
         if self.is_local and not self.path.is_dir():
-            return StoreError(f"{self.place} was removed during the run: start the run again")
+            return self.make_removed_error()
         return StoreError(f"cannot {verb} {self._join_location(name)}: {describe_os_error(error)}")
 
     def _make_second_writer_error(self) -> StoreError:
         return StoreError(
-            f"another process writes to {self.place}, too, so this one has stopped: what both have finished "
-            f"is kept, and 'bandits resume {shell_quote(self.place)}' plays what is missing"
+            f"another process writes to {self.place}, too, so this one has stopped: the results in the folder "
+            f"are kept, and 'bandits resume {shell_quote(self.place)}' plays what is missing"
         )
 
     @contextmanager

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from enum import Enum, auto
+from pathlib import Path
 from typing import IO
 
 
@@ -36,3 +38,11 @@ def lock_file(file: IO[bytes], *, wait: bool = False) -> Iterator[LockState]:
         if state is LockState.ACQUIRED:
             with suppress(OSError):  # closing the file releases the lock, too, but on Windows not at once
                 filelock.unlock_descriptor(file.fileno())
+
+
+def is_file_at(file: IO[bytes], path: Path) -> bool:
+    """Return whether a path still leads to an open file. The lock on a removed file excludes no other process."""
+    try:
+        return os.path.samestat(os.fstat(file.fileno()), path.stat())
+    except OSError:
+        return False

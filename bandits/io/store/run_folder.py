@@ -20,8 +20,8 @@ The format has these guarantees:
   parts are never written again. The exception is a trial that a search has stopped and then continues.
 - Every file that is read back has checksums, and a part names its cell (`bandits.io.store.checksums`,
   `bandits.io.store.parts`).
-- One process writes to a run. A lock enforces this where possible. Elsewhere the later writer takes over, and the
-  earlier writer stops before its next write (`Folder.locked`).
+- One process writes to a run. A lock enforces this where possible. Elsewhere the later writer takes over
+  (`Folder.locked`). A writer whose folder was taken over, removed or replaced stops before its next write.
 """
 
 from __future__ import annotations
@@ -211,12 +211,19 @@ class RunFolder(Folder):
         Raises:
             StoreError: The file cannot be written, or another process has written to the run since the last read.
         """
+        self.check_ownership()
         on_disk = self._check_run_json_unchanged()
         self.settle()  # run.json must not say "complete" of parts that a power loss could still take away
         data = as_run_json(facts)
         self._run_json = {on_disk, data}  # Ctrl-C may come before or after the write
         self.write("run.json", data)
         self.settle()
+
+    def check_ownership(self) -> None:
+        """Outside of `locked`, check that run.json is as this writer has last seen it."""
+        super().check_ownership()
+        if self._lock is None and self._token is None and self._run_json != {None}:
+            self._check_run_json_unchanged()
 
     @contextmanager
     def _try_lock(self) -> Iterator[bool]:
@@ -238,7 +245,7 @@ class RunFolder(Folder):
         if on_disk in self._run_json:
             return on_disk
         if on_disk is None:
-            raise StoreError(f"{self.place} was removed during the run: start the run again")
+            raise self.make_removed_error()
         raise self._make_second_writer_error()
 
     def cells(self) -> pa.Table:
@@ -281,11 +288,13 @@ class RunFolder(Folder):
     def _write_result(self, kind: str, cell: str, first: int, count: int, data: bytes) -> None:
         """Write a part or its tensors. Withdraw both if another writer, whose code may differ, took over meanwhile."""
         self.write(part_name(kind, cell, first, count), data)
-        if self._is_taken_over():
+        try:
+            self.check_ownership()
+        except StoreError:
             for subfolder in ("log", "tensors"):
                 with suppress(OSError):
                     self._fs.delete_file(self._path(part_name(subfolder, cell, first, count)))
-            raise self._make_second_writer_error()
+            raise
 
     def tensors(self, cell: str) -> Iterator[pa.Table]:
         """Yield the saved tensors of a cell, one table per finished part."""
