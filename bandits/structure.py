@@ -15,12 +15,24 @@ from numpy.typing import ArrayLike
 
 from . import checks
 from .errors import BadParameter
+from .labels.alignment import TREE, align
 from .numerics.arrays import FloatArray, IntArray
 from .numerics.inequalities import Inequalities
 
 __all__ = ["Structure"]
 
 _FACTS = ("positions", "lipschitz", "unimodal", "concave", "features", "low", "high", "rows", "limits")
+# The axes of the facts that may have labels: see `bandits.labels.alignment`
+FACT_AXES = {
+    "positions": "arm | arm -",
+    "features": "arm -",
+    "low": "arm",
+    "high": "arm",
+    "rows": "row arm",
+    "limits": "row",
+    "constraints": "- arm+",
+    "unimodal": TREE,
+}
 _DEPENDENT = 1e-10  # a feature that lies this close to the span of the others, relative to its size, adds nothing
 _MAX_NAMED_ARMS = 6  # in a message
 
@@ -29,14 +41,15 @@ class Structure:
     """Facts about the means of K arms, which all hold together. Agents find the facts in ``problem.structure``.
 
     Each argument is also an attribute, with lists as read-only arrays. ``low`` and ``high`` are (K,), and infinite
-    where there is no limit.
+    where there is no limit. Series, dicts, data frames and graphs are matched by name, and the first of them gives the
+    arms their order.
 
     Args:
         n_arms: Number of arms K.
         positions: Position of each arm, (K,) or (K, n). Default: evenly spaced from 0 to 1.
         lipschitz: Two means differ by at most this number times the Euclidean distance of their positions.
-        unimodal: True: the means rise and then fall along the positions. Or the edges of a tree, as pairs of arms: the
-            means fall along every path from the best arm. Neighbours may have equal means.
+        unimodal: True: the means rise and then fall along the positions. Or a tree, as a networkx graph or as pairs of
+            arms: the means fall along every path from the best arm. Neighbours may have equal means.
         concave: Whether the means are a concave function of the positions.
         features: A matrix (K, d): the means are ``features @ theta`` for some theta.
         low, high: Limits of the means: one number, or one for each arm.
@@ -68,6 +81,11 @@ class Structure:
         limits: ArrayLike | None = None,
     ) -> None:
         self.n_arms = checks.count("n_arms", n_arms, 1)
+        facts = (positions, features, low, high, rows, limits, unimodal)
+        names = ("positions", "features", "low", "high", "rows", "limits", "unimodal")
+        aligned = align(dict(zip(names, facts, strict=True)), FACT_AXES).values
+        positions, features, low, high, rows, limits, unimodal = (aligned[name] for name in names)
+
         if positions is None:
             positions = np.linspace(0.0, 1.0, n_arms)
         each_arm = f"for each of the {n_arms} arms"
@@ -85,7 +103,9 @@ class Structure:
         self._check_facts()
 
     def _check_facts(self) -> None:
-        for arm in np.flatnonzero(self.low > self.high):
+        crossed = np.flatnonzero(self.low > self.high)
+        if crossed.size:
+            arm = crossed[0]
             raise BadParameter(
                 f"low={self.low[arm]:g} and high={self.high[arm]:g} contradict each other at arm {arm}: low must be at "
                 "most high"
@@ -98,8 +118,9 @@ class Structure:
             fact = "concave" if self.concave else "unimodal"
             raise BadParameter(f"{fact}=True needs arms on a line: give each arm one position, and no position twice")
         if self.unimodal:
-            for arm in np.flatnonzero(self._find_parents(0) < 0):
-                raise BadParameter(f"unimodal needs the edges of a tree, but no path joins arms 0 and {arm}")
+            unreached = np.flatnonzero(self._find_parents(0) < 0)
+            if unreached.size:
+                raise BadParameter(f"unimodal needs the edges of a tree, but no path joins arms 0 and {unreached[0]}")
 
     def __repr__(self) -> str:
         return f"Structure({self.n_arms}, {', '.join(f'{name}={value}' for name, value in self.as_json().items())})"
@@ -243,8 +264,9 @@ def _read_array(
     candidates = [np.array(shape) for shape in shapes if len(shape) == array.ndim]
     if not array.size or not any(((shape == array.shape) | (shape < 0)).all() for shape in candidates):
         raise BadParameter(f"{name} must have {expected}, got the shape {array.shape}")
-    for number in array[~np.isfinite(array) & (array != infinity)]:
-        raise BadParameter(f"{name} must have finite numbers, got {number}")
+    invalid = array[~np.isfinite(array) & (array != infinity)]
+    if invalid.size:
+        raise BadParameter(f"{name} must have finite numbers, got {invalid[0]}")
     return _freeze(array)
 
 
@@ -263,7 +285,9 @@ def _read_rows(rows: ArrayLike | None, limits: ArrayLike | None, n_arms: int) ->
 
     matrix = _read_array("rows", rows, [(-1, n_arms)], f"lists with a number for each of the {n_arms} arms")
     limit = _read_array("limits", limits, [(len(matrix),)], f"a number for each of the {len(matrix)} rows", np.inf)
-    for row in np.flatnonzero(~matrix.any(axis=1) & (limit < 0)):
+    contradictions = np.flatnonzero(~matrix.any(axis=1) & (limit < 0))
+    if contradictions.size:
+        row = contradictions[0]
         raise BadParameter(f"row {row} of the constraints is the contradiction 0 <= {limit[row]:g}: remove the row")
     return matrix, limit
 
@@ -271,8 +295,9 @@ def _read_rows(rows: ArrayLike | None, limits: ArrayLike | None, n_arms: int) ->
 def _read_edges(edges: Sequence[Sequence[int]], n_arms: int) -> tuple[tuple[int, ...], ...]:
     expected = f"the {n_arms - 1} edges of a tree on {n_arms} arms, as pairs and without cycles, or be True"
     pairs = _read_array("unimodal", edges, [(n_arms - 1, 2)], expected)
-    for arm in pairs[~np.isin(pairs, np.arange(n_arms))]:
-        raise BadParameter(f"unimodal contains arm {arm:g}, expected 0..{n_arms - 1}")
+    unknown = pairs[~np.isin(pairs, np.arange(n_arms))]
+    if unknown.size:
+        raise BadParameter(f"unimodal contains arm {unknown[0]:g}, expected 0..{n_arms - 1}")
     return tuple(map(tuple, pairs.astype(np.int64).tolist()))
 
 

@@ -16,6 +16,7 @@ from bandits.io.tables.identifiers import counts_up, is_identifier, is_key
 from bandits.io.tables.layout import is_row_counter
 from bandits.io.tables.revisions import REVISED, is_former
 from bandits.io.tables.table import Table
+from bandits.labels.matching import Labels, to_distinct_labels, to_names
 from bandits.protocol import FloatArray
 from bandits.text.wording import shorten_text
 
@@ -55,8 +56,8 @@ def _refuse_ambiguous_first_line(path: str) -> None:
 @lru_cache(maxsize=4)
 def read_reward_columns(
     data: str, columns: tuple[str, ...], digest: str | None, decimal: str | None, empty: float | None = None
-) -> tuple[FloatArray, str]:
-    """Read the named columns, or all, as rewards (n, K), with a note on the arms. ``empty`` fills empty cells."""
+) -> tuple[FloatArray, Labels | None, str]:
+    """Read the named columns, or all, as rewards (n, K), with the arms' names and a note. ``empty`` fills gaps."""
     table = read_table(data, digest, decimal)
     names = [*map(table.find, columns)] or list(table.frame.columns)
     if not columns and len(table) > 2:
@@ -71,7 +72,8 @@ def read_reward_columns(
         raise ValueError(f"column '{names[blank[0]]}' is empty: leave it out of columns")
 
     listed_names = names if len(names) <= 10 else [*names[:3], "...", names[-1]]
-    return values, " ".join(filter(None, (table.note, f"The arms are the columns {', '.join(listed_names)}.")))
+    note = " ".join(filter(None, (table.note, f"The arms are the columns {', '.join(listed_names)}.")))
+    return values, to_names(to_distinct_labels(names) or ()) if table.named else None, note
 
 
 def _may_be_row_number(table: Table, name: str, digest: str | None) -> bool:

@@ -38,6 +38,7 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from ..feedback_graph import FeedbackGraph
+from ..labels.alignment import align
 from ..numerics.arrays import BoolArray, FloatArray, IntArray
 from ..numerics.capture import interpret_if
 from . import simplex, simplex_batch
@@ -92,13 +93,14 @@ def lower_bound(means: ArrayLike, sigma: ArrayLike | FeedbackGraph, kind: Kind =
     Args:
         means: Mean of each arm, shape (K,).
         sigma: Standard deviations, shape (K, K), row played, column seen: 0 for noiseless, infinite for unseen. Or a
-            `FeedbackGraph`, which never becomes a matrix.
+            `FeedbackGraph`, which never becomes a matrix. A data frame is matched by name with labelled means.
         kind: "lp" for the linear program, "graves_lai" for the exact constant.
 
     Raises:
         ValueError: A shape or an entry is wrong.
     """
     _check_kind(kind)
+    means, sigma = align({"means": means, "sigma": sigma}, {"means": "arm", "sigma": "arm arm"}).values.values()
     mean = _check_means(means)
     if not isinstance(sigma, FeedbackGraph):
         sd = _check_sigma(sigma)

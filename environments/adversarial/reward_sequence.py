@@ -24,6 +24,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
+from .._labels import align_parameters
 from .._reward_tables import choose_reward_range, read_reward_columns, resolve_reward_table, validate_interval
 
 __all__ = ["RewardSequence", "register_adversary"]
@@ -86,13 +87,15 @@ class RewardSequence(_Adversary):
         digest: str | None = None,
         decimal: str | None = None,
     ) -> None:
+        names = None
         if data is not None and rewards is None:
-            table, self.note = read_reward_columns(data, tuple(columns), digest, decimal)
+            table, names, self.note = read_reward_columns(data, tuple(columns), digest, decimal)
         elif rewards is not None and data is None and not columns:
             table = checks.matrix("rewards", rewards, "round", "arm")
         else:
             raise ValueError("give the table in one way: rewards=[[...], ...], or data= and its columns=")
         super().__init__(streams, table.shape[1], choose_reward_range(table.min(), table.max(), interval), bernoulli)
+        self.problem = self.problem.replace(arm_names=names)
 
         table = np.tile(table, (checks.at_least("repeat", repeat, 1), 1))
         self._table = table
@@ -101,14 +104,14 @@ class RewardSequence(_Adversary):
         self._gains = _compute_best_gain(self._totals[:-1].T, table.T)
         self._best = np.full(streams.size, self._totals[-1].argmax())
 
-    @staticmethod
-    def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
-        """Fill in the digest of ``data``."""
+    @classmethod
+    def resolve(cls, parameters: Mapping[str, Any]) -> dict[str, Any]:
+        """Keep the labels of the arms, and fill in the digest of ``data``."""
         if callable(parameters.get("rewards")):
             raise ValueError("rewards is a function: make it an environment with @register_adversary(name, n_arms=...)")
         if isinstance(parameters.get("data"), np.ndarray | list):
             raise ValueError("data is for a file or a data frame: pass an array as rewards=")
-        return resolve_reward_table(parameters)
+        return resolve_reward_table(align_parameters(cls, parameters, {"rewards": "- arm"}))
 
     def begin(self, horizon: int) -> None:
         """Find the best fixed arm for this horizon."""

@@ -22,6 +22,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.theory.assortment import best_assortment
 
+from .._labels import make_resolve
 from ..stochastic._means import build_means
 from ..stochastic.bernoulli import PRIORS
 from ._places import Lists, look_up_slate, validate_prices
@@ -43,6 +44,7 @@ class Assortment(Lists):
     """
 
     examples = ({"attraction": [0.9, 0.8, 0.3, 0.1], "prices": [0.5, 0.6, 0.9, 1.0], "n_places": 2},)
+    resolve = make_resolve(attraction="arm", prices="arm")
 
     def __init__(
         self,

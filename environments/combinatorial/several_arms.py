@@ -20,6 +20,7 @@ from bandits.problem import pad_slates
 from bandits.protocol import Bound, Feedback, IntArray, Problem
 from bandits.registry import register_environment
 
+from .._labels import make_resolve
 from ._places import Lists, build_bernoulli_means, compute_multiple_plays_bound, draw_position_uniforms, look_up_slate
 
 __all__ = ["SeveralArms"]
@@ -42,6 +43,7 @@ class SeveralArms(Lists):
         {"means": [0.7, 0.6, 0.5, 0.4, 0.3], "n_places": 2},
         {"means": [0.9, 0.5, 0.2, 0.6], "lists": [[0, 1], [2], [1, 3]]},
     )
+    resolve = make_resolve(means="arm")
 
     def __init__(
         self,

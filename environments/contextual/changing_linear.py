@@ -27,6 +27,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray
 from bandits.registry import register_environment
 
+from .._labels import make_resolve
 from .linear import Law, Linear, compute_max_norm, to_sphere
 
 __all__ = ["ChangingLinear"]
@@ -55,6 +56,7 @@ class ChangingLinear(Linear):
         {"n_arms": 3, "n_features": 2, "shared": True, "drift": 0.1, "link": "logistic", "parameter_norm": 3.0},
     )
     parameter_aliases = (("sigma", "sd"),)
+    resolve = make_resolve(parameters="segment feature", starts="segment", sd="arm")
 
     def __init__(
         self,

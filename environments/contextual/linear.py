@@ -36,6 +36,7 @@ from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import Context, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
+from .._labels import make_resolve
 from ..stochastic._arms import Arms
 from ..stochastic.gaussian import validate_noise_levels
 
@@ -72,6 +73,7 @@ class Linear(Arms):
         {"n_arms": 3, "n_features": 2, "shared": True, "parameter": [[1.0, 0.0], [0.0, 1.0], [-0.6, -0.8]]},
     )
     parameter_aliases = (("sigma", "sd"),)
+    resolve = make_resolve(features="arm feature", parameter="feature | arm feature", sd="arm")
 
     def __init__(
         self,

@@ -34,6 +34,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray, Problem
 from bandits.registry import register_environment
 
+from .._labels import make_resolve
 from ..stochastic._arms import Arms
 from ..stochastic.gaussian import validate_noise_levels
 from .linear import compute_max_norm, to_sphere
@@ -65,6 +66,7 @@ class MisspecifiedLinear(Arms):
         {"n_arms": 1, "n_features": 2, "sd": 0.5, "adversary": "least_squares"},
     )
     parameter_aliases = (("sigma", "sd"),)
+    resolve = make_resolve(features="arm feature", sd="arm")
 
     def __init__(
         self,

@@ -16,7 +16,7 @@ has not rated are absent (sleeping arms). Multi-label data have an arm for each 
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache, partial
 from pathlib import Path
@@ -27,11 +27,16 @@ import numpy as np
 from bandits.interfaces import SupportsPhases, SupportsRecommendation, supports
 from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.table import Table, match_key
+from bandits.labels.alignment import has_labels
+from bandits.labels.matching import to_distinct_labels
 from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, Agent, BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
+from bandits.simulation.declaring.classes import read_parameters
+from bandits.simulation.specs import environment
 from bandits.text.numbers import count_text
 
+from .._labels import align_parameters, find_arm_labels
 from ._features import Encoding, Standardise
 from ._forms import make_table_features
 from ._label_sets import read_label_table, read_labelled_file
@@ -59,8 +64,8 @@ class Scored(TableRows):
             "comedy|drama" (multi-hot) or text. Features must be known before an arm is chosen. In a long table the
             features describe the user, and the user column counts as a category. With ``labels`` the default is all
             columns.
-        costs: Cost of choosing each arm, in the order of ``scores``: for each arm a number, or a column with the cost
-            in every row. Use null if all arms are free.
+        costs: Cost of choosing each arm, by name or in the order of ``scores``: for each arm a number, or a column with
+            the cost in every row. Use null if all arms are free.
         cost_weight: Points of score that one unit of cost is worth.
         digest: Hash of the file's content, filled in when the environment is declared. A file that has changed since is
             refused.
@@ -91,8 +96,19 @@ class Scored(TableRows):
         "decimal", "cost_weight", "categories", "encoder", "text", "embedding", "standardise", "replacement", "user",
         "item", "rating", "item_features", "labels", "repeated", "not_rated",
     )  # fmt: skip  # a list of names
-    resolve = staticmethod(resolve_scored)
     _version = 2
+
+    @classmethod
+    def resolve(cls, parameters: Mapping[str, Any]) -> dict[str, Any]:
+        """Add the digests, and put costs that are given by name into the order of the arms."""
+        resolved = resolve_scored(parameters)
+        arms = None
+        if isinstance(resolved.get("scores"), Collection) and not isinstance(resolved["scores"], str):
+            arms = to_distinct_labels(resolved["scores"])
+        if not arms and has_labels(resolved.get("costs")):  # the table names the arms
+            others = {name: value for name, value in resolved.items() if name in read_parameters(Scored)}
+            arms = find_arm_labels(environment("scored", **others | {"costs": None}))
+        return align_parameters(cls, resolved, {"costs": "arm"}, arms)
 
     @staticmethod
     def differs_between_versions(parameters: Mapping[str, Any]) -> bool:

@@ -18,7 +18,8 @@ References:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 import numpy as np
 
@@ -30,6 +31,7 @@ from bandits.protocol import Bound, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 from bandits.theory.best_arm import information_needed
 
+from .._labels import align_parameters
 from ..stochastic._arms import Arms
 from ._votes import fit_ratings
 
@@ -105,7 +107,11 @@ class Duels(Arms):
     examples = ({"ratings": [1100, 1200, 1000]}, {"n_options": 4})
     later_parameters = ("data", "digest")
     alternatives = ("ratings", "wins", "n_options", "data")
-    resolve = staticmethod(add_digest)
+
+    @classmethod
+    def resolve(cls, parameters: Mapping[str, Any]) -> dict[str, Any]:
+        """Give the columns of ``wins`` the order of its rows, and fill in the digest of ``data``."""
+        return add_digest(align_parameters(cls, parameters, {"ratings": "option", "wins": "option option"}))
 
     def __init__(
         self,

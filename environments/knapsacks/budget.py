@@ -27,6 +27,7 @@ from bandits.registry import register_environment
 from bandits.theory.spending import best_plan
 
 from .._base import BaseEnvironment
+from .._labels import make_resolve
 from ..combinatorial._places import validate_prices
 from ..stochastic.bernoulli import validate_probabilities
 
@@ -54,6 +55,7 @@ class Budget(BaseEnvironment):
         {"budget": [20.0, 25.0], "means": [0.8, 0.6, 0.4], "costs": [[0.9, 0.3, 0.1], [0.2, 0.6, 0.3]]},
         {"budget": 25.0, "n_arms": 4},
     )
+    resolve = make_resolve(means="arm", costs="arm | resource arm", prices="arm", budget="resource")
 
     def __init__(
         self,

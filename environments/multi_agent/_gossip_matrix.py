@@ -15,10 +15,11 @@ from typing import Any, Literal, get_args
 
 import numpy as np
 
-from bandits.io.graphs.graph import Graph, Nodes, from_matrix, make_number_labels
+from bandits.io.graphs.graph import Graph, Nodes, from_matrix
 from bandits.io.graphs.names import check_node_names, index_by_label, keys_as_names, match_nodes, values_in_order
 from bandits.io.graphs.read import is_edge_list, is_given_graph, load, read_graph
 from bandits.io.tables.matrices import Cells, is_matrix_file, make_square_matrix, read_matrix
+from bandits.labels.matching import make_number_labels
 from bandits.network.edges import Edges, matrix_to_edges, pairs_to_edges
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
@@ -164,6 +165,8 @@ def _read_network(
         return match_nodes(graph, replace(learners, n=len(users)), None, "assignment", None)
 
     content = load(network, learners, weighted=meaning != "ignore")
+    if isinstance(content, Cells) and not is_edge_list(content, learners):
+        content = content.label_by(users or names or tuple(index_by_label(assignment, "assignment") or ()))
     if meaning is None and isinstance(content, Cells) and not is_edge_list(content, learners):
         table = make_square_matrix(content)
         rows = [[entry or 0.0 for entry in row] for row in table.rows]

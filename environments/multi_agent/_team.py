@@ -10,7 +10,8 @@ import numpy as np
 
 from bandits import checks
 from bandits.interfaces import SupportsActiveArms, SupportsUpperBound, supports
-from bandits.io.graphs.graph import describe_edges, make_number_labels
+from bandits.io.graphs.graph import describe_edges
+from bandits.labels.matching import make_number_labels
 from bandits.network import Design, Network
 from bandits.network.adversary import Adversary, Attack
 from bandits.network.edges import Edges

@@ -7,7 +7,8 @@ from dataclasses import replace
 
 import numpy as np
 
-from bandits.io.graphs.graph import Graph, are_whole, to_label
+from bandits.io.graphs.graph import Graph
+from bandits.labels.matching import are_whole, to_label
 from bandits.protocol import IntArray
 
 __all__ = ["match_learners", "order_nodes_as_users", "read_user_names"]

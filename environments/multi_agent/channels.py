@@ -27,6 +27,7 @@ from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
+from .._labels import make_resolve
 from ..combinatorial._places import build_bernoulli_means, compute_multiple_plays_bound, draw_position_uniforms
 
 __all__ = ["Channels"]
@@ -48,6 +49,7 @@ class Channels(BaseEnvironment):
         {"n_players": 2, "means": [0.9, 0.8, 0.7]},
         {"n_players": 3, "n_arms": 5, "prior": "uniform:0.1,0.9"},
     )
+    resolve = make_resolve(means="arm")
 
     def __init__(
         self,

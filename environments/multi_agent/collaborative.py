@@ -34,6 +34,7 @@ from bandits.network.schedule import ActiveLinks
 from bandits.numerics.streams import Streams
 from bandits.registry import register_environment
 
+from .._labels import align_parameters
 from ._bandit_means import build_named_means, check_instance, check_means, draw_means, reference_means
 from ._gossip_matrix import DEFAULT_N_LEARNERS, Weights, resolve
 from ._stationary import StationaryBandits
@@ -105,15 +106,15 @@ class Collaborative(Team):
     alternatives = ("sd", "sigma")
     parameter_aliases = (("sigma", "sd"), ("message_delay", "delay"))
 
-    @staticmethod
-    def resolve(parameters: Mapping[str, Any], default_size: int | None = DEFAULT_N_LEARNERS) -> dict[str, Any]:
+    @classmethod
+    def resolve(cls, parameters: Mapping[str, Any], default_size: int | None = DEFAULT_N_LEARNERS) -> dict[str, Any]:
         """Replace a file of means by numbers, and a graph by its gossip matrix."""
         if isinstance(delay := parameters.get("delay"), str | list | tuple):
             raise ValueError(
                 f"message_delay, stored as delay, must be a whole number of rounds, got {delay!r:.60}. To delay "
                 "rewards, use multi_agent(of=bernoulli(...), delay=...)"
             )
-        return resolve(parameters, default_size)
+        return resolve(align_parameters(cls, parameters, {"means": "- arm"}), default_size)
 
     @staticmethod
     def differs_between_versions(parameters: Mapping[str, Any]) -> bool:

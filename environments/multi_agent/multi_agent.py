@@ -51,7 +51,7 @@ from bandits.simulation.checking.declarations import list_ignored_traits
 from bandits.simulation.outcomes import why_no_outcomes
 from bandits.simulation.plain.unbatched import build_batched_environment
 from bandits.simulation.recording.agent_log import unwrap
-from bandits.simulation.specs import Spec, to_plain_data
+from bandits.simulation.specs import Spec
 
 from ..adversarial.reward_sequence import RewardSequence, is_adversarial
 from ..stochastic.bernoulli import Bernoulli
@@ -62,6 +62,7 @@ from ._gossip_matrix import Weights, resolve
 from ._inner import Arrival, ArrivingLearners, InnerBandits, SimultaneousLearners
 from ._inner_checks import check_alike, check_inner, check_noise_is_own, find_equal_bandits
 from ._objective import FixedArmObjective, MixedObjective
+from ._per_bandit import store_per_bandit
 from ._sharing import describe_sharing, find_array_state, get_innermost_class, takes_world_rng
 from ._stationary import StationaryBandits
 from ._team import Team, assign_learners
@@ -116,12 +117,7 @@ class MultiAgent(Team):
         resolved.pop("users", None)
         if parameters.get("arrival") == "users" and "learner_names" in resolved:
             resolved["users"] = resolved["learner_names"]
-
-        if (table := to_plain_data(parameters.get("per_bandit"))) is not None:
-            if not isinstance(table, Mapping) or not all(isinstance(row, list) and row for row in table.values()):
-                raise ValueError(f"per_bandit must be like {{'means': [[0.1, 0.9], [0.8, 0.2]]}}, got {table!r:.60}")
-            resolved["per_bandit"] = table
-        return resolved
+        return store_per_bandit(resolved)
 
     def __init__(
         self,

@@ -13,12 +13,32 @@ from typing import Any, Literal, get_args
 
 import numpy as np
 
-from bandits.io.graphs.graph import Graph, Nodes, are_whole, make_number_labels, to_names
-from bandits.io.graphs.names import check_node_names, index_by_label, keys_as_names, match_nodes, values_in_order
+from bandits.io.graphs.graph import Graph, Nodes
+from bandits.io.graphs.names import (
+    check_node_names,
+    has_default_index,
+    index_by_label,
+    keys_as_names,
+    match_nodes,
+    order_keys,
+    values_in_order,
+)
 from bandits.io.graphs.read import is_given_graph, read_graph
 from bandits.io.graphs.values import read_values
 from bandits.io.tables.frames import is_frame
 from bandits.io.tables.matrices import is_matrix_file, make_square_matrix, read_cells
+from bandits.labels.alignment import ARM, LABELS
+from bandits.labels.matching import (
+    Labels,
+    are_whole,
+    check_labels,
+    make_number_labels,
+    match_labels,
+    to_distinct_labels,
+    to_names,
+    warn_of_numbered_names,
+    warn_of_positions,
+)
 
 __all__ = ["MAX_ARMS", "BuiltIn", "resolve"]
 
@@ -35,7 +55,11 @@ Levels = dict[tuple[int, int], float]
 
 
 def resolve(
-    parameters: Mapping[str, Any], meanings: Collection[str] = tuple(_MEANINGS), *, for_layer: bool = False
+    parameters: Mapping[str, Any],
+    meanings: Collection[str] = tuple(_MEANINGS),
+    *,
+    for_layer: bool = False,
+    inner_labels: Names = None,
 ) -> dict[str, Any]:
     """Replace a file or frame for sigma by a matrix, and a graph by edges with noise levels.
 
@@ -46,6 +70,7 @@ def resolve(
         meanings: The values that the environment allows for ``weights``.
         for_layer: Whether an inner environment defines the arms' order and reward noise. Then even a small
             weighted graph becomes pairs with ``edge_sd``, and not a noise matrix.
+        inner_labels: The labels of the inner environment's arms, which order the nodes that have these names.
 
     Raises:
         ValueError: The file holds no square matrix, the graph's nodes are not the arms, or the meaning of weights
@@ -55,7 +80,7 @@ def resolve(
     if isinstance(name := normalised.get("graph"), str):
         normalised["graph"] = _ALIASES.get(name, name)
     if normalised.get("graphs") is not None:
-        return _resolve_graphs(normalised, meanings, for_layer)
+        return _resolve_graphs(normalised, meanings, for_layer, inner_labels)
     if normalised.get("edge_sd") is not None:
         _check_edge_sd(normalised)
 
@@ -74,12 +99,16 @@ def resolve(
     means_by_name = index_by_label(means, "means")
 
     sigma = normalised.get("sigma")
+    known = names or inner_labels or order_keys(means_by_name or {})
     if isinstance(sigma, str | os.PathLike) or is_frame(sigma):
-        normalised["sigma"], names = _load_noise_matrix(sigma, arms, names, means)
+        normalised["sigma"], names = _load_noise_matrix(sigma, arms, names or inner_labels, known, names)
 
     is_user_graph = is_given_graph(normalised.get("graph"), get_args(BuiltIn))
     if is_user_graph and not _is_stored_form(normalised, arms, means_by_name):
-        graph = read_graph(normalised["graph"], arms, weighted=normalised.get("weights") != "ignore")
+        source = normalised["graph"]
+        graph = read_graph(source, arms, weighted=normalised.get("weights") != "ignore", names=known)
+        if names is None and inner_labels is not None and _is_matched_by_name(graph, source, inner_labels):
+            names = inner_labels
         if for_layer and names is None and not graph.lists_nodes and not are_whole(graph.labels):
             raise ValueError(
                 "the graph has edges between names, but the arms have none. Pass their order as arm_names."
@@ -93,13 +122,17 @@ def resolve(
     if means_by_name is not None:
         names = names or keys_as_names(means_by_name)
         normalised["means"] = values_in_order(means_by_name, names or make_number_labels(len(means_by_name)), "means")
+    if names is None and (means_by_name is not None or has_default_index(means)):  # a layer may match by these numbers
+        normalised[LABELS] = {"means": {ARM: make_number_labels(len(normalised["means"]))}}
     normalised.pop("arm_names", None)
     if names is not None:
         normalised["arm_names"] = list(names)
     return normalised
 
 
-def _resolve_graphs(parameters: dict[str, Any], meanings: Collection[str], for_layer: bool) -> dict[str, Any]:
+def _resolve_graphs(
+    parameters: dict[str, Any], meanings: Collection[str], for_layer: bool, inner_labels: Names
+) -> dict[str, Any]:
     """Resolve each of ``graphs`` like ``graph``, on the nodes of the first graph that has nodes."""
     graphs = parameters.pop("graphs")
     if not isinstance(graphs, list | tuple) or not graphs or any(isinstance(graph, Real | None) for graph in graphs):
@@ -110,18 +143,19 @@ def _resolve_graphs(parameters: dict[str, Any], meanings: Collection[str], for_l
     if parameters.get("weights") not in (None, "ignore"):
         raise ValueError(f"graphs have one noise level, sigma, got weights={parameters['weights']!r}. Use 'ignore'.")
 
+    allowed = {"ignore"}.intersection(meanings)
     shared = dict(parameters)
     edges = []
     directed = set()
     for turn, graph in enumerate(graphs):
         try:
-            resolved = resolve(shared | {"graph": graph}, {"ignore"}.intersection(meanings), for_layer=for_layer)
+            resolved = resolve(shared | {"graph": graph}, allowed, for_layer=for_layer, inner_labels=inner_labels)
         except ValueError as error:
             raise ValueError(f"graphs[{turn}]: {error}") from error
         edges.append(resolved["graph"])
         if not isinstance(resolved["graph"], str):
             directed.add(bool(resolved.get("directed")))
-        shared |= {name: resolved[name] for name in ("means", "n_arms", "arm_names") if name in resolved}
+        shared |= {name: resolved[name] for name in ("means", "n_arms", "arm_names", LABELS) if name in resolved}
 
     if len(directed) > 1:
         raise ValueError("some of graphs are directed, and some are not. Make all directed, as G.to_directed() does.")
@@ -143,9 +177,40 @@ def _check_edge_sd(parameters: Mapping[str, Any]) -> None:
         raise ValueError(f"edge_sd has {len(levels)} levels, expected one for each of the {len(graph)} edges of graph")
 
 
-def _load_noise_matrix(source: Any, arms: Nodes, names: Names, means: Any) -> tuple[list[list[float]], Names]:
-    """Read a noise matrix and the arms' names from a file or frame. An empty cell stands for infinity."""
-    rows, header = make_square_matrix(read_cells(source, "sigma", arms.n))
+def _is_matched_by_name(graph: Graph, source: Any, labels: Labels) -> bool:
+    """Return whether the nodes of a layer's graph are named like the inner arms. Warn if both have other names."""
+    if to_names(labels) is None or (isinstance(source, list | tuple | np.ndarray) and are_whole(graph.labels)):
+        return False
+    is_subset = set(graph.labels) <= set(labels)
+    if graph.names is None and graph.form == "matrix" and not is_frame(source):  # such a matrix has no labels
+        if is_subset and not hasattr(source, "tocsr"):
+            warn_of_numbered_names(labels, "graph")
+        return False
+    if is_subset:
+        return True
+
+    if not graph.lists_nodes and set(graph.labels) <= set(make_number_labels(len(labels))):
+        return False
+    if not set(graph.labels).isdisjoint(labels) and graph.names is not None:
+        check_labels(graph.labels, labels, "the graph", "the arms")
+    if graph.names is not None and (graph.lists_nodes or are_whole(graph.labels)):
+        warn_of_positions(graph.labels, labels, "the graph", "the arms")
+    return False
+
+
+def _load_noise_matrix(
+    source: Any, arms: Nodes, order: Names, known: Labels, names: Names
+) -> tuple[list[list[float]], Names]:
+    """Read a noise matrix and the arms' names from a file or frame. An empty cell stands for infinity.
+
+    Args:
+        source: The file or frame.
+        arms: The expected arms.
+        order: The labels of the arms, if their order is fixed.
+        known: That order, or else the labels of the means; empty if there are neither.
+        names: The parameter ``arm_names``, which is returned unless the matrix names the arms.
+    """
+    rows, header = make_square_matrix(read_cells(source, "sigma", arms.n).label_by(known))
     for r, row in enumerate(rows, start=1):
         if len(row) != len(rows):
             table = "the table" if is_frame(source) else source
@@ -154,15 +219,15 @@ def _load_noise_matrix(source: Any, arms: Nodes, names: Names, means: Any) -> tu
             )
 
     levels = [[math.inf if level is None else level for level in row] for row in rows]
-    means_by_name = index_by_label(means, "means")
-    if not header or not to_names(header) or len(set(header)) < len(header):
+    labels = to_distinct_labels(header or ())
+    if not labels or (to_names(labels) is None and not is_frame(source)):
         return levels, names
+    if known and match_labels(labels, known, "sigma", "the arms") is None:
+        return levels, names or (to_names(labels) if order else None)
 
-    order = names or tuple(header)
-    if set(order) != set(header) or (means_by_name is not None and means_by_name.keys().isdisjoint(header)):
-        return levels, names  # labels of another kind, such as V1, V2, ...
-    position = {label: k for k, label in enumerate(header)}
-    return [[levels[position[i]][position[j]] for j in order] for i in order], order
+    order = order or labels
+    position = {label: k for k, label in enumerate(labels)}
+    return [[levels[position[i]][position[j]] for j in order] for i in order], to_names(order) or names
 
 
 def _is_stored_form(parameters: Mapping[str, Any], arms: Nodes, means_by_name: Mapping[str, Any] | None) -> bool:

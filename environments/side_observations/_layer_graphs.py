@@ -30,6 +30,7 @@ from ..stochastic._arms import Arms
 from ..stochastic.arms import AnyArms
 from ._feedback_graph import Graphs, build_graphs, get_matrix_rows, has_random_graph, warn_of_unobserved_arms
 from ._given_graph import BuiltIn, resolve
+from ._layer_names import fit_to_arms, follow_labels, number_listed_arms
 from ._topologies import check_pairs
 
 SIMILAR = "similar"
@@ -46,12 +47,17 @@ def build_inner(of: Spec, streams: Streams) -> Environment:
 
 
 def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """Replace a file, matrix or object by its edges.
+    """Replace a file, matrix or object by its edges, between the positions of the inner environment's arms."""
+    labels = parameters["of"].arm_labels if "of" in parameters else None
+    return follow_labels(_store_edges(number_listed_arms(parameters, labels)), labels)
+
+
+def _store_edges(arguments: dict[str, Any]) -> dict[str, Any]:
+    """Return the parameters with each graph in stored form.
 
     Only this step needs the inner environment's arms, so a stored declaration can be read without that environment's
     data.
     """
-    arguments = dict(parameters)
     if isinstance(arguments.get("graphs"), list | tuple):
         graphs = arguments["graphs"]
     else:
@@ -62,7 +68,7 @@ def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
     else:
         n_names = math.inf
     if "of" in arguments and not (is_sigma_stored and all(_is_stored(graph, n_names) for graph in graphs)):
-        return _fit_to_arms(arguments, build_inner(arguments["of"], Streams(0, 2)).problem)
+        return fit_to_arms(arguments, arguments["of"], build_inner(arguments["of"], Streams(0, 2)))
 
     renamed = [resolve({"graph": graph})["graph"] if isinstance(graph, str) else graph for graph in graphs]
     if graphs is arguments.get("graphs"):
@@ -79,19 +85,6 @@ def _is_stored(graph: object, n_arms: float) -> bool:
     if not all(type(row) is list and all(type(arm) is int and 0 <= arm < n_arms for arm in row) for row in graph):
         return False
     return len(graph) <= 2 or any(len(row) != len(graph) for row in graph)
-
-
-def _fit_to_arms(parameters: Mapping[str, Any], problem: Problem) -> dict[str, Any]:
-    """Resolve the layer's parameters, matching the nodes of the graph to the arms of a problem."""
-    arguments = {name: value for name, value in parameters.items() if value is not None}
-    if problem.arm_names is not None:
-        names = list(problem.arm_names)
-        if list(map(str, arguments.setdefault("arm_names", names))) != names:
-            raise ValueError(f"the graph is for the arms {arguments['arm_names']!r:.80}, but they are {names!r:.80}")
-
-    resolved = resolve(arguments | {"n_arms": problem.n_arms}, for_layer=True)
-    del resolved["n_arms"]
-    return resolved
 
 
 def is_computed(parameters: Mapping[str, Any]) -> bool:
@@ -171,7 +164,7 @@ class LayerGraphs:
     def _read_graphs(self) -> Graphs:
         problem = self._inner.problem
         resolved: dict[str, Any] = {**dict.fromkeys(self._parameters), "sigma": 1.0}
-        resolved |= _fit_to_arms(self._parameters, problem)
+        resolved |= fit_to_arms(self._parameters, self._of, self._inner)
         if resolved["draw"] and not has_random_graph(resolved):
             raise ValueError(f"draw={resolved['draw']!r} selects a random graph. Remove draw, or use graph='random'.")
         if resolved["edge_sd"] is not None and self._parameters["sigma"] is not None:

@@ -60,6 +60,7 @@ from ..stochastic.gaussian import Gaussian
 from ._feedback_graph import Draw, Graph, Graphs, Instance, Sigma, Weights, describe_graph
 from ._graph_bandit import GraphBandit
 from ._layer_graphs import LayerGraphs, build_inner, has_edge_levels, is_computed, store_graph
+from ._layer_names import choose_arm_names
 from ._revealed_outcomes import RevealedOutcomes
 from ._second_draw import warn_of_second_draw
 
@@ -192,7 +193,8 @@ class GraphFeedback:
     def _refresh_problem(self) -> None:
         """Add the graph to the inner problem. A round reveals one row of a table, so ``n_items`` is dropped."""
         problem = self._inner.problem
-        self._rounds.set_problem(problem.replace(n_items=None, arm_names=problem.arm_names or self._arm_names))
+        names = choose_arm_names(problem.arm_names, self._arm_names)
+        self._rounds.set_problem(problem.replace(n_items=None, arm_names=names))
 
     # --- set-up
 

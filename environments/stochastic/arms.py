@@ -15,6 +15,7 @@ from bandits.registry import register_environment
 from bandits.simulation.specs import Spec, environment
 
 from .._base import BaseEnvironment
+from .._labels import align_parameters
 from .._reward_tables import choose_reward_range, read_reward_columns, resolve_reward_table
 from ._arms import lai_robbins_bound
 from ._bounded_gaussians import Clipped, Truncated
@@ -143,20 +144,23 @@ class AnyArms(_Stationary):
                 raise ValueError(f"{name} does not go with {source}: leave it out")
 
         arms: Distributions
+        names = None
         if family is not None:
             ends = None if interval is None else tuple(interval)
             arms = build_family(family, tuple(means or ()), shape=shape, minimum=minimum, sd=sd, interval=ends)
             interval = arms.support if isinstance(arms, Truncated | Clipped) else None
         elif data:
-            samples, self.note = read_reward_columns(data, tuple(columns or ()), digest, decimal, np.nan)
+            samples, names, self.note = read_reward_columns(data, tuple(columns or ()), digest, decimal, np.nan)
             arms = Samples(samples)
         else:
             arms = Quantiles([parse_distribution(text) for text in distributions or ()])
         super().__init__(streams, arms, interval)
+        self.problem = self.problem.replace(arm_names=names)
 
-    @staticmethod
-    def resolve(parameters: Mapping[str, Any]) -> dict[str, Any]:
-        """Write frozen distributions as text, and fill in the digest of ``data``."""
+    @classmethod
+    def resolve(cls, parameters: Mapping[str, Any]) -> dict[str, Any]:
+        """Keep the labels of the arms, write frozen distributions as text, and fill in the digest of ``data``."""
+        parameters = align_parameters(cls, parameters, {"means": "arm", "distributions": "arm"})
         distributions = parameters.get("distributions")
         if isinstance(distributions, list | tuple):
             parameters = {**parameters, "distributions": [format_distribution(arm) for arm in distributions]}

@@ -11,6 +11,7 @@ from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import Bound, FloatArray, Problem
 from bandits.registry import register_environment
 
+from .._labels import make_resolve
 from ._arms import SteadyArms, lai_robbins_bound
 from ._means import Prior, build_means, draw_smooth_means, draw_uniform_means, is_smooth
 
@@ -64,6 +65,7 @@ class Bernoulli(SteadyArms):
     """
 
     examples = ({"means": [0.9, 0.8, 0.5]}, {"prior": "uniform", "n_arms": 4})
+    resolve = make_resolve(means="arm")
 
     def __init__(
         self,

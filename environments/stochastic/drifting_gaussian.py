@@ -17,6 +17,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_environment
 
+from .._labels import make_resolve
 from ._arms import Arms
 from ._means import build_means
 from .gaussian import PRIORS, validate_noise_levels
@@ -38,6 +39,7 @@ class DriftingGaussian(Arms):
 
     examples = ({"n_arms": 3},)
     parameter_aliases = (("sigma", "sd"),)
+    resolve = make_resolve(means="arm", sd="arm")
 
     def __init__(
         self,

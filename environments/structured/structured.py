@@ -37,6 +37,7 @@ from ..contextual.linear import compute_max_norm
 from ..stochastic.bernoulli import Bernoulli
 from ..stochastic.gaussian import Gaussian
 from ._bounds import BatchBounds
+from ._facts import align_facts
 
 __all__ = ["Structured"]
 
@@ -63,7 +64,7 @@ class Structured:
         of: An environment without contexts, such as ``gaussian``, ``bernoulli`` or ``graph_feedback``.
         positions: Position of each arm, such as a price, or a list of coordinates. Default: evenly spaced from 0 to 1.
         lipschitz: Two means differ by at most this number times the Euclidean distance of their positions.
-        unimodal: True: the means rise and then fall along the positions. Or the edges of a tree, as pairs of arms.
+        unimodal: True: the means rise and then fall along the positions. Or a tree: a networkx graph, or pairs of arms.
         concave: Whether the means are a concave function of the positions.
         features: A list of d numbers for each arm: the means are ``features @ theta`` for some theta.
         low: Least possible mean: one number, or one for each arm.
@@ -128,9 +129,10 @@ class Structured:
         vars(self).update({name: method(inner, name) for name in _DELEGATED_METHODS if method(inner, name)})
         self.note = " ".join(filter(None, (Traits.of(inner).note, self._bounds.explain_missing_bound()))) or None
 
-    @staticmethod
-    def resolve(parameters: Mapping[str, Any]) -> Mapping[str, Any]:
-        """Replace cvxpy constraints by their coefficients."""
+    @classmethod
+    def resolve(cls, parameters: Mapping[str, Any]) -> Mapping[str, Any]:
+        """Put labelled facts into the order of the inner arms, and replace cvxpy constraints by their coefficients."""
+        parameters = align_facts(cls, parameters)
         if not uses_cvxpy(parameters.get("constraints")) or "of" not in parameters:
             return parameters
 

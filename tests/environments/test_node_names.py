@@ -114,7 +114,7 @@ def test_log_describes_the_graph_and_figure_names_the_arms():
     [
         ({"graph": EDGES, "means": [0.1] * 4}, "Pass means by name"),
         ({"graph": EDGES, "means": {"a": 1, "b": 1, "Hub": 1, "z": 1}}, "means lacks 'hub', and has 'Hub' instead"),
-        ({"graph": nx.Graph(EDGES), "means": MEANS | {"y": 1}}, "means has 'y', but the nodes are"),
+        ({"graph": nx.Graph(EDGES), "means": MEANS | {"y": 1}}, "means has 'y', unlike the nodes"),
         ({"graph": nx.path_graph(3), "means": {1: 0, 2: 0, 3: 0}}, "means lacks '0'"),
         ({"graph": [(0, 1), (1, 2), (2, 4)], "means": [0.1] * 4}, r"contains arm 4, expected 0\.\.3"),
         ({"graph": "cycle", "n_arms": 3, "arm_names": ["a", "b"]}, "arm_names has 2 names, but there are 3 arms"),

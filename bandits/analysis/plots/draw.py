@@ -202,4 +202,5 @@ def kinds_for(opened: Log) -> list[str]:
 
 
 def _has_named_nodes(cell: CellInfo) -> bool:
-    return cell.environment_name.endswith("side_observations") and "arm_names" in cell.environment_parameters
+    has_allocation = cell.bound is not None and cell.bound.allocation is not None
+    return bool(cell.arm_names) and has_allocation and cell.has_feedback_graph

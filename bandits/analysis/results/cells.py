@@ -74,6 +74,7 @@ class CellInfo:
         environment_versions, agent_versions: Versions of the class, its built-in parent and any nested agents, by
             name; empty if the run does not say.
         bound_status, upper_bound_status: "proved" or "conjectured". ``bound_status`` also covers ``own_bounds``.
+        arm_names: The name of each arm; empty if the arms have only numbers.
     """
 
     is_trial: ClassVar[bool] = False
@@ -114,6 +115,7 @@ class CellInfo:
     agent_versions: Mapping[str, int] = field(default_factory=dict)
     bound_status: BoundStatus = field(default="proved", kw_only=True)
     upper_bound_status: BoundStatus = field(default="proved", kw_only=True)
+    arm_names: tuple[str, ...] = field(default=(), kw_only=True)
 
     @property
     def key(self) -> str:
@@ -153,6 +155,14 @@ class CellInfo:
         """The environment without its title. Cells with the same value and seed play the same instance."""
         versions = {f"version of {name}": number for name, number in self.environment_versions.items() if number != 1}
         return self.environment_name, json.dumps({**self.environment_parameters, **versions}, sort_keys=True)
+
+    @property
+    def has_feedback_graph(self) -> bool:
+        """Whether the environment, or one that it wraps, is a built-in environment with a feedback graph."""
+        inner = [name for path, name in self.settings_of("environment").items() if path.replace("of.", "") == "of"]
+        return any(
+            str(name).endswith(("side_observations", "graph_feedback")) for name in (self.environment_name, *inner)
+        )
 
     def name_of(self, kind: str) -> str:
         """Return the registered name of the "agent" or the "environment"."""
@@ -290,12 +300,23 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
                 metric=row.get("metric"),
                 uniform_regret=row.get("uniform_regret"),
                 n_arms=row.get("n_arms"),
+                arm_names=_read_arm_names(row),
                 environment_versions=json.loads(row.get("environment_versions") or "{}"),
                 agent_versions=json.loads(row.get("agent_versions") or "{}"),
             )
         )
 
     return _add_version_parameters(_add_version_parameters(cells, "agent"), "environment")
+
+
+def _read_arm_names(row: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the names of a cell's arms. Runs up to release 0.7.0 have them only among the parameters."""
+    if row.get("arm_names") or "arm_names" not in row["environment_parameters"]:
+        return tuple(row.get("arm_names") or ())
+    settings = _flatten(json.loads(row["environment_parameters"]), "")
+    by_layer = [names for path, names in settings.items() if path.replace("of.", "") == "arm_names"]
+    fitting = [names for names in by_layer if isinstance(names, list) and len(names) == row.get("n_arms")]
+    return tuple(map(str, fitting[0])) if fitting else ()
 
 
 def _add_version_parameters(cells: list[CellInfo], kind: str) -> list[CellInfo]:
@@ -346,7 +367,7 @@ def contradictions(recorded: pa.Table, declared: pa.Table, *, same_code: bool) -
     its metrics and, unless ``same_code`` is true, an environment's theoretical results. Bounds may differ by rounding,
     since another version of the solver may have computed them.
     """
-    ignored = set(READINGS)
+    ignored = {*READINGS, "arm_names"}  # names change no result
     if not same_code:
         ignored |= {*_THEORY_COLUMNS, "agent_versions", "environment_versions"}
     stored_rows = {row["cell"]: row for row in recorded.to_pylist()}

@@ -266,6 +266,7 @@ def _average_cells(label: str, instances: dict[int, CellInfo], differing: Collec
         uniform_regret=_find_common_value(cell.uniform_regret for cell in cells),
         seconds=float(np.mean([cell.seconds for cell in cells])),
         n_learners=n_learners,
+        arm_names=_find_common_value(cell.arm_names for cell in cells) or (),
         assignment=first.assignment if n_learners else (),
         note=_find_common_value(cell.note for cell in cells) or _summarise_notes(cells),
     )

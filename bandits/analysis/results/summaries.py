@@ -244,8 +244,8 @@ def allocation(log: Records, at: int | None = None) -> pd.DataFrame:
             "high": plays.high,
             "bound": optimal_plays,
         }
-        if names := cell.environment_parameters.get("arm_names"):
-            arm_columns["arm_name"] = names
+        if len(cell.arm_names) == pulls.shape[1]:
+            arm_columns["arm_name"] = list(cell.arm_names)
         frames.append(pd.DataFrame(_get_label_columns(cell) | arm_columns))
 
     columns = "cell environment agent arm t replications plays low high bound"

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from ...io.tables.layout import normalise_heading as normalise_heading
-from ...io.tables.layout import split_name as split_name
+from ...text.headings import normalise_heading as normalise_heading
+from ...text.headings import split_name as split_name
 
 # The names of each role, in order of preference, normalised by `normalise_name`.
 COLUMN_NAMES = {

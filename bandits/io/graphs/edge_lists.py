@@ -8,9 +8,10 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from ...labels.matching import are_whole, make_number_labels, to_label
 from ..tables.cells import convert_to_float, parse_numbers
 from ..tables.matrices import Cells, Line, is_word
-from .graph import Graph, Nodes, are_whole, from_labelled_edges, make_number_labels, to_label, to_weight
+from .graph import Graph, Nodes, from_labelled_edges, to_weight
 
 Edge = tuple[str, str, float]
 

@@ -10,9 +10,10 @@ from typing import Any
 
 import numpy as np
 
+from ...labels.matching import make_number_labels, to_label
 from ..tables.text_encodings import recode_to_utf8
 from .archives import check_edges
-from .graph import Graph, Nodes, from_labelled_edges, make_number_labels, to_label, to_weight
+from .graph import Graph, Nodes, from_labelled_edges, to_weight
 from .matrix_market import BANNER, parse_matrix_market
 
 _HEAD_BYTES = 1 << 14  # bytes that show the format
@@ -26,11 +27,6 @@ _UNSUPPORTED_FORMATS = {  # formats that are recognised only to suggest a conver
     r"MATLAB \d": "a MATLAB file: pass the matrix from scipy.io.loadmat(file)",
     r"\s*<(!DOCTYPE html|html)": "a web page: download the graph's file itself",
 }
-
-
-def is_graph_object(graph: Any) -> bool:
-    """Return whether an object has the interface of a networkx graph."""
-    return all(hasattr(graph, name) for name in ("nodes", "edges", "is_directed"))
 
 
 def from_networkx(graph: Any, nodes: Nodes) -> Graph:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
@@ -11,12 +10,11 @@ from typing import Any, Literal
 
 import numpy as np
 
+from ...labels.matching import make_number_labels, sort_labels, to_names
 from ...numerics.arrays import BoolArray, FloatArray, IntArray
 from ...text.wording import count
 
 MAX_EDGES = 1_000_000  # the most edges that a file may have
-
-_WHOLE_NUMBER = re.compile(r"-?\d{1,18}")
 
 
 class TooManyNodes(ValueError):
@@ -136,46 +134,12 @@ def from_matrix(matrix: Any, nodes: Nodes, labels: Sequence[str] | None = None) 
     return Graph(matrix.shape[0], ends, entries.data, directed, "matrix", to_names(labels or ()))
 
 
-def to_label(node: Any) -> str:
-    """Return the text that identifies a node: 7, 7.0 and "7" are the same node."""
-    if isinstance(node, str):
-        return node.strip()
-    if isinstance(node, float | np.floating) and float(node).is_integer():
-        return str(int(node))
-    return "" if node is None else str(node).strip()
-
-
 def to_weight(value: Any) -> float:
     """Return an edge's weight as a number, or NaN."""
     try:
         return float(value)
     except (TypeError, ValueError):
         return math.nan
-
-
-def are_whole(labels: Iterable[str]) -> bool:
-    """Return whether all labels are whole numbers."""
-    return all(map(_WHOLE_NUMBER.fullmatch, labels))
-
-
-def sort_labels(labels: Iterable[str]) -> tuple[str, ...]:
-    """Sort labels that are whole numbers; leave names in their order."""
-    unsorted = tuple(labels)
-    if are_whole(unsorted):
-        return tuple(sorted(unsorted, key=int))
-    return unsorted
-
-
-def make_number_labels(n: int, first: int = 0) -> tuple[str, ...]:
-    """Return the labels of n nodes that are numbered from ``first``."""
-    return tuple(map(str, range(first, first + n)))
-
-
-def to_names(labels: Sequence[str]) -> tuple[str, ...] | None:
-    """Return the labels as names, or None for the plain numbering 0..n-1."""
-    if tuple(labels) == make_number_labels(len(labels)):
-        return None
-    return tuple(labels)
 
 
 def describe(links: BoolArray) -> str:

@@ -9,9 +9,10 @@ import re
 
 import numpy as np
 
+from ...labels.matching import are_whole, make_number_labels
 from ...numerics.arrays import FloatArray, IntArray
 from .archives import check_edges
-from .graph import Graph, Nodes, are_whole, from_matrix, make_number_labels
+from .graph import Graph, Nodes, from_matrix
 
 BANNER = re.compile(rb"\s*%+ ?MatrixMarket", re.IGNORECASE)  # some collections write a single %
 

@@ -7,7 +7,17 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from .graph import Graph, Nodes, are_whole, make_number_labels, sort_labels, to_label, to_names
+from ...labels.matching import (
+    are_whole,
+    check_labels,
+    make_number_labels,
+    quote_labels,
+    sort_labels,
+    to_label,
+    to_names,
+    warn_of_positions,
+)
+from .graph import Graph, Nodes
 
 
 def check_node_names(names: Any, nodes: Nodes) -> tuple[str, ...] | None:
@@ -35,14 +45,24 @@ def index_by_label(values: Any, parameter: str) -> dict[str, Any] | None:
     return dict(zip(labels, values.tolist(), strict=True))
 
 
+def has_default_index(values: Any) -> bool:
+    """Return whether values are a pandas Series with the index 0, 1, 2 and so on."""
+    return hasattr(values, "iloc") and values.ndim == 1 and to_names(tuple(map(to_label, values.index))) is None
+
+
 def keys_as_names(values: Mapping[str, Any]) -> tuple[str, ...] | None:
     """Return the keys as names for unnamed nodes; None if the keys are just the numbers from 0."""
     return tuple(values) if to_names(sort_labels(values)) else None
 
 
+def order_keys(values: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the keys in the order of the nodes that they name: as they are, unless they are the numbers from 0."""
+    return keys_as_names(values) or make_number_labels(len(values))
+
+
 def values_in_order(values: Mapping[str, Any], labels: Sequence[str], parameter: str) -> list[Any]:
     """Return the value of each node, in the order of the labels."""
-    _check_names(labels, values, parameter, allow_extra=False)
+    check_labels(values, labels, parameter, "the nodes")
     return [values[label] for label in labels]
 
 
@@ -65,16 +85,17 @@ def match_nodes(graph: Graph, nodes: Nodes, names: Sequence[str] | None, paramet
     values_by_label = index_by_label(values, parameter)
     if values_by_label is not None:
         keys = tuple(values_by_label)
-        if set(graph.labels) <= set(keys) or (isinstance(values, Mapping) and are_whole(keys)):
-            _check_names(graph.labels, keys, parameter, allow_extra=not graph.lists_nodes)
+        shares_numbers = isinstance(values, Mapping) and are_whole(keys) and not set(keys).isdisjoint(graph.labels)
+        if set(graph.labels) <= set(keys) or shares_numbers:
+            check_labels(keys, graph.labels, parameter, "the nodes", allow_extra=not graph.lists_nodes)
             return graph.reindex(sort_labels(keys))
-        return _apply_names(graph, keys, parameter)
+        return _apply_names(graph, sort_labels(keys) if isinstance(values, Mapping) else keys, parameter)
 
     if not graph.lists_nodes and are_whole(graph.labels):
         return _add_isolated_nodes(graph, nodes)
     if not graph.lists_nodes and values is not None:
         raise ValueError(
-            f"{parameter} is a list, but edges between names ({_format_labels(graph.labels)}) give the {nodes.word}s "
+            f"{parameter} is a list, but edges between names ({quote_labels(graph.labels)}) give the {nodes.word}s "
             f"no order. Pass {parameter} by name, as a dict or Series, or the order as {nodes.word}_names."
         )
     if nodes.n not in (None, graph.n):
@@ -83,13 +104,18 @@ def match_nodes(graph: Graph, nodes: Nodes, names: Sequence[str] | None, paramet
 
 
 def _apply_names(graph: Graph, names: Sequence[str], parameter: str) -> Graph:
-    """Order the nodes by these names, or give the names to nodes that are only numbered from 0."""
+    """Order the nodes by these names, or give the names to nodes that are numbered from 0 or have none of them."""
     positions = make_number_labels(len(names))
     if not set(graph.labels) <= set(names) and set(graph.labels) <= set(positions):
         if graph.lists_nodes and graph.n != len(names):
             raise ValueError(f"{parameter} has {len(names)} entries, expected {graph.n}: one for each node")
         return replace(graph.reindex(positions), names=tuple(names))
-    _check_names(graph.labels, names, parameter, allow_extra=not graph.lists_nodes)
+
+    has_order = graph.lists_nodes or are_whole(graph.labels)
+    if has_order and graph.n == len(names) and set(graph.labels).isdisjoint(names):
+        warn_of_positions(names, graph.labels, parameter, "the nodes")
+        return replace(graph, names=tuple(names))
+    check_labels(names, graph.labels, parameter, "the nodes", allow_extra=not graph.lists_nodes)
     return graph.reindex(names)
 
 
@@ -114,32 +140,9 @@ def _add_isolated_nodes(graph: Graph, nodes: Nodes) -> Graph:
     )
 
 
-def _check_names(labels: Sequence[str], names: Iterable[str], parameter: str, *, allow_extra: bool) -> None:
-    """Check that the given names cover all nodes. Extra names are allowed only with ``allow_extra``."""
-    given_labels = dict.fromkeys(names)
-    node_labels = set(labels)
-    missing = [label for label in labels if label not in given_labels]
-    unknown = [name for name in given_labels if name not in node_labels]
-    if missing:
-        instead = f", and has {_format_labels(unknown)} instead" if unknown else ""
-        raise ValueError(f"{parameter} lacks {_format_labels(missing)}{instead}: it needs an entry for each node")
-    if unknown and not allow_extra:
-        raise ValueError(
-            f"{parameter} has {_format_labels(unknown)}, but the nodes are {_format_labels(labels)}: remove what is no "
-            "node"
-        )
-
-
 def _to_distinct_labels(names: Iterable[Any], parameter: str) -> tuple[str, ...]:
     labels = tuple(map(to_label, names))
     for label, times in Counter(labels).items():
         if times > 1:
             raise ValueError(f"{parameter} names '{label}' {times} times: name each node once")
     return labels
-
-
-def _format_labels(labels: Sequence[str]) -> str:
-    first_labels = ", ".join(f"'{label}'" for label in labels[:3])
-    if len(labels) <= 3:
-        return first_labels
-    return f"{first_labels} and {len(labels) - 3:,} more"

@@ -14,12 +14,14 @@ from typing import Any
 import numpy as np
 
 from ...errors import in_one_line
+from ...labels.alignment import is_graph_object
+from ...labels.matching import to_label
 from ..tables.files import is_file
 from ..tables.matrices import Cells, extract_cells, is_text, is_word, make_square_matrix
 from .archives import check_edges, read_graph_bytes
 from .edge_lists import find_end_columns, is_konect, parse_size_row, read_edge_table, read_konect
-from .formats import from_networkx, is_graph_object, parse_graph
-from .graph import Graph, Nodes, TooManyNodes, from_matrix, to_label
+from .formats import from_networkx, parse_graph
+from .graph import Graph, Nodes, TooManyNodes, from_matrix
 from .table_files import check_row_widths, has_named_ends, parse_table, split_off_header
 
 Rows = Sequence[Sequence[float | None]]
@@ -35,20 +37,21 @@ def is_given_graph(value: Any, built_in: Collection[str]) -> bool:
     return not isinstance(value, int | float | None)
 
 
-def read_graph(source: Any, nodes: Nodes, *, weighted: bool = True) -> Graph:
+def read_graph(source: Any, nodes: Nodes, *, weighted: bool = True, names: Sequence[str] = ()) -> Graph:
     """Read a graph with the source's node labels. `names.match_nodes` then maps the nodes to arms or learners.
 
     Args:
         source: A path, a networkx graph, a dense or sparse array, a data frame, lists, or the result of `load`.
         nodes: The expected nodes, whose number tells a small matrix from an edge list.
         weighted: Whether weights count. If not, any value is accepted and becomes 1.
+        names: The names that the nodes may have, by which a matrix with only its rows labelled is recognised.
 
     Raises:
         ValueError: The source is not a graph, is too large, has an invalid weight, or is ambiguous.
     """
     graph = source if isinstance(source, Graph | Cells) else load(source, nodes, weighted=weighted)
     if isinstance(graph, Cells):
-        graph = _convert_table(graph, nodes, weighted=weighted)
+        graph = _convert_table(graph, nodes, weighted=weighted, names=names)
 
     if not weighted and (graph.form != "matrix" or np.isfinite(graph.weights).all()):
         return replace(graph, weights=np.ones(len(graph.ends)))
@@ -122,13 +125,14 @@ def _check_sample(content: bytes, path: str, nodes: Nodes) -> None:
         return  # the whole file shows this fault again, with the right row number
 
 
-def _convert_table(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
+def _convert_table(table: Cells, nodes: Nodes, *, weighted: bool, names: Sequence[str] = ()) -> Graph:
     """Read a table as an adjacency matrix, in which 0 or an empty cell is no edge, or as an edge list."""
     if is_konect(table.comments):
         return read_konect(table, nodes, weighted=weighted)
     if is_edge_list(table, nodes) or (not weighted and _has_further_columns(table)):
         return read_edge_table(table, nodes, weighted=weighted)
 
+    table = table.label_by(names)
     matrix = make_square_matrix(table)
     rows = matrix.rows
     is_square = bool(rows) and all(len(row) == len(rows) for row in rows)

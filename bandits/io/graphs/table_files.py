@@ -8,12 +8,13 @@ from collections.abc import Sequence
 from statistics import mode
 from typing import Any
 
+from ...labels.matching import are_whole, to_label
 from ...text.wording import count
 from ..tables.matrices import Cells, Line, is_text, is_word, read_file_cells, split_labels_off
 from ..tables.text_encodings import recode_to_utf8
 from .archives import check_edges
 from .edge_lists import find_end_columns, is_konect, parse_networkx_lines, parse_size_row
-from .graph import Nodes, are_whole, to_label
+from .graph import Nodes
 
 _COMMENT = re.compile(rb"^[ \t]*[#%][^\r\n]*", re.MULTILINE)
 _COMMENT_AMONG_HASHTAGS = re.compile(rb"^[ \t]*(?:%|#(?!\w))[^\r\n]*", re.MULTILINE)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import os
 
+from ...labels.matching import to_label, to_names
 from ..tables.matrices import read_cells, read_matrix
 from ..tables.number_files import parse_cell
-from .graph import to_label, to_names
 
 
 def read_values(file: str | os.PathLike[str], parameter: str) -> list[float] | dict[str, float]:

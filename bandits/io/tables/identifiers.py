@@ -14,9 +14,10 @@ import numpy as np
 
 from ...errors import BadParameter
 from ...numerics.arrays import FloatArray
+from ...text.headings import ID_NAME, ROW_NUMBER_NAME, normalise_heading
 from ...text.wording import join_first_names
 from .columns import is_lists, is_words
-from .layout import is_row_counter, normalise_heading
+from .layout import is_row_counter
 from .table import Table
 
 if TYPE_CHECKING:
@@ -26,13 +27,8 @@ FEW_ROWS = 20  # in so few rows, real measurements may all be distinct
 MIN_SORTED_ROWS = 8  # this many rows are in ascending order by chance once in 40,320
 
 # These match the `normalise_heading` of a name.
-ID_NAME = re.compile(
-    r"(?:.* )?(?:id|uid|identifier)(?: (?:number|no|nr))?|id .*"
-    r"|(?:row|user|customer|client|patient|passenger|subject|sample|record|order|item|product|session)id"
-)
 KEY_NAME = re.compile(r"(?:user|customer|client|visitor|subject|participant|patient|person|item|movie|product)")
 CODE_NAME = re.compile(r"(?:code|zip|key|type|category|\bno|\bnr|\bnumber)\b")
-ROW_NUMBER_NAME = re.compile(r"row ?(?:names?|number|num|no|nr|index)|index|idx|level 0|unnamed 0(?: \d+)?|sl? no")
 PLACEHOLDER_NAME = re.compile(r"|1|no|nr")  # such as "#", R's "...1", or the first column of a file without a header
 
 

@@ -112,16 +112,6 @@ def make_names_unique(names: Sequence[str]) -> list[str]:
     return list(unique_names)
 
 
-def split_name(name: str) -> list[str]:
-    """Split a name such as userId, User_ID or "user id" into its words."""
-    return re.findall(r"[^\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name))
-
-
-def normalise_heading(name: object) -> str:
-    """Return the words of a name in lower case, separated by spaces."""
-    return " ".join(split_name(str(name))).casefold()
-
-
 def drop_footer(frame: pd.DataFrame) -> tuple[pd.DataFrame, list[str]]:
     """Drop empty rows, and the totals and notes below the data. Return the frame, and remarks on the footer."""
     rows, remarks = find_data_rows(frame)

@@ -88,6 +88,13 @@ class Cells(NamedTuple):
         shared = set(self.row_labels or ()) & set(self.header or ())
         return bool(shared) or not self.is_square
 
+    def label_by(self, names: Sequence[str]) -> Cells:
+        """Label the columns of a square table like its rows, if only the rows have these names of the nodes."""
+        rows = self.row_labels or ()
+        if self.is_square and sorted(rows) == sorted(names) and set(rows).isdisjoint(self.header or rows):
+            return self if _is_range(list(rows)) else self._replace(header=self.row_labels)
+        return self
+
 
 def is_matrix_file(value: object) -> bool:
     """Return whether a value is a path, or a string with the suffix of a numeric file."""

@@ -21,6 +21,7 @@ from ...interfaces import (
     SupportsUpperBoundOf,
     supports,
 )
+from ...labels.matching import to_names
 from ...numerics.streams import Streams
 from ...protocol import Bound, Environment, Traits
 from ...registry import lookup
@@ -58,6 +59,13 @@ class _Instance:
         return cell.environment is first.environment and (cell.seed, cell.horizon) == (first.seed, first.horizon)
 
     @cached_property
+    def arm_names(self) -> list[str] | None:
+        """The name of each arm; None if the arms have only numbers."""
+        problem = self.environment.problem
+        names = problem.arm_names or to_names(self._cell.environment.arm_labels or ())
+        return list(map(str, names)) if names and len(names) == problem.n_arms else None
+
+    @cached_property
     def bound_columns(self) -> dict[str, Any]:
         """The columns that describe the lower bounds."""
         bounds = _compute_lower_bounds(self.environment, self.label, self.share_seen)
@@ -87,6 +95,7 @@ def _build_row(cell: Cell, instance: _Instance, agent_label: str) -> dict[str, A
         "environment_versions": json.dumps(cell.environment.versions),
         "agent_versions": json.dumps(cell.agent.versions),
         "n_arms": environment.problem.n_arms,
+        "arm_names": instance.arm_names,
         "horizon": cell.horizon,
         "replications": cell.replications,
         "seed": str(cell.seed),  # as text: it may exceed int64
@@ -284,5 +293,6 @@ _SCHEMA = pa.schema(
         ("agent_versions", pa.string()),
         ("bound_status", pa.string()),
         ("upper_bound_status", pa.string()),
+        ("arm_names", pa.list_(pa.string())),
     ]
 )

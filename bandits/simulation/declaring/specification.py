@@ -12,7 +12,10 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from ...errors import BadParameter, BanditsError, UsageError, location_of, with_location
 from ...interfaces import SupportsLogExport, SupportsRecommendation, supports
+from ...labels.alignment import LABELS, Record, get_arm_labels
+from ...labels.matching import Labels, to_names
 from ...numerics.streams import Streams
+from ...problem import Problem
 from ...registry import Entry, find, lookup
 from ..delays.schedule import Arrivals
 from . import releases
@@ -59,6 +62,8 @@ class Spec:
         release: The release whose versions, defaults and types of parameters apply; see `Experiment`.
         former_key: Whether the key omits the version of the parent class, as in some stored runs.
         keeps_types: Whether ``release`` leaves the types of parameters alone, as in what release 0.6.0 stored.
+        labels: The labels of parameters that were given as Series, dicts or frames, by parameter and axis. Labels are
+            in no key.
     """
 
     kind: SpecKind
@@ -73,6 +78,7 @@ class Spec:
     release: str | None = None
     former_key: bool = False
     keeps_types: bool = field(default=False, compare=False)
+    labels: Record = field(default_factory=dict, compare=False)
 
     def __post_init__(self) -> None:
         """Replace files and third-party objects by their contents, so that later changes to them have no effect.
@@ -122,7 +128,9 @@ class Spec:
         """Turn the given values into data and forms, and nested agents and environments into specifications."""
         entry = self._entry
         nested = {name: _read_nested_spec(entry, name, self.given[name]) for name in _list_nested(entry, self.given)}
-        stored = store_given(entry, {**self.given, **nested}, {**self.types, **dict.fromkeys(nested)})
+        labels = {LABELS: self.labels} if self.labels else {}
+        stored = store_given(entry, {**self.given, **nested, **labels}, {**self.types, **dict.fromkeys(nested)})
+        vars(self)["labels"] = stored.pop(LABELS, Typed({})).data
         vars(self)["given"] = {name: value.data for name, value in stored.items()}
         vars(self)["types"] = {**self.types, **{name: value.form for name, value in stored.items()}}
 
@@ -314,6 +322,12 @@ class Spec:
         return [self] if inner is None else [self, *inner.layers]
 
     @property
+    def arm_labels(self) -> Labels | None:
+        """The labels of the arms in the parameters of these `layers`; None if no parameter had any."""
+        found = [labels for layer in self.layers if (labels := get_arm_labels(layer.labels))]
+        return next(filter(to_names, found), found[0] if found else None)
+
+    @property
     @memoised
     def arrivals(self) -> Arrivals | None:
         """The delays of an environment's feedback, which any one of its `layers` may state; None if it is immediate.
@@ -414,7 +428,8 @@ class Spec:
 
         remaining = {name: value for name, value in self.given.items() if name not in replaced}
         types = {name: form for name, form in self.types.items() if name not in {*changes, *replaced}}
-        copy = dataclasses.replace(self, given=self._apply_changes(remaining, changes), types=types)
+        labels = {name: axes for name, axes in self.labels.items() if name not in {*changes, *replaced}}
+        copy = dataclasses.replace(self, given=self._apply_changes(remaining, changes), types=types, labels=labels)
 
         if self._is_user_defined:
             changes = {name: outline_value(value) for name, value in changes.items()}
@@ -466,7 +481,7 @@ class Spec:
         entry = self._entry
         parameters = make_arguments(entry, self._resolved.values)
         try:
-            return entry.target(*arguments, **parameters)
+            return _name_arms(entry.target(*arguments, **parameters), self.arm_labels)
         except BanditsError as error:
             raise type(error)(f"{self.kind} {self.label}: {error}") from error
         except (ValueError, TypeError) as error:
@@ -508,13 +523,14 @@ class Spec:
             "groups": list(self.groups) or None,
             "types": types or None,
             "release": self.release,
+            "labels": self.labels or None,
         }
         return declared | {name: value for name, value in optional.items() if value is not None}
 
     @staticmethod
     def from_json(kind: SpecKind, data: Mapping[str, Any]) -> Spec:
         """Read back what `as_json` wrote. Defaults that have changed since then stay as they were."""
-        copied_fields = ("defaults", "version", "release")
+        copied_fields = ("defaults", "version", "release", "labels")
         known_fields = ("name", "parameters", "title", "groups", "types", "plain_parameters", *copied_fields)
         check_known_fields(data, known_fields, f"{kind} '{data['name']}'")
         if "release" in data:
@@ -568,6 +584,16 @@ def parse_spec(kind: SpecKind, text: str) -> Spec | None:
     except ValueError:
         return None
     return Spec(kind, name, parameters)
+
+
+def _name_arms(built: Any, labels: Labels | None) -> Any:
+    """Add the labels of the parameters to the problem of an environment whose arms have no names. Return ``built``."""
+    if labels is None or to_names(labels) is None:
+        return built
+    problem = vars(built).get("problem")
+    if isinstance(problem, Problem) and problem.arm_names is None and problem.n_arms == len(labels):
+        built.problem = problem.replace(arm_names=labels)
+    return built
 
 
 def _measure_nesting(spec: Spec) -> int:

@@ -27,8 +27,9 @@ from numpy.typing import ArrayLike
 from ... import checks
 from ...errors import BadParameter
 from ...feedback_graph import FeedbackGraph
+from ...labels.alignment import align
 from ...numerics.arrays import FloatArray
-from ...structure import Structure
+from ...structure import FACT_AXES, Structure
 from .constraints import MeanConstraints, add_constraint_table, uses_cvxpy
 from .cutting_planes import ShiftOracle, StructuredBound, solve_by_cutting_planes
 from .instance import ObservedArms
@@ -49,6 +50,8 @@ def structured_bound(
     **facts: Any,
 ) -> StructuredBound:
     """Compute the Graves-Lai lower bound on regret per ln T, given what is known about the means.
+
+    Series, dicts, data frames and graphs are matched by name. The arms have the order of ``means``.
 
     Args:
         means: The true mean of each arm, (K,). One arm must be best.
@@ -79,6 +82,9 @@ def structured_bound(
     """
     checks.choice("family", family, ("gaussian", "bernoulli"))
     checks.within("tolerance", tolerance, "[1e-8, 1)")
+    inputs = {"means": means, "sigma": sigma, "constraints": constraints, **facts}
+    facts = align(inputs, {"means": "arm", "sigma": "arm | arm arm", **FACT_AXES}).values
+    means, sigma, constraints = facts.pop("means"), facts.pop("sigma"), facts.pop("constraints")
     mean = checks.vector("means", np.asarray(means).tolist())
     if family == "bernoulli" and not 0 <= mean.min() <= mean.max() <= 1:
         raise BadParameter(f"means of Bernoulli arms must lie in [0, 1], got {mean.min():g} to {mean.max():g}")

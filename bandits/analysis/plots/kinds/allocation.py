@@ -115,11 +115,11 @@ def _group_arms(cell: CellInfo, at: int | None) -> list[_Group]:
 
 
 def _label_arm(cell: CellInfo, arm: int) -> str:
-    """Return the name of an arm's node in the user's graph, or else the arm's number."""
-    names = cell.environment_parameters.get("arm_names")
+    """Return the name of an arm, or else its number. A number that names a node of the user's graph says so."""
+    names = cell.arm_names
     if not names:
         return f"arm {arm}"
-    if names[arm].isdecimal():
+    if names[arm].isdecimal() and cell.has_feedback_graph:
         return f"node {names[arm]}"
     return plain_text(textwrap.fill(names[arm], _NAME_WIDTH, max_lines=3, placeholder="..."))
 

@@ -155,9 +155,8 @@ def _lay_out_graph(graph: FeedbackGraph, cell: CellInfo, best: BoolArray, plays:
     position = np.array([layout[node] for node in range(arms.size)])
     position = (position - position.min(axis=0)) / np.maximum(np.ptp(position, axis=0), 1e-9)
 
-    names = cell.environment_parameters.get("arm_names")
-    if names:
-        labels = [shorten_text(names[arm], 20) for arm in arms]
+    if cell.arm_names:
+        labels = [shorten_text(cell.arm_names[arm], 20) for arm in arms]
     else:
         labels = [str(arm) for arm in arms]
     return _Drawing(arms, labels, best[arms], position, edges)

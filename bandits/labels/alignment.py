@@ -1,0 +1,251 @@
+"""Alignment of labelled input: Series, dicts, data frames and trees over the same arms are put into one order.
+
+Each parameter has named axes, as in ``{"means": "arm", "costs": "arm | resource arm"}``, where "|" separates the
+shapes that a parameter may have. "-" is an axis whose labels do not count, and "arm+" has one more entry behind the
+arms, such as the limit of a constraint. The first input with labels on an axis fixes the order of that axis, and
+`match_labels` matches all later input with that order. Input without labels stays as it is.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from numbers import Real
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from ..errors import BadParameter, warn_at_caller
+from .frames import index_by_names, is_data_frame
+from .matching import (
+    Labels,
+    are_whole,
+    is_reordering,
+    make_number_labels,
+    match_labels,
+    quote_labels,
+    sort_labels,
+    to_distinct_labels,
+    to_label,
+    to_names,
+    warn_of_numbered_names,
+)
+
+ARM = "arm"
+TREE = "tree"  # in place of axes: the parameter holds edges that reach every arm
+# A specification passes its `Record` to the ``resolve`` of its class, and takes the record back, under this key.
+LABELS = "labels of the parameters"
+
+Record = Mapping[str, Mapping[str, Sequence[str]]]  # by parameter and axis: the labels of values that are lists now
+
+
+class Aligned(NamedTuple):
+    """The result of `align`.
+
+    Attributes:
+        values: The parameters, with labelled values as lists in the common order.
+        record: The labels of these lists, with which a later call aligns the lists again.
+    """
+
+    values: dict[str, Any]
+    record: dict[str, dict[str, Sequence[str]]]
+
+
+def align(
+    values: Mapping[str, Any],
+    axes: Mapping[str, str],
+    fixed: Mapping[str, Labels | None] | None = None,
+    record: Record | None = None,
+) -> Aligned:
+    """Put all labelled values into one order, and convert them to lists.
+
+    Args:
+        values: Parameters by name.
+        axes: The axes of the parameters that may have labels, first those that should fix the order.
+        fixed: The labels of each axis whose order is fixed already.
+        record: The labels of values that an earlier call has converted.
+
+    Raises:
+        BadParameter: Two sets of labels overlap in part.
+
+    Example:
+        >>> values = {"means": {"a": 0.1, "b": 0.9}, "sd": {"b": 2.0, "a": 1.0}}
+        >>> align(values, {"means": "arm", "sd": "arm"}).values
+        {'means': [0.1, 0.9], 'sd': [1.0, 2.0]}
+    """
+    aligner = _Aligner(fixed or {}, record or {})
+    aligned = dict(values)
+    for name, shapes in axes.items():
+        value = values.get(name)
+        if shapes == TREE:
+            if name in values:
+                aligned[name] = aligner.convert_tree(name, value)
+        elif has_labels(value) or aligner.record.get(name):
+            aligned[name] = aligner.convert_array(name, value, shapes)
+    return Aligned(aligned, aligner.record)
+
+
+def has_labels(value: object) -> bool:
+    """Return whether a value is a Series, a dict or a data frame, or a list with such a row."""
+    if isinstance(value, list | tuple):
+        return any(map(_is_labelled, value))
+    return _is_labelled(value)
+
+
+def get_arm_labels(record: Record) -> Labels | None:
+    """Return the recorded labels of the arms: names if there are any, else the plain numbering; None without labels."""
+    recorded = [tuple(labels[ARM]) for labels in record.values() if ARM in labels]
+    return next(filter(to_names, recorded), recorded[0] if recorded else None)
+
+
+def is_graph_object(graph: Any) -> bool:
+    """Return whether an object has the interface of a networkx graph."""
+    return all(hasattr(graph, name) for name in ("nodes", "edges", "is_directed"))
+
+
+class _Aligner:
+    """Holds the order of each axis while `align` goes through the parameters."""
+
+    def __init__(self, fixed: Mapping[str, Labels | None], record: Record) -> None:
+        self.record = {name: dict(labels) for name, labels in record.items()}
+        # By axis: the labels in the common order, and their owner for messages
+        self._references = {axis: (labels, f"the {axis}s") for axis, labels in fixed.items() if labels}
+        self._orders: dict[tuple[str, str, Labels], list[int] | None] = {}  # so that all rows together warn once
+
+    def convert_array(self, name: str, value: Any, shapes: str) -> Any:
+        """Return a vector or matrix as lists in the common order. A value of another shape is left to type checks."""
+        by_ndim = {len(shape.split()): shape.split() for shape in shapes.split("|")}
+        axes = by_ndim.get(_count_dimensions(value))
+        if axes is None or (isinstance(value, Mapping) and len(axes) > 1 and axes[0] != ARM):
+            return value
+
+        recorded = self.record.pop(name, {})
+        if ARM in recorded:
+            recorded[f"{ARM}+"] = (*recorded[ARM], "")
+        labels = [tuple(recorded[axis]) if axis in recorded else None for axis in axes]
+        return self._convert_axes(name, value, axes, labels, is_new=not recorded)
+
+    def _convert_axes(
+        self, name: str, value: Any, axes: Sequence[str], defaults: Sequence[Labels | None], *, is_new: bool
+    ) -> Any:
+        """Order the first axis of a value, and then the others. ``defaults`` are the labels of plain lists, by axis."""
+        default, *later_labels = defaults
+        if is_data_frame(value) and later_labels:
+            frame = index_by_names(value, name)
+            labels = to_distinct_labels(frame.index)
+            later_labels[0] = to_distinct_labels(frame.columns)
+            entries = frame.to_numpy().tolist()
+        else:
+            labels, entries = _split_labels_off(value, default)
+
+        entries = self._reorder(name, axes[0], labels, entries, is_new=is_new)
+        if not later_labels or not isinstance(entries, list | tuple):
+            return entries
+        return [self._convert_axes(name, entry, axes[1:], later_labels, is_new=is_new) for entry in entries]
+
+    def convert_tree(self, name: str, tree: Any) -> Any:
+        """Return a networkx graph, or pairs of names, as pairs of positions. Pairs of positions stay as they are."""
+        recorded = self.record.pop(name, {}).get(ARM)
+        pairs = _list_pairs(tree, name)
+        if pairs is None:
+            return tree
+        if recorded is not None:
+            pairs = [[recorded[end] for end in pair] for pair in pairs]
+
+        edges = [[to_label(end) for end in pair] for pair in pairs]
+        nodes = recorded or (tree.nodes if is_graph_object(tree) else [end for edge in edges for end in edge])
+        labels = tuple(recorded or sort_labels(dict.fromkeys(map(to_label, nodes))))
+        arms = self._references.get(ARM, ((), ""))[0]
+        if not is_graph_object(tree):
+            if all(isinstance(end, Real) for pair in pairs for end in pair):
+                if is_reordering(arms, make_number_labels(len(arms))) and set(labels) == set(arms):
+                    warn_of_numbered_names(arms, name)
+                    self.record[name] = {ARM: arms}
+                if set(labels) != set(arms) or not to_names(labels):
+                    return pairs
+            elif recorded is None and not are_whole(labels) and (not to_names(arms) or set(labels).isdisjoint(arms)):
+                raise BadParameter(
+                    f"{name} has edges between names ({quote_labels(labels)}) that the arms do not have: give the "
+                    "means by these names"
+                )
+
+        ordered = self._reorder(name, ARM, labels, list(labels), is_new=False)
+        position = {label: k for k, label in enumerate(ordered)}
+        return [[position[end] for end in edge] for edge in edges]
+
+    def _reorder(self, name: str, axis: str, labels: Labels | None, entries: Any, *, is_new: bool) -> Any:
+        """Return the entries of one axis in the common order. ``is_new`` is false for labels from a record."""
+        if labels is None or axis == "-":
+            return entries
+        if axis.endswith("+"):
+            return [*self._reorder(name, axis[:-1], labels[:-1], entries[:-1], is_new=is_new), entries[-1]]
+        if (name, axis, labels) not in self._orders:
+            self._orders[name, axis, labels] = self._find_order(name, axis, labels, is_new)
+        order = self._orders[name, axis, labels]
+        return entries if order is None else [entries[k] for k in order]
+
+    def _find_order(self, name: str, axis: str, labels: Labels, is_new: bool) -> list[int] | None:
+        """Match labels with the order of their axis, and record the labels that the entries have afterwards."""
+        reference, owner = self._references.setdefault(axis, (labels, name))
+        order = match_labels(labels, reference, name, owner)
+        if is_new and order is not None and (to_names(labels) is None) != (to_names(reference) is None):
+            warn_at_caller(
+                f"{name} and {owner} have the index 0, 1, 2, ... in different orders, and are matched by index. To "
+                f"match them by position, pass {name} with .to_numpy()."
+            )
+
+        if order is None and to_names(reference) is None:  # these are the first names of the axis
+            self._references[axis] = (labels, name)
+        is_renamed = order is not None or (to_names(labels) and to_names(reference))
+        self.record.setdefault(name, {})[axis] = reference if is_renamed else labels
+        return order
+
+
+def _is_labelled(value: object) -> bool:
+    if isinstance(value, int | float | str | list):  # a short cut for long lists
+        return False
+    return isinstance(value, Mapping) or hasattr(value, "iloc") or is_data_frame(value)
+
+
+def _split_labels_off(value: Any, default: Labels | None) -> tuple[Labels | None, Any]:
+    """Return the labels and the entries of a Series or dict; for a list, the ``default`` labels if they fit."""
+    if isinstance(value, Mapping):
+        entries = {to_label(key): entry for key, entry in value.items()}
+        if len(entries) < len(value):
+            raise BadParameter("a dict has the same name twice, such as 1 and '1': give its keys one type")
+        labels = sort_labels(entries)
+        return labels, [entries[label] for label in labels]
+    if hasattr(value, "iloc") and value.ndim == 1:
+        return to_distinct_labels(value.index), value.to_numpy().tolist()
+    if isinstance(value, np.ndarray):
+        value = value.tolist()
+    fits = isinstance(value, list | tuple) and default is not None and len(value) == len(default)
+    return (default if fits else None), value
+
+
+def _count_dimensions(value: Any) -> int:
+    """Count the axes of a value by its first entries."""
+    if is_data_frame(value):
+        return 2
+    if isinstance(value, Mapping):
+        value = list(value.values())
+    elif hasattr(value, "iloc"):
+        value = value.to_numpy()
+    if isinstance(value, list | tuple) or (isinstance(value, np.ndarray) and value.ndim):
+        return 1 + (_count_dimensions(value[0]) if len(value) else 0)
+    return 0
+
+
+def _list_pairs(tree: Any, name: str) -> Sequence[Sequence[Any]] | None:
+    """Return the ends of each edge of a graph, a frame or a list; None for anything else, such as True."""
+    if is_graph_object(tree):
+        if to_distinct_labels(tree.nodes) is None:
+            raise BadParameter(f"two nodes of {name} have the same name, such as 1 and '1': give them one type")
+        return list(tree.edges())
+    rows = tree.to_numpy() if is_data_frame(tree) and hasattr(tree, "to_numpy") else tree
+    if isinstance(rows, np.ndarray):
+        rows = rows.tolist()
+    elif isinstance(rows, Mapping):  # the edges of a networkx graph
+        rows = list(rows)
+    if isinstance(rows, list | tuple) and all(isinstance(row, list | tuple) and len(row) == 2 for row in rows):
+        return rows or None
+    return None

@@ -1,0 +1,132 @@
+"""Match the nodes of the graph of `graph_feedback` with the named arms of the inner environment.
+
+A declaration stores a graph by the positions of the arms, with the names of its nodes in ``arm_names``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from numbers import Real
+from typing import Any
+
+import numpy as np
+
+from bandits.errors import warn_at_caller
+from bandits.labels.alignment import ARM, LABELS
+from bandits.labels.matching import (
+    Labels,
+    are_whole,
+    is_reordering,
+    make_number_labels,
+    match_labels,
+    to_distinct_labels,
+    to_label,
+    to_names,
+    warn_of_numbered_names,
+)
+from bandits.protocol import Environment
+from bandits.simulation.specs import Spec
+
+from ..adversarial.reward_sequence import RewardSequence
+from ..stochastic.arms import AnyArms
+from ._given_graph import resolve
+
+__all__ = ["choose_arm_names", "fit_to_arms", "follow_labels", "number_listed_arms"]
+
+
+def fit_to_arms(parameters: Mapping[str, Any], of: Spec, inner: Environment) -> dict[str, Any]:
+    """Resolve the layer's parameters, matching the nodes of the graph to the arms of the inner environment."""
+    arguments = {name: value for name, value in parameters.items() if value is not None}
+    names = inner.problem.arm_names
+    labels = None
+    # The key of an outer layer includes ``arm_names``. So where arms had no names up to release 0.7.0, that
+    # parameter still holds only what the user or the graph says.
+    if isinstance(inner, AnyArms | RewardSequence) or (of.arm_labels is not None and not of.takes("data")):
+        labels = of.arm_labels or to_distinct_labels(names or ()) or None
+        if of.arm_labels is None and is_reordering(list(map(to_label, arguments.get("arm_names", ()))), labels or ()):
+            warn_at_caller(
+                f"{_describe_conflict(arguments['arm_names'], labels)}: nodes and columns are matched by position. To "
+                "match them by name, declare the layer anew without arm_names."
+            )
+    elif names is not None and list(map(str, arguments.setdefault("arm_names", list(names)))) != list(names):
+        raise ValueError(_describe_conflict(arguments["arm_names"], names))
+
+    resolved = resolve(arguments | {"n_arms": inner.problem.n_arms}, for_layer=True, inner_labels=labels)
+    del resolved["n_arms"]
+    return resolved
+
+
+def number_listed_arms(parameters: Mapping[str, Any], labels: Labels | None) -> dict[str, Any]:
+    """Settle what the numbers in plain lists mean, if the arms are named by numbers, too.
+
+    The numbers are positions, as in any input without names. Only where they cannot be positions, they are names.
+    """
+    arguments = dict(parameters)
+    record = arguments.get(LABELS, {})
+    if not labels or not to_names(labels) or not are_whole(labels) or arguments.get("arm_names") is not None:
+        return arguments
+
+    positions = make_number_labels(len(labels))
+    for name in ("graph", "graphs", "sigma"):
+        value = arguments.get(name)
+        graphs = value if name == "graphs" and isinstance(value, list | tuple) else [value]
+        width = 2 if arguments.get("weights") is not None else None
+        ends = {end for graph in graphs for end in _list_ends(graph, positions, width)}
+        if not ends or not ends <= set(labels) or tuple(record.get(name, {}).get(ARM, ())) == labels:
+            continue
+        if ends <= set(positions):
+            warn_of_numbered_names(labels, name)
+            arguments[LABELS] = {**record, name: {ARM: labels}}  # so that the warning is given once
+        else:
+            arguments["arm_names"] = [int(label) for label in labels]  # numbers, so that `resolve` looks them up
+    return arguments
+
+
+def follow_labels(parameters: Mapping[str, Any], labels: Labels | None) -> dict[str, Any]:
+    """Renumber a stored graph whose nodes have the names of the arms in another order, as after a change of ``of``."""
+    arguments = dict(parameters)
+    names = arguments.get("arm_names")
+    nodes = to_distinct_labels(names) if isinstance(names, list | tuple | np.ndarray) else None
+    if not labels or not nodes or set(nodes).isdisjoint(labels):
+        return arguments
+    order = match_labels(nodes, labels, "the graph", "the arms")
+    if order is None or nodes == labels:
+        return arguments
+
+    position = {node: arm for arm, node in enumerate(order)}
+
+    def renumber(graph: Any) -> Any:
+        if not isinstance(graph, list):  # a graph such as "cycle" has the order of the arms
+            return graph
+        return [[position.get(node, node) for node in row] for row in graph]
+
+    if "graph" in arguments:
+        arguments["graph"] = renumber(arguments["graph"])
+    if arguments.get("graphs"):
+        arguments["graphs"] = list(map(renumber, arguments["graphs"]))
+    if np.shape(np.array(arguments.get("sigma"), dtype=object)) == (len(order), len(order)):
+        arguments["sigma"] = [[arguments["sigma"][i][j] for j in order] for i in order]
+    return arguments | {"arm_names": list(labels)}
+
+
+def choose_arm_names(inner_names: Labels | None, node_names: Labels | None) -> Labels | None:
+    """Return the names that the layer shows: those of the graph's nodes, unless these are only numbers."""
+    if node_names is None or (inner_names and are_whole(node_names)):
+        return inner_names
+    return node_names
+
+
+def _list_ends(graph: Any, positions: Labels, width: int | None) -> Sequence[str]:
+    """Return the nodes of a matrix, or of rows of numbers, whose first ``width`` entries are nodes; else nothing."""
+    if hasattr(graph, "tocsr"):
+        return positions
+    if not isinstance(graph, list | tuple | np.ndarray) or not all(np.ndim(row) == 1 for row in graph):
+        return ()
+    if len(graph) == len(positions) > 2 and all(len(row) == len(positions) for row in graph):
+        return positions
+    ends = [end for row in graph for end in row[:width]]
+    return list(map(to_label, ends)) if all(isinstance(end, Real) for end in ends) else ()
+
+
+def _describe_conflict(nodes: Any, arms: Any) -> str:
+    return f"the graph is for the arms {list(nodes)!r:.80}, but they are {list(arms)!r:.80}"

@@ -1,0 +1,209 @@
+"""Labelled input of environments: messages, notes, keys, and names in tables and figures."""
+
+from __future__ import annotations
+
+import json
+
+import networkx as nx
+import numpy as np
+import pandas as pd
+import pytest
+
+from bandits import Streams, environment, register_environment, simulate
+from bandits.environments.stochastic.gaussian import Gaussian
+from bandits.errors import BadParameter
+from bandits.simulation.specs import Spec, are_equal_declarations
+from bandits.structure import Structure
+
+MEANS = pd.Series({"d": 0.2, "b": 0.7, "a": 0.9, "c": 0.4})
+SD = pd.Series({"a": 0.5, "b": 2.0, "c": 1.5, "d": 1.0})
+ARMS = environment("gaussian", means=MEANS)
+SAMPLES = pd.DataFrame([MEANS] * 3).reset_index(drop=True)
+
+
+def build(spec):
+    return spec.build(Streams(0, 2))
+
+
+def list_edges(spec):
+    graph = build(spec).problem.feedback_graph
+    return [(i, j) for i, j in zip(graph.played.tolist(), graph.seen.tolist(), strict=True) if i < j]
+
+
+def test_noise_levels_follow_the_names_of_the_means():
+    env = build(environment("gaussian", means=MEANS, sd=SD))
+
+    assert env.problem.arm_names == ("d", "b", "a", "c")
+    assert env.bound().constant == pytest.approx(2 * 1 / 0.7 + 2 * 4 / 0.2 + 2 * 2.25 / 0.5)
+
+
+@pytest.mark.parametrize(
+    ("name", "parameters", "aligned"),
+    [
+        ("assortment", {"n_places": 2, "attraction": MEANS, "prices": SD}, "prices"),
+        ("budget", {"budget": 9, "means": MEANS, "prices": SD.to_dict()}, "prices"),
+        ("misspecified_linear", {"features": SAMPLES.T / 2, "sd": SD}, "sd"),
+        ("scored", {"data": SAMPLES, "scores": list("dbac"), "costs": SD}, "costs"),
+        ("structured", {"of": ARMS, "low": SD}, "low"),
+        ("structured", {"of": environment("arms", data=SAMPLES), "positions": SD}, "positions"),
+    ],
+)
+def test_second_input_gets_the_order_of_the_arms(name, parameters, aligned):
+    assert environment(name, **parameters).parameters[aligned] == [1.0, 2.0, 0.5, 1.5]
+
+
+def test_costs_follow_the_items_of_a_long_table():
+    ratings = pd.DataFrame({"who": [1, 1, 2, 2], "what": ["y", "x", "x", "y"], "stars": [1, 2, 3, 5]})
+
+    spec = environment("scored", data=ratings, user="who", item="what", rating="stars", costs={"y": 0.5, "x": 0.25})
+
+    assert spec.parameters["costs"] == [0.25, 0.5]
+
+
+def test_matrices_are_aligned_on_both_axes():
+    wins = pd.DataFrame([[0.7, 0.5], [0.5, 0.3]], index=["x", "y"], columns=["y", "x"])
+    costs = pd.DataFrame([SD / 4, SD / 2], index=["time", "money"])
+    knapsack = environment("budget", means=MEANS, costs=costs, budget={"money": 5, "time": 8}).parameters
+    limited = environment("structured", of=ARMS, constraints=pd.DataFrame([SD]).assign(limit=9.0))
+
+    assert environment("duels", wins=wins).parameters["wins"] == [[0.5, 0.7], [0.3, 0.5]]
+    assert (knapsack["costs"][1], knapsack["budget"]) == ([0.5, 1.0, 0.25, 0.75], [8, 5])
+    assert environment("collaborative", means=[MEANS, SD / 2]).parameters["means"][1] == [0.5, 1.0, 0.25, 0.75]
+    assert limited.parameters["constraints"] == [[1.0, 2.0, 0.5, 1.5, 9.0]]
+
+
+def test_matrix_with_only_its_rows_labelled_is_matched_by_these():
+    star = pd.DataFrame(nx.to_numpy_array(nx.star_graph(3)), index=list("abcd"))
+
+    assert list_edges(environment("graph_feedback", of=ARMS, graph=star)) == [(0, 2), (1, 2), (2, 3)]
+
+
+@pytest.mark.parametrize("column", [{"arm": [3, 1, 2]}, {"node_id": [2, 0, 1]}])
+def test_column_that_numbers_the_arms_orders_the_rows_and_is_no_feature(column):
+    features = pd.DataFrame({"x": [0.3, 0.1, 0.2], **column, "y": [1, 0, 2]})
+
+    assert environment("linear", features=features).parameters["features"] == [[0.1, 0], [0.2, 2], [0.3, 1]]
+
+
+@pytest.mark.parametrize(
+    ("name", "parameters", "message"),
+    [
+        ("gaussian", {"means": MEANS, "sd": SD.rename({"c": "C"})}, "sd lacks 'c', and has 'C' instead"),
+        ("gaussian", {"means": MEANS[:3], "sd": SD}, "sd has 'c', unlike means"),
+        ("graph_feedback", {"of": ARMS, "graph": nx.path_graph("abce")}, "the graph lacks 'd', and has 'e' instead"),
+        ("graph_feedback", {"of": ARMS, "sigma": pd.DataFrame(np.ones((4, 4)), [*"abce"], [*"abce"])}, "lacks 'd'"),
+        ("structured", {"of": ARMS, "unimodal": nx.path_graph("abc")}, "unimodal lacks 'd'"),
+        ("structured", {"of": "gaussian(means=[1, 2])", "unimodal": [("x", "y")]}, "edges between names"),
+        ("multi_agent", {"of": ARMS, "per_bandit": {"means": [MEANS, SD[:3]]}}, "means lacks 'd'"),
+    ],
+)
+def test_names_that_overlap_in_part_are_refused_with_the_difference(name, parameters, message):
+    with pytest.raises(BadParameter, match=message):
+        build(environment(name, **parameters))
+
+
+@pytest.mark.parametrize(
+    ("name", "parameters", "stored", "expected"),
+    [
+        ("gaussian", {"means": MEANS, "sd": SD.rename(str.upper)}, "sd", SD.tolist()),
+        ("graph_feedback", {"of": ARMS, "graph": nx.star_graph("wxyz")}, "graph", [[0, 1], [0, 2], [0, 3]]),
+        ("gaussian_side_observations", {"means": MEANS, "graph": nx.star_graph("wxyz")}, "means", MEANS.tolist()),
+    ],
+)
+def test_sets_without_a_common_name_go_by_position_with_one_note(name, parameters, stored, expected):
+    with pytest.warns(UserWarning, match="no name in common, and are matched by position") as notes:
+        spec = environment(name, **parameters)
+
+    build(spec.named("copy"))  # a second note would fail the test
+    assert len(notes) == 1
+    assert spec.parameters[stored] == expected
+
+
+def test_numbers_in_a_plain_list_are_positions_unless_they_can_only_be_names():
+    arms = environment("gaussian", means=MEANS.set_axis([4, 2, 1, 3]))
+
+    with pytest.warns(UserWarning, match="counts the arms by position"):
+        doubtful = environment("graph_feedback", of=arms, graph=[[1, 2]])
+
+    assert list_edges(doubtful.named("copy")) == [(1, 2)]
+    assert list_edges(environment("graph_feedback", of=arms, graph=[[0, 1]])) == [(0, 1)]
+    assert list_edges(environment("graph_feedback", of=arms, graph=[[4, 1]])) == [(0, 2)]
+
+
+def test_shuffled_default_index_gets_a_note():
+    shuffled = SD.set_axis([2, 0, 1, 3])
+
+    with pytest.warns(UserWarning, match="are matched by index"):
+        by_index = environment("gaussian", means=MEANS.reset_index(drop=True), sd=shuffled)
+    with pytest.warns(UserWarning, match="but the arms have none"):
+        by_position = environment("structured", of="gaussian(means=[1, 2, 3, 4])", positions=shuffled)
+
+    assert by_index.parameters["sd"] == [2.0, 1.5, 0.5, 1.0]
+    assert by_position.parameters["positions"] == SD.tolist()
+
+
+@pytest.mark.parametrize("tree", [nx.star_graph(3), nx.star_graph(3).edges, nx.star_graph([1, 2, 3, 4])])
+def test_tree_may_be_a_graph(tree):
+    assert Structure(4, unimodal=tree).neighbours == ((1, 2, 3), (0,), (0,), (0,))
+
+
+@pytest.mark.parametrize("graph", ["cycle", nx.path_graph(4), nx.path_graph("dbac")])
+@pytest.mark.parametrize(("name", "parameter", "value"), [("gaussian", "means", MEANS), ("arms", "data", SAMPLES)])
+def test_labels_are_in_no_key_and_no_label(graph, name, parameter, value):
+    """Cells of release 0.7.0, which dropped these labels, keep their keys."""
+    named = environment("graph_feedback", of=environment(name, **{parameter: value}), graph=graph)
+    plain = environment("graph_feedback", of=environment("gaussian", means=MEANS.tolist()), graph=graph)
+
+    assert named.given | {"of": None} == plain.given | {"of": None}
+    if name == "gaussian":
+        named, plain = (environment("multi_agent", of=spec, n_learners=2) for spec in (named, plain))
+        assert (named.identity, named.label) == (plain.identity, plain.label)
+        assert are_equal_declarations(named.as_json(), plain.as_json())
+
+
+def test_stored_graph_on_columns_in_another_order_keeps_its_edges_with_a_note():
+    """Release 0.7.0 stored such a layer, and matched by position. Its key must keep its numbers."""
+    of = environment("arms", data=SAMPLES).as_json()
+    stored = {"name": "graph_feedback", "parameters": {"of": of, "graph": [[0, 1]], "arm_names": list("abcd")}}
+
+    with pytest.warns(UserWarning, match="nodes and columns are matched by position"):
+        assert list_edges(Spec.from_json("environment", json.loads(json.dumps(stored)))) == [(0, 1)]
+
+
+def test_subclass_gets_aligned_series_and_its_own_dict():
+    @register_environment("halved_arms")
+    class HalvedArms(Gaussian):
+        def __init__(self, streams, *, means, sd=1.0):
+            values = [means[name] for name in sorted(means)] if isinstance(means, dict) else means
+            super().__init__(streams, means=[value / 2 for value in values], sd=sd)
+
+    assert build(environment("halved_arms", means=MEANS, sd=SD)).sd.tolist() == [1.0, 2.0, 0.5, 1.5]
+    assert build(environment("halved_arms", means=MEANS.to_dict())).means[:, 0].tolist() == [0.45, 0.35, 0.2, 0.1]
+
+
+@pytest.mark.parametrize(
+    "spec",
+    [
+        ARMS,
+        environment("arms", data=SAMPLES),
+        environment("structured", of=environment("graph_feedback", of=ARMS, graph="standard"), high=1.0),
+        environment("structured", of=environment("gaussian", means=MEANS.tolist()), high=MEANS + 1),
+    ],
+)
+def test_table_of_plays_names_the_arms(spec):
+    plays = simulate(spec, "oracle", horizon=5, replications=2, extras=["pulls"]).allocation()
+
+    assert dict(zip(plays["arm_name"], plays["plays"], strict=True)) == {"d": 0, "b": 0, "a": 5, "c": 0}
+
+
+def test_learners_are_told_the_names_of_the_arms():
+    for spec in (environment("multi_agent", of=ARMS, n_learners=2), environment("collaborative", means=SAMPLES)):
+        assert build(spec).problem.arm_names == ("d", "b", "a", "c")
+
+
+def test_figure_names_the_arms_under_layers():
+    spec = environment("structured", of=environment("graph_feedback", of=ARMS, graph="standard"), low=0.0)
+
+    log = simulate(spec, "uniform", horizon=8, replications=2, extras=["pulls"])
+
+    assert [tick.get_text() for tick in log.plot("allocation").axes[0].get_xticklabels()] == ["d", "b", "c"]
