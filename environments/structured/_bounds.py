@@ -12,10 +12,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Environment, FloatArray
 from bandits.simulation.specs import Spec
 from bandits.structure import Structure
-from bandits.theory.structured.bound import TOLERANCE
-from bandits.theory.structured.cutting_planes import solve_by_cutting_planes
+from bandits.theory.structured.bound import solve_structure
 from bandits.theory.structured.instance import ObservedArms
-from bandits.theory.structured.oracles import ProjectionOracle
 from bandits.theory.structured.pieces import MAX_ARMS, check_consistency
 
 from ..side_observations._graph_bandit import GraphBandit
@@ -120,7 +118,7 @@ class BatchBounds:
         if self._structure.find_violation(arms.means):
             return None
 
-        solution = solve_by_cutting_planes(arms, ProjectionOracle.of_structure(arms, self._structure), TOLERANCE)
+        solution = solve_structure(arms, self._structure)
         return Bound(_NAME, np.array([solution.value]), allocation=np.where(arms.gap > 0, solution.allocation, np.nan))
 
 

@@ -117,6 +117,26 @@ def test_bound_without_facts_equals_graph_bound(seed, own_sd):
     assert bound.value == pytest.approx(lower_bound(means, sigma, "graves_lai").value, rel=1e-7)
 
 
+@pytest.mark.parametrize(
+    ("means", "sigma", "family"),
+    [
+        ([0.5, 0.9, 0.5, 0.7, 0.85, 0.1, 0.5], [0.5, 0.3, 2.0, 1.1, 0.7, 1.0, 0.4], "gaussian"),
+        ([0.5, 0.9, 0.5, 0.7, 0.85, 0.1, 0.5], [0.0, 0.3, 2.0, 1.1, 0.7, 0.0, 0.4], "gaussian"),
+        ([0.5, 0.9, 0.5, 0.0, 0.85, 0.1, 0.5], 1.0, "bernoulli"),
+        ([0.5, 1.0, 0.5, 0.7, 0.85, 0.1, 0.5], 1.0, "bernoulli"),
+    ],
+    ids=["unequal noise", "noiseless neighbour", "rates", "best rate 1"],
+)
+def test_closed_form_of_unimodal_means_equals_the_cutting_planes(means, sigma, family):
+    """A limit that never binds makes the general solver take over."""
+    closed = structured_bound(means, sigma, family=family, unimodal=BINARY_TREE)
+    general = structured_bound(means, sigma, family=family, unimodal=BINARY_TREE, low=-100.0)
+
+    assert closed.iterations == 0 < general.iterations
+    assert closed.value == closed.upper == pytest.approx(general.value, rel=1e-4)
+    assert closed.allocation == pytest.approx(general.allocation, rel=1e-4)
+
+
 @seeds
 @pytest.mark.parametrize("family", DIVERGENCES)
 def test_unimodal_allocation_plays_only_neighbours(seed, family):

@@ -31,10 +31,11 @@ from ...labels.alignment import align
 from ...numerics.arrays import FloatArray
 from ...structure import FACT_AXES, Structure
 from .constraints import MeanConstraints, add_constraint_table, uses_cvxpy
-from .cutting_planes import ShiftOracle, StructuredBound, solve_by_cutting_planes
+from .cutting_planes import StructuredBound, solve_by_cutting_planes
 from .instance import ObservedArms
 from .oracles import ProjectionOracle, ask_user_oracle
 from .pieces import check_consistency
+from .unimodal import compute_unimodal_bound, has_closed_form
 
 TOLERANCE = 1e-5
 
@@ -96,11 +97,20 @@ def structured_bound(
         raise BadParameter(reason)
     if oracle is not None:
         return solve_by_cutting_planes(arms, partial(ask_user_oracle, oracle, arms), tolerance)
-    return solve_by_cutting_planes(arms, _build_oracle(arms, Structure(mean.size, **facts), constraints), tolerance)
+    return _solve_with_constraints(arms, Structure(mean.size, **facts), constraints, tolerance)
 
 
-def _build_oracle(arms: ObservedArms, structure: Structure, constraints: Any) -> ShiftOracle:
-    """Check the facts against the true means, and return their oracle. Only non-affine constraints need a solver."""
+def solve_structure(arms: ObservedArms, structure: Structure, tolerance: float = TOLERANCE) -> StructuredBound:
+    """Return the bound for a structure that the true means satisfy."""
+    if has_closed_form(arms, structure):
+        return compute_unimodal_bound(arms, structure)
+    return solve_by_cutting_planes(arms, ProjectionOracle.of_structure(arms, structure), tolerance)
+
+
+def _solve_with_constraints(
+    arms: ObservedArms, structure: Structure, constraints: Any, tolerance: float
+) -> StructuredBound:
+    """Check the facts against the true means, and return their bound. Only non-affine constraints need cvxpy."""
     convex = MeanConstraints(constraints, structure.n_arms) if uses_cvxpy(constraints) else None
     if convex is not None and convex.find_non_affine() is None:
         constraints = convex.to_table()
@@ -113,8 +123,8 @@ def _build_oracle(arms: ObservedArms, structure: Structure, constraints: Any) ->
         check_consistency(structure)
         raise BadParameter(f"the means break {violation}, so there is no bound: relax or remove that fact")
     if convex is None:
-        return ProjectionOracle.of_structure(arms, structure)
-    return convex.build_oracle(arms, structure)
+        return solve_structure(arms, structure, tolerance)
+    return solve_by_cutting_planes(arms, convex.build_oracle(arms, structure), tolerance)
 
 
 def _read_graph(sigma: ArrayLike | FeedbackGraph, n_arms: int) -> FeedbackGraph:

@@ -33,7 +33,7 @@ class StructuredBound:
         value: A lower bound on regret per ln T. The exact constant lies between ``value`` and ``upper``.
         upper: Regret per ln T of the best feasible allocation that was found.
         allocation: Plays per ln T, (K,); 0 for the best arm, whose plays are free.
-        iterations: Number of calls of the oracle.
+        iterations: Number of calls of the oracle; 0 for a closed form.
     """
 
     value: float
