@@ -17,8 +17,22 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from ._side_information import compute_precision
 
-__all__ = ["FROZEN_ROWS", "Graph", "Rule", "State", "choose", "learn_revealed", "learn_reward"]
+__all__ = [
+    "FROZEN_ROWS",
+    "PRIOR_RESIDUALS",
+    "Graph",
+    "Rule",
+    "State",
+    "add_pending",
+    "add_residual",
+    "choose",
+    "get_edge_range",
+    "has_arrived",
+    "learn_revealed",
+    "learn_reward",
+]
 
+PRIOR_RESIDUALS = 2.0  # the stated noise counts as this many residuals
 _HOLD = 20  # a chosen arm is held for 1 + pulls // _HOLD rounds
 _SWEEP = 32  # entries of the graph that a sweep may visit for each observation
 _REFRESHES = 8  # most arms that are brought up to date in a choice between sweeps
@@ -88,7 +102,7 @@ class State(NamedTuple):
 
 
 @inline
-def _get_edge_range(graph: Graph, arm: int, b: int) -> tuple[int, int]:
+def get_edge_range(graph: Graph, arm: int, b: int) -> tuple[int, int]:
     """Return the range (first, end) of an arm's edges in the graph of replication b."""
     row = b * graph.stride + arm
     return graph.start[unsigned(row)], graph.start[unsigned(row + 1)]
@@ -186,7 +200,7 @@ def _repair_tree(state: State, arm: int, b: int) -> None:
 @lean_kernel
 def _repair_neighbours(graph: Graph, state: State, arm: int, b: int) -> None:
     """Replay the matches of the arms whose means a play of this arm has changed."""
-    first, end = _get_edge_range(graph, arm, b)
+    first, end = get_edge_range(graph, arm, b)
     for edge in range(first, end):
         _repair_tree(state, graph.seen[edge], b)
 
@@ -238,7 +252,7 @@ def _sweep(graph: Graph, rule: Rule, state: State, t: int, b: int) -> int:
 
     for i in range(price.size):
         value = 0.0
-        first, end = _get_edge_range(graph, i, b)
+        first, end = get_edge_range(graph, i, b)
         for edge in range(first, end):
             value += price[unsigned(graph.seen[unsigned(edge)])] * _compute_share(graph, state, unsigned(edge), b)
         state.bonus[i, b] = state.frozen[_WEIGHT, b] * t * value
@@ -258,7 +272,7 @@ def _refresh_top(graph: Graph, rule: Rule, state: State, t: int, b: int) -> int:
     for _ in range(_REFRESHES):
         top = state.tree[1, b]
         value = 0.0
-        first, end = _get_edge_range(graph, top, b)
+        first, end = get_edge_range(graph, top, b)
         for edge in range(first, end):
             value += _compute_price(rule, state, graph.seen[edge], b) * _compute_share(graph, state, edge, b)
         state.bonus[top, b] = state.frozen[_WEIGHT, b] * t * value
@@ -270,18 +284,18 @@ def _refresh_top(graph: Graph, rule: Rule, state: State, t: int, b: int) -> int:
 
 
 @inline
-def _add_pending(graph: Graph, state: State, arm: int, b: int, plays: float) -> None:
-    """Add the expected information of a play to ``state.pending``; ``plays=-1`` subtracts it."""
-    first, end = _get_edge_range(graph, arm, b)
+def add_pending(graph: Graph, pending: FloatArray, arm: int, b: int, plays: float) -> None:
+    """Add the expected information of a play to ``pending``, (K, B); ``plays=-1`` subtracts it."""
+    first, end = get_edge_range(graph, arm, b)
     for edge in range(first, end):
         j = unsigned(graph.seen[edge])
-        state.pending[j, b] = max(0.0, state.pending[j, b] + plays * graph.probability[edge] * graph.precision[edge])
+        pending[j, b] = max(0.0, pending[j, b] + plays * graph.probability[edge] * graph.precision[edge])
 
 
 @inline
 def _end_round(graph: Graph, state: State, arm: int, b: int) -> None:
     """Count a play of this arm towards the end of the hold, and towards the next sweep."""
-    first, end = _get_edge_range(graph, arm, b)
+    first, end = get_edge_range(graph, arm, b)
     state.work[b] += 1 + end - first
     state.rounds_left[b] -= 1
 
@@ -289,7 +303,7 @@ def _end_round(graph: Graph, state: State, arm: int, b: int) -> None:
 @lean_kernel
 def _await_last_play(graph: Graph, state: State, b: int) -> None:
     """Make the last play pending, since the next round has begun without its feedback."""
-    _add_pending(graph, state, state.arm[b], b, 1.0)
+    add_pending(graph, state.pending, state.arm[b], b, 1.0)
     _end_round(graph, state, state.arm[b], b)
     state.rounds_left[b] = 0
 
@@ -329,17 +343,25 @@ def choose(whole_graph: Graph, graph: Graph, rule: Rule, state: State, t: int, a
 
 
 @inline
+def add_residual(residuals: FloatArray, b: int, value: float, sd: float, mean: float, information: float) -> None:
+    """Add an observation's squared standardised residual, against an arm's mean so far, to ``residuals``, (2, B)."""
+    precision = compute_precision(sd)
+    measurable = 1.0 / HUGE < precision < HUGE and sd > 1e-12 * abs(value)  # else the residual is a rounding error
+    if information > 0.0 and measurable:
+        share = precision / (information + precision)
+        residuals[0, b] += information * share * (value - mean) * (value - mean)
+        residuals[1, b] += 1.0
+
+
+@inline
 def _absorb_observation(rule: Rule, state: State, j: int, b: int, value: float, sd: float) -> None:
     """Add an observation to an arm's mean, and its standardised residual to the estimate of the noise factor."""
     precision = compute_precision(sd)
     information = state.information[j, b]
     share = precision / (information + precision)
     residual = value - state.mean[j, b]
-
-    measurable = 1.0 / HUGE < precision < HUGE and sd > 1e-12 * abs(value)  # else the residual is a rounding error
-    if information > 0.0 and rule.learns_noise and measurable:
-        state.residuals[0, b] += information * share * residual * residual
-        state.residuals[1, b] += 1.0
+    if rule.learns_noise:
+        add_residual(state.residuals, b, value, sd, state.mean[j, b], information)
 
     state.mean[j, b] = state.mean[j, b] + share * residual if information > 0.0 else value
     state.information[j, b] = information + precision
@@ -355,14 +377,15 @@ def _count_play(graph: Graph, rule: Rule, state: State, arm: int, b: int) -> Non
     if arm == state.arm[b] and state.unanswered[b] > 0:
         state.unanswered[b] = 0
     elif rule.awaits:
-        _add_pending(graph, state, arm, b, -1.0)
+        add_pending(graph, state.pending, arm, b, -1.0)
     if arm != state.arm[b]:  # a delayed reward, or a play that the user chose
         _repair_neighbours(graph, state, arm, b)
         state.rounds_left[b] = 0
 
 
 @inline
-def _has_arrived(arrived: BoolArray | None, b: int) -> bool:
+def has_arrived(arrived: BoolArray | None, b: int) -> bool:
+    """Return whether the feedback of replication b has arrived; None stands for all replications."""
     if arrived is None:
         return True
     return bool(arrived[b])
@@ -375,7 +398,7 @@ def learn_revealed(
 ) -> None:  # fmt: skip  # the state, and then the round
     """Absorb the side observations of a round, in the replications where they have ``arrived``; None stands for all."""
     for b in range(action.size):
-        if _has_arrived(arrived, b):
+        if has_arrived(arrived, b):
             for n in range(revealed.count[b]):
                 _absorb_observation(
                     rule, state, unsigned(revealed.arms[n, b]), b, revealed.values[n, b], revealed.sd[n, b]
@@ -390,6 +413,6 @@ def learn_reward(
 ) -> None:  # fmt: skip  # the state, and then the round
     """Absorb the rewards of a problem without side observations; ``sd`` (K,) is each arm's noise level."""
     for b in range(action.size):
-        if _has_arrived(arrived, b):
+        if has_arrived(arrived, b):
             _absorb_observation(rule, state, unsigned(action[b]), b, reward[b], sd[unsigned(action[b])])
             _count_play(graph, rule, state, action[b], b)

@@ -24,6 +24,7 @@ __all__ = [
     "compute_precisions",
     "draw_tie_breakers",
     "get_feedback_graph",
+    "read_noise",
     "warn_of_dense_cost",
 ]
 
@@ -71,6 +72,18 @@ def get_feedback_graph(problem: Problem) -> FeedbackGraph:
         )
     arms = np.arange(problem.n_arms)
     return FeedbackGraph.of_edges(problem.n_arms, arms, arms, problem.noise_sd)
+
+
+def read_noise(problem: Problem) -> tuple[FeedbackGraph, float, float]:
+    """Return the graph with its noise levels, and the start and width of the rewards' range; 0 for Gaussian rewards."""
+    low, high = problem.reward_range or (0.0, 0.0)
+    if problem.noise_sd is None and 0.0 < high - low < np.inf:
+        arms = np.arange(problem.n_arms)
+        graph = problem.feedback_graph or FeedbackGraph.of_edges(arms.size, arms, arms, (high - low) / 2)
+        return graph, float(low), float(high - low)
+    if problem.noise_sd is None and not problem.has_side_observations:
+        raise UnsupportedProblem("needs bounded rewards, or Gaussian rewards of known noise: use bernoulli or gaussian")
+    return get_feedback_graph(problem), 0.0, 0.0
 
 
 def compute_precisions(sd: FloatArray) -> FloatArray:

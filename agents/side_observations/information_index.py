@@ -59,12 +59,11 @@ from bandits.registry import register_agent
 
 from .._capture import CapturedKernels
 from .._estimates import where_observed
-from ._index_kernels import FROZEN_ROWS, Graph, Rule, State, choose, learn_revealed, learn_reward
+from ._index_kernels import FROZEN_ROWS, PRIOR_RESIDUALS, Graph, Rule, State, choose, learn_revealed, learn_reward
 from ._side_information import compute_precisions, draw_tie_breakers, get_feedback_graph
 
 __all__ = ["InformationIndex"]
 
-_PRIOR_RESIDUALS = 2.0  # the stated noise counts as this many residuals
 _MAX_DISTRUST = 10.0  # limit on how far c lowers z^2: one observation is enough for a clearly bad arm
 
 
@@ -137,7 +136,7 @@ class InformationIndex(CapturedKernels):
 
         self.tree = np.zeros((2 * n_arms, size), np.int64, order="F")
         self.tree[n_arms:] = np.arange(n_arms)[:, None]
-        self.residuals = np.full((2, size), _PRIOR_RESIDUALS)
+        self.residuals = np.full((2, size), PRIOR_RESIDUALS)
         self.frozen = np.zeros((FROZEN_ROWS, size))
         self.leader = np.full(size, -1)
         self.arm = np.zeros(size, np.int64)

@@ -376,6 +376,7 @@ AGENTS = [
         "ossb",
         "wgs",
         "information_index",
+        "horizon_index",
     )
 ] + [agent("epsilon_greedy_lp", d=0.1)]
 all_agents = pytest.mark.parametrize("player", AGENTS, ids=lambda spec: spec.name)

@@ -63,7 +63,7 @@ def test_renumbering_check_detects_the_ordered_initialisation_of_version_1():
     assert compute_renumbering_p_value(make_version_1("pooled_thompson"), *PAIRS) < 1e-9
 
 
-@pytest.mark.parametrize("name", ["pooled_thompson", "pooled_ucb", "information_index"])
+@pytest.mark.parametrize("name", ["pooled_thompson", "pooled_ucb", "information_index", "horizon_index"])
 @pytest.mark.parametrize("hub", [0, 99])
 def test_noiseless_hub_is_played_only_once(name, hub):
     means = np.roll(np.linspace(0.0, 1.0, 100), hub)
@@ -76,7 +76,7 @@ def test_noiseless_hub_is_played_only_once(name, hub):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["lp_thompson", "pooled_ucb", "ucb_n", "information_index"])
+@pytest.mark.parametrize("name", ["lp_thompson", "pooled_ucb", "ucb_n", "information_index", "horizon_index"])
 def test_two_best_arms_that_observe_nothing_cost_less_than_linear_regret(name):
     """T^(2/3) is a factor of 4.6 for ten times the rounds."""
     env_spec = make_gaussian(means=[0.0, 1.0, 1.0], sigma=[[1.0] * 3, [None] * 3, [None] * 3])
@@ -89,7 +89,7 @@ def test_two_best_arms_that_observe_nothing_cost_less_than_linear_regret(name):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("sd", [0.0, 1e-9, 1e-4])
-@pytest.mark.parametrize("name", ["pooled_ids", "information_index"])
+@pytest.mark.parametrize("name", ["pooled_ids", "information_index", "horizon_index"])
 def test_almost_noiseless_observer_is_not_overplayed(name, sd):
     sigma = [[1, 1, 1, 1], [None, 1, None, None], [None, None, 1, None], [None, sd, sd, sd]]
 
@@ -177,7 +177,7 @@ def test_agent_pools_the_revealed_observations_or_rejects_the_graph(name, env_sp
         return
 
     env = env_spec.build(Streams(3, 4))
-    player = AGENTS[name].build(env.problem, Streams(3, 4))
+    player = AGENTS[name].build(env.problem.replace(horizon=100), Streams(3, 4))
     counts, sums = np.zeros((2, 5, 4))
 
     for t in range(1, 61):

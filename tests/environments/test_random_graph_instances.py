@@ -26,7 +26,7 @@ FAMILIES = {
     "turns": environment("gaussian_side_observations", graphs=["random", "cycle"], n_arms=6, density=0.3, draw="each"),
     "late": environment("gaussian_side_observations", **RANDOM, draw="each", delay="exponential:5"),
 }
-WITH_KERNELS = ["information_index", "pooled_ucb", "pooled_thompson", "ucb_n", "greedy"]
+WITH_KERNELS = ["horizon_index", "information_index", "pooled_ucb", "pooled_thompson", "ucb_n", "greedy"]
 
 
 class PooledMeans:
