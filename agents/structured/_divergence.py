@@ -83,10 +83,11 @@ class UnimodalPolicy(DivergencePolicy):
     """A policy that plays only the leader and its neighbours in a line or tree.
 
     Args:
-        opening: Whether every arm is played once at first. Otherwise the search starts at a random arm.
+        opening: Whether every arm is played once at first. Otherwise the search starts at a random arm, and can stall
+            where neighbours have almost equal means.
     """
 
-    def __init__(self, problem: Problem, streams: Streams, *, opening: bool = False, **shared: Any) -> None:
+    def __init__(self, problem: Problem, streams: Streams, *, opening: bool = True, **shared: Any) -> None:
         if problem.structure is None or problem.structure.neighbours is None:
             raise UnsupportedProblem("needs unimodal means: use the environment structured, with unimodal or concave")
         super().__init__(problem, streams, **shared)

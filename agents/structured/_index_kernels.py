@@ -35,6 +35,7 @@ class Rule(NamedTuple):
 
     a: float
     c: float
+    doubt: float  # d
     sd: float  # the largest noise level
     low: float  # the range of the rewards; both 0 for Gaussian rewards
     span: float
@@ -67,6 +68,8 @@ class Scratch(NamedTuple):
     precision_factor: FloatArray  # the weight of an observation over its stated precision, (K,)
     vector: FloatArray  # (K,)
     bonus: FloatArray  # the sum of ``worth`` over the rivals, (K,)
+    own_price: FloatArray  # the value of knowing an arm's mean if there were no facts, per unit of H, (K,)
+    insurance: FloatArray  # the share d of the bonus without facts, (K,)
     distance: FloatArray  # D, or a lower bound on D, (J,)
     is_exact: BoolArray  # (J,)
     overlap: FloatArray  # q / (4 + 4 z), (J,)
@@ -83,6 +86,8 @@ class Scratch(NamedTuple):
             precision_factor=np.zeros(n_arms),
             vector=np.zeros(n_arms),
             bonus=np.zeros(n_arms),
+            own_price=np.zeros(n_arms),
+            insurance=np.zeros(n_arms),
             distance=np.zeros(n_candidates),
             is_exact=np.zeros(n_candidates, np.bool_),
             overlap=np.zeros(n_candidates),
@@ -132,6 +137,8 @@ def _decide(
     scratch.bonus.fill(0.0)
     for j in range(candidates.size):
         _weigh_rival(candidates, edges, rule, leader, j, scratch)
+    if rule.doubt:
+        _insure(edges, rule, scratch.closest[leader], candidates[leader], t, scratch)
 
     while True:
         arm = _find_largest_index(rule.a * t, scratch.closest[leader], candidates[leader], scratch)
@@ -249,7 +256,7 @@ def _weigh_rival(candidates: IntArray, edges: Edges, rule: Rule, leader: int, j:
         part = scratch.weight[k] * squares[k] / separation
         concentration += part * part * scratch.inverse_count[k]
         squares[k] *= scratch.precision_factor[k]
-    z_squared = max(evidence / (1.0 + rule.c * concentration), evidence - _MAX_DISTRUST)
+    z_squared = _distrust(evidence, rule.c * concentration)
     q = exp(-0.5 * z_squared)
     scratch.overlap[j] = q / (4.0 + 4.0 * math.sqrt(z_squared))
     price = 0.2 * q * gap / math.sqrt(separation)
@@ -262,6 +269,30 @@ def _weigh_rival(candidates: IntArray, edges: Edges, rule: Rule, leader: int, j:
         scratch.bonus[i] += worth[i]
 
 
+@lean_kernel
+def _insure(edges: Edges, rule: Rule, fit: FloatArray, leading_arm: int, t: int, scratch: Scratch) -> None:
+    """Write the share d of the bonus that each arm would have without facts."""
+    for k in range(fit.size):
+        gap = max(fit[leading_arm] - scratch.mean[k], 0.0)
+        z_squared = _distrust(scratch.weight[k] * gap * gap, rule.c * scratch.inverse_count[k])
+        scratch.own_price[k] = 0.2 * exp(-0.5 * z_squared) / math.sqrt(scratch.weight[k])
+    scratch.own_price[leading_arm] = 0.0
+
+    for i in range(fit.size):
+        value = 0.0
+        for edge in range(unsigned(edges.start[i]), unsigned(edges.start[i + 1])):
+            k = unsigned(edges.end[edge])
+            gain = edges.precision[edge] * scratch.precision_factor[k]
+            value += scratch.own_price[k] * gain / (scratch.weight[k] + gain)
+        scratch.insurance[i] = rule.doubt * rule.a * t * value
+
+
+@inline
+def _distrust(evidence: float, inflation: float) -> float:
+    """Return z^2: the evidence, lowered for few observations by the term ``c u``."""
+    return max(evidence / (1.0 + inflation), evidence - _MAX_DISTRUST)
+
+
 @inline
 def _find_largest_index(rounds: float, fit: FloatArray, leading_arm: int, scratch: Scratch) -> int:
     overlap = 0.0
@@ -270,9 +301,11 @@ def _find_largest_index(rounds: float, fit: FloatArray, leading_arm: int, scratc
     horizon = rounds / max(1.0, overlap)
 
     arm = leading_arm
+    largest = fit[arm] + horizon * scratch.bonus[arm] + scratch.insurance[arm]
     for i in range(fit.size):
-        if fit[i] + horizon * scratch.bonus[i] > fit[arm] + horizon * scratch.bonus[arm]:
-            arm = i
+        index = fit[i] + horizon * scratch.bonus[i] + scratch.insurance[i]
+        if index > largest:
+            arm, largest = i, index
     return arm
 
 

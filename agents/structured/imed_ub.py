@@ -5,6 +5,10 @@ smallest
 
     pulls[k] kl(mean[k], mean[leader]) + log(pulls[k])
 
+By default, every arm is played once at first. The rule of [1] starts at one arm, and plays only beside the leader. In a
+flat tail, that search can stall for the whole run. The opening does not change the asymptotic regret, and
+``opening=False`` leaves it out.
+
 Provenance: from memory of [1], not checked against its text.
 
 References:
@@ -35,7 +39,7 @@ from ._divergence import (
 __all__ = ["IMEDUB"]
 
 
-@register_agent("imed_ub", source="Saber, Menard and Maillard (2021)")
+@register_agent("imed_ub", source="Saber, Menard and Maillard (2021)", version=2)
 @keeps_compiled_loop
 class IMEDUB(UnimodalPolicy):
     """IMED-UB: IMED for unimodal bandits, among the leader and its neighbours."""

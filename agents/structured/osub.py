@@ -6,6 +6,10 @@ the arm with the largest
 
     max {q : pulls[k] kl(mean[k], q) <= log(l) + c log(log(l))}
 
+By default, every arm is played once at first. The rule of [1] has no such opening, and plays only beside the leader.
+In a flat tail, that search can stall for the whole run. The opening does not change the asymptotic regret, and
+``opening=False`` leaves it out.
+
 Provenance: from memory of [1], not checked against its text. Gaussian rewards use their own divergence.
 
 References:
@@ -39,7 +43,7 @@ from ._divergence import (
 __all__ = ["OSUB"]
 
 
-@register_agent("osub", source="Combes and Proutiere (2014)")
+@register_agent("osub", source="Combes and Proutiere (2014)", version=2)
 @keeps_compiled_loop
 class OSUB(UnimodalPolicy):
     """OSUB (optimal sampling for unimodal bandits): KL-UCB among the leader and its neighbours.

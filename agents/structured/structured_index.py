@@ -14,6 +14,14 @@ the weights w. The leader L has the least D. For every rival j, and with the pre
 This extends `information_index`: ``G / (A + G)`` is the share of the uncertainty about a rival that one play removes,
 and H stands for the rounds that profit. An arm that can at most tie with others is no rival, but may still be played.
 
+With unimodal means, every index also gets a small share d = 0.003 of the bonus that the arm would have without facts:
+
+    d a t sum over k other than L of 0.2 q[k] / sqrt(w[k]) * P[i, k] / (w[k] + P[i, k])
+
+where q[k] comes from the evidence ``w[k] max(x[L][L] - mean[k], 0)^2`` of arm k alone. In a flat tail, chance sooner or
+later makes a neighbour look significantly worse than the leader, which rules out all arms behind that neighbour. The
+first sum values those arms as if they could only tie with the leader, so a high peak among them would stay unvisited.
+
 - An unobserved arm gets a low mean of almost no weight, so the structure decides whether the arm needs a play.
 - Bounded rewards count as Gaussian, with the Bernoulli variance at two thirds of the way from their mean to the best.
   That point is shrunk towards the middle of the range by one observation.
@@ -34,7 +42,7 @@ import numpy as np
 
 from bandits import checks
 from bandits.errors import SolverError, UnsupportedProblem
-from bandits.feedback_graph import FeedbackGraph, Revealed
+from bandits.feedback_graph import Revealed
 from bandits.numerics.capture import interpret_if, launch
 from bandits.numerics.inequalities import Inequalities
 from bandits.numerics.kernels import inline, lean_kernel
@@ -52,13 +60,13 @@ from bandits.theory.structured.pieces import (
 from bandits.theory.structured.projection import Workspace
 
 from .._estimates import where_observed
-from ..side_observations._side_information import Edges, compute_precision, draw_tie_breakers, get_feedback_graph
+from ..side_observations._side_information import Edges, compute_precision, draw_tie_breakers, read_noise
 from ._index_kernels import Estimates, Memory, Rule, Scratch, choose
 
 __all__ = ["StructuredIndex"]
 
 
-@register_agent("structured_index", source="this project")
+@register_agent("structured_index", source="this project", version=2)
 class StructuredIndex:
     """Structured index: the fitted mean plus the value of information, for any declared structure and feedback graph.
 
@@ -78,6 +86,7 @@ class StructuredIndex:
     reads_revealed = True
     ignores_context = True
     remembers = ()
+    _unimodal_doubt = 0.003  # d
 
     def __init__(self, problem: Problem, streams: Streams, *, a: float = 0.8, c: float = 4.0) -> None:
         self.a = checks.within("a", a, "(0, 1e6]", "it weighs information against reward")
@@ -88,11 +97,12 @@ class StructuredIndex:
 
         self._problem = problem
         self._used = streams.used
-        self._graph, low, span = _read_noise(problem)
+        self._graph, low, span = read_noise(problem)
         self._edges = Edges.by_observer(self._graph, problem.edge_probability)
-        self._rule = Rule(float(a), float(c), float(self._graph.sd.max(initial=0.0)), low, span)
-
         structure = problem.structure or Structure(n_arms)
+        doubt = self._unimodal_doubt if structure.unimodal else 0.0
+        self._rule = Rule(float(a), float(c), doubt, float(self._graph.sd.max(initial=0.0)), low, span)
+
         check_consistency(structure)
         candidates = list_candidates(structure)
         shared = Inequalities.stack(list(structure.shared_rows.values()))
@@ -142,18 +152,6 @@ class StructuredIndex:
 
     def _collect_estimates(self) -> Estimates:
         return Estimates(self.information, self.mean, self.count, self.pulls)
-
-
-def _read_noise(problem: Problem) -> tuple[FeedbackGraph, float, float]:
-    """Return the graph with its noise levels, and the start and width of the rewards' range; 0 for Gaussian rewards."""
-    low, high = problem.reward_range or (0.0, 0.0)
-    if problem.noise_sd is None and 0.0 < high - low < np.inf:
-        arms = np.arange(problem.n_arms)
-        graph = problem.feedback_graph or FeedbackGraph.of_edges(arms.size, arms, arms, (high - low) / 2)
-        return graph, float(low), float(high - low)
-    if problem.noise_sd is None and not problem.has_side_observations:
-        raise UnsupportedProblem("needs bounded rewards, or Gaussian rewards of known noise: use bernoulli or gaussian")
-    return get_feedback_graph(problem), 0.0, 0.0
 
 
 def _raise_solver_error() -> None:

@@ -108,7 +108,7 @@ def test_osub_alternates_leader_and_local_kl_ucb(opening):
 
 @pytest.mark.parametrize("name", ["imed_ub", "osub"])
 def test_search_without_opening_starts_anywhere_and_stays_beside_the_leader(name):
-    player = agent(name).build(GAUSSIAN.build(Streams()).problem, Streams(0, 60))
+    player = agent(name, opening=False).build(GAUSSIAN.build(Streams()).problem, Streams(0, 60))
     start = player.act(1).copy()
     plays = [start]
 
@@ -119,6 +119,27 @@ def test_search_without_opening_starts_anywhere_and_stays_beside_the_leader(name
 
     assert set(start) == set(range(len(MEANS)))
     assert [set(arms) for arms in np.transpose(plays)] == [{arm, *NEIGHBOURS[arm]} for arm in start]
+
+
+@pytest.mark.parametrize("name", ["imed_ub", "osub"])
+def test_opening_is_the_default_since_version_2(name):
+    def list_arms(spec):
+        return [arm for _, arm, _, _ in trace_rounds(GAUSSIAN, spec, 30)]
+
+    assert sorted(list_arms(agent(name))[: len(MEANS)]) == list(range(len(MEANS)))
+    assert list_arms(agent(name, version=1)) == list_arms(agent(name, opening=False)) != list_arms(agent(name))
+
+
+@pytest.mark.slow
+def test_unimodal_agents_do_not_stall_in_a_flat_tail():
+    prices = np.arange(1, 21)
+    revenue = environment(
+        "structured", of=environment("gaussian", means=prices / (1 + np.exp(prices - 6.0))), unimodal=True
+    )
+
+    osub, imed_ub, imed = simulate(revenue, ["osub", "imed_ub", "imed"], horizon=5000, replications=40).summary().regret
+
+    assert max(osub, imed_ub) < 1.5 * imed
 
 
 @pytest.mark.parametrize(("t", "arm"), [(1618, 2), (1619, 4)])
@@ -181,14 +202,24 @@ def compute_index_terms(closest, distance, leader, weights, counts, precision, c
     return overlap, worth
 
 
+def compute_insurance(fit, leader, means, weights, counts, precision, c):
+    """Return the share d of each arm's bonus without facts, per unit of ``a t``."""
+    evidence = weights * np.maximum(fit[leader] - means, 0) ** 2
+    q = np.exp(-np.maximum(evidence / (1 + c / np.maximum(counts, 1)), evidence - 10) / 2)
+    q[leader] = 0
+    return 0.003 * (precision / (weights + precision)) @ (0.2 * q / np.sqrt(weights))
+
+
 def compute_structured_index(problem, means, counts, t, a, c):
     weights = counts / SD**2
     closest = {j: project(*problem.structure.describe_piece(j), means, weights) for j in range(len(means))}
     distance = {j: weights @ (x - means) ** 2 for j, x in closest.items()}
     leader = min(distance, key=distance.get)
 
-    overlap, worth = compute_index_terms(closest, distance, leader, weights, counts, problem.observation_sd**-2.0, c)
-    return closest[leader] + a * t / max(1, overlap) * sum(worth.values())
+    precision = problem.observation_sd**-2.0
+    overlap, worth = compute_index_terms(closest, distance, leader, weights, counts, precision, c)
+    insurance = compute_insurance(closest[leader], leader, means, weights, counts, precision, c)
+    return closest[leader] + a * t * (sum(worth.values()) / max(1, overlap) + insurance)
 
 
 def test_structured_index_plays_largest_index():
@@ -248,10 +279,14 @@ class LazyReference:
             least, second = sorted(distance.values())[:2]
             assert second == 0 or second - least > 1e-9, "rounding decides this round: choose another problem"
 
+        self.insurance = np.zeros(len(MEANS))
+        if self.structure.unimodal:
+            self.insurance = compute_insurance(closest[leader], leader, means, weights, counts, precision, self.c)
+
         while True:
             overlap, worth = compute_index_terms(closest, distance, leader, weights, counts, precision, self.c)
             bonus = sum(worth.values())
-            arm = (closest[leader] + self.a * t / max(1, overlap) * bonus).argmax()
+            arm = (closest[leader] + self.a * t * (bonus / max(1, overlap) + self.insurance)).argmax()
             stale_worth = {j: worth[j][arm] for j in stale}
             if sum(stale_worth.values()) <= bonus[arm] / 2:
                 return arm, bonus
@@ -280,7 +315,7 @@ def estimate_means_and_weights(totals, counts, reward_range):
     ("env_spec", "reward_range", "parameters"),
     [
         (GAUSSIAN, None, {}),
-        (GAUSSIAN, (-2.0, 3.0), {"a": 0.6, "c": 9.0}),
+        (GAUSSIAN, (-2.0, 3.0), {"a": 0.7, "c": 9.0}),
         (ON_GRAPH.with_parameters(lipschitz=None, unimodal=False), None, {"a": 2.7, "c": 2.5}),
         (LINEAR.with_parameters(high=None), None, {}),
     ],
@@ -307,6 +342,7 @@ def test_structured_index_matches_the_lazy_reference_in_every_round(env_spec, re
             held_until = t + pulls[arm] // 10
             assert player.act(t)[0] == arm, f"round {t}"
             assert player._scratch.bonus == pytest.approx(bonus, rel=1e-5), f"round {t}"
+            assert player._scratch.insurance == pytest.approx(reference.a * t * reference.insurance), f"round {t}"
 
         feedback = env.step(t, np.full(2, arm))
         player.update(t, np.full(2, arm), feedback)
@@ -340,6 +376,17 @@ def test_unimodality_lowers_regret_of_structured_index(family):
     with_facts, without = (log.to_pandas(at=5000)["regret"].mean() for log in logs)
 
     assert with_facts < 0.7 * without
+
+
+@pytest.mark.parametrize(("version", "arm"), [(1, 0), (2, 4)])
+def test_structured_index_looks_behind_a_neighbour_that_seems_worse(version, arm):
+    """Arm 1 is six standard errors below the leader, which rules out the arms behind it. Arm 4 was played once."""
+    problem = environment("structured", of="gaussian(means=[0, 0, 0, 0, 1])", unimodal=True).build(Streams()).problem
+    player = agent("structured_index", version=version).build(problem, Streams(0, 2))
+    player.count.T[:] = player.information.T[:] = [40_000, 10_000, 400, 400, 1]
+    player.mean.T[:] = [0.0, -0.07, -0.1, -0.1, -0.2]
+
+    assert player.act(50_000).tolist() == [arm, arm]
 
 
 @pytest.mark.slow
