@@ -20,6 +20,7 @@ from bandits.protocol import FloatArray
 
 __all__ = [
     "Prior",
+    "beta_strength",
     "build_prior",
     "compute_log_beta",
     "evidence",

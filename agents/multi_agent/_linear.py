@@ -148,7 +148,7 @@ class LinearLearners(Family):
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float | None, ridge: float) -> None:
         checks.at_least("alpha", alpha, 0, "it scales the confidence widths", optional=True)
         if problem.context is None:
-            raise UnsupportedProblem("needs contexts, but the environment has none: use clustered_thompson")
+            raise UnsupportedProblem("needs contexts, but the environment has none: use sharing_ucb")
         self.scale = float(reward_scale(problem, None).max())
         self.alpha = self.scale if alpha is None else alpha
         self.ridge = checks.positive("ridge", ridge)

@@ -91,7 +91,7 @@ class Phased(ActiveArms, ABC):
         if size > 2 * sizes.min():
             self.remarks.append(
                 f"all sticky sets have the {size} arms that the bandit with the fewest learners needs, where others "
-                f"need {sizes.min()}, so gossip saves them little: use gossip or clustered_thompson"
+                f"need {sizes.min()}, so gossip saves them little: use gossip or sharing_ucb"
             )
 
         self.sticky_share = None

@@ -44,7 +44,7 @@ from bandits.simulation.wrappers.copies import Copies
 from ._clusters import Learner, borrow_all
 from ._mixture import MixtureThompson
 from ._population import require_field
-from ._records import Records
+from ._records import MAX_SLOTS, Records
 
 __all__ = ["ClusteredThompson"]
 
@@ -102,7 +102,7 @@ class ClusteredThompson:
     @staticmethod
     def _count_slots(n_learners: int) -> int:
         """Return the number of records in a learner's table."""
-        return min(n_learners, 64)  # with 32, regret was up to a fifth higher
+        return min(n_learners, MAX_SLOTS)
 
     @classmethod
     def state_size(cls, problem: Problem) -> int:

@@ -178,8 +178,8 @@ class Network:
         return self._under_way.pop(t, []) if self._under_way else []
 
     def find_next_arrival(self, latest: int) -> int:
-        """Return the next round in which arms arrive, or ``latest`` if none arrive before that round."""
-        return min([latest, *self._under_way])
+        """Return the next round in which arms or arrays arrive, or ``latest`` if none arrive before that round."""
+        return min([latest, *self._under_way, *self._arrays_under_way])
 
     # --- arrays
 

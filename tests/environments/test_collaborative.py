@@ -468,7 +468,9 @@ def test_incompatible_prior_is_rejected(parameters, message):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["gossip", "consensus_ucb", "clustered_thompson", "chawla_context_aware"])
+@pytest.mark.parametrize(
+    "name", ["gossip", "consensus_ucb", "clustered_thompson", "sharing_ucb", "chawla_context_aware"]
+)
 def test_ring_needs_less_memory_than_a_dense_matrix(name):
     ring = environment("collaborative", n_learners=4, n_bandits=1, n_arms=2, network="ring", away=[[0, 1, 5]])
 

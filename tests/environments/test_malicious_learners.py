@@ -105,6 +105,7 @@ def test_recommended_arm_of_a_malicious_learner_has_no_gap():
         ("dducb", True),
         ("full_sharing", True),
         ("clustered_thompson", True),
+        ("sharing_ucb", True),
         ("thompson_beta", False),
         ("centralised", False),
     ],

@@ -87,6 +87,23 @@ def test_ray_gives_the_same_bits(reference, tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
+def test_horizon_aware_agents_have_the_same_bits_under_ray(tmp_path):
+    graphs = environment("gaussian_side_observations", graph="random", n_arms=40, density=0.1, prior="uniform", delay=3)
+    team = environment("collaborative", n_learners=5, n_bandits=2, n_arms=4, prior="uniform", loss=0.2)
+    study = EXPERIMENT.replace(
+        environments=[graphs.in_group("graphs"), team.in_group("team")],
+        agents=[agent("horizon_index").in_group("graphs"), agent("sharing_ucb").in_group("team")],
+        replications=8,
+    )
+
+    assert start(study, tmp_path / "serial", Settings("serial")).failures == []
+    assert start(study, tmp_path / "ray", Settings("ray", workers=2), batch=3).failures == []
+
+    assert len(study.cells()) == 2
+    assert_same_logs(tmp_path / "serial", tmp_path / "ray", study.cells())
+
+
+@pytest.mark.slow
 def test_structured_run_has_the_same_bits_under_ray(tmp_path):
     """Workers get the cvxpy constraints as coefficients, and compute the bound of each drawn graph."""
     arms = environment("gaussian", means=[0.1, 0.5, 0.8, 0.6, 0.2], sd=0.7)

@@ -61,6 +61,7 @@ def with_learners(ratings):
         pytest.param("each_observation(learner=thompson_beta)", on_graph, marks=slow),
         pytest.param("centralised", with_learners, marks=slow),
         pytest.param("clustered_thompson", with_learners, marks=slow),
+        pytest.param("sharing_ucb", with_learners, marks=slow),
         pytest.param("consensus_thompson", with_learners, marks=slow),
     ],
 )
