@@ -6,6 +6,7 @@ Nothing here imports a library: the settings of a library count from its import 
 
 from __future__ import annotations
 
+import multiprocessing
 import os
 import sys
 import warnings
@@ -135,6 +136,10 @@ def _list_settings() -> dict[str, _Setting]:
     settings = {
         "the working directory": _Setting(os.getcwd, os.chdir),
         "NumPy's error handling": _Setting(np.geterr, lambda modes: np.seterr(**modes)),
+        "the start method of multiprocessing": _Setting(  # "" while none is set, and `set_start_method` may be called
+            lambda: multiprocessing.get_start_method(allow_none=True) or "",
+            lambda method: multiprocessing.set_start_method(method or None, force=True),
+        ),
     }
     if torch := sys.modules.get("torch"):
         settings |= _list_torch_settings(torch)

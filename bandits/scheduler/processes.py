@@ -10,7 +10,7 @@ import signal
 import sys
 import tempfile
 import threading
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, suppress
 from itertools import takewhile
 from multiprocessing import forkserver, resource_tracker, util
@@ -18,6 +18,7 @@ from multiprocessing.connection import Connection
 from typing import Any
 
 from ..text.terminal import use_utf8_when_redirected
+from .assigned_gpus import VISIBLE_DEVICES, keep_visible_gpus
 
 PRELOADED = "bandits.simulation.warm"  # the module that the fork server imports for all workers
 UNGUARDED_SCRIPT = 78  # exit status of `exit_if_worker_importing`
@@ -40,7 +41,8 @@ def start_process(target: Callable[..., None], /, *arguments: object, **environm
     Args:
         target: A function of a module.
         arguments: The target's arguments after the connection. Any further connections come first.
-        environment: Environment variables that differ from this process's.
+        environment: Environment variables that differ from this process's. They are set before the process imports
+            the main script.
 
     Returns:
         The process, and our end of the connection.
@@ -50,6 +52,7 @@ def start_process(target: Callable[..., None], /, *arguments: object, **environm
     if getattr(main, "__file__", None) == "<stdin>":  # the process would look for that file, and die
         del main.__file__
 
+    has_own_gpus = VISIBLE_DEVICES in environment
     with _environment_lock:
         environment = _get_thread_limits() | os.environ | environment
     context = _prepare_context()
@@ -61,7 +64,7 @@ def start_process(target: Callable[..., None], /, *arguments: object, **environm
     call = pickle.dumps((target, arguments[len(connections) - 1 :]))
     if sys.platform == "win32":
         connections = list(map(_InheritedPipe, connections))
-    process = context.Process(target=_run_in_child, args=connections)
+    process = context.Process(target=_run_in_child, name=_ProcessName(environment, has_own_gpus), args=connections)
 
     with defer_signals(signal.SIGINT, signal.SIGTERM):  # interrupted, the process would print a traceback
         with _set_startup_variables():
@@ -96,11 +99,45 @@ def _run_in_child(*connections: Connection) -> None:
         environment, call = connections[0].recv()
     except (EOFError, OSError):  # the driver was killed
         return
-    os.environ.clear()  # the fork server still has the environment from its own start
-    os.environ.update(environment)
+    _set_environment(environment)  # again, because the driver may have changed what the top of the script sets
+    multiprocessing.set_start_method(None, force=True)  # the user's own processes need not start as workers do
 
     target, arguments = pickle.loads(call)
     target(*connections, *arguments)
+
+
+class _ProcessName(str):
+    """The name of a new process, which sets the process's environment when it is unpickled there.
+
+    Multiprocessing has no hook that runs before it imports the main script, but the name arrives earlier.
+    """
+
+    _setup: tuple[Mapping[str, str], bool] | None
+
+    def __new__(cls, environment: Mapping[str, str], has_own_gpus: bool) -> _ProcessName:
+        name = super().__new__(cls, "bandits-worker")
+        name._setup = environment, has_own_gpus
+        return name
+
+    def __reduce__(self) -> tuple[Callable[..., str], tuple[object, ...]]:
+        setup = self._setup
+        self._setup = None  # the name is sent again after the import, when nothing large may be sent
+        if setup is None:
+            return str, (str(self),)
+        return _set_up_early, (str(self), *setup)
+
+
+def _set_up_early(name: str, environment: Mapping[str, str], has_own_gpus: bool) -> str:
+    """Set the environment of a new process, and return the name of the process."""
+    _set_environment(environment)
+    if has_own_gpus:
+        keep_visible_gpus()
+    return name
+
+
+def _set_environment(environment: Mapping[str, str]) -> None:
+    os.environ.clear()  # the fork server still has the environment from its own start
+    os.environ.update(environment)
 
 
 class _InheritedPipe:

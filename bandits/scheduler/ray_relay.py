@@ -35,6 +35,7 @@ from ..errors import BackendLost, UsageError
 from ..io.plugins.user_code import UserCode
 from ..io.store.driver_files import DriverFiles, FileNeeded, FileRequest, reading_from
 from ..version import __version__
+from .assigned_gpus import keep_visible_gpus
 from .ray_address import NoRayHere, use_token
 from .tasks import Result, Task
 from .worker import execute_in_time
@@ -265,6 +266,9 @@ def execute_on_node(
     if version != __version__:
         node_version = f"{socket.gethostname()} has bandits {__version__}"
         return BackendLost(f"{node_version}, but the driver has {version}: install the same version on both"), None
+
+    if task.job.gpus:
+        keep_visible_gpus()  # Ray has set them for this task
 
     files = None
     if keys is not None:

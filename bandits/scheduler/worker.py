@@ -10,6 +10,7 @@ import faulthandler
 import multiprocessing
 import multiprocessing.connection
 import os
+import pickle
 import re
 import signal
 import sys
@@ -27,6 +28,7 @@ from ..io.plugins.files import remove_copies
 from ..io.plugins.recorder import recording
 from ..io.plugins.user_code import NOTHING, UserCode
 from ..numerics.numba_internals import optional
+from .assigned_gpus import VISIBLE_DEVICES
 from .calls import Call
 from .processes import PRELOADED, UNGUARDED_SCRIPT, start_process
 from .tasks import Task
@@ -56,7 +58,7 @@ class Worker:
         self.work: Any = None
         self._sent_at = 0.0
 
-        environment = {} if gpu is None else {"CUDA_VISIBLE_DEVICES": gpu}
+        environment = {} if gpu is None else {VISIBLE_DEVICES: gpu}
         self._crash_pipe, child_end = multiprocessing.Pipe(duplex=False)
         self._process, self.connection = start_process(_serve, child_end, code, **environment)
         child_end.close()
@@ -186,6 +188,9 @@ def _serve(connection: Connection, crash_pipe: Connection, code: UserCode) -> No
     if driver is not None:
         threading.Thread(target=_exit_with_driver, args=(driver.sentinel,), daemon=True).start()
 
+    if sys.platform != "win32":  # a forked data loader would keep the pipe open, and so hide this worker's death
+        os.register_at_fork(after_in_child=connection.close)
+
     file = 2 if sys.platform == "win32" else crash_pipe.fileno()
     faulthandler.enable(file)
     with suppress(EOFError, OSError):  # a closed pipe; errors of the work itself are in the reply
@@ -194,7 +199,7 @@ def _serve(connection: Connection, crash_pipe: Connection, code: UserCode) -> No
         while True:
             reply = execute_in_time(connection.recv(), code, file)
             sys.stdout.flush()  # an agent's prints would be lost when this process is killed
-            connection.send(reply)
+            connection.send_bytes(pickle.dumps(reply))  # `send` would return copies of the script's classes
 
 
 def _exit_with_driver(sentinel: int) -> None:
@@ -245,16 +250,19 @@ def _watch_compilation(before: Callable[[], None], after: Callable[[], None]) ->
     """Return a context manager that calls ``before`` when numba starts compiling, and ``after`` when it is done."""
     from numba.core import event
 
+    pid = os.getpid()  # a forked data loader has no clock, and would wait for ever to stop it
+
     class WhileCompiling(event.Listener):  # type: ignore[misc]  # numba has no types
         depth = 0
 
         def on_start(self, _: Any) -> None:
             self.depth += 1
-            before()
+            if os.getpid() == pid:
+                before()
 
         def on_end(self, _: Any) -> None:
             self.depth -= 1
-            if not self.depth:
+            if not self.depth and os.getpid() == pid:
                 after()
 
     return event.install_listener("numba:compile", WhileCompiling())

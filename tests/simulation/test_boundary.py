@@ -166,11 +166,12 @@ def test_log_and_bound_of_a_plain_environment_are_used():
     ("body", "message"),
     [
         ({"bound": lambda self: Bound("mine", self.rng.random(1))}, "differs between replications"),
+        ({"gpus": 0.25}, "Mine.gpus = 0.25 is ignored.*trial.*TorchAgent"),
         ({"log": lambda self, message: None}, "Mine.log is ignored"),
         ({"renewed": lambda self, horizon: None}, "Mine.renewed is ignored"),
     ],
 )
-def test_ignored_method_of_a_plain_environment_causes_a_warning(body, message):
+def test_ignored_member_of_a_plain_environment_causes_a_warning(body, message):
     with pytest.warns(UserWarning, match=message):
         assert play(make_variant(Plain, **body), "uniform").summary()["bound"].isna().all()
 

@@ -13,7 +13,7 @@ As CUDA does, the stand-in
 - refuses tensors of two devices in one operation, except for scalars and indices of the CPU;
 - refuses ``numpy()``, a generator of another device, products of integer matrices, and drivers of ``lstsq`` but "gels";
 - refuses, or warns of, the operations that ``torch.use_deterministic_algorithms`` documents as not deterministic;
-- has a random generator for each GPU, follows ``CUDA_VISIBLE_DEVICES``, and cannot be used again after a fork;
+- has a random generator for each GPU, reads ``CUDA_VISIBLE_DEVICES`` once, and cannot be used again after a fork;
 - runs out of memory at its size, or at the fraction that was set for the process;
 - meets a bad index or probability with a device-side assert, after which all work on a GPU fails in this process.
 

@@ -33,6 +33,8 @@ def patched_torch(cuda: Cuda) -> Iterator[None]:
             "current_stream": lambda device=None: SimpleNamespace(is_capturing=lambda: False),
         }
         stack.enter_context(mock.patch.multiple(torch.accelerator, **accelerator))
+        if torch.backends.cuda.is_built():
+            stack.enter_context(mock.patch.object(torch._C, "_cuda_getDeviceCount", cuda.count))
         stack.enter_context(mock.patch.object(torch, "Generator", _AnyDeviceGenerator))
         stack.enter_context(_patch_autocast())
         stack.enter_context(_patch_serialisation(cuda))
@@ -61,7 +63,9 @@ def _make_cuda_functions(cuda: Cuda) -> dict[str, Any]:
             yield
 
     def get_properties(device: Any = None) -> Any:
-        return SimpleNamespace(name="stand-in", total_memory=cuda.memory, major=8, minor=0, index=cuda.index(device))
+        index = cuda.index(device)
+        uuid = f"GPU-{cuda.visible[index]}"
+        return SimpleNamespace(name="stand-in", total_memory=cuda.memory, major=8, minor=0, index=index, uuid=uuid)
 
     def set_memory_fraction(fraction: float, device: Any = None) -> None:
         cuda.fractions[cuda.index(device)] = fraction
@@ -87,6 +91,7 @@ def _make_cuda_functions(cuda: Cuda) -> dict[str, Any]:
         "empty_cache": cuda.check,
         "manual_seed": lambda seed: get_generator().manual_seed((seed + _SEED_OFFSET) % 2**64),
         "manual_seed_all": seed_all,
+        "initial_seed": lambda: (get_generator().initial_seed() - _SEED_OFFSET) % 2**64,
         "get_rng_state": lambda device=None: get_generator(device).get_state(),
         "set_rng_state": lambda state, device=None: get_generator(device).set_state(state),
         "get_rng_state_all": lambda: [get_generator(i).get_state() for i in range(cuda.count())],

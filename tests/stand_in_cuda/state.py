@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from collections import Counter
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -43,12 +44,15 @@ class Cuda:
         self.broken = False
         self.owner: int | None = None  # the process that has initialised CUDA
 
+    @cached_property
+    def visible(self) -> list[str]:
+        """The names of the visible GPUs. As in CUDA, the first question fixes them for the rest of the process."""
+        names = os.environ.get("CUDA_VISIBLE_DEVICES", ",".join(map(str, range(self.gpus))))
+        return [name for name in names.split(",") if name][: self.gpus]
+
     def count(self) -> int:
         """Return the number of visible GPUs."""
-        visible = os.environ.get("CUDA_VISIBLE_DEVICES")
-        if visible is None:
-            return self.gpus
-        return min(self.gpus, len([name for name in visible.split(",") if name]))
+        return len(self.visible)
 
     def index(self, device: Any) -> int:
         """Return the index of a device, given as torch takes it. The first use of a GPU initialises CUDA."""

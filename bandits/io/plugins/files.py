@@ -144,14 +144,20 @@ def make_importable(sources: Sequence[Source]) -> Path | None:
             _add_to_path(source.folder)
         return None
 
-    remove_copies()
-    folder = Path(tempfile.mkdtemp(prefix=f"{_COPY_PREFIX}{os.getpid()}-"))
-    atexit.register(shutil.rmtree, folder, ignore_errors=True)
+    folder = make_copy_folder()
     for source in sources:
         copy = folder / source.name
         copy.parent.mkdir(parents=True, exist_ok=True)
         copy.write_bytes(source.text)
     sys.path.insert(0, str(folder))
+    return folder
+
+
+def make_copy_folder() -> Path:
+    """Make a temporary folder for copies of sources, which lasts as long as this process."""
+    remove_copies()
+    folder = Path(tempfile.mkdtemp(prefix=f"{_COPY_PREFIX}{os.getpid()}-"))
+    atexit.register(shutil.rmtree, folder, ignore_errors=True)
     return folder
 
 

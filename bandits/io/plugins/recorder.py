@@ -266,7 +266,12 @@ def recording() -> Iterator[None]:
     try:
         yield
     finally:
-        _active = None
+        _stop_recording()
+
+
+def _stop_recording() -> None:
+    global _active
+    _active = None
 
 
 @cache
@@ -278,6 +283,8 @@ def _install_recorder() -> Recorder:
             _active.observe(event, arguments, caller)
 
     sys.addaudithook(audit)
+    if sys.platform != "win32":  # a forked data loader would hash its files, and report them to no one
+        os.register_at_fork(after_in_child=_stop_recording)
     _watch(os, "stat", "stat")
     _watch(os.path, "expanduser", "expanduser")
     _watch(type(os.environ), "__getitem__", "variable", position=1)

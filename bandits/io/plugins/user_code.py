@@ -21,6 +21,12 @@ from .callables import Reference, pack_declared_code, receive_code
 from .files import Plugin, load_plugin, make_importable, plugins
 from .fingerprint import fingerprint
 from .sources import Source, is_installed, read_loaded_modules
+from .subprocesses import (
+    pickle_with_script_classes,
+    prepare_subprocesses,
+    read_start_method,
+    unpickle_with_script_classes,
+)
 
 _log = logging.getLogger(__name__)
 
@@ -51,7 +57,8 @@ class Definition:
                 f"the {self.kind} '{self.name}' cannot be sent to another process ({self.pickling_error}): define it "
                 "in a file that you load with --plugin or load_plugin, or use simulate, which needs no other process"
             )
-        entry: Entry = pickle.loads(self.data)
+        loads = unpickle_with_script_classes if self.kind == "trial" else pickle.loads
+        entry: Entry = loads(self.data)
         return entry
 
 
@@ -66,6 +73,7 @@ class UserCode:
         folder: The current folder, where relative names of files begin.
         optional: Paths of the plug-ins that register only experiments or nothing, such as the file of a study.
         callables: The functions and classes among parameters, pickled.
+        start_method: The start method that the user has chosen for multiprocessing; None for the default.
     """
 
     plugins: tuple[Plugin, ...] = ()
@@ -74,6 +82,7 @@ class UserCode:
     folder: str = "."
     optional: frozenset[str] = frozenset()
     callables: tuple[tuple[Reference, bytes], ...] = ()
+    start_method: str | None = None
 
     def __bool__(self) -> bool:
         """Return whether there is any user code."""
@@ -116,6 +125,7 @@ class UserCode:
 
         make_importable(self.modules)
         receive_code(self.callables)
+        prepare_subprocesses(self.plugins, self.start_method)
         # A pool's worker runs the script that defines these entries, too.
         registered = {(entry.kind, entry.name) for entry in list_loaded_entries() if not entry.built_in}
         for definition in self.definitions:
@@ -134,7 +144,7 @@ def user_code() -> UserCode:
     callables = pack_declared_code()
     modules = read_loaded_modules() if packed_definitions or callables else ()
     optional = frozenset(plugin.path for plugin in plugins() if not _registers_more_than_experiments(plugin))
-    return UserCode(plugins(), packed_definitions, modules, str(Path.cwd()), optional, callables)
+    return UserCode(plugins(), packed_definitions, modules, str(Path.cwd()), optional, callables, read_start_method())
 
 
 def _registers_more_than_experiments(plugin: Plugin) -> bool:
@@ -162,7 +172,8 @@ def _pack_entry(entry: Entry) -> Definition:
     if entry.compiled:
         files = fingerprint(entry.target).files
         entry = replace(entry, sources=tuple((file, "".join(linecache.getlines(file))) for file in files))
+    dumps = pickle_with_script_classes if entry.kind == "trial" else cloudpickle.dumps
     try:
-        return Definition(entry.kind, entry.name, cloudpickle.dumps(entry))
+        return Definition(entry.kind, entry.name, dumps(entry))
     except Exception as error:  # pickling may raise anything
         return Definition(entry.kind, entry.name, b"", in_one_line(error, 120))

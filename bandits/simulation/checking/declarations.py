@@ -60,7 +60,15 @@ def list_ignored_abilities(agent: object) -> list[str]:
 
 def list_ignored_traits(environment: object) -> list[str]:
     """Return a warning for each attribute of an environment that looks like a declaration, but has no effect."""
-    return list(_find_ignored_attributes(Traits, environment))
+    lines = list(_find_ignored_attributes(Traits, environment))
+
+    gpus = _collect_user_attributes(environment).get("gpus")
+    if isinstance(gpus, int | float) and gpus > 0:
+        lines.append(
+            f"{_format_attribute(environment, 'gpus', gpus)} is ignored: an environment gets no GPU of its own. Only a "
+            "trial (register_trial) and a subclass of bandits.neural.agents.TorchAgent do"
+        )
+    return lines
 
 
 def _find_ignored_attributes(kind: type[Abilities | Traits], holder: object) -> Iterator[str]:

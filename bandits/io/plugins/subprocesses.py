@@ -1,0 +1,106 @@
+"""Let the user's code start processes in a worker as it does in a plain script, such as those of a ``DataLoader``.
+
+Pickle sends a class or function by its name. In a worker, two kinds of names lead nowhere: a plug-in's module has no
+file of that name, and the classes of a script or notebook are copies, which ``__main__`` does not hold.
+"""
+
+from __future__ import annotations
+
+import io
+import multiprocessing
+import pickle
+import sys
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from multiprocessing.reduction import ForkingPickler
+from typing import Any
+
+from .files import Plugin, make_copy_folder
+
+
+def read_start_method() -> str | None:
+    """Return the start method of multiprocessing that this process has chosen; None for the platform's default."""
+    method = multiprocessing.get_start_method(allow_none=True)
+    return None if method == multiprocessing.get_all_start_methods()[0] else method
+
+
+def prepare_subprocesses(plugins: Sequence[Plugin], start_method: str | None) -> None:
+    """Prepare a worker, which has loaded the plug-ins, for the processes that the user's code starts.
+
+    Args:
+        plugins: The plug-ins.
+        start_method: The result of `read_start_method` in the driver.
+    """
+    if start_method in multiprocessing.get_all_start_methods():
+        multiprocessing.set_start_method(start_method, force=True)
+    if plugins:
+        with suppress(OSError):  # without a temporary folder, only forked processes know the plug-ins
+            _publish_plugins(plugins)
+    _enable_pickling_by_value()
+
+
+def pickle_with_script_classes(value: object) -> bytes:
+    """Pickle a value with cloudpickle, followed by the classes of ``__main__`` to which the value refers."""
+    import cloudpickle
+
+    script = vars(sys.modules["__main__"])
+    classes: dict[str, type] = {}
+
+    class Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no types
+        def reducer_override(self, part: object) -> Any:
+            if isinstance(part, type) and part.__module__ == "__main__" and script.get(part.__qualname__) is part:
+                classes[part.__qualname__] = part
+            return super().reducer_override(part)
+
+    file = io.BytesIO()
+    pickler = Pickler(file)
+    pickler.dump(value)
+    pickler.dump(classes)
+    return file.getvalue()
+
+
+def unpickle_with_script_classes(data: bytes) -> Any:
+    """Return the pickled value, and put its classes into ``__main__``, where ``torch.save(model)`` looks for them."""
+    unpickler = pickle.Unpickler(io.BytesIO(data))
+    value = unpickler.load()
+    vars(sys.modules["__main__"]).update(unpickler.load())
+    return value
+
+
+def _publish_plugins(plugins: Sequence[Plugin]) -> None:
+    """Put a file with the name of each plug-in's module on ``sys.path``, which a spawned process inherits."""
+    folder = make_copy_folder()
+    for plugin in plugins:
+        if module := sys.modules.get(plugin.module):
+            text = f"__file__ = {module.__file__!r}\nexec(compile({plugin.sources[0].text!r}, __file__, 'exec'))\n"
+            folder.joinpath(f"{plugin.module}.py").write_text(text, encoding="utf-8")
+    sys.path.append(str(folder))
+
+
+def _enable_pickling_by_value() -> None:
+    """Let multiprocessing send the classes and functions that cannot be imported, as cloudpickle does."""
+    ForkingPickler.reducer_override = _reduce_by_value  # type: ignore[method-assign, assignment]
+
+
+def _reduce_by_value(pickler: ForkingPickler, value: object) -> Any:
+    """Return cloudpickle's reduction of a value; NotImplemented where the usual way serves."""
+    import cloudpickle
+
+    if type(value) in pickler.dispatch_table:  # such as a tensor, which goes through shared memory
+        return NotImplemented
+    if reduce := cloudpickle.Pickler.dispatch_table.get(type(value)):  # parts of classes and functions
+        return reduce(value)
+
+    if "by_value" not in vars(pickler):  # one for each message, so that functions go on sharing their globals
+        vars(pickler)["by_value"] = cloudpickle.Pickler(io.BytesIO())
+    reduction = vars(pickler)["by_value"].reducer_override(value)
+    if reduction is NotImplemented:
+        return reduction
+    build, arguments, *rest = reduction
+    return _rebuild, (build, *arguments), *rest
+
+
+def _rebuild(build: Callable[..., object], *arguments: object) -> object:
+    """Build a class or function in the receiving process, which may have to send instances back."""
+    _enable_pickling_by_value()
+    return build(*arguments)
