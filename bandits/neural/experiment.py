@@ -364,6 +364,7 @@ class NeuralExperiment:
             UsageError: Torch, safetensors or a library of a trial is not installed.
         """
         from .devices import choose_device, need_packages, need_torch
+        from .replaced_settings import read_torch_settings
         from .training.training_job import TrainingJob
         from .trials.job import TrialJob
 
@@ -373,6 +374,7 @@ class NeuralExperiment:
 
         trials: list[Job] = []
         largest_share = 0.0
+        chosen = read_torch_settings()
         for cell in cells:
             if isinstance(cell, TrialCell):
                 need_packages(f"trial '{cell.trial.name}'", *cell.libraries)
@@ -381,7 +383,7 @@ class NeuralExperiment:
                 kernels = DEFAULT_KERNELS if device == "cpu" else settings.kernels
                 largest_share = max(largest_share, share)
                 requires = tuple(training.key for training in cell.trainings)
-                trials.append(TrialJob(cell, device, share, batch, requires, kernels=kernels))
+                trials.append(TrialJob(cell, device, share, batch, requires, kernels=kernels, driver_settings=chosen))
 
         training_device = "cuda" if largest_share else "cpu"
         trainings: list[Job] = [

@@ -104,6 +104,11 @@ def apply_state(state: State) -> None:
             os.environ[variable] = str(value)
 
 
+def read_torch_setting(name: str) -> object:
+    """Return a setting of torch, such as "default dtype" or "cudnn.benchmark"; None if it cannot be read."""
+    return _read_setting(_list_torch_settings(sys.modules["torch"])[f"torch's {name}"])
+
+
 class _Setting(NamedTuple):
     read: Callable[[], object]
     write: Callable[[Any], object]

@@ -5,16 +5,16 @@ Trials, networks and data sets of users draw from these generators, as PEFT does
 
 from __future__ import annotations
 
-import hashlib
 import json
 import random
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from typing import Any
 
 import numpy as np
 import torch
 from torch import Tensor
+
+from .seed_watch import seeds_unwatched
 
 
 def seed_everything(seed: int) -> None:
@@ -25,17 +25,6 @@ def seed_everything(seed: int) -> None:
         torch.default_generator.manual_seed(seed)
     np.random.seed([seed % 2**32, seed >> 32])  # noqa: NPY002 - the common generator is what this is about
     random.seed(seed)
-
-
-def identify_seeds() -> dict[str, str]:
-    """Return torch's global seed. NumPy and Python forget their seeds, so a hash of their state stands in.
-
-    The hash leaves out the position in the state, which a Mersenne Twister renews only after 624 draws.
-    """
-    numpy_state: Any = np.random.get_state()  # noqa: NPY002 - trials may draw from it
-    states = {"numpy": numpy_state[1], "python": np.array(random.getstate()[1][:-1], np.uint32)}
-    hashes = {name: hashlib.sha256(words.tobytes()).hexdigest()[:16] for name, words in states.items()}
-    return {"torch": str(torch.initial_seed())} | hashes
 
 
 def get_generator_states(device: torch.device) -> tuple[list[Tensor], str]:
@@ -67,7 +56,7 @@ def randomness_kept(device: torch.device, seed: int | None = None) -> Iterator[N
     """
     python_state, numpy_state = random.getstate(), np.random.get_state()  # noqa: NPY002 - trials may draw from it
     gpus = range(torch.cuda.device_count()) if device.type == "cuda" else []  # seeding affects every visible GPU
-    with torch.random.fork_rng(devices=gpus):
+    with torch.random.fork_rng(devices=gpus), seeds_unwatched():
         try:
             if seed is not None:
                 seed_everything(seed)

@@ -10,11 +10,13 @@ from __future__ import annotations
 import hashlib
 import os
 import subprocess
+import uuid
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from functools import cached_property
 from pathlib import Path, PurePosixPath
 from typing import Any
 
@@ -26,6 +28,7 @@ from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
 from ..simulation.declaring.definitions import Name, find_cell_definitions, list_cell_specs
 from .code_state import NOTEBOOK, CodeState, deduplicate_sources, read_code_states, read_sources
+from .provenance import list_engine_hashes
 
 
 @dataclass(frozen=True)
@@ -35,10 +38,17 @@ class PresentCode:
     Attributes:
         states: The state of each of the user's agents and environments in an experiment.
         sources: The files that hold these definitions, the plug-ins, and the file of the study.
+        id: A random text, which stands for the state of code without a fingerprint.
     """
 
     states: Mapping[Name, CodeState]
     sources: Sequence[Source]
+    id: str = field(default_factory=lambda: uuid.uuid4().hex)
+
+    @cached_property
+    def engine(self) -> list[str]:
+        """The hashes of the package and its libraries."""
+        return list_engine_hashes()
 
     @classmethod
     def of(cls, experiment: Declaration, call_isolated: IsolatedCall, files: Sequence[Path] = ()) -> PresentCode:

@@ -125,7 +125,7 @@ def find_irreproducible_cells(
 
 def check_search_resumable(
     folder: RunFolder, metadata: Mapping[str, Any], jobs: Sequence[Job], settings: Settings, progress: Progress
-) -> None:
+) -> PresentCode:
     """Refuse to resume a search whose new trials would not be comparable with its finished trials.
 
     Args:
@@ -134,6 +134,9 @@ def check_search_resumable(
         jobs: A sample of the finished jobs, replayed under the same conditions as in `find_irreproducible_cells`.
         settings: The time limit of a replay.
         progress: Gets a message before a replay.
+
+    Returns:
+        The user's code, as it was checked.
 
     Raises:
         RunFolderError: The data of any trial have changed, or a replay gives other results.
@@ -150,6 +153,7 @@ def check_search_resumable(
             f"{folder.place} cannot be resumed: the search does not reproduce its results ({reason}). Undo the change, "
             "or choose another --out"
         )
+    return code
 
 
 def list_resume_failures(folder: RunFolder, others: Mapping[str, tuple[str, str]], replications: int) -> list[Failure]:

@@ -11,7 +11,7 @@ import time
 import warnings
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -21,15 +21,17 @@ from ..io.store.parts import missing_ranges
 from ..io.store.run_folder import RunFolder, warn_of_failures
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
-from ..scheduler.jobs import AnyCell
+from ..scheduler.jobs import AnyCell, Job
 from ..scheduler.processes import defer_signals, exit_if_worker_importing, terminate_as_interrupt
 from ..scheduler.progress import Progress, bars_on_terminal
 from ..scheduler.run_jobs import Failure, JobSource, Outcome, run_jobs, total_timing
 from ..scheduler.settings import Settings
+from ..scheduler.tasks import Result
 from ..shell import shell_quote
 from ..simulation.cell import format_skipped_pairs
 from ..simulation.specs import are_equal_declarations
 from ..version import __version__
+from .checkpoint_owners import assign_owners, begin_checkpoints, keep_checkpoints
 from .code_record import PresentCode
 from .continuity import find_irreproducible_cells, list_resume_failures, split_resumable_cells
 from .costs import check_room
@@ -55,6 +57,7 @@ class Run:
         kept: Keys of the cells that an update found complete and up to date.
         tunes: For a tuning run that failed or was interrupted, the folder of the run being tuned; else None.
         id: The entry ``id`` of run.json, which tells this run from a later run in the same folder.
+        code: The state of the user's code in this call, for `extend`.
     """
 
     place: str
@@ -67,6 +70,7 @@ class Run:
     kept: Sequence[str] = ()
     tunes: str | None = None
     id: str | None = None
+    code: PresentCode | None = field(default=None, repr=False, compare=False)
 
 
 def open_own_folder(run: Run) -> RunFolder:
@@ -120,9 +124,9 @@ def begin(
         progress.say(f"{out} holds this run already: resuming it")
         return resume(out, settings, progress, batch)
 
-    folder, metadata, cells = create(experiment, out, settings, progress, files, **extra_metadata)
+    folder, metadata, cells, code = create(experiment, out, settings, progress, files, **extra_metadata)
     with folder.locked():
-        run = RunWriter(folder, metadata, experiment, settings, progress, batch).play(cells)
+        run = RunWriter(folder, metadata, experiment, settings, progress, batch).play(cells, code)
     warn_of_failures([folder], stacklevel=3)
     return run
 
@@ -134,7 +138,7 @@ def create(
     progress: Progress,
     files: Sequence[Path] = (),
     **extra_metadata: Any,
-) -> tuple[RunFolder, dict[str, Any], Sequence[AnyCell]]:
+) -> tuple[RunFolder, dict[str, Any], Sequence[AnyCell], PresentCode]:
     """Check an experiment and make its run folder.
 
     Args:
@@ -146,7 +150,7 @@ def create(
         extra_metadata: Further entries of run.json.
 
     Returns:
-        The folder, the entries of its run.json, and the cells.
+        The folder, the entries of its run.json, the cells, and the user's code.
     """
     with IsolatedCall.of(settings, progress) as call_isolated:
         code = PresentCode.of(experiment, call_isolated, files)
@@ -156,11 +160,12 @@ def create(
     metadata = describe_new_run(experiment, plan, code, out or Path("results", experiment.name)) | extra_metadata
     if settings.part is not None:
         metadata["part"] = settings.part
+    begin_checkpoints(metadata)
     say_left_out(plan, progress)
 
     folder = RunFolder.create(out, experiment.name, metadata, plan.table)
     code.write_copies(folder, metadata)
-    return folder, metadata, plan.cells
+    return folder, metadata, plan.cells, code
 
 
 def describe_new_run(
@@ -272,7 +277,7 @@ def extend(
 
     with folder.locked():
         writer = RunWriter(folder, metadata, experiment, settings, progress, batch)
-        extended_run = writer.play(extended_cells, run.failures, run.wall_s)
+        extended_run = writer.play(extended_cells, run.code or PresentCode({}, ()), run.failures, run.wall_s)
     warn_of_failures([folder], stacklevel=2)
     return replace(extended_run, cells=run.cells, waiting=run.waiting)
 
@@ -286,7 +291,12 @@ def note_resumed(metadata: dict[str, Any]) -> None:
 
 
 def follow(
-    source: JobSource, folder: RunFolder, metadata: dict[str, Any], settings: Settings, progress: Progress
+    source: JobSource,
+    folder: RunFolder,
+    metadata: dict[str, Any],
+    code: PresentCode,
+    settings: Settings,
+    progress: Progress,
 ) -> Run:
     """Run the jobs of a source in a locked folder. The source keeps ``metadata`` and cells.parquet up to date.
 
@@ -294,12 +304,17 @@ def follow(
         source: Returns new jobs after each result, as a search does.
         folder: The run folder, locked.
         metadata: The entries of run.json.
+        code: The user's code as it is now.
         settings: Backend and workers.
         progress: Shows progress.
     """
     exit_if_worker_importing()
     experiment = read_declaration(metadata["experiment"])
-    return RunWriter(folder, metadata, experiment, settings, progress, None, source).play([])
+
+    def list_new_jobs(result: Result | None) -> Sequence[Job]:
+        return assign_owners(source(result), metadata, code)
+
+    return RunWriter(folder, metadata, experiment, settings, progress, None, list_new_jobs).play([], code)
 
 
 @dataclass(frozen=True)
@@ -313,6 +328,7 @@ class RunWriter:
     progress: Progress
     batch: int | None
     source: JobSource = lambda result: ()
+    is_update: bool = False
 
     def resume(self, call_isolated: IsolatedCall) -> Run:
         """Find the cells that can be resumed, set damaged parts aside, and play. A finished run is not locked."""
@@ -332,7 +348,7 @@ class RunWriter:
                 with folder.locked():
                     folder.write_cells(split.table)
                     folder.write_facts(metadata)
-            return Run(folder.place, cells, [], False, 0.0, id=metadata.get("id"))
+            return Run(folder.place, cells, [], False, 0.0, id=metadata.get("id"), code=code)
 
         with folder.locked() as has_lock:
             if has_lock:  # otherwise the files may belong to another writer
@@ -351,17 +367,21 @@ class RunWriter:
             if not failures and all(map(self._is_incomplete, cells)):  # all cells were checked against this code
                 metadata["code"] = []
             note_resumed(metadata)
+            keep_checkpoints(metadata, metadata)  # first: the record of the code changes next
             code.add_to(metadata, folder, [cell for cell in cells if self._is_incomplete(cell)])
             folder.write_facts(metadata | {"status": "running"})
             folder.write_cells(split.table)
             metadata.pop("cells_outdated", None)
-            return self.play(cells, failures)
+            return self.play(cells, code, failures)
 
-    def play(self, cells: Sequence[AnyCell], failed_before: Sequence[Failure] = (), elapsed_s: float = 0.0) -> Run:
+    def play(
+        self, cells: Sequence[AnyCell], code: PresentCode, failed_before: Sequence[Failure] = (), elapsed_s: float = 0.0
+    ) -> Run:
         """Play the missing replications, and record the outcome in run.json. The folder must be locked.
 
         Args:
             cells: Cells to complete.
+            code: The user's code as it is now.
             failed_before: Earlier failures, to report along with any new failures.
             elapsed_s: Seconds that count towards the wall time already.
         """
@@ -385,6 +405,7 @@ class RunWriter:
         with terminate_as_interrupt():
             try:
                 jobs = self.experiment.jobs(cells, self.settings, self.batch)
+                jobs = assign_owners(jobs, metadata, code, is_update=self.is_update)
                 outcome = run_jobs(jobs, folder, self.settings, self.progress, write_timing, self.source)
                 if not outcome.interrupted:
                     self._check_parts_exist(cells, outcome)
@@ -418,6 +439,7 @@ class RunWriter:
             outcome.waiting,
             outcome.lost,
             id=metadata.get("id"),
+            code=code,
         )
 
     def _record_outcome(self, outcome: Outcome, started_at: float) -> None:

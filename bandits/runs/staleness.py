@@ -97,7 +97,7 @@ class StalenessCheck:
 
     def _find_change(self, job: Job, *, resuming: bool = False) -> Change | None:
         """Return what the record shows to have changed since a cell was played."""
-        if any(list_names(spec).intersection(self._metadata.get("rerun", ())) for spec in list_cell_specs(job.cell)):
+        if is_named(job.cell, self._metadata.get("rerun", ())):
             return Change("--rerun", is_new_data=True)
         if self._has_copied_replications(job.cell):
             return Change("one result was copied to several replications", is_new_data=True)
@@ -176,6 +176,11 @@ def list_run_inputs(folder: RunFolder) -> list[tuple[str, ...]]:
 def list_names(spec: Spec) -> set[str]:
     """Return the names by which ``--rerun`` finds an agent, environment or trial, including nested names."""
     return {spec.label, *(entry.name for entry in spec.entries)}
+
+
+def is_named(cell: AnyCell, rerun: Sequence[str]) -> bool:
+    """Return whether ``--rerun`` names the agent, environment or trial of a cell."""
+    return bool(rerun) and any(list_names(spec).intersection(rerun) for spec in list_cell_specs(cell))
 
 
 def _replay(job: Job, logged: pa.Table, first: int) -> tuple[bool, list[Input] | None]:

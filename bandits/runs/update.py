@@ -28,12 +28,13 @@ from ..simulation.declaring.definitions import list_declared_specs
 from ..text.terminal import remark
 from ..text.wording import count, join_first_names
 from ..version import RELEASES, __version__
+from .checkpoint_owners import keep_checkpoints
 from .code_record import PresentCode
 from .costs import check_room
 from .declarations import ExperimentPlan, plan_experiment
 from .replaced import iter_archives, mark_for_rerun, replace_cells, restore
 from .run import Run, RunWriter, begin, describe_new_run, say_left_out
-from .staleness import StalenessCheck, list_names
+from .staleness import StalenessCheck, is_named, list_names
 
 # Fields of a declaration that are in the key of every cell. Of several that changed, a message names the first.
 _SHARED_FIELDS = ("horizon", "seed", "extras", "checkpoints", "shuffle_arms", "block")
@@ -135,6 +136,8 @@ def update(experiment: Declaration, out: str | Path | None, request: Request, **
                 old_archive.write_facts(mark_for_rerun(archive_metadata, request.rerun))
         copied_sources = stored_metadata.get("sources", ())
         metadata = describe_new_run(experiment, plan, code, folder.place, copied_sources) | extra_metadata
+        rerun_keys = {job.key for job in jobs if is_named(job.cell, request.rerun)}
+        keep_checkpoints(stored_metadata, metadata, {*difference.stale, *rerun_keys})
         archive = _rewrite_folder(folder, stored_metadata, metadata, plan, difference)
         code.write_copies(folder, metadata)
 
@@ -143,7 +146,8 @@ def update(experiment: Declaration, out: str | Path | None, request: Request, **
             request.say(f"the replaced results are in {archive.place}")
         say_left_out(plan, progress)
         complete_keys = [job.key for job in jobs if not _is_incomplete(folder, job)]
-        run = RunWriter(folder, metadata, experiment, settings, progress, request.batch).play(plan.cells)
+        writer = RunWriter(folder, metadata, experiment, settings, progress, request.batch, is_update=True)
+        run = writer.play(plan.cells, code)
     warn_of_failures([folder], stacklevel=2)
     return replace(run, kept=complete_keys)
 

@@ -129,8 +129,8 @@ class Output:
     Attributes:
         rows: Log rows, sorted.
         tensors: One row per (replication, tensor) kept for the report; None if there is none.
-        facts: Plain data about how the job was run, kept with the rows. run.json collects two entries: ``notes``, which
-            are lines that a user should read, and ``device``.
+        facts: Plain data about how the job was run, kept with the rows. run.json collects ``device``, and the lines
+            that a user should read: ``notes``, and ``warnings``, which are also shown where progress is not.
     """
 
     rows: pa.Table

@@ -8,6 +8,7 @@ from __future__ import annotations
 import logging
 import threading
 import time
+import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
@@ -181,6 +182,11 @@ def _record_result(result: Result, folder: RunFolder, outcome: Outcome, progress
     timing["seconds"] += result.seconds
     timing["replications"] += task.count
     progress.advance(key, task.count, result.seconds)
+
+    for warning in result.facts.get("warnings", ()):
+        if warning not in outcome.notes:
+            outcome.notes.append(warning)
+            warnings.warn(warning, stacklevel=1)
 
 
 @contextmanager

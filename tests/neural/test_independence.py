@@ -1,19 +1,26 @@
 """Replications of a user's trial are independent, of each other and of the trials that ran before."""
 
+import copy
 import os
+import pickle
 import random
 import sys
 from contextlib import nullcontext, suppress
+from functools import partial
 from importlib import import_module
 from pathlib import Path
 
+import numba
 import numpy as np
 import pytest
 import torch
 
 from bandits import NeuralExperiment, load, register_trial, search, trial
+from bandits.analysis.results.caveats import list_caveats
 from bandits.errors import RunFolderError
+from bandits.io.store.run_folder import RunFolder
 from bandits.neural.global_state import global_state_kept
+from bandits.neural.seed_watch import SeedWatch
 from bandits.neural.trials.cells import TrialCell
 from bandits.runs import code_state, resume, start
 from bandits.scheduler import Settings
@@ -215,3 +222,112 @@ def test_search_evaluation_does_not_inherit_torch_settings():
     result = search(count_bytes, {"x": (0.0, 1.0)}, tries=3, by="random_search")
 
     assert [attempt.value for attempt in result.tries] == [4, 4, 4]
+
+
+def list_warnings(compute_loss, folder):
+    start(declare_study(compute_loss).replace(replications=2), folder, IN_PROCESS)
+    return [line for line in list_caveats(RunFolder(folder)) if line.startswith("warning")]
+
+
+SEEDERS = {
+    "torch": lambda seed: torch.manual_seed(seed),
+    "torch, imported by name": torch.random.manual_seed,
+    "torch's generator": lambda seed: torch.default_generator.manual_seed(seed),
+    "numpy": lambda seed: np.random.seed(seed),
+    "numpy, imported by name": np.random.seed,
+    "python": lambda seed: random.seed(seed),
+}
+
+
+def seed_as_a_trainer_does(seed):
+    random.seed(seed)
+    np.random.seed(seed)
+    torch.manual_seed(seed)
+
+
+@pytest.mark.parametrize("name", SEEDERS)
+def test_fixed_seed_is_reported_although_it_is_replaced_before_the_next_value(tmp_path, name):
+    def compute_loss(batch):
+        batch.log(0, "parameters", 3)
+        SEEDERS[name](42)
+        seed_as_a_trainer_does(batch.seed32)
+        return torch.rand(())
+
+    (warning,) = list_warnings(compute_loss, tmp_path)
+
+    assert "Remove the fixed seed" in warning
+
+
+def test_seeds_in_a_loader_and_after_the_last_value_are_not_reported(tmp_path):
+    @register_trial("script")
+    class Script:
+        def run(self, batch):
+            batch.model(batch.replications, lambda: seed_as_a_trainer_does(7))
+            batch.log(1, "loss", torch.rand(()))
+            seed_as_a_trainer_does(42)  # as for a figure of samples
+
+    start(NeuralExperiment(name="study", trials=[trial("script")], replications=2), tmp_path, IN_PROCESS)
+
+    assert "warning" not in str(load(tmp_path))
+
+
+@pytest.mark.slow
+def test_watched_seeding_functions_can_be_compiled_and_pickled():
+    with SeedWatch(torch.device("cpu")).watching():
+        numba.njit(lambda: np.random.seed(1))()
+        assert pickle.loads(pickle.dumps(np.random.seed)) is np.random.seed
+
+
+def load_saved_weights():
+    net = torch.nn.Linear(3, 2)
+    net.load_state_dict({"weight": torch.arange(6.0).view(2, 3), "bias": torch.tensor([0.5, 0.25])})
+    return net
+
+
+def build_by_hand(draw):
+    net = load_saved_weights()
+    net.weight = torch.nn.Parameter(0.1 * draw())
+    return net
+
+
+def train(net):
+    optimiser = torch.optim.SGD(net.requires_grad_().parameters(), 0.1)
+    net(torch.randn(3)).square().sum().backward()
+    optimiser.step()
+
+
+def train_by_hand(net, rate=0.1):
+    (gradient,) = torch.autograd.grad(net.requires_grad_()(torch.randn(3)).square().sum(), net.weight)
+    net.weight.data -= rate * gradient
+
+
+def draw_and_train(net):
+    net.reset_parameters()
+    train(net)
+
+
+build = partial(torch.nn.Linear, 3, 2)
+CACHED_MODELS = {  # the loader, what the trial does with the model, and whether replications share trained draws
+    "new network": (build, train, True),
+    "trained copy": (build, lambda net: train(copy.deepcopy(net)), True),
+    "no optimiser": (build, train_by_hand, True),
+    "scaled draws": (lambda: build_by_hand(lambda: torch.randn(2, 3)), train, True),
+    "draws of numpy": (lambda: build_by_hand(lambda: torch.tensor(np.random.randn(2, 3)).float()), train, True),
+    "saved weights": (load_saved_weights, train, False),
+    "drawn again": (build, draw_and_train, False),
+    "frozen features": (build, lambda net: train(build()), False),
+    "only gradients": (build, partial(train_by_hand, rate=0.0), False),
+}
+
+
+@pytest.mark.parametrize("name", CACHED_MODELS)
+def test_training_the_random_weights_of_a_cached_model_is_reported(tmp_path, name):
+    load_model, use_model, is_shared = CACHED_MODELS[name]
+
+    def compute_loss(batch):
+        use_model(batch.model(name, load_model))
+        return torch.rand(())
+
+    warnings = list_warnings(compute_loss, tmp_path)
+
+    assert [f"batch.model({name!r})" in warning for warning in warnings] == [True] * is_shared

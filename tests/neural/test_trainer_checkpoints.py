@@ -11,7 +11,7 @@ from transformers import Trainer, TrainerCallback, TrainingArguments
 from bandits import register_trial, trial
 from bandits.errors import BadParameter, PlayError
 from bandits.neural.batch import Batch
-from bandits.neural.trials.checkpoints import remove_checkpoints
+from bandits.neural.trials.checkpoint_files import remove_checkpoints
 from bandits.neural.trials.early_stopping import Until
 from bandits.neural.trials.job import TrialCell, TrialJob
 

@@ -18,6 +18,7 @@ from ...io.store.run_folder import RunFolder
 from ...neural.experiment import NeuralExperiment
 from ...neural.trials.cell_table import describe
 from ...neural.trials.cells import TrainingCell, TrialCell
+from ...runs.code_record import PresentCode
 from ...runs.continuity import check_search_resumable
 from ...runs.declarations import reopen
 from ...runs.run import create, note_resumed
@@ -96,7 +97,7 @@ class SearchRecord:
         values: The metric's values by cell and rung; lists if there are several metrics. The values are stored beside
             the log, because a trial that runs again may not give the same bits.
         cells: Trials and trainings, by key.
-        folder, metadata, experiment: The run's folder, run.json and experiment, available inside `open`.
+        folder, metadata, experiment, code: The run's folder, run.json, experiment and code, available inside `open`.
 
     Raises:
         RunFolderError: The folder holds another search.
@@ -104,6 +105,7 @@ class SearchRecord:
 
     folder: RunFolder
     experiment: NeuralExperiment
+    code: PresentCode
 
     def __init__(
         self, definition: Mapping[str, Any], goals: Goals, budget: int, out: str | Path | None, progress: Progress
@@ -147,7 +149,9 @@ class SearchRecord:
             self.experiment = cast(NeuralExperiment, stored)
             self.metadata["tuned"] = self.tuned
         else:
-            self.folder, self.metadata, _ = create(first, self._out, settings, self._progress, tuned=self.tuned)
+            self.folder, self.metadata, _, self.code = create(
+                first, self._out, settings, self._progress, tuned=self.tuned
+            )
             self.experiment = first
         self.cells = {cell.key: cell for cell in self.experiment.plan()[0]}
         self.tuned.pop("best", None)
@@ -168,7 +172,7 @@ class SearchRecord:
                 jobs = []
                 if not self._is_over:
                     jobs = self.experiment.jobs(self._choose_sample(), settings, None)
-                check_search_resumable(self.folder, self.metadata, jobs, settings, self._progress)
+                self.code = check_search_resumable(self.folder, self.metadata, jobs, settings, self._progress)
             if is_resuming and not self._is_over:
                 note_resumed(self.metadata)
             yield

@@ -16,6 +16,7 @@ from ...neural.experiment import NeuralExperiment
 from ...neural.trials.early_stopping import Until
 from ...neural.trials.job import TrialJob
 from ...registry import lookup
+from ...runs.checkpoint_owners import remove_own_checkpoints
 from ...runs.provenance import read_versions
 from ...runs.run import Run, follow
 from ...scheduler.jobs import Job
@@ -89,12 +90,10 @@ def search_trials(
     first = experiment.replace(trials=[trials.candidates[0].cell.trial], against=(), about=())
     search = _Search(trials, goals, options, record, settings, progress, batch)
     with record.open(first, settings):
-        run = follow(search, record.folder, record.metadata, settings, _LineProgress(progress))
+        run = follow(search, record.folder, record.metadata, record.code, settings, _LineProgress(progress))
 
     if not run.interrupted:
-        from ...neural.trials.checkpoints import remove_checkpoints
-
-        remove_checkpoints(record.cells)
+        remove_own_checkpoints(record.metadata, record.cells)
     return replace(run, cells=list(record.cells.values()))
 
 

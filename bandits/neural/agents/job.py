@@ -24,6 +24,7 @@ from ...simulation.job import Progress, SimulationJob
 from ...simulation.playing.loop import MIN_LANES
 from ..devices import choose_device, configure_torch, describe, deterministic, torch_device
 from ..global_state import global_state_kept
+from ..replaced_settings import TorchSettings, list_replaced_settings, read_torch_settings
 from .independence import check_independence
 from .placement import Placement, use_placement
 
@@ -51,9 +52,10 @@ def torch_job(cell: Cell, settings: Settings, gpus: float, at_once: int) -> Torc
     checks.at_least(f"gpus of {cell.agent.name}", gpus, 0)
     checks.count(f"at_once of {cell.agent.name}", at_once, 1)
     device = choose_device(settings, gpus)
+    job = TorchJob(cell, at_once, driver_settings=read_torch_settings())
     if device == "cpu":
-        return TorchJob(cell, at_once)
-    return TorchJob(cell, at_once, device=device, gpus=settings.gpus_per_job or gpus, kernels=settings.kernels)
+        return job
+    return replace(job, device=device, gpus=settings.gpus_per_job or gpus, kernels=settings.kernels)
 
 
 @dataclass(frozen=True)
@@ -65,12 +67,14 @@ class TorchJob(SimulationJob):
         gpus: Share of a GPU that a task takes.
         kernels: The choice of kernels on a GPU.
         recorded: The batches of a replayed log, as (first, size); None to cut at the multiples of the batch size.
+        driver_settings: Torch's settings in the process that has started the run.
     """
 
     device: str = "cpu"
     gpus: float = 0.0
     kernels: Kernels = DEFAULT_KERNELS
     recorded: tuple[tuple[int, int], ...] | None = None
+    driver_settings: TorchSettings = ()
     preparing: ClassVar[str] = "loading"
     imports: ClassVar[str] = "bandits.neural.agents.warm"
     exact_in_any_batch: ClassVar[bool] = False
@@ -129,7 +133,10 @@ class TorchJob(SimulationJob):
             rows = self.rows(first, count, progress)
         batches = [list(batch) for batch in self._batches(first, count)]
         notes = [f"{self.label}: {line}" for line in warned]
-        return Output(rows, facts={**self._setup(), **self.kernels.as_metadata(), "batches": batches, "notes": notes})
+        facts = {**self._setup(), **self.kernels.as_metadata(), "batches": batches, "notes": notes}
+        if replaced := list_replaced_settings(self.driver_settings, self.device, self.kernels, built_in=self.built_in):
+            facts["warnings"] = replaced
+        return Output(rows, facts=facts)
 
     def replay(self, logged: pa.Table, replication: int, beside: int = 0) -> Replayed:
         """Play the batch that holds a replication again, and compare the rows with the log, to the bit.

@@ -1,7 +1,7 @@
 """Checkpoints inside a trial: a batch whose process was killed resumes from the last checkpoint.
 
-Checkpoints stay in the cache folder, `bandits.io.store.cache.cache_folder`, until their batch is finished. A batch
-finds only what the same trial, with the same code and data, left on the same kind of device with the same torch.
+Checkpoints stay in the cache folder (`checkpoint_files`) until their batch is finished. A batch finds only what its own
+run has left, with the same code and data, on the same kind of device and with the same torch.
 """
 
 from __future__ import annotations
@@ -9,11 +9,14 @@ from __future__ import annotations
 import hashlib
 import inspect
 import io
-import shutil
+import json
 import time
 import warnings
-from collections.abc import Collection
-from contextlib import suppress
+import weakref
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, suppress
+from functools import cached_property
+from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -23,35 +26,31 @@ from ...errors import BadParameter, in_one_line
 from ...io.plugins.files import plugins
 from ...io.plugins.inputs import find_change
 from ...io.plugins.recorder import get_recorder
-from ...io.plugins.user_code import user_code
-from ...io.store.cache import cache_folder, write_whole
+from ...io.store.cache import write_whole
 from ...registry import lookup
 from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
 from ..devices import describe
 from ..placement import tensors_in
 from ..randomness import get_generator_states, restore_generators
 from .cells import TrialCell
+from .checkpoint_files import CheckpointFiles, CheckpointOwner, list_checkpoints, remove_abandoned, remove_unused
 from .early_stopping import Until
 
 EVERY_S = 10.0  # least time between two checkpoints
 _MAX_TIME_SHARE = 0.05  # largest fraction of the run time that is spent on checkpoints
-_STALE_S = 30 * 86_400.0  # age at which an abandoned checkpoint is removed
 
 
 class Checkpoint:
-    """The checkpoint of one batch.
+    """The checkpoint of one batch. Its files are locked from their first use until `close`.
 
     Args:
         cell: The trial's cell.
         first: First replication of the batch.
         size: Number of replications.
         device: The torch device.
-        until: The batch's early-stopping rule. A checkpoint that has already reached the stop, as another
-            hyperparameter search may leave behind, is ignored.
+        until: The batch's early-stopping rule. A checkpoint that has already reached the stop is ignored.
         kernels: The choice of kernels on a GPU.
-
-    Attributes:
-        folder: A folder for the checkpoints that a library writes itself. The folder is removed with the checkpoint.
+        owner: The run and the code; None outside of a run.
     """
 
     def __init__(
@@ -62,17 +61,21 @@ class Checkpoint:
         device: torch.device,
         until: Until | None = None,
         kernels: Kernels = DEFAULT_KERNELS,
+        owner: CheckpointOwner | None = None,
     ) -> None:
-        identity: list[Any] = [cell.key, first, size, describe(device), torch.__version__, _read_trial_code(cell)]
-        identity += kernels.as_metadata().values()
-        name = hashlib.sha256(repr(identity).encode()).hexdigest()[:16]
-        self._path = cache_folder() / "trials" / f"{cell.key}-{name}.checkpoint"
-        self.folder = self._path.with_suffix(".files")
-
+        self._cell = cell
         self._device = device
-        self._due_at = 0.0
-        self._is_read_back = False
         self._until = until
+        self._owner = owner or CheckpointOwner(code=_hash([_read_former_code(cell)]))
+        self._batch = [cell.key, first, size, describe(device), torch.__version__]
+        self._kernels = list(kernels.as_metadata().values())
+        self._prefix = f"{cell.key}-{self._owner.run}-{_hash([*self._batch, *self._kernels])}-"
+
+        self._due_at = 0.0
+        self._inputs_due_at: float | None = None  # None while the folder is not in use
+        self._is_read_back = False
+        self._lock = ExitStack()
+        self.close = weakref.finalize(self, self._lock.close)
 
     @property
     def due(self) -> bool:
@@ -84,7 +87,7 @@ class Checkpoint:
 
         Args:
             state: The data.
-            files: The name of a file or folder in `folder` without which the checkpoint is void.
+            files: The name of a file or folder in `open_folder` without which the checkpoint is void.
 
         Raises:
             BadParameter: The state holds other types.
@@ -98,9 +101,7 @@ class Checkpoint:
             "devices": devices,
             "files": files,
         }
-        if recorder := get_recorder():
-            state["inputs"] = [list(entry) for entry in recorder.list_inputs()]
-            state["all_inputs"] = [list(entry) for entry in recorder.list_inputs(of_all_code=True)]
+        state |= _list_inputs()
 
         buffer = io.BytesIO()
         try:
@@ -114,11 +115,7 @@ class Checkpoint:
             ) from error
         self._is_read_back = True
 
-        try:
-            self._path.parent.mkdir(parents=True, exist_ok=True)
-            write_whole(self._path, buffer.getvalue())
-        except OSError as error:
-            warnings.warn(f"no checkpoint was written to {self._path.parent}: {error.strerror}", stacklevel=3)
+        _write(self._files.get_path(".checkpoint"), buffer.getvalue())
 
         now = time.monotonic()
         self._due_at = now + max(EVERY_S, (now - start_time) / _MAX_TIME_SHARE)
@@ -128,74 +125,134 @@ class Checkpoint:
 
         Each tensor returns to its original device, or to the batch's device if this process has fewer GPUs.
         """
-        if not self._path.is_file():
+        path = self._files.get_path(".checkpoint")
+        if not path.is_file():
             return None
 
-        state: dict[str, Any] = _read(self._path)
+        state: dict[str, Any] = _read(path)
         if self._until is not None and any(self._until.is_reached(*row) for row in state["rows"]):
             return None
-        if (files := state.pop("files", "")) and not (self.folder / files).exists():
+        if (files := state.pop("files", "")) and not self._files.get_path(".files").joinpath(files).exists():
             return None
-        if (change := find_change(state.pop("all_inputs", ()))) and change.is_new_data:
-            _remove(self.folder)
+        if not self._accept_inputs(state):
+            self._files.remove()
+            if self._inputs_due_at is not None:
+                self.open_folder()
             return None
 
-        inputs = state.pop("inputs", ())
-        if recorder := get_recorder():
-            recorder.adopt(inputs)
         restore_generators(state.pop("generators"), state.pop("other_generators", None))
         for tensor, index in zip(tensors_in(state), state.pop("devices", ()), strict=False):
             if index >= 0:  # through ``.data``, so that a parameter stays a leaf
                 tensor.data = tensor.data.to(f"cuda:{index}" if index < torch.cuda.device_count() else self._device)
         return state
 
+    def open_folder(self) -> Path:
+        """Return the folder for the checkpoints that a library writes itself, which is removed with this checkpoint."""
+        folder = self._files.get_path(".files")
+        folder.mkdir(parents=True, exist_ok=True)
+        self._write_inputs()
+        self._inputs_due_at = 0.0
+        return folder
+
+    def update_inputs(self) -> None:
+        """Record from time to time what the trial has read, if it uses the folder. Such a trial may never `save`."""
+        if self._inputs_due_at is not None and time.monotonic() >= self._inputs_due_at:
+            self._write_inputs()
+            self._inputs_due_at = time.monotonic() + EVERY_S
+
     def remove(self) -> None:
-        """Remove this checkpoint and any abandoned checkpoints."""
-        _remove(self._path)
-        _remove(self.folder)
-        for other in _list_checkpoints():
-            with suppress(OSError):  # another process may have removed it
-                if time.time() - other.stat().st_mtime > _STALE_S:
-                    _remove(other)
+        """Remove this checkpoint, what earlier code has left for the batch, and any abandoned checkpoints."""
+        if "_files" in vars(self):
+            self._files.remove()
+        self.close()
+        remove_unused(self._list_versions())
+        remove_abandoned()
+
+    @cached_property
+    def _files(self) -> CheckpointFiles:
+        """The batch's files, locked, and emptied if they stem from other data."""
+        for files in self._iter_candidates():
+            if self._lock.enter_context(files.try_lock()):
+                break
+            self._lock.close()
+
+        if not files.exist() and any(self._owner.code not in other.name for other in self._list_versions()):
+            warnings.warn(
+                "starts again: its code or a global variable that it reads has changed since its checkpoint, or it "
+                "refers to an object that cannot be compared, such as an open file",
+                stacklevel=1,
+            )
+        with suppress(FileNotFoundError, NotADirectoryError):
+            if not self._accept_inputs(json.loads(files.get_path(".inputs").read_bytes())):
+                files.remove()
+        return files
+
+    def _iter_candidates(self) -> Iterator[CheckpointFiles]:
+        """Yield the names that the batch may use. A copy of the run folder may be running under the first name."""
+        if self._owner.has_former_names:
+            identity = [*self._batch, _read_former_code(self._cell), *self._kernels]
+            former = CheckpointFiles(f"{self._cell.key}-{_hash(identity)}")
+            if former.exist():
+                yield former
+        yield CheckpointFiles(f"{self._prefix}{self._owner.code}")
+        yield from (CheckpointFiles(f"{self._prefix}{self._owner.code}-{n}") for n in count(2))
+
+    def _list_versions(self) -> list[CheckpointFiles]:
+        """Return the checkpoints of this batch in this run, whatever their code."""
+        return list_checkpoints(lambda path: path.name.startswith(self._prefix))
+
+    def _accept_inputs(self, record: Mapping[str, Any]) -> bool:
+        """Return whether the trial may continue from a state that depends on the recorded inputs. Name any change."""
+        inputs = record.get("inputs", ())
+        change = find_change(record.get("all_inputs", ()))
+        if change is None or not change.is_new_data:
+            change = find_change(inputs)
+
+        if change and (change.is_new_data or self._owner.is_update):
+            warnings.warn(f"starts again: {change.reason} since its checkpoint", stacklevel=1)
+            return False
+        if change:
+            warnings.warn(f"continues from its checkpoint, although {change.reason} since then", stacklevel=1)
+        if recorder := get_recorder():
+            recorder.adopt(inputs)
+        return True
+
+    def _write_inputs(self) -> None:
+        if inputs := _list_inputs():
+            _write(self._files.get_path(".inputs"), json.dumps(inputs).encode())
 
 
-def remove_checkpoints(keys: Collection[str]) -> None:
-    """Remove the checkpoints that these cells have on this machine."""
-    for path in _list_checkpoints():
-        if path.name.partition("-")[0] in keys:
-            _remove(path)
+def _list_inputs() -> dict[str, list[list[str | None]]]:
+    """Return what the trial has read so far, and what all user code has read; nothing outside of a worker."""
+    if (recorder := get_recorder()) is None:
+        return {}
+    return {
+        "inputs": [list(entry) for entry in recorder.list_inputs()],
+        "all_inputs": [list(entry) for entry in recorder.list_inputs(of_all_code=True)],
+    }
 
 
-def _list_checkpoints() -> list[Path]:
-    """Return the checkpoints on this machine, and their folders."""
+def _write(path: Path, data: bytes) -> None:
     try:
-        return [path for path in (cache_folder() / "trials").iterdir() if path.suffix in (".checkpoint", ".files")]
-    except OSError:
-        return []
-
-
-def _remove(path: Path) -> None:
-    with suppress(OSError):
-        if path.is_dir():
-            shutil.rmtree(path)
-        else:
-            path.unlink(missing_ok=True)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        write_whole(path, data)
+    except OSError as error:
+        warnings.warn(f"no checkpoint was written to {path.parent}: {error.strerror}", stacklevel=4)
 
 
 def _read(file: Path | io.BytesIO) -> Any:
     return torch.load(file, map_location="cpu", weights_only=True)
 
 
-def _read_trial_code(cell: TrialCell) -> str:
-    """Return a text that identifies the trial's code.
+def _hash(values: list[Any]) -> str:
+    return hashlib.sha256(repr(values).encode()).hexdigest()[:16]
 
-    The text consists of the trial's file and the hashes of the plug-ins. A trial without a file gets the hash of all
-    user code.
-    """
+
+def _read_former_code(cell: TrialCell) -> str:
+    """Return the text by which releases up to 0.7.0 named a checkpoint: the trial's file, and the plug-ins' hashes."""
     target = lookup("trial", cell.trial.name).target
     try:
-        return Path(inspect.getfile(target)).read_text(encoding="utf-8") + "".join(
-            plugin.module for plugin in plugins()
-        )
+        text = Path(inspect.getfile(target)).read_text(encoding="utf-8")
     except (OSError, TypeError):
-        return user_code().state
+        return ""
+    return text + "".join(plugin.module for plugin in plugins())

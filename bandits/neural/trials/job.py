@@ -10,7 +10,7 @@ from __future__ import annotations
 import gc
 import time
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from contextlib import ExitStack, closing, contextmanager, nullcontext, suppress
 from dataclasses import asdict, dataclass, replace
 from functools import cached_property
 from importlib import metadata
@@ -28,16 +28,22 @@ from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
 from ...scheduler.jobs import Estimate, Output, Replayed
 from ...scheduler.replay import compare_rows
 from ...simulation.declaring.definitions import SpecifiedJob
+from ...text.wording import shorten_text
 from ..devices import configure_torch, describe, deterministic, torch_device
 from ..global_state import global_state_kept
+from ..replaced_settings import TorchSettings, list_replaced_settings
 from .batch_tables import build_metric_table, build_tensor_table, set_large_folders_aside
 from .cells import TrialCell
+from .checkpoint_files import CheckpointOwner
 from .early_stopping import Stopped, Until
 from .listeners import Listeners
 
 if TYPE_CHECKING:
+    import torch
+
     from ...numerics.arrays import FloatArray
     from ..batch import Batch
+    from .checkpoints import Checkpoint
 
 
 AT_ONCE = 64  # replications per batch of a built-in trial that declares none
@@ -61,6 +67,8 @@ class TrialJob(SpecifiedJob):
         requires: Keys of the trainings that the trial needs.
         until: When a search stops the trial; None for no early stopping.
         kernels: The choice of kernels on a GPU.
+        owner: The run and the code to which the trial's checkpoints belong; None outside of a run.
+        driver_settings: Torch's settings in the process that has started the run.
     """
 
     cell: TrialCell
@@ -70,6 +78,8 @@ class TrialJob(SpecifiedJob):
     requires: tuple[str, ...] = ()
     until: Until | None = None
     kernels: Kernels = DEFAULT_KERNELS
+    owner: CheckpointOwner | None = None
+    driver_settings: TorchSettings = ()
     preparing: ClassVar[str] = "loading"
     imports: ClassVar[str] = "bandits.neural.trials.warm"
 
@@ -195,6 +205,7 @@ class TrialJob(SpecifiedJob):
         if (self.batch or 1) > self.at_once:
             notes.append(f"--batch is ignored for {self.family}: set at_once above 1 in a class that computes batches")
         listeners = Listeners(notes) if live else None
+        replaced = list_replaced_settings(self.driver_settings, self.device, self.kernels, built_in=self.built_in)
         with configure_torch(device, self.gpus, self.kernels):
             with collected_warnings() as warned:
                 for start, size in ranges:
@@ -216,6 +227,10 @@ class TrialJob(SpecifiedJob):
 
         if not self.built_in:
             facts["seeds"] = {str(batch.replications[0]): batch.used_seeds for batch in batches}
+        if shared_weights := sorted({key for batch in batches for key in batch.shared_weights}):
+            facts["shared_weights"] = shared_weights
+        if replaced:
+            facts["warnings"] = replaced
         if self.cell.libraries:
             facts["libraries"] = {name: metadata.version(name) for name in self.cell.libraries}
         if resumed := min((batch.resumed_step for batch in batches), default=0):
@@ -312,71 +327,80 @@ class TrialJob(SpecifiedJob):
 
     def _run_batch(self, first: int, size: int, listeners: Listeners | None) -> Batch:
         """Run one batch, with deterministic kernels where there are any. Pilots and replays have no listeners."""
-        from ..batch import Batch
-        from ..randomness import randomness_kept
         from .checkpoints import Checkpoint
-        from .model_cache import get_model_cache
 
         device = torch_device(self.device)
         replications = range(first, first + size)
 
+        def attempt() -> Batch:
+            if listeners is None:
+                return self._call_trial(replications, device, None, None)
+            with closing(
+                Checkpoint(self.cell, first, size, device, self.until, self.kernels, self.owner)
+            ) as checkpoint:
+                batch = self._call_trial(replications, device, listeners, checkpoint)
+                if not batch.stopped:  # else a search may resume the batch later
+                    checkpoint.remove()
+            return batch
+
+        with garbage_freed() if device.type == "cuda" else nullcontext():
+            return deterministic(device, attempt, self.cell.trial.name, self.kernels)
+
+    def _call_trial(
+        self, replications: range, device: torch.device, listeners: Listeners | None, checkpoint: Checkpoint | None
+    ) -> Batch:
+        """Build the trial and call its ``run``, with seeded generators. Undo its changes to models and settings."""
+        from ..batch import Batch
+        from ..randomness import randomness_kept
+        from ..seed_watch import SeedWatch
+        from .model_cache import get_model_cache
+
+        seeds = SeedWatch(device)
+        is_watched = not self.built_in  # built-in trials fix no seeds, and only read their models
+
         def report(batch: Batch, step: int, metric: str, values: FloatArray) -> None:
-            if not batch.used_seeds:
-                _record_seeds(batch)
+            if is_watched:
+                seeds.note_logged_value()
+            if checkpoint is not None:
+                checkpoint.update_inputs()
             batch.stopped |= self.until is not None and self.until.is_reached(step, metric, values)
             if listeners is not None:
                 listeners(batch, step, metric, values)
             if batch.stopped:
                 raise Stopped
 
-        def attempt() -> Batch:
-            checkpoint = None
-            if listeners is not None:
-                checkpoint = Checkpoint(self.cell, first, size, device, self.until, self.kernels)
-            models = get_model_cache(device, self.gpus)
-            batch = Batch(
-                self.cell.seed,
-                replications,
-                device,
-                models,
-                label=self.label,
-                kept=checkpoint,
-                tell=report,
-                parameters=self.cell.trial.declared,
-            )
+        models = get_model_cache(device, self.gpus)
+        batch = Batch(
+            self.cell.seed,
+            replications,
+            device,
+            models,
+            label=self.label,
+            kept=checkpoint,
+            tell=report,
+            parameters=self.cell.trial.declared,
+        )
 
-            followed = nullcontext() if listeners is None else listeners.following(batch)
-            # built-in trials only read their models
-            if self.built_in:
-                restored: AbstractContextManager[None] = nullcontext()
-            else:
-                restored = models.restoring(size, outside=(Batch,))
-            try:
-                with followed, randomness_kept(device, batch.torch_seeds[0]), restored:
-                    with global_state_kept(), _catch_stop(batch):
-                        self.cell.trial.build().run(batch)
-                    _record_seeds(batch)
-            except (Exception, SystemExit) as error:
-                if _is_out_of_memory(error):
-                    raise
-                reason = error if isinstance(error, BanditsError) else in_one_line(error)
-                raise PlayError(f"replications {first}-{replications[-1]}: {reason}") from error
+        try:
+            with ExitStack() as context:
+                if listeners is not None:
+                    context.enter_context(listeners.following(batch))
+                context.enter_context(randomness_kept(device, batch.torch_seeds[0]))
+                if is_watched:
+                    context.enter_context(models.restoring(batch.size, outside=(Batch,)))
+                    context.enter_context(seeds.watching())
+                with global_state_kept(), _catch_stop(batch):
+                    self.cell.trial.build().run(batch)
+        except (Exception, SystemExit) as error:
+            if _is_out_of_memory(error):
+                raise
+            reason = error if isinstance(error, BanditsError) else in_one_line(error)
+            raise PlayError(f"replications {replications[0]}-{replications[-1]}: {reason}") from error
 
-            if checkpoint is not None and not batch.stopped:  # else a search may resume the batch later
-                checkpoint.remove()
-            return batch
-
-        with garbage_freed() if device.type == "cuda" else nullcontext():
-            return deterministic(device, attempt, self.cell.trial.name, self.kernels)
-
-
-def _record_seeds(batch: Batch) -> None:
-    """Note the present seeds of the global generators, which the trial or a library may have replaced."""
-    from ..randomness import identify_seeds
-
-    for generator, seed in identify_seeds().items():
-        if seed not in batch.used_seeds.setdefault(generator, []):
-            batch.used_seeds[generator].append(seed)
+        if is_watched:
+            batch.used_seeds = seeds.list_seeds()
+            batch.shared_weights = [shorten_text(repr(key), 60) for key in models.trained_from_draws]
+        return batch
 
 
 @contextmanager

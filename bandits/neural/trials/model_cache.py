@@ -5,7 +5,7 @@ from __future__ import annotations
 import warnings
 from collections import OrderedDict
 from collections.abc import Callable, Hashable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from typing import Any, TypeVar
 
 import torch
@@ -15,7 +15,8 @@ from ...errors import PlayError
 from ..global_state import State, apply_state, record_changes
 from ..placement import on_device
 from ..randomness import randomness_kept
-from .snapshot import Snapshot
+from .drawn_weights import DrawnWeights, DrawTracker
+from .snapshot import Snapshot, list_tensors
 
 T = TypeVar("T")
 
@@ -29,33 +30,39 @@ class ModelCache:
     Args:
         limit: Bytes that models may hold together, counting shared tensors once. A single model above the
             limit is kept until the next is loaded. Inside `restoring`, the models of the batch are all kept.
+
+    Attributes:
+        trained_from_draws: Keys of the models whose random initial weights the last `restoring` block has trained.
     """
 
     def __init__(self, limit: int) -> None:
         self.limit = limit
+        self.trained_from_draws: list[Hashable] = []
         self._models: OrderedDict[Hashable, Any] = OrderedDict()
         self._snapshots: dict[Hashable, Snapshot] = {}
         self._settings: dict[Hashable, State] = {}  # the global settings that each model's loader has changed
+        self._drawn: dict[Hashable, DrawnWeights] = {}
+        self._watches = ExitStack()  # inside `restoring`: those of the lent models' drawn weights
         self._lost: dict[Hashable, dict[int, Tensor]] = {}  # checksums of tensors that could not be restored
         self._lent: dict[Hashable, Snapshot] | None = None  # inside `restoring`: the models that were handed out
         self._shared = False  # whether several replications use the lent models
         self._outside: tuple[type, ...] = ()
 
-    def get(self, key: Hashable, load: Callable[[], T], device: torch.device) -> T:
+    def get(self, key: Hashable, load: Callable[[], T], device: torch.device, *, track_draws: bool = False) -> T:
         """Return the model of that key on the device, loaded if need be.
 
         Initial weights that ``load`` draws from the global generators are the same in every process. An object with
         ``to``, ``eval`` and ``requires_grad_``, such as a `torch.nn.Module`, is moved, set to evaluation and frozen.
         The members of a tuple, list or dict are only moved. See `on_device` for the models that are not moved.
 
+        With ``track_draws``, `restoring` finds out whether a batch trains the weights that ``load`` has drawn.
+
         Raises:
             PlayError: Inside `restoring`, the model was changed and cannot be restored.
         """
         full_key = (key, str(device))
         if full_key not in self._models:
-            with randomness_kept(device, seed=0), record_changes() as changes:
-                self._models[full_key] = _prepare_model(load(), device)
-            self._settings[full_key] = changes
+            self._load(full_key, load, device, track_draws=track_draws and self._lent is not None)
             unused = [other for other in self._models if other != full_key and other not in (self._lent or ())]
             while unused and self.held > self.limit:
                 self._forget(unused.pop(0))
@@ -68,6 +75,8 @@ class ModelCache:
             apply_state(self._settings[full_key])  # as if the loader had run in this batch
             self._lent[full_key] = self._snapshots.get(full_key) or self._take_snapshot(full_key)
             self._lent[full_key].watch()
+            if full_key in self._drawn:
+                self._watches.enter_context(self._drawn[full_key].watching())
         elif self._shared and self._lent[full_key].trained():
             raise PlayError(
                 f"batch.model({key!r}) is asked for again after it was changed, and the replications of a batch share "
@@ -84,13 +93,16 @@ class ModelCache:
             outside: Classes whose instances are not restored, even if reachable from a model.
         """
         self._outside = (ModelCache, *outside)
-        lent_snapshots: dict[Hashable, Snapshot] = {}
+        lent_snapshots: dict[Any, Snapshot] = {}
         self._lent = lent_snapshots
         self._shared = replications > 1
         known = set(self._snapshots)
 
         try:
-            yield
+            with self._watches:
+                yield
+            drawn = {full_key[0]: self._drawn.get(full_key) for full_key in lent_snapshots}
+            self.trained_from_draws = [key for key, weights in drawn.items() if weights and weights.were_trained]
         finally:
             self._lent = None
             try:
@@ -98,6 +110,16 @@ class ModelCache:
             except BaseException:
                 self.clear()
                 raise
+
+    def _load(self, full_key: Hashable, load: Callable[[], object], device: torch.device, *, track_draws: bool) -> None:
+        with randomness_kept(device, seed=0), record_changes() as changes:
+            tracker = DrawTracker() if track_draws else None
+            with tracker or nullcontext():
+                model = _prepare_model(load(), device)
+        self._models[full_key] = model
+        self._settings[full_key] = changes
+        if tracker is not None:
+            self._drawn[full_key] = DrawnWeights(filter(tracker.is_drawn, list_tensors(model, self._outside)))
 
     def _take_snapshot(self, full_key: tuple[Hashable, str]) -> Snapshot:
         lost = self._lost.get(full_key, {})
@@ -141,6 +163,7 @@ class ModelCache:
     def _forget(self, full_key: Hashable) -> None:
         self._models.pop(full_key, None)
         self._snapshots.pop(full_key, None)
+        self._drawn.pop(full_key, None)
 
     def __len__(self) -> int:
         """Return the number of models."""
@@ -157,6 +180,7 @@ class ModelCache:
         """Forget all models."""
         self._models.clear()
         self._snapshots.clear()
+        self._drawn.clear()
 
 
 def get_model_cache(device: torch.device, share: float) -> ModelCache:

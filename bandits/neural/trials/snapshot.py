@@ -184,6 +184,11 @@ class TensorState:
         return self.copy is not None
 
 
+def list_tensors(model: Any, outside: tuple[type, ...] = ()) -> list[Tensor]:
+    """Return the tensors of a model; the arguments are those of `Snapshot`."""
+    return [part for part in _iter_parts(model, _PROCESS_WIDE_TYPES + outside) if isinstance(part, Tensor)]
+
+
 def _list_hooks(tensor: Tensor) -> list[dict[int, Any]]:
     return [hooks for hooks in (tensor._backward_hooks, tensor._post_accumulate_grad_hooks) if hooks]
 

@@ -1,4 +1,4 @@
-"""Evidence in a log that the replications of a user's trial are not independent: shared seeds and copied values."""
+"""Evidence in a log that the replications of a user's trial are not independent: shared seeds, weights or values."""
 
 from __future__ import annotations
 
@@ -26,7 +26,9 @@ def list_dependence_notes(log: TrialRecords) -> list[str]:
         for trial in log.trials:
             entry = find("trial", trial.trial_name)
             is_built_in = entry is not None and entry.built_in
-            if trial.run == folder.place and not is_built_in and (finding := _diagnose_trial(log, folder, trial)):
+            if trial.run != folder.place or is_built_in:
+                continue
+            for finding in filter(None, (_diagnose_trial(log, folder, trial), _diagnose_weights(folder, trial))):
                 labels[finding].append(trial.trial)
     return [f"warning: replications of {join_first_names(names, 'and')} {finding}" for finding, names in labels.items()]
 
@@ -78,6 +80,17 @@ def _diagnose_trial(log: TrialRecords, folder: RunFolder, trial: TrialFacts) -> 
     if results and all(len(values) > 1 and len(set(values)) == 1 for values in results):
         return "have identical results. If the trial is random, seed its generators with batch.seed32."
     return None
+
+
+def _diagnose_weights(folder: RunFolder, trial: TrialFacts) -> str | None:
+    """Return the end of a warning if several replications have trained the random weights of a cached model."""
+    keys = sorted({key for part in _read_metadata(folder, trial) for key in part.get("shared_weights", ())})
+    if not keys or sum(part.last - part.first + 1 for part in folder.unopened_parts(trial.key)) < 2:
+        return None
+    return (
+        f"train the same initial weights, which the loader of batch.model({keys[0]}) has drawn once, so intervals and "
+        "tests leave out that randomness. Create the new layers in run, or call their reset_parameters() there."
+    )
 
 
 def _read_metadata(folder: RunFolder, trial: TrialFacts) -> list[dict[str, Any]]:

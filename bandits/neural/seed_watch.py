@@ -1,0 +1,152 @@
+"""Record the seeds that a trial gives the global generators. Two replications with one seed are not independent.
+
+A seed may be replaced before anything is logged, as a ``Trainer`` replaces that of a leftover ``set_seed(42)``. So the
+generators are read around each call that seeds them, and also at each logged value, which covers other ways to seed.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import pkgutil
+import random
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from typing import Any, NamedTuple
+
+import numpy as np
+import torch
+
+# `torch.manual_seed` calls the first function, also on the CPU, and under whatever name it was imported.
+_SEEDING_FUNCTIONS = ("torch.cuda:manual_seed_all", "numpy.random:seed", "random:seed")
+_MAX_READINGS = 64  # of a trial that seeds in every step, the first and the last readings are kept
+
+_watch: SeedWatch | None = None
+
+
+class _Reading(NamedTuple):
+    """Torch's seeds, and the states of NumPy and Python, which forget their seeds."""
+
+    torch: tuple[int, ...]
+    numpy: Any
+    python: tuple[int, ...]
+
+
+class SeedWatch:
+    """The seeds of one batch, up to its last logged value.
+
+    Args:
+        device: The device of the batch.
+    """
+
+    def __init__(self, device: torch.device) -> None:
+        self._device = device
+        self._pid = os.getpid()
+        self._readings: list[_Reading] = []  # up to the last logged value
+        self._later_readings: list[_Reading] = []
+        self._at_last_value: _Reading | None = None
+
+    @contextmanager
+    def watching(self) -> Iterator[None]:
+        """Read the generators whenever the block seeds one."""
+        with ExitStack() as cleanup, _use_watch(self):
+            for path in _SEEDING_FUNCTIONS:
+                module_name, name = path.split(":")
+                module = pkgutil.resolve_name(module_name)
+                cleanup.callback(setattr, module, name, getattr(module, name))
+                setattr(module, name, _WatchedFunction(getattr(module, name), path))
+            yield
+
+    def note_seeding(self) -> None:
+        """Read the generators before or after a call that seeds. The reading counts once a value is logged."""
+        if os.getpid() == self._pid:  # a forked data loader seeds itself, and cannot use CUDA
+            _add_reading(self._later_readings, self._read_generators())
+
+    def note_logged_value(self) -> None:
+        """Count all seeds so far: they may have affected the value."""
+        reading = self._read_generators()
+        if self._at_last_value is None or self._at_last_value.torch != reading.torch:
+            self._later_readings.append(reading)
+        self._at_last_value = reading
+
+        for later in self._later_readings:
+            _add_reading(self._readings, later)
+        self._later_readings.clear()
+
+    def list_seeds(self) -> dict[str, list[str]]:
+        """Return the seeds by generator. For NumPy and Python, a hash of the state stands for the seed.
+
+        The hash leaves out the position in the state, which a Mersenne Twister renews only after 624 draws.
+        """
+        if self._at_last_value is None:
+            return {}
+        readings = [*self._readings, self._at_last_value]
+        seeds = {
+            "torch": [str(seed) for reading in readings for seed in reading.torch],
+            "numpy": [_hash_words(reading.numpy) for reading in readings],
+            "python": [_hash_words(reading.python[:-1]) for reading in readings],
+        }
+        return {generator: list(dict.fromkeys(values)) for generator, values in seeds.items()}
+
+    def _read_generators(self) -> _Reading:
+        torch_seeds = [torch.initial_seed()]
+        if self._device.type == "cuda":
+            torch_seeds.append(torch.cuda.initial_seed())
+        numpy_state: Any = np.random.get_state()  # noqa: NPY002 - trials may draw from it
+        return _Reading(tuple(torch_seeds), numpy_state[1], random.getstate()[1])
+
+
+@contextmanager
+def seeds_unwatched() -> Iterator[None]:
+    """Leave out the seeds of a block that has generators of its own, such as the loader of a cached model."""
+    with _use_watch(None):
+        yield
+
+
+@contextmanager
+def _use_watch(watch: SeedWatch | None) -> Iterator[None]:
+    global _watch
+    previous = _watch
+    _watch = watch
+    try:
+        yield
+    finally:
+        _watch = previous
+
+
+class _WatchedFunction:
+    """A seeding function that reports its calls. It equals the original, by which numba recognises the function."""
+
+    def __init__(self, function: Callable[..., object], path: str) -> None:
+        self._function = function
+        self._path = path
+
+    def __call__(self, *arguments: object, **keywords: object) -> object:
+        if _watch is None:
+            return self._function(*arguments, **keywords)
+        _watch.note_seeding()
+        result = self._function(*arguments, **keywords)
+        _watch.note_seeding()
+        return result
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._function, name)
+
+    def __eq__(self, other: object) -> bool:
+        return other is self or self._function == other
+
+    def __hash__(self) -> int:
+        return hash(self._function)
+
+    def __reduce__(self) -> tuple[Callable[[str], object], tuple[str]]:
+        return pkgutil.resolve_name, (self._path,)
+
+
+def _add_reading(readings: list[_Reading], reading: _Reading) -> None:
+    readings.append(reading)
+    if len(readings) > _MAX_READINGS:
+        del readings[_MAX_READINGS // 2]
+
+
+def _hash_words(words: Any) -> str:
+    return hashlib.sha256(np.asarray(words, np.uint32).tobytes()).hexdigest()[:16]

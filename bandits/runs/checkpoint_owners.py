@@ -1,0 +1,97 @@
+"""The owner of a trial's checkpoints: its run, and its code as an update compares it (`code_record`).
+
+The ``id`` of a run changes with each update, so the entry ``trial_checkpoints`` of a neural run.json keeps what lasts:
+
+- ``run``: the first ``id`` of the run;
+- ``restarted``: for each cell that an update has found stale or was told to rerun, the ``id`` of that update;
+- ``former_code``: if release 0.7.0 or an earlier release began the run, the fingerprints that it has recorded.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from ..neural.trials.checkpoint_files import CheckpointOwner, remove_checkpoints
+from ..neural.trials.job import TrialJob
+from ..scheduler.jobs import Job
+from ..simulation.declaring.definitions import find_cell_definitions
+from .code_record import PresentCode
+
+_ENTRY = "trial_checkpoints"
+
+
+def begin_checkpoints(metadata: dict[str, Any]) -> None:
+    """Let a new run, given by the entries of its run.json, own no checkpoint that exists."""
+    if _is_neural(metadata):
+        metadata[_ENTRY] = {"run": metadata["id"]}
+
+
+def keep_checkpoints(stored: Mapping[str, Any], metadata: dict[str, Any], restarted: Collection[str] = ()) -> None:
+    """Let a run that is resumed or updated keep its checkpoints.
+
+    Args:
+        stored: The entries of run.json as they were read.
+        metadata: The entries that will be written.
+        restarted: Keys of the cells that must start again.
+    """
+    if not _is_neural(metadata):
+        return
+    entry = _read_entry(stored)
+    if restarted:
+        entry["restarted"] = entry.get("restarted", {}) | dict.fromkeys(sorted(restarted), metadata["id"])
+    metadata[_ENTRY] = entry
+
+
+def assign_owners(
+    jobs: Sequence[Job], metadata: Mapping[str, Any], code: PresentCode, *, is_update: bool = False
+) -> list[Job]:
+    """Return the jobs, and tell each trial among them which checkpoints are its own.
+
+    Args:
+        jobs: Jobs of the run.
+        metadata: The entries of run.json.
+        code: The user's code as it is now.
+        is_update: Whether the jobs are those of an update.
+    """
+    entry = _read_entry(metadata)
+
+    def assign_owner(job: TrialJob) -> TrialJob:
+        fingerprints = {}
+        for kind, name in find_cell_definitions(job.cell):
+            state = code.states.get((kind, name))
+            fingerprints[f"{kind} {name}"] = (state and state.fingerprint) or code.id
+        restart = entry.get("restarted", {}).get(job.key)
+        engine = code.engine if job.built_in else None  # a user's trial does not depend on the engine
+
+        former_code = entry.get("former_code")
+        is_former = former_code is not None and restart is None and fingerprints.items() <= former_code.items()
+        code_hash = _hash([sorted(fingerprints.items()), restart, engine])
+        return replace(job, owner=CheckpointOwner(_hash(entry["run"]), code_hash, is_former, is_update))
+
+    return [assign_owner(job) if isinstance(job, TrialJob) else job for job in jobs]
+
+
+def remove_own_checkpoints(metadata: Mapping[str, Any], keys: Collection[str]) -> None:
+    """Remove the checkpoints that some cells of a run have on this machine."""
+    entry = _read_entry(metadata)
+    remove_checkpoints(keys, _hash(entry["run"]), has_former_names="former_code" in entry)
+
+
+def _read_entry(metadata: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a copy of the entry, or build the entry of an earlier release's run."""
+    if _ENTRY in metadata:
+        return dict(metadata[_ENTRY])
+    recorded = {f"{code['kind']} {code['name']}": code["fingerprint"] for code in metadata.get("user_code", ())}
+    return {"run": metadata.get("id", metadata.get("started")), "former_code": recorded}
+
+
+def _is_neural(metadata: Mapping[str, Any]) -> bool:
+    return bool(metadata["experiment"].get("kind") == "neural")
+
+
+def _hash(value: object) -> str:
+    """Return a part of a file name. Nothing from run.json, which may be a stranger's, goes into a path as it is."""
+    return hashlib.sha256(repr(value).encode()).hexdigest()[:12]
