@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import runpy
 
 import lora_page
@@ -9,6 +10,7 @@ import pytest
 import snippets
 
 from bandits import NeuralExperiment, load, load_plugin, trial
+from bandits.io.store.run_folder import RunFolder
 from bandits.runs import start
 from bandits.scheduler.settings import Settings
 
@@ -48,6 +50,23 @@ def test_diffusers_example_generates_distinct_images(run_example, pipeline):
     assert not (images[0] == guided_images[0]).all()
 
 
+@pytest.mark.filterwarnings("ignore:.*(pin_memory|worker processes)")  # on a machine without a GPU, or with one core
+def test_training_script_example_learns_with_independent_replications(bandits, tmp_path):
+    (text,) = [block.text for block in snippets.blocks(PAGE) if block.file == "train.py"]
+    (tmp_path / "train.py").write_text(text)
+    command = re.search(r"`bandits (run train\.py .*?)`", PAGE.read_text())[1]
+
+    result = bandits(*command.split(), "--replications", 2, "--workers", 1)
+
+    assert result.code == 0, result.err
+    assert "warning" not in result.out + result.err
+
+    log = load("results/train")
+    learned, too_slow = log.summary(metric="accuracy")["mean"]
+    assert learned > 0.85 > too_slow
+    assert log.to_pandas("loss")["value"].is_unique
+
+
 def test_lora_search_example_saves_adapter_that_peft_loads(bandits, monkeypatch):
     """With a tiny DistilBERT; tests/pretrained has the real one."""
     from transformers import BertTokenizer, DistilBertConfig, DistilBertModel
@@ -62,6 +81,10 @@ def test_lora_search_example_saves_adapter_that_peft_loads(bandits, monkeypatch)
     search = lora_page.tuned(bandits, "--model", "tiny", "--budget", 3, "--backend", "serial")
 
     assert {trial["step"] for trial in search["trials"]} == {8, 32}
+
+    folder = RunFolder.open("results/lora")
+    parts = [part for key in folder.logged_cells() for part in folder.parts(key)]
+    assert not any("shared_weights" in folder.read_part_metadata(part) for part in parts), "each trial draws its head"
 
     loss = lora_page.held_out_loss(runpy.run_path("predict.py"))
     assert loss == pytest.approx(search["trials"][0]["mean"], rel=1e-5)
