@@ -17,6 +17,7 @@ from threading import Event
 from typing import cast
 
 from ..errors import BackendLost, UsageError
+from ..io.plugins.files import remove_copies
 from ..io.plugins.user_code import NOTHING, UserCode
 from .processes import start_process
 from .ray_address import NoRayHere, need_ray, resolve_auto_address, why_unreachable
@@ -126,6 +127,7 @@ class RayBackend:
             connection.close()
             process.join(20.0)
             process.kill()
+            remove_copies()  # Ray kills its workers
 
     def _note_stall(self, stalled: bool) -> None:
         """Tell the user when the cluster has lost its last core, and when cores are available again."""

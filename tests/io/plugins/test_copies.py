@@ -36,7 +36,7 @@ def test_copy_is_removed_when_the_worker_ends(list_copies, plugin):
 
     with IsolatedCall() as call_in_worker:
         call_in_worker("loading", os.getpid)
-        assert len(list_copies()) == 1
+        assert len(list_copies()) == 2  # the sources, and the module that spawned processes import
     assert list_copies() == []
 
 
