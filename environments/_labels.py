@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import Any
 
 from bandits.errors import BanditsError
-from bandits.labels.alignment import ARM, LABELS, align
+from bandits.labels.alignment import LABELS, align
 from bandits.labels.matching import Labels, to_distinct_labels
 from bandits.numerics.streams import Streams
 from bandits.simulation.specs import Spec
@@ -16,7 +16,7 @@ __all__ = ["align_parameters", "find_arm_labels", "has_dicts", "make_resolve"]
 
 
 def align_parameters(
-    cls: type, parameters: Mapping[str, Any], axes: Mapping[str, str], arms: Labels | None = None
+    cls: type, parameters: Mapping[str, Any], axes: Mapping[str, str], fixed: Mapping[str, Labels | None] | None = None
 ) -> dict[str, Any]:
     """Return an environment's parameters with all labelled values as lists in one order, and with their labels.
 
@@ -24,11 +24,11 @@ def align_parameters(
         cls: The class of the environment. A user's constructor gets a dict as it was given.
         parameters: The argument of ``resolve``.
         axes: See `align`.
-        arms: The labels of the arms, if their order is fixed already.
+        fixed: See `align`.
     """
     if not cls.__init__.__module__.startswith("bandits."):  # type: ignore[misc]  # the function itself is wanted
         axes = {name: shapes for name, shapes in axes.items() if not has_dicts(parameters.get(name))}
-    values, record = align(parameters, axes, {ARM: arms}, parameters.get(LABELS))
+    values, record = align(parameters, axes, fixed, parameters.get(LABELS))
     return values | {LABELS: record} if record else values
 
 

@@ -151,7 +151,6 @@ NEW_NAMES = {  # by today's module, without "bandits."
     "io.tables.formats": {
         "Raw": "RawTable",
         "raw_table": "read_raw_table",
-        "rows_in": "read_raw_rows",
         "unpacked": "decompress",
     },
     "io.tables.frames": {
@@ -172,7 +171,7 @@ NEW_NAMES = {  # by today's module, without "bandits."
         "is_arrays": "is_npz",
     },
     "io.tables.table": {"standardised": "standardise_columns"},
-    "io.tables.text": {"frame_of_text": "read_text_table", "rows_of_text": "read_text_rows"},
+    "io.tables.text": {"frame_of_text": "read_text_table"},
     "io.tables.text_encodings": {"in_utf8": "recode_to_utf8"},
     "io.tables.times": {"clock": "make_cyclic_features", "times_in": "parse_times"},
     "neural.devices": {"computing": "configure_torch", "device_for": "choose_device"},

@@ -80,7 +80,8 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     "io.plugins": _in("io.plugins.files", "Plugin load_plugin plugins"),
     "io.store.run_folder": _in("io.store.parts", "facts_of missing_ranges")
     | _in("io.store.run_json", "SCHEMA_VERSION"),
-    "io.tables.text": _in("io.tables.text_encodings", "in_utf8"),
+    "io.tables.formats": _in(".readers", "rows_in"),
+    "io.tables.text": _in("io.tables.text_encodings", "in_utf8") | _in(".readers", "rows_of_text"),
     "applications.design.columns": _in("applications.design.names", "words_of"),
     "applications.tuning.search": _in("applications.tuning.result", "luck"),
     "io.plugins.trust": _in("io.plugins.trust", seal="signature"),

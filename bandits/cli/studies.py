@@ -18,7 +18,7 @@ from ..text.tables import Parts, print_parts
 from ..text.terminal import print_raw, remark, say
 from ..text.wording import count
 from .options import AsJson, Backend, Display, Execution, NewRun, Plugins, Quiet, Seed, Workers, file, path
-from .typed_numbers import make_fraction_parser, read_means, read_numbers, read_rates, read_sigma
+from .typed_numbers import make_fraction_parser, read_rates
 
 if TYPE_CHECKING:
     from ..analysis.results.log import Log
@@ -291,7 +291,7 @@ def clicks(
 
 
 def bound(
-    means: Annotated[str, Option(metavar="M,M,..|FILE", help="Mean of each arm, or a CSV or Parquet file.")],
+    means: Annotated[str, Option(metavar="M,M,..|FILE", help="Mean of each arm, or a file, which may name the arms.")],
     sigma: Annotated[
         str,
         Option(
@@ -309,7 +309,7 @@ def bound(
     as_json: AsJson = False,
     graph: Annotated[
         str | None,
-        Option(metavar="NAME|FILE", help="Feedback graph, such as cycle, star or a file. Means may then be by name."),
+        Option(metavar="NAME|FILE", help="Feedback graph, such as cycle, star or a file."),
     ] = None,
     directed: Annotated[bool, Option("--directed", help="Read the edge list of --graph as directed.")] = False,
     weights: Annotated[
@@ -343,58 +343,27 @@ def bound(
 
     It also prints how often each arm should be played, whether the feedback graph is strongly, weakly or not
     observable, and its fractional domination number. With facts about the means, such as --unimodal, the result is the
-    exact Graves-Lai constant for these facts.
+    exact Graves-Lai constant for these facts. Files that name the arms are matched by name.
 
     Example: bandits bound --means 0.9,0.7,0.5 --sigma "1,1,inf;inf,1,1;inf,inf,1" --horizon 100000
     """
     from ..theory.instance_bound import InstanceBound
     from ..theory.structured.report import StructuredReport
+    from .bound_input import read_instance
 
     graph_options = {"directed": directed or None, "weights": weights, "self_loops": self_loops}
     explicit_options = {name: value for name, value in graph_options.items() if value is not None}
-    if graph is not None:
-        environment = _build_graph_environment(graph, means, sigma, explicit_options)
-        arm_means = environment.means.tolist()
-        noise = environment.graphs[0]
-        names = environment.problem.arm_names
-    elif explicit_options:
-        raise BadParameter(f"--{next(iter(explicit_options)).replace('_', '-')} works only with --graph")
-    else:
-        arm_means = read_means(means)
-        noise = read_sigma(sigma, len(arm_means))
-        names = None
+    texts = {"positions": positions, "features": features, "low": low, "high": high, "constraints": constraints}
+    arm_means, noise, facts, names = read_instance(means, sigma, graph, explicit_options, texts | {"unimodal": tree})
+    switches = {"lipschitz": lipschitz, "unimodal": unimodal or None, "concave": concave or None}
+    facts = {name: value for name, value in switches.items() if value is not None} | facts
 
-    facts = {
-        "positions": read_numbers("--positions", positions, squeeze=True),
-        "lipschitz": lipschitz,
-        "unimodal": read_numbers("--tree", tree) or unimodal or None,
-        "concave": concave or None,
-        "features": read_numbers("--features", features),
-        "low": read_numbers("--low", low, squeeze=True),
-        "high": read_numbers("--high", high, squeeze=True),
-        "constraints": read_numbers("--constraints", constraints),
-    }
     result: InstanceBound | StructuredReport
-    if stated := {name: value for name, value in facts.items() if value is not None}:
-        result = StructuredReport(arm_means, noise, stated, horizon, names)
+    if facts:
+        result = StructuredReport(arm_means, noise, facts, horizon, names)
     else:
         result = InstanceBound(arm_means, noise, program, horizon, names)
     _print_result(for_json(result.as_json()), result.parts(), as_json)
-
-
-def _build_graph_environment(graph: str, means: str, sigma: str, graph_options: dict[str, Any]) -> Any:
-    """Build the environment for ``bound --graph``. ``graph_options`` say how to read the graph."""
-    from ..io.tables.matrices import is_matrix_file
-    from ..numerics.streams import Streams
-    from ..simulation.specs import environment
-
-    try:
-        level = float(sigma)
-    except ValueError:
-        raise BadParameter(f"--sigma must be one number beside --graph, got '{sigma:.80}'") from None
-    values = means if is_matrix_file(means) else read_means(means)
-    spec = environment("gaussian_side_observations", graph=graph, means=values, sigma=level, **graph_options)
-    return spec.build(Streams())
 
 
 def failures(

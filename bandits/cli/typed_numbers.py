@@ -9,8 +9,9 @@ from __future__ import annotations
 import math
 import os
 import re
-from collections.abc import Callable
-from typing import Any, cast
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from typing import Any
 
 from ..errors import BadParameter, UsageError
 
@@ -69,22 +70,35 @@ def _parse_rate(word: str) -> float:
     return value
 
 
+def names_a_file(text: str) -> bool:
+    """Return whether an option names a file. Numbers never do, even if a file has that name."""
+    from ..io.tables.matrices import is_matrix_file
+
+    if is_matrix_file(text) or "/" in text:
+        return True
+    with suppress(ValueError):
+        _parse_rows(text)
+        return False
+    return os.path.isfile(text)  # noqa: PTH113 - Path raises where the text is too long for a name
+
+
 def read_means(text: str) -> list[float]:
-    """Read means from ``0.9,0.7``, or from a CSV, Parquet or .npy file with one row or one column."""
-    rows = _read_rows("--means", text)
+    """Read means from ``0.9,0.7``, or from a file, without any names."""
+    from ..io.tables.labelled_numbers import read_column
+
+    if names_a_file(text):
+        with name_option("--means"):
+            return read_column(text, "means").require_values(text)
+    rows = read_numbers("--means", text)
     if len(rows) > 1 and any(len(row) > 1 for row in rows):
         raise BadParameter(f"--means {text}: {len(rows)} rows, expected one row or one column of numbers")
-    means = [value for row in rows for value in row]
-    if None in means:
-        raise BadParameter(f"--means {text}: number {means.index(None) + 1} is empty, expected a number for each arm")
-    return cast(list[float], means)
+    return [value for row in rows for value in row]
 
 
-def read_numbers(option: str, text: str | None, *, squeeze: bool = False) -> Any:
-    """Read rows from ``1,2;3,4`` or a file; None without a text. ``squeeze`` removes the axes of length 1."""
-    if text is None:
-        return None
-    rows = _read_rows(option, text)
+def read_numbers(option: str, text: str, *, squeeze: bool = False) -> Any:
+    """Read rows from ``1,2;3,4``. ``squeeze`` removes the axes of length 1."""
+    with name_option(option):
+        rows = _parse_rows(text)
     if not squeeze or (len(rows) > 1 and any(len(row) > 1 for row in rows)):
         return rows
     numbers = [value for row in rows for value in row]
@@ -92,14 +106,21 @@ def read_numbers(option: str, text: str | None, *, squeeze: bool = False) -> Any
 
 
 def read_sigma(text: str, n_arms: int) -> list[list[float]]:
-    """Read standard deviations, shape (K, K), from ``1,inf;inf,1`` or a CSV, Parquet or .npy file.
+    """Read standard deviations, shape (K, K), from ``1,inf;inf,1`` or a file, in which an empty cell is infinite."""
+    from ..io.tables.matrices import read_matrix
 
-    One number, or one row of K numbers, gives the diagonal: each arm then observes only itself. An empty cell of a
-    file means infinite noise.
-    """
+    if not names_a_file(text):
+        return complete_noise(read_numbers("--sigma", text), n_arms)
+    with name_option("--sigma"):
+        rows = read_matrix(text, "--sigma", n_arms).rows
+    return complete_noise([[math.inf if value is None else value for value in row] for row in rows], n_arms)
+
+
+def complete_noise(levels: list[Any], n_arms: int) -> list[list[float]]:
+    """Return a noise matrix (K, K). One number, or K numbers, give the diagonal: each arm observes only itself."""
     from ..theory.information_lp import warn_of_zeros
 
-    rows = [[math.inf if value is None else value for value in row] for row in _read_rows("--sigma", text, n_arms)]
+    rows = levels if isinstance(levels[0], list) else [levels]
     if len(rows) == 1 and len(rows[0]) in (1, n_arms):
         return _make_diagonal_noise(rows[0] * (n_arms // len(rows[0])))
 
@@ -113,6 +134,15 @@ def read_sigma(text: str, n_arms: int) -> list[list[float]]:
     return rows
 
 
+@contextmanager
+def name_option(option: str) -> Iterator[None]:
+    """Begin the errors in reading an option's value with the option."""
+    try:
+        yield
+    except ValueError as error:
+        raise BadParameter(f"{option}: {error}") from error
+
+
 def _make_diagonal_noise(noise_levels: list[float]) -> list[list[float]]:
     """Return the noise matrix in which each arm observes only itself, at these levels."""
     rows = [[math.inf] * len(noise_levels) for _ in noise_levels]
@@ -121,23 +151,7 @@ def _make_diagonal_noise(noise_levels: list[float]) -> list[list[float]]:
     return rows
 
 
-def _read_rows(option: str, text: str, size: int | None = None) -> list[list[float | None]]:
-    """Read rows of numbers from the text, or else from the file that the text names. Empty cells are None."""
-    from ..io.tables.matrices import is_matrix_file, read_matrix
-
-    try:
-        if not is_matrix_file(text) and "/" not in text:
-            try:
-                return _parse_rows(text)
-            except ValueError:
-                if not os.path.isfile(text):  # noqa: PTH113 - Path raises where the text is too long for a name
-                    raise
-        return read_matrix(text, option, size).rows
-    except ValueError as error:
-        raise BadParameter(f"{option}: {error}") from error
-
-
-def _parse_rows(text: str) -> list[list[float | None]]:
+def _parse_rows(text: str) -> list[list[float]]:
     rows = [line.split(",") for line in text.split(";") if line.strip()]
     if not rows:
         raise ValueError(f"no numbers in '{text}'; expected some, such as 0.9,0.7")

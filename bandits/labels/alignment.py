@@ -61,7 +61,7 @@ def align(
     Args:
         values: Parameters by name.
         axes: The axes of the parameters that may have labels, first those that should fix the order.
-        fixed: The labels of each axis whose order is fixed already.
+        fixed: The labels of each axis whose order is fixed already; None for an axis that has an order, but no labels.
         record: The labels of values that an earlier call has converted.
 
     Raises:
@@ -109,6 +109,7 @@ class _Aligner:
         self.record = {name: dict(labels) for name, labels in record.items()}
         # By axis: the labels in the common order, and their owner for messages
         self._references = {axis: (labels, f"the {axis}s") for axis, labels in fixed.items() if labels}
+        self._unlabelled = {axis for axis, labels in fixed.items() if not labels}
         self._orders: dict[tuple[str, str, Labels], list[int] | None] = {}  # so that all rows together warn once
 
     def convert_array(self, name: str, value: Any, shapes: str) -> Any:
@@ -185,6 +186,13 @@ class _Aligner:
 
     def _find_order(self, name: str, axis: str, labels: Labels, is_new: bool) -> list[int] | None:
         """Match labels with the order of their axis, and record the labels that the entries have afterwards."""
+        is_first = axis in self._unlabelled and axis not in self._references
+        if is_new and is_first and is_reordering(labels, make_number_labels(len(labels))):
+            warn_at_caller(
+                f"{name} has the index {', '.join(labels[:3])}, ..., but the {axis}s have none, so its rows are "
+                "matched by position. To match them by index, sort them by the index."
+            )
+
         reference, owner = self._references.setdefault(axis, (labels, name))
         order = match_labels(labels, reference, name, owner)
         if is_new and order is not None and (to_names(labels) is None) != (to_names(reference) is None):

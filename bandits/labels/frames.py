@@ -1,23 +1,43 @@
-"""Data frames with a row for each arm, in which a column may name or number the rows."""
+"""Tables with a row for each arm, in which a column may name or number the rows."""
 
 from __future__ import annotations
 
+import math
 import re
 from collections import Counter
-from typing import TYPE_CHECKING, Any
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import numpy as np
 
 from ..errors import BadParameter
 from ..text.headings import ID_NAME, ROW_NUMBER_NAME, normalise_heading
-from .matching import Labels, are_whole, make_number_labels, sort_labels, to_label
+from .matching import Labels, are_whole, counts_rows, sort_labels, to_distinct_labels, to_label
 
 if TYPE_CHECKING:
     import pandas as pd
 
-# This pattern matches the `normalise_heading` of a name.
-_ROW_NAME = re.compile(
-    r"(?:arm|node|vertex|action|option|item|bandit|learner)s?(?: ?(?:name|label|id|no|nr|num|number|index))?|name"
-)
-_MAY_BE_NUMBER = re.compile(r"[-+(]?\W?[\d.,]*\d[\d.,' ]*(?:[eE][-+]?\d+)?\W*")
+# These match the `normalise_heading` of a name.
+_SUFFIX = r"s?(?: ?(?:name|label|id|no|nr|num|number|index))?"
+_ARM_NAME = re.compile(rf"(?:arm|node|vertex){_SUFFIX}|name")  # whatever the column holds
+_ROW_NAME = re.compile(rf"(?:action|option|item|bandit|learner){_SUFFIX}")  # if it holds words or whole numbers
+_MAY_BE_NUMBER = re.compile(r"[-+(]?\W?(?:[\d.,]*\d[\d.,' ]*(?:e[-+]?\d+)?|inf|nan|true|false)\W*", re.IGNORECASE)
+
+
+class RowNames(NamedTuple):
+    """The columns of a table that identify its rows.
+
+    Attributes:
+        columns: These columns, which hold no data.
+        order: The rows in the order in which they count: sorted if a column such as "arm" numbers them from 0 or 1.
+        labels: The names of the rows in that order; None if a saved index repeats its entries.
+        is_index: Whether the labels are a saved index, and not a column of the user's.
+    """
+
+    columns: list[int]
+    order: list[int]
+    labels: Labels | None
+    is_index: bool
 
 
 def is_data_frame(value: object) -> bool:
@@ -28,71 +48,86 @@ def is_data_frame(value: object) -> bool:
 def is_identifier_heading(heading: object) -> bool:
     """Return whether a heading is that of names or row numbers, such as "arm", "node_id", "index" or "#"."""
     words = normalise_heading(heading)
-    return not words or any(pattern.fullmatch(words) for pattern in (_ROW_NAME, ID_NAME, ROW_NUMBER_NAME))
+    return is_index_heading(heading) or any(pattern.fullmatch(words) for pattern in (_ARM_NAME, _ROW_NAME, ID_NAME))
+
+
+def is_index_heading(heading: object) -> bool:
+    """Return whether a heading is one that pandas, R or a spreadsheet gives to row numbers."""
+    return heading in ("", "#") or bool(ROW_NUMBER_NAME.fullmatch(normalise_heading(heading)))
 
 
 def index_by_names(table: Any, parameter: str) -> pd.DataFrame:
-    """Return a table as a pandas frame, with its column of names or numbers, if any, as the index.
-
-    Such a column has distinct values. It has words and comes before the data, or it has words or whole numbers under a
-    heading such as "arm". Rows that the column numbers from 0 or 1 are sorted by these numbers.
-
-    Raises:
-        BadParameter: The column has a name twice, or several columns may name the rows.
-    """
+    """Return a table as a pandas frame, with its column of names or numbers, if any, as the index."""
     import pyarrow as pa
 
     frame: pd.DataFrame = table if hasattr(table, "iloc") else pa.table(table).to_pandas()
-    columns = range(frame.shape[1])
-    identifiers: dict[int, Labels] = {}
-    for c in columns:
-        if names := _read_names(frame.iloc[:, c], parameter, is_leading=c == len(identifiers)):
-            identifiers[c] = names
-    if not identifiers or len(identifiers) == frame.shape[1]:
+    names = find_row_names(frame.columns.tolist(), [frame.iloc[:, c] for c in range(frame.shape[1])], parameter)
+    if names is None:
         return frame
+    frame = frame.iloc[names.order, [c for c in range(frame.shape[1]) if c not in names.columns]]
+    return frame if names.labels is None else frame.set_axis(list(names.labels))
+
+
+def find_row_names(headings: Sequence[Any], columns: Sequence[Any], parameter: str) -> RowNames | None:
+    """Find the columns that identify the rows: the first column of words, or a column with a heading such as "arm".
+
+    Args:
+        headings: The heading of each column.
+        columns: The cells of each column.
+        parameter: The table's name in messages.
+
+    Raises:
+        BadParameter: A name repeats, or several columns may name the rows.
+    """
+    found: dict[int, Labels] = {}
+    for c, (heading, cells) in enumerate(zip(headings, columns, strict=True)):
+        is_named = any(not is_index_heading(headings[k]) for k in found)
+        may_be_names = c == len(found) or is_identifier_heading(heading) or not is_named
+        if may_be_names and (names := _read_names(heading, cells, parameter, is_leading=c == len(found))):
+            found[c] = names
+    if not found or len(found) == len(columns):
+        return None
 
     # A saved index, and a column that counts the rows, give way to any other column.
-    naming = [c for c in identifiers if not _is_saved_index(frame.columns[c])] or list(identifiers)
-    naming = [c for c in naming if not _counts_rows(identifiers[c])] or naming[-1:]
+    naming = [c for c in found if not is_index_heading(headings[c])] or list(found)
+    naming = [c for c in naming if not counts_rows(found[c])] or naming[-1:]
+    naming = [c for c in naming if is_identifier_heading(headings[c])] or naming
     if len(naming) > 1:
-        first, second = frame.columns[naming[:2]]
+        first, second = (headings[c] for c in naming[:2])
         raise BadParameter(f"{parameter}: the columns '{first}' and '{second}' may both name the rows: keep only one")
 
-    names = identifiers[naming[0]]
-    heading = frame.columns[naming[0]]
-    frame = frame.iloc[:, [c for c in columns if c not in identifiers]].set_axis(list(names))
-    if _counts_rows(sort_labels(names)) and not _is_saved_index(heading):
-        return frame.loc[list(sort_labels(names))]
-    return frame
+    names = found[naming[0]]
+    is_index = is_index_heading(headings[naming[0]])
+    order = list(range(len(names)))
+    if not is_index and counts_rows(sort_labels(names)):
+        order.sort(key=lambda row: int(names[row]))
+    return RowNames(list(found), order, to_distinct_labels(names[row] for row in order), is_index)
 
 
-def _read_names(column: pd.Series, parameter: str, *, is_leading: bool) -> Labels | None:
+def _read_names(heading: Any, cells: Any, parameter: str, *, is_leading: bool) -> Labels | None:
     """Return the cells of a column that identifies the rows; None for a column of data."""
-    heading = normalise_heading(column.name)
-    is_text = all(isinstance(cell, str) for cell in column)
-    if not (is_leading or is_identifier_heading(column.name)) or column.isna().any():
+    if not is_leading and heading == "":
         return None
+    if getattr(cells, "dtype", np.dtype(object)).kind in "biuf" and not _may_head_numbers(heading):
+        return None  # a short cut for the columns of a large frame
+    names = tuple("" if isinstance(cell, float) and math.isnan(cell) else to_label(cell) for cell in cells)
+    if heading in ("", "Unnamed: 0"):
+        return names
 
-    names = tuple(map(to_label, column))
-    if is_identifier_heading(column.name):
-        fits = is_text or are_whole(names)
-    elif heading in ("no", "nr"):  # "no" may also be an arm beside "yes"
-        fits = len(names) > 2 and _counts_rows(names)
-    else:
-        fits = is_text and not any(map(_MAY_BE_NUMBER.fullmatch, names))
-    if not fits:
-        return None
-
-    repeated = [name for name, times in Counter(names).items() if times > 1]
-    if repeated and _ROW_NAME.fullmatch(heading) and (is_text or heading in ("arm", "node")):
-        raise BadParameter(f"{parameter} has several rows for '{repeated[0]:.40}', expected one: remove or merge them")
-    return None if repeated else names
-
-
-def _is_saved_index(heading: object) -> bool:
     words = normalise_heading(heading)
-    return not words or bool(ROW_NUMBER_NAME.fullmatch(words))
+    is_text = 2 * sum(not _MAY_BE_NUMBER.fullmatch(name) for name in names if name) > len(names)
+    names_arms = bool(_ARM_NAME.fullmatch(words))
+    if words in ("no", "nr"):  # "no" may also be an arm beside "yes"
+        return names if len(names) > 2 and counts_rows(names) else None
+    if not (names_arms or is_text or (is_identifier_heading(heading) and are_whole(names))):
+        return None
+
+    faulty = [name for name, times in Counter(names).items() if times > 1 or not name]
+    if faulty and (names_arms or (is_text and is_leading and len(faulty) == 1)):
+        fault = f"several rows for '{faulty[0]:.40}'" if faulty[0] else "a row without a name"
+        raise BadParameter(f"{parameter} has {fault}: give each row a name of its own")
+    return None if faulty else names
 
 
-def _counts_rows(labels: Labels) -> bool:
-    return labels in (make_number_labels(len(labels)), make_number_labels(len(labels), first=1))
+def _may_head_numbers(heading: Any) -> bool:
+    return is_identifier_heading(heading) or normalise_heading(heading) in ("no", "nr")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections.abc import Collection, Iterable, Sequence
 from typing import Any
 
@@ -77,9 +78,9 @@ def warn_of_numbered_names(labels: Sequence[str], parameter: str) -> None:
 
 
 def to_label(node: Any) -> str:
-    """Return the text that identifies an arm or node: 7, 7.0 and "7" are the same."""
+    """Return the text that identifies an arm or node: 7, 7.0 and "7" are the same, as are all spellings of "é"."""
     if isinstance(node, str):
-        return node.strip()
+        return node.strip() if node.isascii() else unicodedata.normalize("NFC", node).replace("\xa0", " ").strip()
     if isinstance(node, float | np.floating) and float(node).is_integer():
         return str(int(node))
     return "" if node is None else str(node).strip()
@@ -106,6 +107,11 @@ def make_number_labels(n: int, first: int = 0) -> Labels:
 def are_whole(labels: Iterable[str]) -> bool:
     """Return whether all labels are whole numbers."""
     return all(map(_WHOLE_NUMBER.fullmatch, labels))
+
+
+def counts_rows(labels: Sequence[str]) -> bool:
+    """Return whether the labels are 0, 1, 2, ... or 1, 2, 3, ..."""
+    return tuple(labels) in (make_number_labels(len(labels)), make_number_labels(len(labels), first=1))
 
 
 def is_reordering(labels: Sequence[str], other: Sequence[str]) -> bool:

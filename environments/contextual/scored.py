@@ -108,7 +108,7 @@ class Scored(TableRows):
         if not arms and has_labels(resolved.get("costs")):  # the table names the arms
             others = {name: value for name, value in resolved.items() if name in read_parameters(Scored)}
             arms = find_arm_labels(environment("scored", **others | {"costs": None}))
-        return align_parameters(cls, resolved, {"costs": "arm"}, arms)
+        return align_parameters(cls, resolved, {"costs": "arm"}, {"arm": arms})
 
     @staticmethod
     def differs_between_versions(parameters: Mapping[str, Any]) -> bool:

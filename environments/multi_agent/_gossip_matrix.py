@@ -18,7 +18,7 @@ import numpy as np
 from bandits.io.graphs.graph import Graph, Nodes, from_matrix
 from bandits.io.graphs.names import check_node_names, index_by_label, keys_as_names, match_nodes, values_in_order
 from bandits.io.graphs.read import is_edge_list, is_given_graph, load, read_graph
-from bandits.io.tables.matrices import Cells, is_matrix_file, make_square_matrix, read_matrix
+from bandits.io.tables.matrices import Cells, make_square_matrix
 from bandits.labels.matching import make_number_labels
 from bandits.network.edges import Edges, matrix_to_edges, pairs_to_edges
 from bandits.protocol import BoolArray, FloatArray, IntArray
@@ -78,17 +78,15 @@ def gossip_matrix(
 def resolve(
     parameters: Mapping[str, Any], default_size: int | None = DEFAULT_N_LEARNERS, users: Sequence[str] | None = None
 ) -> dict[str, Any]:
-    """Replace a file of means by numbers, and a graph by a gossip matrix, whose size is the default of ``n_learners``.
+    """Replace a graph by a gossip matrix, whose size is the default of ``n_learners``.
 
     The names of the nodes go to ``learner_names``, and an ``assignment`` by name becomes a list in node order.
     If the learners are the ``users`` of a table, the nodes get the order of these names.
 
     Raises:
-        ValueError: A file holds no table of numbers, or the network is no graph on the learners.
+        ValueError: The network is no graph on the learners.
     """
     resolved = dict(parameters)
-    if is_matrix_file(parameters.get("means")):
-        resolved["means"] = _read_means(parameters["means"])
 
     n = parameters.get("n_learners")
     assignment = parameters.get("assignment")
@@ -137,14 +135,6 @@ def resolve(
     return resolved
 
 
-def _read_means(file: Any) -> list[list[float | None]]:
-    rows = read_matrix(file, "means").rows
-    for r, row in enumerate(rows, start=1):
-        if None in row:
-            raise ValueError(f"{file}: row {r}, column {row.index(None) + 1} is empty, expected an arm's mean")
-    return rows
-
-
 def _read_network(
     network: Any,
     learners: Nodes,
@@ -165,8 +155,9 @@ def _read_network(
         return match_nodes(graph, replace(learners, n=len(users)), None, "assignment", None)
 
     content = load(network, learners, weighted=meaning != "ignore")
+    known = users or names or tuple(index_by_label(assignment, "assignment") or ())
     if isinstance(content, Cells) and not is_edge_list(content, learners):
-        content = content.label_by(users or names or tuple(index_by_label(assignment, "assignment") or ()))
+        content = content.label_by(known)
     if meaning is None and isinstance(content, Cells) and not is_edge_list(content, learners):
         table = make_square_matrix(content)
         rows = [[entry or 0.0 for entry in row] for row in table.rows]
@@ -176,7 +167,7 @@ def _read_network(
             graph = order_nodes(from_matrix(np.array(rows), learners, table.header))
             return _collect_weights(graph).to_dense().tolist(), graph.n, graph.names
 
-    graph = order_nodes(read_graph(content, learners, weighted=meaning != "ignore"))
+    graph = order_nodes(read_graph(content, learners, weighted=meaning != "ignore", names=known))
     weights = _collect_weights(graph)
     if meaning == "ignore":  # parallel edges have added up
         weights = weights._replace(weight=np.ones_like(weights.weight))

@@ -29,6 +29,8 @@ from typing import Any, Literal
 import numpy as np
 
 from bandits import checks
+from bandits.io.tables.labelled_numbers import read_rows
+from bandits.io.tables.matrices import is_matrix_file
 from bandits.network.adversary import Attack
 from bandits.network.schedule import ActiveLinks
 from bandits.numerics.streams import Streams
@@ -114,6 +116,11 @@ class Collaborative(Team):
                 f"message_delay, stored as delay, must be a whole number of rounds, got {delay!r:.60}. To delay "
                 "rewards, use multi_agent(of=bernoulli(...), delay=...)"
             )
+        file = parameters.get("means", ())
+        if is_matrix_file(file):
+            numbers = read_rows(file, "means")
+            numbers.require_values(file)
+            parameters = {**parameters, "means": numbers.to_pandas()}
         return resolve(align_parameters(cls, parameters, {"means": "- arm"}), default_size)
 
     @staticmethod

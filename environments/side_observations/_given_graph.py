@@ -6,7 +6,9 @@ import math
 import os
 import warnings
 from collections.abc import Collection, Mapping, Sequence, Sized
+from contextlib import suppress
 from dataclasses import replace
+from functools import cache, partial
 from itertools import chain
 from numbers import Real
 from typing import Any, Literal, get_args
@@ -79,13 +81,13 @@ def resolve(
     normalised = dict(parameters)
     if isinstance(name := normalised.get("graph"), str):
         normalised["graph"] = _ALIASES.get(name, name)
+    if is_matrix_file(normalised.get("means")):
+        normalised = _load_means(normalised)
     if normalised.get("graphs") is not None:
         return _resolve_graphs(normalised, meanings, for_layer, inner_labels)
     if normalised.get("edge_sd") is not None:
         _check_edge_sd(normalised)
 
-    if is_matrix_file(normalised.get("means")):
-        normalised["means"] = read_values(normalised["means"], "means")
     means = normalised.get("means")
     n_arms = len(means) if isinstance(means, Sized) else normalised.get("n_arms")
     if isinstance(means, str) or not (n_arms is None or _is_whole(n_arms)):
@@ -128,6 +130,23 @@ def resolve(
     if names is not None:
         normalised["arm_names"] = list(names)
     return normalised
+
+
+def _load_means(parameters: dict[str, Any]) -> dict[str, Any]:
+    """Replace a file of means by a list or a dict."""
+    means, labels = read_values(parameters["means"], "means", cache(partial(_list_node_names, parameters)))
+    if labels is None:
+        return parameters | {"means": means}
+    return parameters | {"means": means, LABELS: {"means": {ARM: labels}}}
+
+
+def _list_node_names(parameters: Mapping[str, Any]) -> Mapping[str, None]:
+    """Return the labels that the parameters other than ``means`` give the nodes, in order."""
+    others = {name: parameters.get(name) for name in ("graph", "graphs", "sigma", "arm_names")}
+    with warnings.catch_warnings(action="ignore"), suppress(ValueError, TypeError):  # `resolve` reports these
+        resolved = resolve(others | {"weights": "ignore", "self_loops": True})
+        return dict.fromkeys(resolved.get("arm_names") or make_number_labels(resolved.get("n_arms", 0)))
+    return {}
 
 
 def _resolve_graphs(

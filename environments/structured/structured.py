@@ -13,7 +13,7 @@ References:
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Sized
 from functools import partial
 from typing import Any
 
@@ -22,6 +22,7 @@ import numpy as np
 from bandits.fast_paths import has_user_methods, is_built_in, stands_for
 from bandits.feedback_graph import Revealed
 from bandits.interfaces import SupportsBegin, SupportsRejection, supports
+from bandits.labels.alignment import LABELS, has_labels
 from bandits.numerics.streams import Streams
 from bandits.problem_features import ARM_DESCRIPTIONS, Feature
 from bandits.protocol import Bound, Context, Environment, Feedback, FloatArray, IntArray, Traits, method
@@ -30,14 +31,14 @@ from bandits.simulation.cells.instances import SupportsDrawnGraphs
 from bandits.simulation.outcomes import find_outcomes, why_no_outcomes
 from bandits.simulation.plain.unbatched import check_environment
 from bandits.simulation.specs import Spec
-from bandits.structure import Structure
+from bandits.structure import FACT_AXES, Structure
 from bandits.theory.structured.constraints import MeanConstraints, add_constraint_table, uses_cvxpy
 
+from .._labels import align_parameters, find_arm_labels
 from ..contextual.linear import compute_max_norm
 from ..stochastic.bernoulli import Bernoulli
 from ..stochastic.gaussian import Gaussian
 from ._bounds import BatchBounds
-from ._facts import align_facts
 
 __all__ = ["Structured"]
 
@@ -132,7 +133,8 @@ class Structured:
     @classmethod
     def resolve(cls, parameters: Mapping[str, Any]) -> Mapping[str, Any]:
         """Put labelled facts into the order of the inner arms, and replace cvxpy constraints by their coefficients."""
-        parameters = align_facts(cls, parameters)
+        if "of" in parameters and (LABELS in parameters or _has_labelled_facts(parameters)):
+            parameters = align_parameters(cls, parameters, FACT_AXES, {"arm": find_arm_labels(parameters["of"])})
         if not uses_cvxpy(parameters.get("constraints")) or "of" not in parameters:
             return parameters
 
@@ -220,6 +222,11 @@ def _build_inner(of: Spec, streams: Streams) -> Environment:
             reason += ": use an environment such as gaussian, bernoulli or graph_feedback"
         raise ValueError(f"a structure {reason}")
     return inner
+
+
+def _has_labelled_facts(parameters: Mapping[str, Any]) -> bool:
+    """Return whether a fact has labels, or is a tree, whose nodes may be names."""
+    return isinstance(parameters.get("unimodal"), Sized) or any(has_labels(parameters.get(name)) for name in FACT_AXES)
 
 
 def _describe_features(features: FloatArray) -> Context:

@@ -65,7 +65,7 @@ def test_parquet_files_and_empty_cells_are_read_as_in_the_environment(bandits):
 
     for sigma in ("s.parquet", "sigma.csv"):
         result = bandits("bound", "--means", "means.parquet", "--sigma", sigma, "--json")
-        assert result.json == bandits(*BLIND, "--json").json
+        assert result.json.items() >= bandits(*BLIND, "--json").json.items()
 
     spec = environment("gaussian_side_observations", means=[1, 0.7, 0.5], sigma="sigma.csv")
     assert spec.build(Streams(0, 2)).bound().constants == pytest.approx([result.json["graves_lai"]])
@@ -239,3 +239,47 @@ def test_false_fact_is_named(bandits):
 
     assert result.code == 2
     assert "break lipschitz at arms 2 and 3" in result.err
+
+
+NAMED_FILES = {
+    "--means": "arm,mean\nw,0\nx,0.5\ny,1\nz,0.75\n",
+    "--sigma": "arm,sd\nz,2\nw,1\nx,3\ny,1\n",
+    "--positions": "z,4\nx,1\nw,0\ny,3\n",
+    "--features": "arm,f,g\ny,0,1\nw,1,0\nz,0,0.75\nx,0,0.5\n",
+    "--high": "z,y,x,w\n0.9,2,1,2\n",
+    "--constraints": "z,x,y,w,limit\n1,0,0,0,0.8\n",
+    "--tree": "from,to\ny,z\nz,x\nx,w\n",
+}
+
+
+@pytest.mark.parametrize(
+    ("option", "typed", "more"),
+    [
+        ("--sigma", "1,3,1,2", ()),
+        ("--positions", "0,1,3,4", ("--lipschitz", 0.5)),
+        ("--features", "1,0;0,0.5;0,1;0,0.75", ()),
+        ("--high", "2,1,2,0.9", ()),
+        ("--constraints", "0,0,0,1,0.8", ()),
+        ("--tree", "2,3;3,1;1,0", ()),
+        ("--tree", "y,z;z,x;x,w", ("--graph", "standard")),
+    ],
+)
+def test_named_files_are_matched_with_named_means(bandits, option, typed, more):
+    Path("means.csv").write_text(NAMED_FILES["--means"])
+    Path("other.csv").write_text(NAMED_FILES[option])
+    command = ("bound", "--means", "means.csv", "--sigma", 1, *more, "--json", option)
+
+    named = bandits(*command, "other.csv").json
+
+    assert named["arm_names"] == list("wxyz")
+    assert named["allocation"] == pytest.approx(bandits(*command, typed).json["allocation"])
+
+
+def test_labelled_noise_matrix_follows_the_means_and_other_names_are_refused(bandits):
+    Path("means.csv").write_text("a,1\nb,0.5\nc,0\n")
+    Path("sigma.csv").write_text(",c,a,b\nc,1,,\na,,1,\nb,,,3\n")
+    Path("places.csv").write_text("a,1\nb,2\nd,3\n")
+    command = ("bound", "--means", "means.csv", "--sigma", "sigma.csv")
+
+    assert bandits(*command, "--json").json["value"] == pytest.approx(2 * 9 / 0.5 + 2 / 1)
+    assert "--positions lacks 'c', and has 'd' instead" in bandits(*command, "--positions", "places.csv").err

@@ -8,33 +8,21 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from ...errors import warn_at_caller
 from ...labels.matching import are_whole, make_number_labels, to_label
-from ..tables.cells import convert_to_float, parse_numbers
-from ..tables.matrices import Cells, Line, is_word
+from ..tables.cells import GROUPED, is_word, normalise_number, quote_cell
+from ..tables.columns import MOST_CHOICES, find_near_duplicates
+from ..tables.margins import Line
+from ..tables.matrices import Cells
+from ..tables.number_files import parse_cell
+from .end_columns import check_first_columns, find_end_columns, is_link_heading, join_heading
 from .graph import Graph, Nodes, from_labelled_edges, to_weight
 
 Edge = tuple[str, str, float]
 
-_ENDPOINT_HEADERS = (
-    ("source", "target"),
-    ("from", "to"),
-    ("src", "dst"),
-    ("fromnodeid", "tonodeid"),
-    ("node1", "node2"),
-    ("id1", "id2"),
-)
-_NON_WEIGHT_HEADERS = ("", "id", "label", "key")  # columns of numbers that pandas, Gephi and networkx add
+_NON_WEIGHT_HEADERS = ("label", "key")  # columns of numbers that Gephi and networkx add
 _KONECT = re.compile(r"%\s*(sym|asym|bip)\b")
 _DIRECTION = re.compile(r"(?<!not )\b(un)?directed\b", re.IGNORECASE)
-
-
-def find_end_columns(header: Sequence[Any]) -> tuple[int, int] | None:
-    """Return the columns of source and target, if the header has one of the usual pairs of names."""
-    keys = [_normalise_header(name) for name in header]
-    for source, target in _ENDPOINT_HEADERS:
-        if source in keys and target in keys:
-            return keys.index(source), keys.index(target)
-    return None
 
 
 def read_edge_table(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
@@ -45,14 +33,24 @@ def read_edge_table(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
         nodes: The expected nodes.
         weighted: Whether to read weights. If not, further columns are not checked.
     """
-    source, target = find_end_columns(table.header or ()) or (0, 1)
     lines, node_labels = _split_off_size_row(table, nodes)
+    ends = find_end_columns(table.header or ())
+    others = [c for c, name in enumerate(table.header or ()) if join_heading(name) != "weight"]
+    if ends is None and len(others) == 2:
+        ends = others[0], others[1]
+    if ends is None:
+        check_first_columns(table, lines, weighted=weighted)
+    source, target = ends or (0, 1)
+    lines = _drop_thousands_points(table, lines, (source, target))
     sources = _read_labels(table.name, lines, source)
     targets = _read_labels(table.name, lines, target)
-    nodes.check_size(len({*sources, *targets}))  # before the slower work on a huge list
+    labels = dict.fromkeys([*sources, *targets])
+    nodes.check_size(len(labels))  # before the slower work on a huge list
+    if table.in_file and len(labels) <= MOST_CHOICES and (twins := find_near_duplicates(labels)):
+        warn_at_caller(f"{table.name} has {quote_cell(twins[0])} and {quote_cell(twins[1])}, which count as two nodes")
 
     column = _find_weight_column(table, (source, target), nodes) if weighted else None
-    weights = _read_weights(lines, column, in_file=table.in_file)
+    weights = _read_weights(table, lines, column, (source, target))
     edges, directed = _resolve_directions(table, list(zip(sources, targets, weights, strict=True)))
     return from_labelled_edges(edges, nodes, directed=directed, form="edges", node_labels=node_labels)
 
@@ -79,7 +77,8 @@ def read_konect(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
         sides = zip(lines, _read_labels(table.name, lines, 0), _read_labels(table.name, lines, 1), strict=True)
         lines = [(r, [f"left {left}", f"right {right}", *row[2:]]) for (r, row), left, right in sides]
 
-    graph = read_edge_table(table._replace(lines=lines, comments=()), nodes, weighted=weighted)
+    header = ["source", "target", "weight"]
+    graph = read_edge_table(table._replace(lines=lines, header=header, comments=()), nodes, weighted=weighted)
     graph = replace(graph, directed=kind == "asym")
     if kind == "bip":
         by_side = sorted(graph.labels, key=lambda label: (label[0], len(label), label))
@@ -94,13 +93,21 @@ def read_konect(table: Cells, nodes: Nodes, *, weighted: bool) -> Graph:
     return graph
 
 
-def _normalise_header(name: Any) -> str:
-    return re.sub(r"[\s_]", "", to_label(name)).lower()
-
-
 def _get_cell(row: Sequence[object], column: int, default: object = None) -> object:
     """Return a cell, or the default if the row is too short."""
     return row[column] if column < len(row) else default
+
+
+def _drop_thousands_points(table: Cells, lines: list[Line], ends: tuple[int, int]) -> list[Line]:
+    """Read the node 1.000 as a thousand where semicolons separate the columns, and other nodes have no point."""
+    nodes = {to_label(_get_cell(row, c)) for _, row in lines for c in ends} if table.separator == ";" else set()
+    grouped = {node for node in nodes if "." in node and GROUPED.fullmatch(node)}
+    if not grouped or grouped == nodes or not all(map(str.isdecimal, nodes - grouped)):
+        return lines
+    return [
+        (r, [cell.replace(".", "") if c in ends and cell in grouped else cell for c, cell in enumerate(row)])
+        for r, row in lines
+    ]
 
 
 def _read_labels(name: str, lines: Sequence[Line], column: int) -> list[str]:
@@ -113,10 +120,8 @@ def _read_labels(name: str, lines: Sequence[Line], column: int) -> list[str]:
             raise ValueError(f"{name}: row {row_number}, column {column + 1} is empty, expected a node")
         if cell.isdecimal():
             normalised[cell] = cell.lstrip("0") or "0"
-        elif "." in cell and to_weight(cell).is_integer():
-            normalised[cell] = to_label(float(cell))
         else:
-            normalised[cell] = cell
+            normalised[cell] = normalise_number(cell)
     return [normalised[cell] for cell in cells]
 
 
@@ -124,7 +129,7 @@ def _find_weight_column(table: Cells, ends: tuple[int, int], nodes: Nodes) -> in
     """Find the column of weights. Text columns are ignored; a numeric column with another name raises an error."""
     if table.header is None:
         return 2
-    keys = [_normalise_header(name) for name in table.header]
+    keys = [join_heading(name) for name in table.header]
     if "weight" in keys:
         return keys.index("weight")
     if keys == ["0", "1", "2"]:  # a frame without names
@@ -132,7 +137,8 @@ def _find_weight_column(table: Cells, ends: tuple[int, int], nodes: Nodes) -> in
 
     for c, key in enumerate(keys):
         cells = (to_label(row[c]) for _, row in table.lines if c < len(row))
-        if c not in ends and key not in _NON_WEIGHT_HEADERS and any(cell and not is_word(cell) for cell in cells):
+        is_identifier = key in _NON_WEIGHT_HEADERS or is_link_heading(table.header[c])
+        if c not in ends and not is_identifier and any(cell and not is_word(cell) for cell in cells):
             raise ValueError(
                 f"the edge list of the {nodes.graph} has the columns {', '.join(table.header)}. Name the weights "
                 "'weight', or keep only the two columns of nodes."
@@ -140,35 +146,41 @@ def _find_weight_column(table: Cells, ends: tuple[int, int], nodes: Nodes) -> in
     return None
 
 
-def _read_weights(lines: Sequence[Line], column: int | None, *, in_file: bool) -> list[float]:
+def _read_weights(table: Cells, lines: Sequence[Line], column: int | None, ends: tuple[int, int]) -> list[float]:
     """Read the weight of each edge: NaN for an empty cell, unless all are empty. In lists, a pair has the weight 1."""
     if column is None:
         return [1.0] * len(lines)
-    default_weight = None if in_file else 1.0
+    default_weight = None if table.in_file else 1.0
     cells = [_get_cell(row, column, default_weight) for _, row in lines]
     if all(cell is None or cell == "" for cell in cells):
         return [1.0] * len(lines)
-    return [_parse_weight_cell(cell) for cell in cells]
+
+    others = (cell for _, row in lines for c, cell in enumerate(row) if c not in ends and _is_number_with_mark(cell))
+    decimal = table.find_decimal_mark(cells) or table.find_decimal_mark(others)
+    return [_parse_weight(cell, table.name, r, decimal) for (r, _), cell in zip(lines, cells, strict=True)]
 
 
-def _parse_weight_cell(cell: Any) -> float:
+def _is_number_with_mark(cell: object) -> bool:
+    return isinstance(cell, str) and bool(re.fullmatch(r"[-+]?[\d.]*\d[.,]\d+", cell))
+
+
+def _parse_weight(cell: Any, name: str, row: int, decimal: str | None) -> float:
+    """Return a weight, or NaN if the cell is no number. An ambiguous number raises an error."""
     if isinstance(cell, Mapping):  # the attributes of an edge of networkx
         return to_weight(cell.get("weight", 1.0))
-    if isinstance(cell, str) and "," in cell:  # a decimal comma
-        number = (parse_numbers([cell]) or {}).get(cell)
-        if number is not None and not number.unclear:
-            return convert_to_float(number, ".")
-    if isinstance(cell, str) and cell.strip().lower() in ("true", "false"):
+    if not isinstance(cell, str) or is_word(cell.strip()) or not cell.strip():
+        return to_weight(cell)
+    if cell.strip().lower() in ("true", "false"):
         return float(cell.strip().lower() == "true")
-    return to_weight(cell)
+    return to_weight(parse_cell(cell, f"{name}: row {row}", "a weight is a number", decimal))
 
 
 def _resolve_directions(table: Cells, edges: list[Edge]) -> tuple[list[Edge], bool | None]:
     """Return the edges, and whether Gephi's column Type or a comment says that the graph is directed."""
-    keys = [_normalise_header(name) for name in table.header or ()]
+    keys = [join_heading(name) for name in table.header or ()]
     if "type" in keys:
         column = keys.index("type")
-        kinds = [_normalise_header(_get_cell(row, column)) for _, row in table.lines]
+        kinds = [join_heading(_get_cell(row, column)) for _, row in table.lines]
         if "directed" in kinds:
             mutual = [edge for edge, kind in zip(edges, kinds, strict=True) if kind in ("undirected", "mutual")]
             return edges + [(j, i, weight) for i, j, weight in mutual if i != j], True

@@ -66,6 +66,16 @@ def values_in_order(values: Mapping[str, Any], labels: Sequence[str], parameter:
     return [values[label] for label in labels]
 
 
+def restore_zeros(graph: Graph, names: Sequence[str]) -> Graph:
+    """Give the numbered nodes of an edge list the leading zeros of their names, which the reader has dropped."""
+    padded = {name.lstrip("0") or "0": name for name in names if name.isdecimal() and name.startswith("0")}
+    for name in names:
+        padded.pop(name, None)
+    if graph.form != "edges" or not padded:
+        return graph
+    return replace(graph, names=tuple(padded.get(label, label) for label in graph.labels))
+
+
 def match_nodes(graph: Graph, nodes: Nodes, names: Sequence[str] | None, parameter: str, values: Any) -> Graph:
     """Return the graph on the nodes that the other parameters ask for.
 

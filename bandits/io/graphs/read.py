@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import math
 import os
+import warnings
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import Any
@@ -16,12 +17,15 @@ import numpy as np
 from ...errors import in_one_line
 from ...labels.alignment import is_graph_object
 from ...labels.matching import to_label
+from ..tables.cells import is_word
 from ..tables.files import is_file
-from ..tables.matrices import Cells, extract_cells, is_text, is_word, make_square_matrix
+from ..tables.matrices import Cells, extract_cells, is_text, make_square_matrix
 from .archives import check_edges, read_graph_bytes
-from .edge_lists import find_end_columns, is_konect, parse_size_row, read_edge_table, read_konect
+from .edge_lists import is_konect, parse_size_row, read_edge_table, read_konect
+from .end_columns import drop_link_numbers, find_end_columns
 from .formats import from_networkx, parse_graph
 from .graph import Graph, Nodes, TooManyNodes, from_matrix
+from .names import restore_zeros
 from .table_files import check_row_widths, has_named_ends, parse_table, split_off_header
 
 Rows = Sequence[Sequence[float | None]]
@@ -44,7 +48,7 @@ def read_graph(source: Any, nodes: Nodes, *, weighted: bool = True, names: Seque
         source: A path, a networkx graph, a dense or sparse array, a data frame, lists, or the result of `load`.
         nodes: The expected nodes, whose number tells a small matrix from an edge list.
         weighted: Whether weights count. If not, any value is accepted and becomes 1.
-        names: The names that the nodes may have, by which a matrix with only its rows labelled is recognised.
+        names: The names that the nodes may have, such as 007, or the labels of only the rows of a matrix.
 
     Raises:
         ValueError: The source is not a graph, is too large, has an invalid weight, or is ambiguous.
@@ -52,10 +56,13 @@ def read_graph(source: Any, nodes: Nodes, *, weighted: bool = True, names: Seque
     graph = source if isinstance(source, Graph | Cells) else load(source, nodes, weighted=weighted)
     if isinstance(graph, Cells):
         graph = _convert_table(graph, nodes, weighted=weighted, names=names)
+        graph = restore_zeros(graph, names)
 
     if not weighted and (graph.form != "matrix" or np.isfinite(graph.weights).all()):
         return replace(graph, weights=np.ones(len(graph.ends)))
-    for edge in np.flatnonzero(~np.isfinite(graph.weights) | (graph.weights < 0)):
+    invalid = np.flatnonzero(~np.isfinite(graph.weights) | (graph.weights < 0))
+    if invalid.size:
+        edge = invalid[0]
         weight = graph.weights[edge]
         fault = "a weight that is empty or no number" if math.isnan(weight) else f"the weight {weight:g}"
         raise ValueError(
@@ -75,7 +82,7 @@ def load(source: Any, nodes: Nodes, *, weighted: bool = True) -> Graph | Cells:
         shape = getattr(source, "shape", ())
         if shape and shape[1:] == shape[:1]:
             nodes.check_size(shape[0])
-        return extract_cells(source, nodes.graph)
+        return drop_link_numbers(extract_cells(source, nodes.graph))
 
     path = os.fspath(source)
     try:
@@ -94,7 +101,7 @@ def load(source: Any, nodes: Nodes, *, weighted: bool = True) -> Graph | Cells:
 
     table = split_off_header(table, nodes)
     check_row_widths(table, nodes, weighted=weighted)
-    return table
+    return drop_link_numbers(table)
 
 
 def is_edge_list(table: Cells, nodes: Nodes) -> bool:
@@ -118,7 +125,9 @@ def _check_sample(content: bytes, path: str, nodes: Nodes) -> None:
     lines = content.split(b"\n")
     sample = b"\n".join(lines[:_HEAD_LINES] + lines[_HEAD_LINES :: n_lines // _SAMPLE_LINES])
     try:
-        _convert_table(split_off_header(parse_table(sample, path), nodes), nodes, weighted=False)
+        with warnings.catch_warnings(action="ignore"):  # the whole file gives the same warnings
+            table = drop_link_numbers(split_off_header(parse_table(sample, path), nodes))
+            _convert_table(table, nodes, weighted=False)
     except TooManyNodes:
         raise
     except ValueError:

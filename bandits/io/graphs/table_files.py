@@ -1,4 +1,8 @@
-"""Split a tabular graph file into comments, a header and rows."""
+"""Split a tabular graph file into comments, a header and rows.
+
+The reader of tables finds the encoding, the separator, titles, totals and the decimal mark. Each rule here is for a
+file that it would misread, and shows three lines of such a file.
+"""
 
 from __future__ import annotations
 
@@ -10,58 +14,95 @@ from typing import Any
 
 from ...labels.matching import are_whole, to_label
 from ...text.wording import count
-from ..tables.matrices import Cells, Line, is_text, is_word, read_file_cells, split_labels_off
+from ..tables.cells import is_word
+from ..tables.margins import Line, drop_margins
+from ..tables.matrices import Cells, is_text, read_file_cells, split_labels_off
 from ..tables.text_encodings import recode_to_utf8
 from .archives import check_edges
-from .edge_lists import find_end_columns, is_konect, parse_networkx_lines, parse_size_row
+from .edge_lists import is_konect, parse_networkx_lines, parse_size_row
+from .end_columns import find_end_columns
 from .graph import Nodes
 
 _COMMENT = re.compile(rb"^[ \t]*[#%][^\r\n]*", re.MULTILINE)
 _COMMENT_AMONG_HASHTAGS = re.compile(rb"^[ \t]*(?:%|#(?!\w))[^\r\n]*", re.MULTILINE)
-_HASHTAG = re.compile(rb"[,;\t]#\w")  # as the target of an edge
-_NETWORKX_EDGE = re.compile(rb"\s*\S+ \S+ \{")  # 0 1 {'weight': 2}
+_HASHTAG = re.compile(rb"[,;\t]#\w")
+_NETWORKX_EDGE = re.compile(rb"\s*\S+ \S+ \{")
 _NUMBERS_AND_BLANKS = re.compile(rb"[-+.\deE\s]*")
 _TITLE_ROWS = 10  # the header is searched for in this many rows
 _SAMPLE_ROWS = 1000  # rows that decide on the form of a file
 
 
 def parse_table(content: bytes, path: str) -> Cells:
-    """Parse an unpacked file into rows and comments."""
+    """Parse an unpacked file into rows and comments.
+
+    Two formats fix their separator, which the detection would miss::
+
+        0 1 {'weight': 2, 'since': 1999}        % sym unweighted
+        1 2 {'weight': 5, 'since': 2004}        1 2
+        2 3 {'weight': 1, 'since': 2010}        2<tab>4
+    """
     if not is_text(content):
         return read_file_cells(content, path)
 
     check_edges(content.count(b"\n"))
-    content = recode_to_utf8(content)[0]
-    comment = _COMMENT_AMONG_HASHTAGS if _HASHTAG.search(content) else _COMMENT
-    comments = [line.decode().strip() for line in comment.findall(content)]
-    content = comment.sub(b"", content)  # empty lines stay, so that messages have the right row numbers
-
+    content, comments = _split_off_comments(recode_to_utf8(content)[0])
     if _NETWORKX_EDGE.match(content):
         return parse_networkx_lines(content.decode().splitlines(), comments, path)
-    if is_konect(comments):  # KONECT fixes the separator, so a damaged line cannot mislead the detection
+    if is_konect(comments):
         return Cells(path, _split_lines(content.decode().splitlines(), None), in_file=True, comments=comments)
-    if _NUMBERS_AND_BLANKS.fullmatch(content) and re.search(rb"\d +\d|\d \r?\n", content):  # spaces, and maybe tabs
-        content = content.replace(b"\t", b" ")
+
+    content = _unify_blanks(content)
     table = read_file_cells(content, path, skip_comments=False)
-    return table._replace(lines=_correct_separator(table.lines, content.decode()), comments=comments)
+    return _correct_separator(table, content.decode())._replace(comments=comments)
 
 
-def _correct_separator(lines: list[Line], text: str) -> list[Line]:
+def _split_off_comments(content: bytes) -> tuple[bytes, list[str]]:
+    """Empty the comment lines, so that the others keep their numbers.
+
+    Where a target is a hashtag, a line that begins with one is an edge::
+
+        # tags that occur together
+        #ai,#ml
+        #ml,#stats
+    """
+    comment = _COMMENT_AMONG_HASHTAGS if _HASHTAG.search(content) else _COMMENT
+    return comment.sub(b"", content), [line.decode().strip() for line in comment.findall(content)]
+
+
+def _unify_blanks(content: bytes) -> bytes:
+    """Replace tabs by spaces in a file of numbers.
+
+    A table has one separator, but this file has both::
+
+        1<tab>2
+        2 3
+        3<tab>4
+    """
+    has_spaces = _NUMBERS_AND_BLANKS.fullmatch(content) and re.search(rb"\d +\d|\d \r?\n", content)
+    return content.replace(b"\t", b" ") if has_spaces else content
+
+
+def _correct_separator(table: Cells, text: str) -> Cells:
     """Split a text anew if another separator gives a better edge list.
 
-    The detection for tables is misled by commas in the names of nodes, and by a line with one cell.
+    The detection for tables is misled by commas in the names of nodes, and by a line with one cell::
+
+        0,0 0,1        4
+        0,1 1,1        0 1
+        1,1 1,0        1 2
     """
-    if '"' in text or any(find_end_columns(row) for _, row in lines[:_TITLE_ROWS]):
-        return lines
+    lines = table.lines
+    if '"' in text or not lines or any(find_end_columns(row) for _, row in lines[:_TITLE_ROWS]):
+        return table
 
     texts = text.splitlines()
     for separator in ("\t", ";", "|", None):
-        sample = _split_lines(texts[: lines[:_SAMPLE_ROWS][-1][0]], separator) if lines else []
+        sample = _split_lines(texts[: lines[:_SAMPLE_ROWS][-1][0]], separator)
         if _rate_as_edges(sample) > _rate_as_edges(lines[:_SAMPLE_ROWS]):
-            return _split_lines(texts, separator)
+            return table._replace(lines=_split_lines(texts, separator), separator=separator or " ")
         if sample and all(len(row) > 1 for _, row in sample):  # blanks may then be part of the cells
             break
-    return lines
+    return table
 
 
 def _split_lines(texts: Sequence[str], separator: str | None) -> list[Line]:
@@ -78,7 +119,13 @@ def _rate_as_edges(lines: Sequence[Line]) -> tuple[bool, bool]:
 
 
 def split_off_header(table: Cells, nodes: Nodes) -> Cells:
-    """Take the header and the index, if any, from the rows of a file.
+    """Take the header and the index, if any, from the rows of a file, and drop titles, totals and notes.
+
+    A row that names the ends is the header, even below a title that is as wide as the table::
+
+        Our club, May
+        from,to
+        ann,bob
 
     Raises:
         ValueError: A first row of names may be the header or an edge.
@@ -86,20 +133,33 @@ def split_off_header(table: Cells, nodes: Nodes) -> Cells:
     if not table.in_file or is_konect(table.comments):
         return table
 
-    table = _drop_count_row(table, nodes)
-    nonempty_lines = [(r, row) for r, row in table.lines if any(map(to_label, row))]
-    for k, (_, row) in enumerate(nonempty_lines[:_TITLE_ROWS]):
-        if find_end_columns(row) is not None:
-            return table._replace(lines=nonempty_lines[k + 1 :], header=[to_label(cell) for cell in row])
-    if not has_named_ends(nonempty_lines[1:] or nonempty_lines):
-        return split_labels_off(table, nodes.n)
+    named = [k for k, (_, row) in enumerate(table.lines[:_TITLE_ROWS]) if find_end_columns(row)]
+    lines = drop_margins(table.lines[named[0] if named else 0 :], table.name)
+    table = _drop_count_row(table._replace(lines=lines), nodes)
+    filled = [(r, row) for r, row in table.lines if any(map(to_label, row))]
+    if named:
+        header = filled[0][1]
+        return table._replace(lines=[line for line in filled if line[1] != header], header=[*map(to_label, header)])
+    if has_named_ends(filled[1:] or filled):
+        return _split_off_header_of_names(table._replace(lines=filled))
+    return split_labels_off(table, nodes.n)
 
-    (_, first_row), *later_lines = nonempty_lines
+
+def _split_off_header_of_names(table: Cells) -> Cells:
+    """Decide whether the first row of edges between names is a header. A table's first row of words always is.
+
+    It is an edge if its names come again, a header above weights, and else ambiguous::
+
+        ann,bob        who,whom,weight        who,whom
+        bob,cy         ann,bob,2              ann,bob
+        cy,dee         bob,cy,3               bob,cy
+    """
+    (_, first_row), *later_lines = table.lines
     header = [to_label(cell) for cell in first_row]
     endpoints = {to_label(cell) for _, row in later_lines for cell in row[:2]}
     if not later_lines or endpoints & set(header[:2]) or any(map(_is_number, header)):
-        return table._replace(lines=nonempty_lines)
-    if any(_is_number(cell) for _, row in later_lines for cell in row[2:3]):  # weights below a word
+        return table
+    if any(_is_number(cell) for _, row in later_lines for cell in row[2:3]):
         return table._replace(lines=later_lines, header=header)
     raise ValueError(
         f"{table.name}: the first row ({', '.join(header)}) may be a header or an edge. Name the columns source and "
@@ -108,7 +168,14 @@ def split_off_header(table: Cells, nodes: Nodes) -> Cells:
 
 
 def _drop_count_row(table: Cells, nodes: Nodes) -> Cells:
-    """Drop a first row that counts the edges or the nodes. A count that may add isolated, numbered nodes stays."""
+    """Drop a first row that counts the edges or the nodes. A count that may add isolated, numbered nodes stays.
+
+    The count stands above a matrix, above edges between names, or above numbered edges::
+
+        3            3 2          2
+        0 1 0        ann bob      10 20
+        1 0 1        bob cy       20 30
+    """
     if len(table.lines) < 2:
         return table
     (_, first_row), *edges = table.lines
@@ -116,23 +183,36 @@ def _drop_count_row(table: Cells, nodes: Nodes) -> Cells:
     if len(counts) > 2 or not are_whole(counts) or len(edges[0][1]) < 2:
         return table
 
+    without_count = table._replace(lines=edges)
     n_edges = str(len(edges))
     n_nodes = str(len({to_label(cell) for _, row in edges for cell in row[:2]}))
-    if counts == [n_edges] and table._replace(lines=edges).is_square and n_nodes != n_edges:
-        is_count = True  # above an adjacency matrix
-    elif parse_size_row(table, nodes) is None:
+    counts_only_rows = counts == [n_edges] and n_edges != n_nodes
+    if counts_only_rows and without_count.is_square:
+        return without_count
+    if parse_size_row(table, nodes) is None:
         is_count = counts in ([n_nodes], [n_edges]) or (counts == [n_nodes, n_edges] and has_named_ends(edges))
-    elif is_count := nodes.n is None and counts == [n_edges] != [n_nodes]:
-        warnings.warn(
-            f"{table.name}: took the first row ({n_edges}) for the number of edges. If it counts the nodes, pass "
-            f"n_{nodes.word}s={n_edges}; if not, begin it with #.",
-            stacklevel=2,
-        )
-    return table._replace(lines=edges) if is_count else table
+        return without_count if is_count else table
+    if not counts_only_rows or nodes.n is not None:
+        return table
+
+    # A first row "5" above five edges on four nodes counts the edges, or adds an isolated node.
+    warnings.warn(
+        f"{table.name}: took the first row ({n_edges}) for the number of edges. If it counts the nodes, pass "
+        f"n_{nodes.word}s={n_edges}; if not, begin it with #.",
+        stacklevel=2,
+    )
+    return without_count
 
 
 def check_row_widths(table: Cells, nodes: Nodes, *, weighted: bool) -> None:
-    """Refuse an edge list with a stray cell, or a row of one cell. Without weights, further cells are free."""
+    """Refuse an edge list with a stray cell, or a row of one cell. Without weights, further cells are free.
+
+    A table would give the next column a word of this name::
+
+        Boston Albany
+        Albany New York
+        Boston Salem
+    """
     lines = table.lines if parse_size_row(table, nodes) is None else table.lines[1:]
     if not table.in_file or not lines or is_konect(table.comments):
         return
@@ -151,7 +231,14 @@ def check_row_widths(table: Cells, nodes: Nodes, *, weighted: bool) -> None:
 
 
 def has_named_ends(lines: Sequence[Line]) -> bool:
-    """Return whether the first two columns both contain words. A matrix has words in its first column at most."""
+    """Return whether the first two columns both contain words. A matrix has words in its first column at most.
+
+    So the left file is an edge list, although it is as square as the right one::
+
+        a,b,1        ,a,b
+        b,c,2        a,0,1
+        c,a,3        b,1,0
+    """
     pairs = [row[:2] for _, row in lines[:_SAMPLE_ROWS] if len(row) > 1]
     return all(any(is_word(to_label(pair[c])) for pair in pairs) for c in (0, 1))
 

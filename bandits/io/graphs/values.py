@@ -3,41 +3,36 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Callable, Collection
 
-from ...labels.matching import to_label, to_names
-from ..tables.matrices import read_cells, read_matrix
-from ..tables.number_files import parse_cell
+from ...labels.matching import Labels, to_names, warn_of_positions
+from ..tables.labelled_numbers import read_column
 
 
-def read_values(file: str | os.PathLike[str], parameter: str) -> list[float] | dict[str, float]:
-    """Read one row or column of numbers as a list, or two columns, node and number, as a dict.
+def read_values(
+    file: str | os.PathLike[str], parameter: str, list_nodes: Callable[[], Collection[str]] = tuple
+) -> tuple[list[float] | dict[str, float], Labels | None]:
+    """Read numbers as a list, or as a dict if the file names the nodes.
+
+    Args:
+        file: The file.
+        parameter: What the numbers are, such as "means".
+        list_nodes: Returns the names that other parameters give the nodes. Called only where the file leaves a doubt.
+
+    Returns:
+        The numbers, and the labels of a list: a saved index 0, 1, 2, ..., or a header that names no node.
 
     Raises:
         ValueError: The file has another shape, a cell is no number, or a node has two rows.
     """
-    table = read_cells(file, parameter)
-    rows = [row for _, row in table.lines]
-    if table.row_labels is not None and to_names(table.row_labels) and all(len(row) == 1 for row in rows):
-        rows = [[label, *row] for label, row in zip(table.row_labels, rows, strict=True)]
-    if len(rows) == 1 or all(len(row) == 1 for row in rows):
-        values = [value for row in read_matrix(file, parameter).rows for value in row]
-        if None in values:
-            raise ValueError(f"{file}: number {values.index(None) + 1} is empty, expected one for each node")
-        return [value for value in values if value is not None]
-
-    by_node: dict[str, float] = {}
-    for (row_number, _), row in zip(table.lines, rows, strict=True):
-        if row_number == 1 and not to_label(row[0]):  # the header of a Series without names
-            continue
-        if len(row) != 2:
-            raise ValueError(
-                f"{file}: row {row_number} has {len(row)} cells, expected a node and its entry of {parameter}"
-            )
-        node = to_label(row[0])
-        value = parse_cell(row[1], f"{file}: row {row_number}", "a row has a node and its number")
-        if value is None or node in by_node:
-            raise ValueError(
-                f"{file}: row {row_number} is empty or repeats '{node}', expected one number for each node"
-            )
-        by_node[node] = value
-    return by_node
+    column = read_column(file, parameter, is_name=lambda name: name in list_nodes())
+    values = column.require_values(file)
+    labels = column.labels
+    if labels is None or (column.is_index and to_names(labels) is None):
+        return values, labels
+    if column.is_row and set(labels).isdisjoint(list_nodes()):  # such as mu1, mu2, ...
+        nodes = tuple(list_nodes())
+        if to_names(nodes) and len(nodes) == len(labels):
+            warn_of_positions(labels, nodes, parameter, "the nodes")
+        return values, labels
+    return dict(zip(labels, values, strict=True)), None

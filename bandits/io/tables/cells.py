@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
+from ...labels.matching import to_label
 from ...text.wording import escape_controls
 
 # Spellings of a missing number. In a text column these are ordinary words: an arm may be called None.
@@ -28,6 +29,7 @@ NUMBER = re.compile(
     re.VERBOSE,
 )
 DECIMAL = r"[-+]?(?:\d++(?:\.\d*+)?|\.\d++)(?:[eE][-+]?\d++)?"  # a number as programs write it
+_PLAIN = re.compile(DECIMAL)
 MAX_NUMBER_LENGTH = 400  # characters; written out, the largest float has 309 digits
 MAX_QUOTED_LENGTH = 60  # characters of a cell in a message
 AMBIGUOUS = re.compile(r"[1-9]\d{0,2}[.,]\d{3}")
@@ -58,6 +60,23 @@ class Number(NamedTuple):
 def is_missing(cell: object) -> bool:
     """Return whether a cell of a numeric column denotes a missing value."""
     return cell is None or cell != cell or (isinstance(cell, str) and cell.strip().lower() in MISSING)
+
+
+def is_word(label: str) -> bool:
+    """Return whether a cell's text is neither empty, nor a number, nor true or false."""
+    try:
+        float(label)
+    except ValueError:
+        return label.lower() not in ("", "true", "false") and not parse_numbers([label])
+    return False
+
+
+def normalise_number(cell: object) -> str:
+    """Return a cell as a label. A whole number loses the decimals that ``numpy.savetxt`` and spreadsheets add."""
+    label = to_label(cell)
+    if "." in label and re.fullmatch(DECIMAL, label) and float(label).is_integer():
+        return to_label(float(label))
+    return label
 
 
 def quote_cell(cell: object) -> str:
@@ -91,6 +110,37 @@ def parse_numbers(cells: Iterable[str]) -> dict[str, Number] | None:
     if len(units - {"", "%"}) > 1 or len(marks - {None}) > 1 or len(currencies) > 1:
         return None
     return numbers
+
+
+def find_decimal_mark(cells: Iterable[object], separator: str) -> str | None:
+    """Return the decimal mark for the ambiguous numbers among some cells, such as 1.200; None if the user must say.
+
+    As in a table, the other cells decide, and else the separator of the columns. Beside semicolons, both marks are
+    usual.
+
+    Raises:
+        ValueError: The numbers differ in their unit, such as 980 and 1.2 k.
+    """
+    texts = {cell.strip() for cell in cells if isinstance(cell, str)}
+    formatted = [text for text in texts if not _PLAIN.fullmatch(text)]
+    numbers = {text: number for text in formatted if (number := _parse_number(text))}
+    _check_units(numbers, has_plain=len(formatted) < len(texts))
+
+    marks = {number.decimal for number in numbers.values()} - {None}
+    if any("." in text and _PLAIN.fullmatch(text) and not AMBIGUOUS.fullmatch(text.lstrip("+-")) for text in texts):
+        marks.add(".")
+    if marks:
+        return marks.pop() if len(marks) == 1 else None
+    has_unclear_comma = any(number.unclear and "," in number.digits for number in numbers.values())
+    return None if separator == ";" or has_unclear_comma else "."
+
+
+def _check_units(numbers: Mapping[str, Number], *, has_plain: bool) -> None:
+    examples = {number.unit: text for text, number in sorted(numbers.items()) if number.unit not in ("", "%")}
+    is_partly_scaled = has_plain and any(unit.lower() in FACTORS for unit in examples)
+    if len(examples) > 1 or is_partly_scaled:
+        found = " and ".join(map(quote_cell, [*examples.values()][:2]))
+        raise ValueError(f"its numbers have different units, as in {found}: write all in one unit")
 
 
 def convert_to_float(number: Number, decimal: str) -> float:

@@ -176,7 +176,7 @@ def _parse_column(column: pd.Series) -> tuple[pd.Series, _NumericTexts | None, t
     if parsed is None or not (parsed or non_texts) or any(not isinstance(cell, int | float) for cell in non_texts):
         if len(words) > MOST_CHOICES:
             return column, None, None
-        return column, None, _find_near_duplicates(words[is_text].dropna())
+        return column, None, find_near_duplicates(words[is_text].dropna())
     return column, _NumericTexts(codes, words, plain, parsed), None
 
 
@@ -190,7 +190,7 @@ def _pick_examples(plain: pd.Series) -> Iterator[str]:
         plain = plain[~matches]
 
 
-def _find_near_duplicates(words: Iterable[str]) -> tuple[str, str] | None:
+def find_near_duplicates(words: Iterable[str]) -> tuple[str, str] | None:
     """Find two words that differ only in letter case, character width, spaces or a final point."""
     seen: dict[str, str] = {}
     for word in words:

@@ -26,7 +26,7 @@ from .logs import is_log, is_npz, read_feedback_arrays, tabulate_log
 from .size import check_size
 from .sparse_columns import SparseColumn
 from .table import Schema
-from .text import detect_layout, parse_text, read_text_rows
+from .text import detect_layout, parse_text, split_text_rows
 from .text_encodings import recode_to_utf8
 from .workbooks import ZIP, Sheet, is_workbook, read_workbook
 
@@ -130,21 +130,23 @@ def read_headers(content: bytes, *, former: bool) -> list[list[str]]:
     return [detect_layout(content, former=former).head.names]
 
 
-def read_raw_rows(content: bytes) -> list[tuple[int, list[Any]]]:
-    """Return the row number and the cells of each row that is not blank.
+def split_raw_rows(content: bytes) -> tuple[list[tuple[int, list[Any]]], str]:
+    """Return the row number and the cells of each row that is not blank, and the separator of a text file.
 
     Unlike `read_raw_table`, this function looks for no names, titles or totals: in a matrix, every row is data.
     """
     content = decompress(content)
     if is_workbook(content):
-        frame = next((sheet.cells for sheet in read_workbook(content)[0].values() if len(sheet.cells)), None)
+        sheets = read_workbook(content)[0]
+        names = [*find_sheet_tables(sheets), *sheets]  # a sheet of notes may come first
+        frame = next((sheets[name].cells for name in names if len(sheets[name].cells)), None)
     elif (frame := _read_columnar(content)) is None:
-        return read_text_rows(recode_to_utf8(content)[0])
+        return split_text_rows(recode_to_utf8(content)[0])
     if frame is None:
-        return []
+        return [], ""
 
     rows = frame.astype(object).where(frame.notna(), None).to_numpy().tolist()
-    return [(r, row) for r, row in enumerate(rows, start=1) if row]
+    return [(r, row) for r, row in enumerate(rows, start=1) if row], ""
 
 
 def _read_npy(content: bytes) -> RawTable:

@@ -38,12 +38,14 @@ class Head:
         first: Number of the first row of data.
         named: Whether a row has the names; otherwise the names are the column numbers.
         remarks: Which rows were left out.
+        top: Number of the table's first row, which has the names if there are any.
     """
 
     names: list[str]
     first: int
     named: bool = True
     remarks: tuple[str, ...] = ()
+    top: int = 0
 
 
 def is_empty(cell: object) -> bool:
@@ -87,7 +89,7 @@ def find_header(rows: Sequence[Row], *, former: bool = False) -> Head | None:
         role = "data, not as names" if is_data else "the names of the columns"
         remarks.append(f"read the first line, {_format_row(rows[top])}, as {role}")
     if is_data:
-        return Head([str(c + 1) for c in range(width)], top, False, tuple(remarks))
+        return Head([str(c + 1) for c in range(width)], top, False, tuple(remarks), top)
 
     first_data_row = top + 1
     if len(rows_below) > 1 and (_are_units(rows_below[0], rows_below[1:]) or all(map(is_missing, rows_below[0]))):
@@ -95,7 +97,7 @@ def find_header(rows: Sequence[Row], *, former: bool = False) -> Head | None:
         first_data_row = nonempty_rows[n_above + 1] + 1
     names = ["" if is_empty(cell) else " ".join(str(cell).split()) for cell in rows[top]]
     names[0] = names[0].removeprefix("# ")  # NumPy writes the header as a comment
-    return Head(names, first_data_row, remarks=tuple(remarks))
+    return Head(names, first_data_row, remarks=tuple(remarks), top=top)
 
 
 def make_names_unique(names: Sequence[str]) -> list[str]:
@@ -110,6 +112,11 @@ def make_names_unique(names: Sequence[str]) -> list[str]:
             candidate = f"{name}.{repeats[name]}"
         unique_names[candidate] = None
     return list(unique_names)
+
+
+def is_total(label: str) -> bool:
+    """Return whether the first cell of a row announces totals."""
+    return label.strip(" :").casefold() in TOTALS
 
 
 def drop_footer(frame: pd.DataFrame) -> tuple[pd.DataFrame, list[str]]:
@@ -128,7 +135,7 @@ def find_data_rows(frame: pd.DataFrame) -> tuple[Any, list[str]]:
         if cells:
             first = str(cells[0]).strip()
             is_note = len(cells) == 1 and filled.any().sum() > 2
-            if not is_note and first.strip(" :").casefold() not in TOTALS:
+            if not is_note and not is_total(first):
                 break
             remarks.append(f"left out the line '{shorten_text(first, 60)}'")
         rows[r] = False

@@ -14,17 +14,18 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 
 from ...errors import in_one_line
-from .cells import parse_numbers
+from ...labels.matching import to_label
+from .cells import find_decimal_mark, is_missing, is_word
 from .files import content_of
-from .formats import _read_columnar, decompress, read_raw_rows
+from .formats import _read_columnar, decompress, split_raw_rows
 from .frames import convert_to_pandas, is_frame
+from .layout import is_total
+from .margins import Line, drop_margins, summarises
 from .number_files import ENDINGS, parse_cell
 from .workbooks import is_workbook
 
 if TYPE_CHECKING:
     import pandas as pd
-
-Line = tuple[int, list[Any]]  # the number of a row, for messages, and its cells
 
 _NUMPY = b"\x93NUMPY"
 
@@ -47,6 +48,8 @@ class Cells(NamedTuple):
         in_file: Whether the source is text or a spreadsheet, whose labels are in ``lines`` until `split_labels_off`.
         named_axes: Whether the row axis and the column axis have names, as from ``pandas.crosstab``.
         comments: The comment lines of the file.
+        separator: The separator of the columns of a text file.
+        column_numbers: The number of each column in the file, for messages, if columns were left out.
     """
 
     name: str
@@ -56,6 +59,8 @@ class Cells(NamedTuple):
     in_file: bool = False
     named_axes: bool = False
     comments: Sequence[str] = ()
+    separator: str = ""
+    column_numbers: Sequence[int] = ()
 
     @property
     def is_square(self) -> bool:
@@ -88,6 +93,13 @@ class Cells(NamedTuple):
         shared = set(self.row_labels or ()) & set(self.header or ())
         return bool(shared) or not self.is_square
 
+    def find_decimal_mark(self, cells: Iterable[object]) -> str | None:
+        """Return the decimal mark that these cells of the table show: see `cells.find_decimal_mark`."""
+        try:
+            return find_decimal_mark(cells, self.separator)
+        except ValueError as error:
+            raise ValueError(f"{self.name}: {error}") from error
+
     def label_by(self, names: Sequence[str]) -> Cells:
         """Label the columns of a square table like its rows, if only the rows have these names of the nodes."""
         rows = self.row_labels or ()
@@ -119,13 +131,20 @@ def read_cells(source: Any, name: str, size: int | None = None) -> Cells:
     """Read the cells and labels of a table; the arguments are those of `read_matrix`."""
     if not isinstance(source, str | os.PathLike):
         return extract_cells(source, name)
+    table = read_unsplit_cells(source)
+    if not table.in_file:
+        return table
+    return split_labels_off(table._replace(lines=drop_margins(table.lines, table.name)), size)
+
+
+def read_unsplit_cells(source: str | os.PathLike[str]) -> Cells:
+    """Read the cells of a file. In text and spreadsheets, titles and labels are still among the rows."""
     file = os.fspath(source)
     content = content_of(file)
     try:
-        table = read_file_cells(decompress(content), file)
+        return read_file_cells(decompress(content), file)
     except Exception as error:
-        raise ValueError(f"cannot read {file}: {in_one_line(error)}") from error
-    return split_labels_off(table, size) if table.in_file else table
+        raise ValueError(f"cannot read {file}: {in_one_line(error).removeprefix('ValueError: ')}") from error
 
 
 def extract_cells(source: Any, name: str) -> Cells:
@@ -153,15 +172,16 @@ def read_file_cells(content: bytes, file: str, *, skip_comments: bool = True) ->
         return extract_cells(np.load(io.BytesIO(content), allow_pickle=False), file)
     if (frame := _read_columnar(content)) is not None:
         return extract_cells(frame, file)
-    lines = read_raw_rows(content)
-    if skip_comments:
-        lines = [(r, row) for r, row in lines if not str(row[0]).startswith("#")]
-    return Cells(file, lines, in_file=True)
+    lines, separator = split_raw_rows(content)
+    comments = {r: row for r, row in lines if skip_comments and _is_comment(str(row[0]))}
+    lines = [(r, row) for r, row in lines if r not in comments]
+    above = [separator.join(map(_format_label, row)) for r, row in comments.items() if lines and r < lines[0][0]]
+    return Cells(file, lines, in_file=True, comments=above, separator=separator)
 
 
 def split_labels_off(table: Cells, size: int | None) -> Cells:
     """Separate the index and the header, if present, from the rows of a file with about ``size`` columns."""
-    lines = _drop_margins(table.lines, size)
+    lines = _drop_empty_ends(table.lines, size)
     if not lines:
         raise ValueError(f"{table.name} holds no numbers")
     table = table._replace(lines=lines)
@@ -202,6 +222,7 @@ def split_labels_off(table: Cells, size: int | None) -> Cells:
 
 def make_square_matrix(table: Cells) -> Matrix:
     """Return the numbers of a table whose rows and columns are nodes. A crosstab is padded to all nodes."""
+    table = _drop_totals(table)
     if not table.is_crosstab:
         return _align_matrix(table)
     index = table.row_labels or []
@@ -209,17 +230,12 @@ def make_square_matrix(table: Cells) -> Matrix:
     order = _sort_labels([*dict.fromkeys([*index, *header])])
     if index[-1] == header[-1] == "All":  # the totals of crosstab(margins=True)
         order = _sort_labels([label for label in order if label != "All"])
-    rows = {label: dict(zip(header, row, strict=True)) for label, row in zip(index, _parse_entries(table), strict=True)}
+    rows = {label: dict(zip(header, row, strict=True)) for label, row in zip(index, parse_entries(table), strict=True)}
     return Matrix([[rows.get(i, {}).get(j) for j in order] for i in order], order)
 
 
-def is_word(label: str) -> bool:
-    """Return whether a cell's text is neither empty, nor a number, nor true or false."""
-    try:
-        float(label)
-    except ValueError:
-        return label.lower() not in ("", "true", "false") and not parse_numbers([label])
-    return False
+def _is_comment(first_cell: str) -> bool:
+    return first_cell.startswith("#") and not is_missing(first_cell)  # a spreadsheet writes #N/A
 
 
 def _list_cells(row: object) -> list[Any]:
@@ -241,7 +257,7 @@ def _extract_frame_cells(frame: pd.DataFrame, name: str) -> Cells:
     )
 
 
-def _drop_margins(lines: list[Line], size: int | None) -> list[Line]:
+def _drop_empty_ends(lines: list[Line], size: int | None) -> list[Line]:
     """Drop the empty rows and columns that spreadsheets write at the end, except as needed for a square matrix."""
     if not lines or any(map(_format_label, lines[-1][1][-1:])):
         return lines
@@ -263,13 +279,31 @@ def _drop_margins(lines: list[Line], size: int | None) -> list[Line]:
     return [(r, row[:width]) for r, row in lines[:height]]
 
 
+def _drop_totals(table: Cells) -> Cells:
+    """Drop a last column and a last row that are labelled as totals, and have the sums of the others."""
+    if table.header and _may_be_total(table.header[-1]) and _ends_in_sums(parse_entries(table)):
+        table = table._replace(lines=[(r, row[:-1]) for r, row in table.lines], header=table.header[:-1])
+    labels = table.row_labels
+    if labels and _may_be_total(labels[-1]) and _ends_in_sums(list(zip(*parse_entries(table), strict=False))):
+        table = table._replace(lines=table.lines[:-1], row_labels=labels[:-1])
+    return table
+
+
+def _may_be_total(label: str) -> bool:
+    return is_total(label) or label == "All"
+
+
+def _ends_in_sums(rows: Sequence[Sequence[float | None]]) -> bool:
+    return all(len(row) > 2 and summarises(row[-1] or 0.0, row[:-1]) for row in rows)
+
+
 def _drop_index(lines: list[Line]) -> list[Line]:
     return [(r, row[1:]) for r, row in lines]
 
 
 def _align_matrix(table: Cells) -> Matrix:
     """Return the numbers, with rows and columns in one order if they have the same labels."""
-    rows = _parse_entries(table)
+    rows = parse_entries(table)
     header = table.header
     index = table.row_labels or header
     if not index or not header or not len(rows) == len(header) == len(set(header)) or set(index) != set(header):
@@ -289,7 +323,7 @@ def _sort_labels(labels: list[str]) -> list[str]:
 
 
 def _format_label(cell: object) -> str:
-    return "" if cell is None else str(cell).strip().removesuffix(".0")
+    return "" if cell is None else to_label(str(cell)).removesuffix(".0")
 
 
 def _is_range(labels: list[str]) -> bool:
@@ -297,15 +331,26 @@ def _is_range(labels: list[str]) -> bool:
     return sorted(labels) == sorted(map(str, range(len(labels))))
 
 
-def _parse_entries(table: Cells) -> list[list[float | None]]:
-    return [[_parse_entry(cell, table.name, r, c) for c, cell in enumerate(row, start=1)] for r, row in table.lines]
+def parse_entries(table: Cells) -> list[list[float | None]]:
+    """Return the numbers in the cells, with None for an empty cell.
+
+    Raises:
+        ValueError: A cell is no number, or is ambiguous.
+    """
+    decimal = table.find_decimal_mark(cell for _, row in table.lines for cell in row)
+    columns = table.column_numbers or range(1, 1 + max((len(row) for _, row in table.lines), default=0))
+    return [
+        [_parse_entry(cell, table.name, r, c, decimal) for c, cell in zip(columns, row, strict=False)]
+        for r, row in table.lines
+    ]
 
 
-def _parse_entry(cell: Any, name: str, row: int, column: int) -> float | None:
+def _parse_entry(cell: Any, name: str, row: int, column: int, decimal: str | None) -> float | None:
     if isinstance(cell, int | float):
         return float(cell)
     if isinstance(cell, Mapping):  # the attributes of an edge
         cell = cell.get("weight", 1.0)
     if isinstance(cell, str) and cell.strip().lower() in ("true", "false"):
         return float(cell.strip().lower() == "true")
-    return parse_cell(cell, f"{name}: row {row}, column {column}", "only a whole first row or column can be labels")
+    rule = "only a whole first row or column can be labels"
+    return parse_cell(cell, f"{name}: row {row}, column {column}", rule, decimal)

@@ -10,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from .cells import parse_numbers
 from .layout import MORE_CELLS, Head, find_header
 from .size import check_size
 
@@ -22,6 +23,7 @@ SEPARATORS = ("\t", ";", "|", ",", "\x01", "^", "~", ":", " ")  # ties go to the
 WEAK_SEPARATORS = "^~: "  # these also occur inside texts, so each counts only if it splits every line
 CHUNK = 1 << 21  # cells that are read at once
 OPEN_QUOTE_MESSAGE = "a quotation mark opens a cell, and none closes it: remove it, or write it twice inside quotes"
+SEPARATOR_HINT = re.compile(rb"sep=([ -~\t])\s*?\r?\n")  # a first line for Excel
 NO_DECIMAL = "\x02"  # a dummy decimal mark, so that pandas leaves 1.250 as text
 
 
@@ -58,7 +60,7 @@ def detect_layout(content: bytes, *, former: bool = False) -> Layout:
     Raises:
         ValueError: The file is empty.
     """
-    hint = re.match(rb"sep=([ -~\t])\s*?\r?\n", content)  # a first line for Excel
+    hint = SEPARATOR_HINT.match(content)
     if hint:
         content = content[hint.end() :]
     # Google Analytics writes comments that may outnumber the rows of the table.
@@ -75,7 +77,7 @@ def detect_layout(content: bytes, *, former: bool = False) -> Layout:
     if not former and _has_double_colons(lines):
         return detect_layout(b"sep=\t\n" + content.replace(b"::", b"\t"))
 
-    quote = "'" if sample.lstrip().startswith("'") and '"' not in sample else '"'
+    quote = _detect_quote(sample)
     separator = hint[1].decode() if hint else _detect_separator(lines, quote)
     rows, ends = _split_rows(lines, separator, quote)
     if _are_quoted(rows):
@@ -163,11 +165,39 @@ def _read_csv(content: bytes, data_offset: int, separator: str, quote: str, widt
     )
 
 
-def read_text_rows(content: bytes) -> list[tuple[int, list[str]]]:
-    """Return the line number and the cells of each line that is not blank."""
+def split_text_rows(content: bytes) -> tuple[list[tuple[int, list[str]]], str]:
+    """Return the line number and the cells of each line that is not blank, and the separator.
+
+    Raises:
+        ValueError: A quotation mark is not closed.
+    """
+    hint = SEPARATOR_HINT.match(content)
     lines = list(io.StringIO(content.decode(), newline=""))
-    rows, ends = _split_rows(lines, _detect_separator(lines[:SAMPLE_ROWS], '"'), '"')
-    return [(end, row) for end, row in zip(ends, rows, strict=True) if len(row) > 1 or any(map(str.strip, row))]
+    if hint:
+        lines[0] = "\n"
+
+    sample = [line for line in lines[:SAMPLE_ROWS] if not line.startswith("#")] or lines[:SAMPLE_ROWS]
+    quote = _detect_quote("".join(sample))
+    separator = hint[1].decode() if hint else _detect_separator(sample, quote)
+    rows, ends = _split_rows(lines, separator, quote)
+    if rows and rows[-1] and "\n" in rows[-1][-1].rstrip() and lines[-1].count(quote) == 0:
+        raise ValueError(OPEN_QUOTE_MESSAGE)
+
+    first_rows = [row for row in rows[:SAMPLE_ROWS] if row]
+    if first_rows and _are_quoted(first_rows) and parse_numbers(row[0] for row in first_rows) is None:
+        unquoted = _unquote_lines(content)
+        if unquoted != content:
+            return split_text_rows(unquoted)
+    return [(end, row) for end, row in zip(ends, rows, strict=True) if row and _is_row(row, lines[end - 1])], separator
+
+
+def _is_row(cells: Sequence[str], line: str) -> bool:
+    """Return whether a line is no blank. For a missing number in a single column, pandas writes two quotes."""
+    return len(cells) > 1 or bool(cells[0].strip()) or line.strip() == '""'
+
+
+def _detect_quote(sample: str) -> str:
+    return "'" if sample.lstrip().startswith("'") and '"' not in sample else '"'
 
 
 def _detect_separator(lines: Sequence[str], quote: str) -> str:

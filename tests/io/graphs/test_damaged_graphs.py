@@ -35,6 +35,7 @@ def file(tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:.*took the first row", "ignore:.*has no self-loops")
+@pytest.mark.filterwarnings("ignore:.*left out line", "ignore:.*count as two nodes", "ignore:.*counts the rows")
 @pytest.mark.parametrize("weights", ["ignore", "sigma"])
 @pytest.mark.parametrize("kind", FILES)
 def test_damaged_file_gives_a_graph_or_one_short_error(kind, weights, file):

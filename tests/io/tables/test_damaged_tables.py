@@ -99,6 +99,7 @@ def test_mutated_file_gives_data_or_one_short_error(tmp_path, kind):
 
 
 @pytest.mark.parametrize("kind", TEXTS)
+@pytest.mark.filterwarnings("ignore:.*left out line")
 def test_long_run_of_one_character_gives_data_or_one_short_error(tmp_path, kind):
     """A pattern that tries every split of such a run would take minutes."""
     read, text = TEXTS[kind]
