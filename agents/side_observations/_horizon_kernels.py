@@ -22,9 +22,9 @@ _TOLERANCE = 1e-3  # of an index, relative to the index minus the arm's mean
 _MAX_BISECTIONS = 60
 _RESOLUTION = 1e-12  # least width of a normal prior, relative to its centre: a narrower prior would vanish in rounding
 
-# rows of `State.prior`: c, k and the noise factor; and the average and maximum of the posterior means
-PRIOR_ROWS = 5
-_CENTRE, _STRENGTH, _NOISE, _AVERAGE, _TOP = range(PRIOR_ROWS)
+# rows of `State.prior`: c, k and the noise factor; and the average and the two largest of the posterior means
+PRIOR_ROWS = 6
+_CENTRE, _STRENGTH, _NOISE, _AVERAGE, _TOP, _SECOND = range(PRIOR_ROWS)
 
 
 class Rule(NamedTuple):
@@ -35,6 +35,7 @@ class Rule(NamedTuple):
         horizon: T.
         low, span: Lower end and length of the range of bounded rewards; both 0 for other rewards.
         sweep_every: D.
+        own_precision: For each edge, the precision with which the revealed arm observes itself, (E,).
     """
 
     information_weight: float
@@ -42,6 +43,7 @@ class Rule(NamedTuple):
     low: float
     span: float
     sweep_every: int
+    own_precision: FloatArray
 
 
 class State(NamedTuple):
@@ -71,6 +73,7 @@ class Beliefs(NamedTuple):
         expected: ``w + u``, in units of the stated precisions.
         entropy: For bounded rewards, the part of ``kl(m, b)`` that does not depend on b.
         full_value: The arm's value at a bar up to m.
+        doubt: q.
         value, worth: The arm's value and worth at the bar of a sweep.
     """
 
@@ -79,6 +82,7 @@ class Beliefs(NamedTuple):
     expected: FloatArray
     entropy: FloatArray
     full_value: FloatArray
+    doubt: FloatArray
     value: FloatArray
     worth: FloatArray
 
@@ -100,10 +104,10 @@ def _make_bar(rule: Rule, level: float) -> Bar:
 
 @inline
 def _compute_divergence(rule: Rule, mean: float, entropy: float, bar: Bar) -> float:
-    """Return ``kl(mean, max(mean, bar))``."""
-    gap = bar.level - mean
-    divergence = entropy - mean * bar.log_level - (1.0 - mean) * bar.log_rest if rule.span else 0.5 * gap * gap
-    return max(divergence, 0.0) if gap > 0.0 else 0.0
+    """Return ``kl(mean, bar)``."""
+    if rule.span:
+        return max(entropy - mean * bar.log_level - (1.0 - mean) * bar.log_rest, 0.0)
+    return 0.5 * (bar.level - mean) * (bar.level - mean)
 
 
 # --- prior and posterior
@@ -121,7 +125,7 @@ def _compute_posterior(state: State, j: int, b: int) -> tuple[float, float]:
 
 @inline
 def _refit_prior(rule: Rule, state: State, b: int) -> None:
-    """Fit the prior to the last posterior means, and note the average and the maximum of the new posterior means."""
+    """Fit the prior to the last posterior means, and summarise the new posterior means."""
     n_arms = state.mean.shape[0]
     centre = state.prior[_AVERAGE, b]
     noise = state.residuals[0, b] / state.residuals[1, b]
@@ -140,13 +144,16 @@ def _refit_prior(rule: Rule, state: State, b: int) -> None:
     state.prior[_STRENGTH, b] = 1.0 / max(spread, distance, 1.0 / HUGE)
     state.prior[_NOISE, b] = noise
 
-    total, top = 0.0, -np.inf
+    total = 0.0
+    top = second = -np.inf
     for j in range(n_arms):
         mean, _ = _compute_posterior(state, j, b)
         total += mean
+        second = max(second, min(top, mean))
         top = max(top, mean)
     state.prior[_AVERAGE, b] = total / n_arms
     state.prior[_TOP, b] = top
+    state.prior[_SECOND, b] = second if n_arms > 1 else top
 
 
 @inline
@@ -165,6 +172,10 @@ def _load_belief(rule: Rule, state: State, beliefs: Beliefs, j: int, rounds: flo
     beliefs.precision[j] = precision
     beliefs.expected[j] = expected
     beliefs.full_value[j] = rounds * math.sqrt(variance * precision) * noise / expected
+    beliefs.doubt[j] = 1.0
+    if mean > state.prior[_SECOND, b]:
+        rival = _make_bar(rule, state.prior[_SECOND, b])
+        beliefs.doubt[j] = exp(-precision * _compute_divergence(rule, mean, beliefs.entropy[j], rival))
 
 
 # --- the index
@@ -174,14 +185,18 @@ def _load_belief(rule: Rule, state: State, beliefs: Beliefs, j: int, rounds: flo
 def _compute_value(rule: Rule, beliefs: Beliefs, j: int, bar: Bar) -> float:
     """Return the value of learning the mean of arm j."""
     divergence = _compute_divergence(rule, beliefs.mean[j], beliefs.entropy[j], bar)
-    return float(beliefs.full_value[j] * exp(-beliefs.precision[j] * divergence))
+    evidence = beliefs.precision[j] * divergence if bar.level > beliefs.mean[j] else 0.0
+    return float(beliefs.full_value[j] * exp(-evidence))
 
 
 @inline
-def _compute_share(graph: Graph, beliefs: Beliefs, edge: int) -> float:
+def _compute_share(graph: Graph, rule: Rule, beliefs: Beliefs, edge: int) -> float:
     """Return the share of an arm's value that one play earns along this edge."""
+    j = unsigned(graph.seen[edge])
     precision = graph.precision[edge]
-    return float(graph.probability[edge] * precision / (beliefs.expected[unsigned(graph.seen[edge])] + precision))
+    if precision > rule.own_precision[edge]:
+        precision = rule.own_precision[edge] + beliefs.doubt[j] * (precision - rule.own_precision[edge])
+    return float(graph.probability[edge] * precision / (beliefs.expected[j] + precision))
 
 
 @inline
@@ -191,7 +206,8 @@ def _compute_worth(graph: Graph, rule: Rule, beliefs: Beliefs, arm: int, level: 
     bonus = 0.0
     first, end = get_edge_range(graph, arm, b)
     for edge in range(unsigned(first), unsigned(end)):
-        bonus += _compute_value(rule, beliefs, unsigned(graph.seen[edge]), bar) * _compute_share(graph, beliefs, edge)
+        value = _compute_value(rule, beliefs, unsigned(graph.seen[edge]), bar)
+        bonus += value * _compute_share(graph, rule, beliefs, edge)
     return float(beliefs.mean[arm] + bonus)
 
 
@@ -228,7 +244,7 @@ def _sweep(graph: Graph, rule: Rule, state: State, beliefs: Beliefs, rounds: flo
         bonus = 0.0
         first, end = get_edge_range(graph, i, b)
         for edge in range(unsigned(first), unsigned(end)):
-            bonus += beliefs.value[unsigned(graph.seen[edge])] * _compute_share(graph, beliefs, edge)
+            bonus += beliefs.value[unsigned(graph.seen[edge])] * _compute_share(graph, rule, beliefs, edge)
         beliefs.worth[i] = beliefs.mean[i] + bonus
     _list_largest(beliefs.worth, state.tie_order[:, b], state.candidates[:, b])
 

@@ -20,11 +20,16 @@ So the prior never gives more than one nat of evidence against an arm's being as
 are worth
 
     value[j] = information_weight (L / K) sqrt(v / w) exp(-w kl(m, max(m, b))) w / (w + u)
-    worth[i] = m[i] + sum over the j that i reveals of value[j] P[i, j] / (w + u + P[i, j])
+    worth[i] = m[i] + sum over the j that i reveals of value[j] Q[i, j] / (w + u + Q[i, j])
 
 For bounded rewards ``v = y (1 - y)`` with ``y = (m + top) / 2``, and else v = 1. Each term is multiplied by the
 probability that its edge fires. As in Gittins's index, the index of arm i is the bar at which ``worth[i] = b``. Without
 edges, this is close to KL-UCB with the level ``ln(L / (K n))``.
+
+Q is P, except on an edge that observes the leader more precisely than the leader itself does. That excess is worth
+paying for only while the lead is in doubt, or regret would grow as T^(2/3). With the second largest posterior mean s,
+
+    Q[i, j] = P[j, j] + q (P[i, j] - P[j, j]),    q = exp(-w kl(m, s))        if m > s and P[i, j] > P[j, j]
 
 *Decision.* The agent plays the candidate with the largest index, and holds that arm for ``1 + pulls // 10`` rounds.
 A *sweep* refits the prior, and takes as candidates the ``3 D + 5`` arms that are worth most at the last decision's
@@ -50,7 +55,7 @@ import numpy as np
 
 from bandits import checks
 from bandits.fast_paths import keeps_compiled_loop
-from bandits.feedback_graph import FeedbackGraph, Revealed
+from bandits.feedback_graph import Revealed
 from bandits.numerics.capture import launch
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
@@ -80,8 +85,8 @@ class HorizonIndex(CapturedKernels):
         pending: Expected information on each arm from plays whose feedback has not arrived, (K, B).
         pulls: How often each arm was chosen, int64 (K, B).
         residuals: Sum of the squared standardised residuals, and their number, (2, B). The ratio is the noise factor.
-        prior: The centre, strength and noise factor of the last sweep, and the average and maximum of that sweep's
-            posterior means, (5, B); NaN until the first observation.
+        prior: The centre, strength and noise factor of the last sweep, and the average and the two largest of that
+            sweep's posterior means, (6, B); NaN until the first observation.
         candidates: The arms that were worth most at the last sweep, best first, int64 (3 D + 5, B).
         bar: The largest index at the last decision, (B,).
         arm, held_until: The arm that is held, and its last round, int64 (B,).
@@ -106,9 +111,14 @@ class HorizonIndex(CapturedKernels):
         self.information_weight = information_weight
         self._problem = problem
         self._feedback_graph = graph
-        self._graph = _convert_graph(graph, problem.edge_probability, is_bounded=span > 0.0)
+        precision = _compute_edge_precisions(graph.sd, is_bounded=span > 0.0)
+        probability = graph.probabilities(problem.edge_probability)
+        self._graph = Graph(graph.start, graph.seen, precision, probability, graph.stride)
+
         sweep_every = max(1, math.isqrt(n_arms) // 3)
-        self._rule = Rule(float(information_weight), horizon, low, span, sweep_every)
+        own_sd = np.concatenate([part.own_sd[part.seen] for part in graph.unstack()])
+        own_precision = _compute_edge_precisions(own_sd, is_bounded=span > 0.0)
+        self._rule = Rule(float(information_weight), horizon, low, span, sweep_every, own_precision)
         self._beliefs = Beliefs(*np.zeros((len(Beliefs._fields), n_arms)))
 
         # Column-major, because each replication works on its own arms at its own times.
@@ -158,7 +168,6 @@ class HorizonIndex(CapturedKernels):
         return Revealed.nothing(self._feedback_graph.max_degree, self._action.size)
 
 
-def _convert_graph(graph: FeedbackGraph, edge_probability: float, *, is_bounded: bool) -> Graph:
-    """Return a graph in the form that the kernels read."""
-    precisions = np.ones(graph.sd.size) if is_bounded else compute_precisions(graph.sd)
-    return Graph(graph.start, graph.seen, precisions, graph.probabilities(edge_probability), graph.stride)
+def _compute_edge_precisions(sd: FloatArray, *, is_bounded: bool) -> FloatArray:
+    """Return P for the noise levels of edges. An infinite level stands for no edge."""
+    return np.where(np.isinf(sd), 0.0, 1.0 if is_bounded else compute_precisions(sd))

@@ -63,7 +63,6 @@ class ReferenceIndex:
         self.squared_residuals = precision @ (value - self.x[arm]) ** 2
 
     def compute_divergence(self, p, q):
-        q = np.maximum(p, q)
         return rel_entr(p, q) + rel_entr(1 - p, 1 - q) if self.range else (p - q) ** 2 / 2
 
     def compute_posterior(self):
@@ -78,7 +77,8 @@ class ReferenceIndex:
         spread = min(self.c, 1 - self.c) if self.range else np.mean(self.noise / self.information[observed])
         self.k = 1 / max(spread, self.compute_divergence(self.c, self.top))
         m, _ = self.compute_posterior()
-        self.average, self.top = m.mean(), m.max()
+        self.average = m.mean()
+        self.second, self.top = np.sort(m)[-2:]
 
     def compute_worth(self, t, pending_plays, bar):
         m, w = self.compute_posterior()
@@ -87,8 +87,10 @@ class ReferenceIndex:
         y = (m + self.top) / 2
         v = y * (1 - y) if self.range else 1.0
         rounds = self.weight * (HORIZON + 1 - t) / self.n_arms
-        value = rounds * np.sqrt(v / w) * np.exp(-w * self.compute_divergence(m, bar)) * w / (w + u)
-        return m + (self.firing * precisions / (w + u + precisions)) @ value
+        value = rounds * np.sqrt(v / w) * np.exp(-w * self.compute_divergence(m, np.maximum(m, bar))) * w / (w + u)
+        doubt = np.exp(-w * self.compute_divergence(m, np.minimum(m, self.second)))
+        counted = precisions - (1 - doubt) * np.maximum(precisions - np.diag(precisions), 0)
+        return m + (self.firing * counted / (w + u + counted)) @ value
 
     def compute_index(self, t, pending_plays, arm):
         highest = 1.0 if self.range else 1000.0
@@ -181,6 +183,17 @@ def test_agent_tries_all_arms_if_there_is_almost_no_noise(offset, sd):
     arms = environment("gaussian", means=offset + np.array(MEANS), sd=sd)
 
     assert simulate_regrets(arms, INDEX, 300, 8).max() <= 1.5 * (1 - np.array(MEANS)).sum()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("own_sd", [None, 3.0])
+def test_precise_observer_of_a_clear_leader_is_left_alone(own_sd):
+    """Arm 1 observes the best arm better than that arm does. T^(2/3) would be a factor of 22 here."""
+    arms = make_gaussian(means=[1.0, 0.3, 0.0], sigma=[[own_sd, 1, None], [1, 1, 1], [None, None, 1]])
+
+    short, long = (simulate_regrets(arms, INDEX, horizon, 20).median() for horizon in (1000, 100_000))
+
+    assert long < 4 * short
 
 
 def test_estimates_of_bounded_rewards_are_in_their_own_units():
