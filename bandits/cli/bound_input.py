@@ -102,8 +102,7 @@ def _read_noise(text: str, n_arms: int) -> Any:
     with name_option("--sigma"):
         if not _holds_matrix(text, n_arms):
             column = read_column(text, "sigma", n_arms)
-            levels = [[math.inf if level is None else level] for (level,) in column.rows]
-            return column._replace(rows=list(levels)).to_series()
+            return column._replace(rows=[[math.inf if sd is None else sd] for (sd,) in column.rows]).to_series()
         rows, header = make_square_matrix(read_cells(text, "--sigma", n_arms))
 
     matrix = [[math.inf if level is None else level for level in row] for row in rows]

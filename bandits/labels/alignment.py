@@ -9,6 +9,7 @@ arms, such as the limit of a constraint. The first input with labels on an axis 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from itertools import chain
 from numbers import Real
 from typing import Any, NamedTuple
 
@@ -120,7 +121,7 @@ class _Aligner:
             return value
 
         recorded = self.record.pop(name, {})
-        if ARM in recorded:
+        if ARM in recorded:  # the entry behind the arms has no label
             recorded[f"{ARM}+"] = (*recorded[ARM], "")
         labels = [tuple(recorded[axis]) if axis in recorded else None for axis in axes]
         return self._convert_axes(name, value, axes, labels, is_new=not recorded)
@@ -132,8 +133,7 @@ class _Aligner:
         default, *later_labels = defaults
         if is_data_frame(value) and later_labels:
             frame = index_by_names(value, name)
-            labels = to_distinct_labels(frame.index)
-            later_labels[0] = to_distinct_labels(frame.columns)
+            labels, later_labels[0] = self._read_frame_labels(frame, axes)
             entries = frame.to_numpy().tolist()
         else:
             labels, entries = _split_labels_off(value, default)
@@ -143,35 +143,62 @@ class _Aligner:
             return entries
         return [self._convert_axes(name, entry, axes[1:], later_labels, is_new=is_new) for entry in entries]
 
+    def _read_frame_labels(self, frame: Any, axes: Sequence[str]) -> tuple[Labels | None, Labels]:
+        """Return the labels of rows and columns. If both are one axis, and only one has its names, it lends them."""
+        rows = tuple(map(to_label, frame.index))
+        columns = tuple(map(to_label, frame.columns))
+        if axes[0] != axes[1] or len(rows) != len(columns) or set(rows) == set(columns):
+            return rows, columns
+
+        reference = self._references.get(axes[0], ((), ""))[0]
+        if to_names(rows) is None or set(columns) == set(reference):
+            return columns, columns
+        if to_names(columns) is None or set(rows).isdisjoint(columns):
+            return rows, rows
+        return rows, columns
+
     def convert_tree(self, name: str, tree: Any) -> Any:
         """Return a networkx graph, or pairs of names, as pairs of positions. Pairs of positions stay as they are."""
         recorded = self.record.pop(name, {}).get(ARM)
         pairs = _list_pairs(tree, name)
         if pairs is None:
             return tree
+
         if recorded is not None:
-            pairs = [[recorded[end] for end in pair] for pair in pairs]
+            labels = tuple(recorded)
+            edges = [[labels[end] for end in pair] for pair in pairs]
+        else:
+            edges = [[to_label(end) for end in pair] for pair in pairs]
+            nodes = map(to_label, tree.nodes) if is_graph_object(tree) else chain.from_iterable(edges)
+            labels = sort_labels(dict.fromkeys(nodes))
+            if not is_graph_object(tree) and self._are_positions(name, pairs, labels):
+                return pairs
 
-        edges = [[to_label(end) for end in pair] for pair in pairs]
-        nodes = recorded or (tree.nodes if is_graph_object(tree) else [end for edge in edges for end in edge])
-        labels = tuple(recorded or sort_labels(dict.fromkeys(map(to_label, nodes))))
-        arms = self._references.get(ARM, ((), ""))[0]
-        if not is_graph_object(tree):
-            if all(isinstance(end, Real) for pair in pairs for end in pair):
-                if is_reordering(arms, make_number_labels(len(arms))) and set(labels) == set(arms):
-                    warn_of_numbered_names(arms, name)
-                    self.record[name] = {ARM: arms}
-                if set(labels) != set(arms) or not to_names(labels):
-                    return pairs
-            elif recorded is None and not are_whole(labels) and (not to_names(arms) or set(labels).isdisjoint(arms)):
-                raise BadParameter(
-                    f"{name} has edges between names ({quote_labels(labels)}) that the arms do not have: give the "
-                    "means by these names"
-                )
-
-        ordered = self._reorder(name, ARM, labels, list(labels), is_new=False)
+        ordered = self._reorder(name, ARM, labels, labels, is_new=False)
         position = {label: k for k, label in enumerate(ordered)}
         return [[position[end] for end in edge] for edge in edges]
+
+    def _are_positions(self, name: str, pairs: Sequence[Sequence[Any]], nodes: Labels) -> bool:
+        """Return whether listed edges join positions, and not names. Numbers are positions wherever they can be.
+
+        Raises:
+            BadParameter: The edges join names, which give the arms no order, and the arms have other names or none.
+        """
+        arms = self._references.get(ARM, ((), ""))[0]
+        if not all(isinstance(end, Real) for pair in pairs for end in pair):
+            if not are_whole(nodes) and set(nodes).isdisjoint(arms):
+                raise BadParameter(
+                    f"{name} has edges between names ({quote_labels(nodes)}) that the arms do not have: give the "
+                    "means by these names"
+                )
+            return False
+
+        if to_names(nodes) is not None:
+            return set(nodes) != set(arms)
+        if is_reordering(arms, nodes):
+            warn_of_numbered_names(arms, name)
+            self.record[name] = {ARM: arms}
+        return True
 
     def _reorder(self, name: str, axis: str, labels: Labels | None, entries: Any, *, is_new: bool) -> Any:
         """Return the entries of one axis in the common order. ``is_new`` is false for labels from a record."""
@@ -204,7 +231,8 @@ class _Aligner:
         if order is None and to_names(reference) is None:  # these are the first names of the axis
             self._references[axis] = (labels, name)
         is_renamed = order is not None or (to_names(labels) and to_names(reference))
-        self.record.setdefault(name, {})[axis] = reference if is_renamed else labels
+        if names := to_distinct_labels(reference if is_renamed else labels):
+            self.record.setdefault(name, {})[axis] = names
         return order
 
 
@@ -223,7 +251,7 @@ def _split_labels_off(value: Any, default: Labels | None) -> tuple[Labels | None
         labels = sort_labels(entries)
         return labels, [entries[label] for label in labels]
     if hasattr(value, "iloc") and value.ndim == 1:
-        return to_distinct_labels(value.index), value.to_numpy().tolist()
+        return tuple(map(to_label, value.index)), value.to_numpy().tolist()
     if isinstance(value, np.ndarray):
         value = value.tolist()
     fits = isinstance(value, list | tuple) and default is not None and len(value) == len(default)

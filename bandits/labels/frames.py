@@ -48,7 +48,8 @@ def is_data_frame(value: object) -> bool:
 def is_identifier_heading(heading: object) -> bool:
     """Return whether a heading is that of names or row numbers, such as "arm", "node_id", "index" or "#"."""
     words = normalise_heading(heading)
-    return is_index_heading(heading) or any(pattern.fullmatch(words) for pattern in (_ARM_NAME, _ROW_NAME, ID_NAME))
+    is_id = ID_NAME.fullmatch(words) and not words[-1].isdecimal()  # "id 7" names an arm
+    return bool(is_id or _ARM_NAME.fullmatch(words) or _ROW_NAME.fullmatch(words)) or is_index_heading(heading)
 
 
 def is_index_heading(heading: object) -> bool:

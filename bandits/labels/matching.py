@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import unicodedata
+from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from typing import Any
 
@@ -24,8 +25,8 @@ def match_labels(labels: Labels, reference: Labels, parameter: str, other: str) 
     sets without a common name, with a warning.
 
     Args:
-        labels: Distinct labels of the input.
-        reference: Distinct labels in the order that the input is to have.
+        labels: The labels of the input.
+        reference: The labels in the order that the input is to have.
         parameter: The owner of ``labels``, for messages.
         other: The owner of ``reference``, for messages.
 
@@ -33,17 +34,29 @@ def match_labels(labels: Labels, reference: Labels, parameter: str, other: str) 
         The position in ``labels`` of each label of the reference; None if the input is matched by position.
 
     Raises:
-        BadParameter: The sets overlap in part.
+        BadParameter: The sets overlap in part, or a label repeats so that the match is not unique.
     """
+    if labels == reference:
+        return list(range(len(labels)))
     position = {label: k for k, label in enumerate(labels)}
-    if position.keys() != set(reference):
-        if to_names(labels) is None or to_names(reference) is None:
-            return None
-        if len(labels) == len(reference) and position.keys().isdisjoint(reference):
-            warn_of_positions(labels, reference, parameter, other)
-            return None
-        check_labels(labels, reference, parameter, other)
+    if position.keys() != set(reference) and (to_names(labels) is None or to_names(reference) is None):
+        return None
+    if len(labels) == len(reference) and position.keys().isdisjoint(reference):
+        warn_of_positions(labels, reference, parameter, other)
+        return None
+
+    check_distinct(labels, parameter)
+    check_distinct(reference, other)
+    check_labels(labels, reference, parameter, other)
     return [position[label] for label in reference]
+
+
+def check_distinct(labels: Sequence[str], parameter: str) -> None:
+    """Refuse a label that repeats."""
+    repeated = [(label, times) for label, times in Counter(labels).items() if times > 1]
+    if repeated:
+        label, times = repeated[0]
+        raise BadParameter(f"{parameter} names '{label:.40}' {times} times: give each name once")
 
 
 def check_labels(

@@ -16,6 +16,7 @@ from bandits.io.tables.label_sets import split_labels
 from bandits.io.tables.libsvm import LABEL
 from bandits.io.tables.sparse_files import SparseFile, read_labelled
 from bandits.io.tables.table import Table, as_text
+from bandits.labels.alignment import LABELS, align, has_labels
 from bandits.numerics.streams import Streams
 from bandits.problem import Preparation
 from bandits.protocol import Context, FloatArray, IntArray
@@ -81,8 +82,20 @@ def resolve_classification(parameters: Mapping[str, Any]) -> dict[str, Any]:
     resolved = resolve_data_path(convert_arrays(dict(parameters)), BUILT_IN)
     matrix: Any = resolved.get("rewards")
     if hasattr(matrix, "iterrows") and matrix.index.tolist() != [*range(len(matrix))]:
-        resolved["rewards"] = {as_text(name): row.tolist() for name, row in matrix.iterrows()}
+        matrix = {as_text(name): row for name, row in matrix.iterrows()}
+    resolved |= _align_rewards(matrix)
     return add_embedding(mark_label_sets(add_identifier_digest(resolved), parameters))
+
+
+def _align_rewards(matrix: Any) -> dict[str, Any]:
+    """Return rows that are labelled by arm as lists in one order, with the labels; nothing for other rewards."""
+    rows = list(matrix.values()) if isinstance(matrix, Mapping) else matrix
+    if not has_labels(rows):
+        return {}
+    values, record = align({"rewards": rows}, {"rewards": "- arm | - arm -"})
+    if isinstance(matrix, Mapping):
+        values["rewards"] = dict(zip(matrix, values["rewards"], strict=True))
+    return values | {LABELS: record}
 
 
 @lru_cache(maxsize=6)

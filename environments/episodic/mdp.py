@@ -22,6 +22,7 @@ from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
+from .._labels import make_resolve
 
 __all__ = ["MDP", "best_values"]
 
@@ -72,6 +73,7 @@ class MDP(BaseEnvironment):
         {"transitions": [[[0.5, 0.5], [0.1, 0.9]], [[0.8, 0.2], [0.3, 0.7]]], "rewards": [[0.4, 0.1], [0.9, 0.8]]},
         {"transitions": [[[0.5, 0.5]], [[0.8, 0.2]]], "rewards": [[0.3], [0.6]], "episode": 3},
     )
+    resolve = make_resolve(rewards="- arm")
 
     def __init__(
         self,

@@ -28,6 +28,7 @@ from bandits.protocol import Environment
 from bandits.simulation.specs import Spec
 
 from ..adversarial.reward_sequence import RewardSequence
+from ..contextual.scored import Scored
 from ..stochastic.arms import AnyArms
 from ._given_graph import resolve
 
@@ -41,7 +42,7 @@ def fit_to_arms(parameters: Mapping[str, Any], of: Spec, inner: Environment) -> 
     labels = None
     # The key of an outer layer includes ``arm_names``. So where arms had no names up to release 0.7.0, that
     # parameter still holds only what the user or the graph says.
-    if isinstance(inner, AnyArms | RewardSequence) or (of.arm_labels is not None and not of.takes("data")):
+    if isinstance(inner, AnyArms | RewardSequence) or (of.arm_labels is not None and not isinstance(inner, Scored)):
         labels = of.arm_labels or to_distinct_labels(names or ()) or None
         if of.arm_labels is None and is_reordering(list(map(to_label, arguments.get("arm_names", ()))), labels or ()):
             warn_at_caller(

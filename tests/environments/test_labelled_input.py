@@ -9,11 +9,12 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from bandits import Streams, environment, register_environment, simulate
+from bandits import Experiment, Streams, agent, environment, register_environment, simulate, structured_bound
 from bandits.environments.stochastic.gaussian import Gaussian
 from bandits.errors import BadParameter
 from bandits.simulation.specs import Spec, are_equal_declarations
 from bandits.structure import Structure
+from bandits.theory.information_lp import lower_bound
 
 MEANS = pd.Series({"d": 0.2, "b": 0.7, "a": 0.9, "c": 0.4})
 SD = pd.Series({"a": 0.5, "b": 2.0, "c": 1.5, "d": 1.0})
@@ -72,6 +73,31 @@ def test_matrices_are_aligned_on_both_axes():
     assert limited.parameters["constraints"] == [[1.0, 2.0, 0.5, 1.5, 9.0]]
 
 
+def test_rewards_of_classes_are_aligned_by_arm():
+    data = pd.DataFrame({"x": [1.0, 2.0, 3.0, 4.0], "kind": list("pqpq")})
+    rewards = {"p": pd.Series({"eat": 1, "pass": 0}), "q": pd.Series({"pass": 0.5, "eat": -3})}
+
+    spec = environment("classification", data=data, label="kind", rewards=rewards)
+
+    assert spec.parameters["rewards"] == {"p": [1, 0], "q": [-3, 0.5]}
+    assert build(spec).problem.arm_names == ("eat", "pass")
+
+
+def test_noise_matrix_of_a_bound_may_have_only_its_rows_labelled():
+    noise = pd.DataFrame(np.where(np.eye(4), SD, np.inf), index=SD.index)
+
+    assert structured_bound(MEANS, noise).value == pytest.approx(structured_bound(MEANS, SD).value)
+    assert lower_bound(MEANS, noise).value == pytest.approx(2 * 1 / 0.7 + 2 * 4 / 0.2 + 2 * 2.25 / 0.5)
+
+
+def test_joint_sweep_plays_values_that_were_reordered():
+    study = Experiment(name="tied", environments=[ARMS], agents=[agent("ucb1")], horizon=5, replications=2)
+
+    cells = study.sweep("gaussian.sd, ucb1.c", [(SD, 1.0), (2 * SD, 3.0)]).cells()
+
+    assert [(cell.environment.parameters["sd"][0], cell.agent.parameters["c"]) for cell in cells] == [(1, 1), (2, 3)]
+
+
 def test_matrix_with_only_its_rows_labelled_is_matched_by_these():
     star = pd.DataFrame(nx.to_numpy_array(nx.star_graph(3)), index=list("abcd"))
 
@@ -89,6 +115,8 @@ def test_column_that_numbers_the_arms_orders_the_rows_and_is_no_feature(column):
     ("name", "parameters", "message"),
     [
         ("gaussian", {"means": MEANS, "sd": SD.rename({"c": "C"})}, "sd lacks 'c', and has 'C' instead"),
+        ("gaussian", {"means": MEANS, "sd": SD.rename({"c": "a"})}, "sd names 'a' 2 times"),
+        ("gaussian_side_observations", {"means": SD.rename({"c": "a"}), "graph": nx.path_graph("abcd")}, "'a' 2 times"),
         ("gaussian", {"means": MEANS[:3], "sd": SD}, "sd has 'c', unlike means"),
         ("graph_feedback", {"of": ARMS, "graph": nx.path_graph("abce")}, "the graph lacks 'd', and has 'e' instead"),
         ("graph_feedback", {"of": ARMS, "sigma": pd.DataFrame(np.ones((4, 4)), [*"abce"], [*"abce"])}, "lacks 'd'"),
@@ -199,6 +227,14 @@ def test_table_of_plays_names_the_arms(spec):
 def test_learners_are_told_the_names_of_the_arms():
     for spec in (environment("multi_agent", of=ARMS, n_learners=2), environment("collaborative", means=SAMPLES)):
         assert build(spec).problem.arm_names == ("d", "b", "a", "c")
+
+
+def test_rows_of_single_learners_have_their_names():
+    spec = environment("multi_agent", of=ARMS, network=nx.path_graph(["east", "west"]))
+
+    rows = simulate(spec, agent("isolated_ucb"), horizon=2, replications=2, extras=["learners"]).to_pandas()
+
+    assert dict(zip(rows["learner"], rows["learner_name"], strict=True)) == {0: "east", 1: "west"}
 
 
 def test_figure_names_the_arms_under_layers():

@@ -180,8 +180,8 @@ class Log(LogView):
         """Return log rows, with the labels of their agent and environment.
 
         Where seeds are pooled, replications are numbered consecutively across seeds, and there is a column ``seed``.
-        Rows of single learners have a column ``bandit`` for the learner's bandit. After `over`, the rows still belong
-        to single instances.
+        Rows of single learners have a column ``bandit`` for the learner's bandit, and ``learner_name`` if the learners
+        have names. After `over`, the rows still belong to single instances.
 
         Args:
             at: Only this round, which must be a checkpoint.
@@ -205,6 +205,8 @@ class Log(LogView):
                     if cell.assignment and "learner" in frame and "bandit" not in frame:
                         bandit = frame["learner"].map(dict(enumerate(cell.assignment)))
                         frame.insert(frame.columns.get_loc("learner") + 1, "bandit", bandit)
+                    if "learner" in frame and (names := cell.environment_parameters.get("learner_names")):
+                        frame["learner_name"] = frame["learner"].map(dict(enumerate(names)))
                     frame.insert(0, "agent", cell.agent)
                     frame.insert(0, "environment", cell.environment)
                     frame.insert(0, "cell", cell.key)

@@ -6,6 +6,7 @@ import re
 import warnings
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
+from itertools import chain
 from typing import Any
 
 from ...errors import warn_at_caller
@@ -155,8 +156,8 @@ def _read_weights(table: Cells, lines: Sequence[Line], column: int | None, ends:
     if all(cell is None or cell == "" for cell in cells):
         return [1.0] * len(lines)
 
-    others = (cell for _, row in lines for c, cell in enumerate(row) if c not in ends and _is_number_with_mark(cell))
-    decimal = table.find_decimal_mark(cells) or table.find_decimal_mark(others)
+    others = (cell for _, row in lines for c, cell in enumerate(row) if c not in (*ends, column))
+    decimal = table.find_decimal_mark(chain(cells, filter(_is_number_with_mark, others)))
     return [_parse_weight(cell, table.name, r, decimal) for (r, _), cell in zip(lines, cells, strict=True)]
 
 

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
 from ...labels.matching import (
     are_whole,
+    check_distinct,
     check_labels,
     make_number_labels,
     quote_labels,
@@ -101,6 +101,8 @@ def match_nodes(graph: Graph, nodes: Nodes, names: Sequence[str] | None, paramet
             return graph.reindex(sort_labels(keys))
         return _apply_names(graph, sort_labels(keys) if isinstance(values, Mapping) else keys, parameter)
 
+    if graph.names and hasattr(values, "iloc") and not set(graph.names).isdisjoint(map(to_label, values.index)):
+        check_distinct([*map(to_label, values.index)], parameter)  # a repeated name has made the Series a list
     if not graph.lists_nodes and are_whole(graph.labels):
         return _add_isolated_nodes(graph, nodes)
     if not graph.lists_nodes and values is not None:
@@ -152,7 +154,5 @@ def _add_isolated_nodes(graph: Graph, nodes: Nodes) -> Graph:
 
 def _to_distinct_labels(names: Iterable[Any], parameter: str) -> tuple[str, ...]:
     labels = tuple(map(to_label, names))
-    for label, times in Counter(labels).items():
-        if times > 1:
-            raise ValueError(f"{parameter} names '{label}' {times} times: name each node once")
+    check_distinct(labels, parameter)
     return labels

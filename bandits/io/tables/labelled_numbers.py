@@ -40,7 +40,7 @@ _HEADINGS = {
     "low": {"low"},
     "high": {"high"},
 }
-_SUMMARIES = {"all", "overall", "average", "avg", "mean", "mittelwert", "moyenne", "media"}
+_SUMMARIES = {"all", "overall", "average", "avg", "mean", "mittelwert", "moyenne"}
 _WITH_DECIMAL_COMMA = re.compile(r"[-+]?\d+(,\d+([eE][-+]?\d+)?)?")
 
 
@@ -341,21 +341,23 @@ def _select_columns(table: Cells, columns: Sequence[int]) -> Cells:
 
 
 def _drop_summaries(numbers: Numbers, file: str, is_name: IsName | None) -> Numbers:
-    """Drop a row such as "Total" or "Average" that has the sums or means of the other rows, wherever it stands."""
+    """Drop a row "Total" anywhere, or a last row such as "Average", that has the sums or means of the other rows."""
     labels = numbers.labels or ()
-    named = [k for k, label in enumerate(labels) if is_total(label) or label.casefold() in _SUMMARIES]
+    named = [k for k, label in enumerate(labels) if is_total(label)]
+    if labels and labels[-1].casefold() in _SUMMARIES:
+        named.append(len(labels) - 1)
     named = [k for k in named if not (is_name and is_name(labels[k]))]
     others = [row for k, row in enumerate(numbers.rows) if k not in named]
-    dropped = [k for k in named if all(map(summarises, numbers.rows[k], zip(*others, strict=True))) and others]
+    dropped = [k for k in named if others and all(map(summarises, numbers.rows[k], zip(*others, strict=True)))]
     for k in named:
         if k in dropped:
             warn_at_caller(f"{file}: left out {quote_cell(labels[k])}, which sums up the other numbers")
         else:
             warn_at_caller(f"{file}: {quote_cell(labels[k])} is read as an arm. If it sums up the others, delete it.")
 
-    kept = [k for k in range(len(numbers.rows)) if k not in dropped]
     if not dropped:
         return numbers
+    kept = [k for k in range(len(labels)) if k not in dropped]
     return numbers._replace(rows=[numbers.rows[k] for k in kept], labels=tuple(labels[k] for k in kept))
 
 

@@ -324,8 +324,11 @@ class Spec:
     @property
     def arm_labels(self) -> Labels | None:
         """The labels of the arms in the parameters of these `layers`; None if no parameter had any."""
-        found = [labels for layer in self.layers if (labels := get_arm_labels(layer.labels))]
-        return next(filter(to_names, found), found[0] if found else None)
+        labels = get_arm_labels(self.labels)
+        inner = self.inner_environment
+        if inner is None or to_names(labels or ()) or self._is_user_defined:  # a user's layer may reorder the arms
+            return labels
+        return inner.arm_labels or labels
 
     @property
     @memoised

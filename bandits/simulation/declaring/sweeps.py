@@ -8,6 +8,7 @@ from itertools import islice, product
 from typing import Any
 
 from ...errors import BadParameter, did_you_mean
+from ...labels.alignment import has_labels
 from .parameters import outline_value
 from .specification import INNER, Spec
 from .values import to_json_data
@@ -180,10 +181,14 @@ def write_row(row: Mapping[str, Any], specs: Sequence[Spec]) -> dict[str, Any]:
     """Return a row of a joint sweep as the data that its agents and environments store, for `should_play`."""
     data = dict(row)
     for spec in specs:
-        for target, path in find_paths(spec, row).items():
+        paths = find_paths(spec, row)
+        for target, path in paths.items():
             owner, parameter = _find_owner(spec, path)
             if owner.types.get(parameter):
                 data[target] = outline_value(row[target])
+            elif has_labels(row[target]) and parameter in owner.given:  # the value is stored in the order of the arms
+                copy = spec.with_parameters(**{paths[other]: row[other] for other in paths})
+                data[target] = _find_owner(copy, path)[0].given[parameter]
     return dict(to_json_data(data))
 
 
