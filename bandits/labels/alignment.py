@@ -225,7 +225,7 @@ class _Aligner:
         if is_new and order is not None and (to_names(labels) is None) != (to_names(reference) is None):
             warn_at_caller(
                 f"{name} and {owner} have the index 0, 1, 2, ... in different orders, and are matched by index. To "
-                f"match them by position, pass {name} with .to_numpy()."
+                f"match them by position, drop the index of {name}."
             )
 
         if order is None and to_names(reference) is None:  # these are the first names of the axis

@@ -198,8 +198,9 @@ def _check_edge_sd(parameters: Mapping[str, Any]) -> None:
 
 def _is_matched_by_name(graph: Graph, source: Any, labels: Labels) -> bool:
     """Return whether the nodes of a layer's graph are named like the inner arms. Warn if both have other names."""
-    if to_names(labels) is None or (isinstance(source, list | tuple | np.ndarray) and are_whole(graph.labels)):
-        return False
+    is_list = isinstance(source, list | tuple | np.ndarray)
+    if to_names(labels) is None or (is_list and all(isinstance(row[0], Real) for row in source)):
+        return False  # see `number_listed_arms`
     is_subset = set(graph.labels) <= set(labels)
     if graph.names is None and graph.form == "matrix" and not is_frame(source):  # such a matrix has no labels
         if is_subset and not hasattr(source, "tocsr"):

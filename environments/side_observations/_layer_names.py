@@ -97,7 +97,7 @@ def follow_labels(parameters: Mapping[str, Any], labels: Labels | None) -> dict[
     position = {node: arm for arm, node in enumerate(order)}
 
     def renumber(graph: Any) -> Any:
-        if not isinstance(graph, list):  # a graph such as "cycle" has the order of the arms
+        if isinstance(graph, str | None):  # a graph such as "cycle" has the order of the arms
             return graph
         return [[position.get(node, node) for node in row] for row in graph]
 
@@ -125,7 +125,7 @@ def _list_ends(graph: Any, positions: Labels, width: int | None) -> Sequence[str
         return ()
     if len(graph) == len(positions) > 2 and all(len(row) == len(positions) for row in graph):
         return positions
-    ends = [end for row in graph for end in row[:width]]
+    ends = [end for row in graph for end in row[:width] if not isinstance(end, Mapping)]
     return list(map(to_label, ends)) if all(isinstance(end, Real) for end in ends) else ()
 
 

@@ -158,6 +158,19 @@ def test_numbers_in_a_plain_list_are_positions_unless_they_can_only_be_names():
     assert list_edges(environment("graph_feedback", of=arms, graph=[[4, 1]])) == [(0, 2)]
 
 
+@pytest.mark.parametrize("form", [list, tuple, np.array])
+def test_pairs_with_arm_names_follow_the_names_of_the_arms(form):
+    spec = environment("graph_feedback", of=ARMS, graph=form([(0, 3)]), arm_names=list("abcd"))
+
+    assert list_edges(spec) == [(0, 2)]
+
+
+def test_numbers_written_as_text_are_names():
+    arms = environment("gaussian", means=MEANS.set_axis(list("2013")))
+
+    assert list_edges(environment("graph_feedback", of=arms, graph=[("0", "1")])) == [(1, 2)]
+
+
 def test_shuffled_default_index_gets_a_note():
     shuffled = SD.set_axis([2, 0, 1, 3])
 

@@ -7,7 +7,6 @@ or an edge list may consist of names or gaps. What is left out gets a warning, a
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any
@@ -20,8 +19,6 @@ from .text import SAMPLE_ROWS
 
 Line = tuple[int, list[Any]]  # the number of a row, for messages, and its cells
 IsName = Callable[[str], bool]  # whether another input has an arm or node of this name
-
-_UNIT = re.compile(r"\D+|[(\[].*[)\]]")  # a cell with digits may be a damaged number
 
 
 def drop_margins(lines: list[Line], file: str, is_name: IsName | None = None) -> list[Line]:
@@ -84,12 +81,18 @@ def _drop_titles(lines: list[Line], file: str) -> list[Line]:
         return lines[head.top :]
 
     units = lines[head.top + 1 : head.first]
-    cells = [cell for _, row in units for cell in _list_filled(row)]
-    may_be_gap = len(top_row) == 1 and all(map(is_missing, cells))
-    if not cells or may_be_gap or not all(_UNIT.fullmatch(cell) for cell in cells):
+    if not units or not _are_units(_list_filled(units[-1][1]), len(_list_filled(top_row))):
         units = []
     _warn_of_lines(file, [*above, *units])
     return [(r, top_row), *(line for line in lines[head.top + 1 + len(units) :] if line[1] != top_row)]
+
+
+def _are_units(cells: Sequence[str], width: int) -> bool:
+    """Return whether a row can only have units: in brackets, or words and gaps. Two words may be an edge."""
+    if all(cell[0] in "([" and cell[-1] in ")]" and is_word(cell) for cell in cells):
+        return bool(cells)
+    has_gaps = width > 1 and (len(cells) < width or any(map(is_missing, cells)))
+    return has_gaps and not any(map(str.isdecimal, "".join(cells)))  # a cell with digits may be a damaged number
 
 
 def _find_head(lines: Sequence[Line]) -> Head | None:
