@@ -14,6 +14,7 @@
     ├── StoreError            a file could not be written during a run: exit status 1
     └── PlayError             an agent or environment failed while playing: exit status 1
 
+    BindingWarning            a name in a plain class was guessed, or is left unfilled
     FailureWarning            some cells of a run failed, or its cluster was lost
 
 Messages say what was wrong (with the value), what was expected, and what to do.
@@ -37,6 +38,7 @@ __all__ = [
     "BackendLost",
     "BadParameter",
     "BanditsError",
+    "BindingWarning",
     "DamagedPart",
     "FailureWarning",
     "NeedsUnitRewards",
@@ -155,6 +157,10 @@ class FailureWarning(UserWarning):
     """Some cells of a run failed, or its cluster was lost, so its tables are incomplete."""
 
 
+class BindingWarning(UserWarning):
+    """The engine has guessed what a name in a plain class means, or leaves an argument with a listed name unfilled."""
+
+
 def in_one_line(error: BaseException, limit: int = 300) -> str:
     """Format the type and message of an exception on one line, without terminal colours."""
     plain = _shorten_lists(re.sub(r"\x1b\[[0-9;]*m", "", str(error)))
@@ -201,7 +207,7 @@ _NUMBA_PREAMBLE = "Failed in nopython mode pipeline (step: nopython frontend)\n"
 _ENGINE_MODULE = re.compile(r"bandits\.(?!agents\b|environments\b|experiments\b|neural\.methods\b)")
 
 
-def warn_at_caller(message: str) -> None:
+def warn_at_caller(message: str, category: type[Warning] = UserWarning) -> None:
     """Issue a warning that points at the line which called this package, however many calls lie in between."""
     skipped_packages = ("bandits", "contextlib")  # a context manager that decorates a function adds a frame
     frame = sys._getframe()
@@ -210,7 +216,7 @@ def warn_at_caller(message: str) -> None:
         frame = frame.f_back
         stacklevel += 1
 
-    warnings.warn(message, stacklevel=stacklevel)
+    warnings.warn(message, category, stacklevel=stacklevel)
 
 
 def _is_from_numba(error: BaseException) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bandits.interfaces import list_optional_methods
-from bandits.simulation.plain.roles import HOOKS, ROLES, list_roles
+from bandits.simulation.plain.roles import HOOKS, ROLES, format_hook, list_roles
 
 PLACES = {
     "agent": "The constructor of an agent",
@@ -11,13 +11,49 @@ PLACES = {
     "update": "`update` of an agent or learner",
     "environment": "The constructor of an environment",
     "step": "`step` of an environment",
+    "log": "`log` of an environment",
+    "optimiser": "The constructor of an external optimiser",
 }
 INTRODUCTION = """\
 # Arguments of plain classes
 
 The engine fills these arguments by name, in any order. `update` can also take every name in the `extras` of the
-feedback. K is the number of arms, and d the number of features. See also the rules for [agents](agent-rules.md) and
-[environments](environment-rules.md)."""
+feedback. Any other argument keeps its default, and in a constructor it is a parameter that you set. If the environment
+does not offer a value, the argument keeps its default too; without a default, the run skips the agent there.
+
+`bandits list agents NAME` prints what the arguments of your class get. K is the number of arms, and d the number of
+features. See also the rules for [agents](agent-rules.md) and [environments](environment-rules.md)."""
+EXCEPTIONS = """\
+## Exceptions
+
+Released programs rely on these exceptions. A run names each argument that an exception affects.
+
+- After a constructor's `(n_arms, seed)`, an argument with a default stays a parameter, and `reset()` is not called.
+- Beside `rng`, a `seed` whose default is a number stays a parameter, because it may fix the instance.
+- In `select_arm` and `update` of an agent, a `t` with a default keeps that default.
+- A learner's `arm_features` have the shape (d, K). Write `context`, which has that shape for agents and learners.
+- In `step`, a `reward` with a default is filled only under a feedback graph.
+
+## Other spellings
+
+The engine also reads common synonyms, such as `K`, `random_state`, `action` and `choose_arm`, and an unknown name in
+the position of a missing one, as in `update(arm, paid)`. These are guesses, so a run says once what it has decided, in
+a `bandits.errors.BindingWarning`. If a name has two meanings, the run stops and says which name to use.
+
+## Helpers with the name of an optional method
+
+Up to release 0.6.0, these names were free. A method counts as your helper if another method of the class names it.
+
+- The engine never calls a helper `begin`, `played`, `gap_of` or `answer`. But if the `answer()` of a new object is
+  undecided, that method may also be a stopping rule, so the run asks.
+- A trace calls a helper `propensities()` twice on a copy of the object, and logs NaN if the results differ.
+- Beside an attribute `n_learners`, a `step` takes one `arm` or all learners' `arms`. For any other name, the engine
+  tries both on spare objects, and asks if both work.
+
+## Pins and stored runs
+
+An experiment with `release=`, a stored run and a saved policy keep the binding of their release. A class that is bound
+otherwise than in 0.7.0 has other keys, so an update plays its cells again."""
 
 
 def format_plain_names() -> str:
@@ -29,7 +65,7 @@ def format_plain_names() -> str:
 
     rows = []
     for kind, hooks in HOOKS.items():
-        calls = [f"`{name}({'t' if name == 'log' else ', '.join(roles)})`" for name, roles in hooks.items()]
+        calls = [f"`{format_hook(kind, name)}`" for name in hooks]
         rows.append(f"| {kind} | {', '.join(calls)} |")
     others = [f"`{name}`" for name in list_optional_methods() if not any(name in hooks for hooks in HOOKS.values())]
     blocks += [
@@ -39,5 +75,6 @@ def format_plain_names() -> str:
         "\n".join(["| class | methods |", "|---|---|", *rows]),
         f"The other optional methods need a class on arrays:\n{', '.join(others)}.",
         "A run warns of each optional method that it does not call, unless the class itself uses the method.",
+        EXCEPTIONS,
     ]
     return "\n\n".join(blocks) + "\n"

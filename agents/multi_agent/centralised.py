@@ -23,7 +23,7 @@ from bandits.numerics.streams import Streams
 from bandits.problem_features import Feature
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
-from bandits.simulation.plain.arguments import WithheldExtras
+from bandits.simulation.plain.offers import WithheldExtras
 from bandits.simulation.playing.pairing import build_arriving_copies, build_copies
 from bandits.simulation.specs import Spec
 

@@ -22,7 +22,7 @@ from bandits.interfaces import SupportsPendingPlays, supports
 from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, Problem
 from bandits.registry import register_agent
-from bandits.simulation.plain.arguments import NeedsSideObservations
+from bandits.simulation.plain.offers import NeedsSideObservations
 from bandits.simulation.playing.pairing import build_adapted_agent, make_agent_problem
 from bandits.simulation.recording.agent_log import SupportsPlainObjects
 from bandits.simulation.specs import Spec

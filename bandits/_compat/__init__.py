@@ -74,8 +74,11 @@ class _Loader(SourceFileLoader):
             class_name, _, name = path.rpartition(".")
             # else `_add_names` wraps it
             if name in vars(owner := getattr(module, class_name) if class_name else module):
-                wrapped = _with_former_calls(getattr(owner, name), former)
-                setattr(owner, name, staticmethod(wrapped) if isinstance(vars(owner)[name], staticmethod) else wrapped)
+                member = vars(owner)[name]
+                if isinstance(member, staticmethod | classmethod):
+                    setattr(owner, name, type(member)(_with_former_calls(member.__func__, former)))
+                else:
+                    setattr(owner, name, _with_former_calls(getattr(owner, name), former))
 
         for path, today in ATTRIBUTES.get(short, {}).items():
             class_name, _, name = path.partition(".")

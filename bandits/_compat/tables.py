@@ -183,6 +183,7 @@ CALLS: dict[
     "cli.watch": {"read_snapshot": {"place": "run"}, "watch": {"place": "run"}},
     "environments.contextual._data": {"resolve_classification": _GIVEN},
     "environments.contextual._score_table": {"resolve_scored": _GIVEN},
+    "environments.contextual.scored": {"Scored.resolve": _GIVEN},
     "environments.multi_agent._gossip_matrix": {"resolve": _GIVEN},
     "environments.multi_agent.collaborative": {"Collaborative.resolve": _GIVEN},
     "environments.side_observations._feedback_graph": {"resolve": _GIVEN},

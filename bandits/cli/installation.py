@@ -88,14 +88,22 @@ def _explain_entry(entry: Entry, as_json: bool) -> None:
     docstrings = [inspect.getdoc(source) or "" for source in documented if source is not None]
     text = "\n\n".join(docstrings).strip() or entry.summary
     versions = _describe_versions(entry)
+    binding = entry.target.describe() if entry.is_plain else {}
     if as_json:
-        print_json(_describe_entry(entry) | {"text": text, "parameters": defaults, "versions": versions})
+        details = {"text": text, "parameters": defaults, "versions": versions}
+        print_json(_describe_entry(entry) | details | ({"binding": binding} if binding else {}))
         return
 
     for line in text.splitlines():
         say(line)
     if defaults:
         print_table("", ["parameter", "default"], [*defaults.items()], right=())
+    if binding:
+        print_table(
+            f"{entry.name}: a plain {entry.target.binding.form}", ["method", "gets"], [*binding.items()], right=()
+        )
+        if len(binding) == 1:
+            say("The other methods are read from an object and its environment, when a run starts.")
     if len(versions) > 1:
         say(f"Versions, as in {entry.name}(version={versions[1]['version']}):")
         for row in versions:

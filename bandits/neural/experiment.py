@@ -20,7 +20,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
-from ..errors import BadParameter, UsageError
+from ..errors import BadParameter, UsageError, warn_at_caller
 from ..interfaces import supports
 from ..registry import entries
 from ..scheduler.gpus import DEFAULT_KERNELS
@@ -329,6 +329,11 @@ class NeuralExperiment:
                 continue
             if cell.key in cells:
                 raise BadParameter(f"{cell.label} is declared twice: remove one, or change a parameter")
+            if cell.had_batches:
+                warn_at_caller(
+                    f"release {spec.release} gave {spec.name} batches of 64 replications, but it now runs one at a "
+                    "time: set at_once = 64 in its class for the former numbers, or at_once = 1 for these"
+                )
             reference, claimed = (cell.key in keys for keys in marked.values())
             cells[cell.key] = dataclasses.replace(cell, reference=reference, claimed=claimed)
         return [*trainings.values(), *cells.values()], left_out

@@ -23,10 +23,12 @@ from typing import Any
 from ..io.plugins.files import plugins
 from ..io.plugins.sources import Source
 from ..io.store.run_folder import RunFolder
+from ..registry import find
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
-from ..simulation.declaring.definitions import Name, find_cell_definitions, list_cell_specs
+from ..simulation.declaring.definitions import CLASS, Name, find_cell_definitions, list_cell_specs
+from ..version import __version__
 from .code_state import NOTEBOOK, CodeState, deduplicate_sources, read_code_states, read_sources
 from .provenance import list_engine_hashes
 
@@ -151,7 +153,7 @@ class StoredCode:
 
     def __init__(self, metadata: Mapping[str, Any]) -> None:
         self._entries: dict[tuple[str, str, str], list[Mapping[str, Any]]] = defaultdict(list)
-        self._has_former_fingerprints = metadata.get("versions", {}).get("bandits") == "0.5.0"
+        self._release = metadata.get("versions", {}).get("bandits")
         self._is_search = "tuned" in metadata  # a search adds cells as it goes, so each entry applies to all cells
         for entry in metadata.get("user_code", ()):
             cell_keys = [""] if self._is_search else entry["cells"]
@@ -189,13 +191,16 @@ class StoredCode:
     def _is_same_code(self, entry: Mapping[str, Any], state: CodeState) -> bool:
         """Compare a record with the present code of a class.
 
-        Release 0.5.0 gave plain classes other fingerprints. There the files decide, and then the replay that every
-        part of that release gets.
+        The fingerprint of a plain class covers its adapter, which differs between releases. For another release the
+        files decide, and then the replay that every part of such a run gets.
         """
         if entry["fingerprint"] == state.fingerprint:
             return True
         files = {source.sha256 for source in state.sources if source.folder != NOTEBOOK}
-        return self._has_former_fingerprints and bool(files) and files == set(entry["sources"])
+        registered = None if entry["kind"] == CLASS else find(entry["kind"], entry["name"])
+        is_plain = registered is not None and registered.is_plain
+        has_former_fingerprint = self._release == "0.5.0" or (is_plain and self._release != __version__)
+        return has_former_fingerprint and bool(files) and files == set(entry["sources"])
 
 
 def copy_sources(source: RunFolder, target: RunFolder) -> None:

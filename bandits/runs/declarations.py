@@ -132,7 +132,8 @@ def reopen(place: str | Path, progress: Progress | None = None) -> tuple[RunFold
     try:
         _add_defaults(metadata["experiment"], folder)
         release = metadata["versions"].get("bandits", __version__)
-        experiment = _restore_versions(read_declaration(metadata["experiment"]), folder, release)
+        experiment = _restore_bindings(read_declaration(metadata["experiment"]), release)
+        experiment = _restore_versions(experiment, folder, release)
     except (KeyError, TypeError, AttributeError) as error:
         raise RunFolderError(f"{place}/run.json has no valid experiment declaration: {in_one_line(error)}") from error
     except BadParameter as error:
@@ -162,6 +163,17 @@ def describe_first_version(facts: Mapping[str, Any]) -> str:
     if version == __version__ and facts.get("commit"):
         return f"bandits {version}, commit {facts['commit']}"
     return f"bandits {version}"
+
+
+def _restore_bindings(experiment: Any, release: str) -> Declaration:
+    """Let the plain classes of an experiment keep the binding of the release that has stored the experiment."""
+    changes = {}
+    for kind in ("environments", "agents"):
+        specs = getattr(experiment, kind, ())
+        marked = [spec.mark_stored(release) for spec in specs]
+        if any(spec.stored_by for spec in marked):
+            changes[kind] = marked
+    return cast(Declaration, experiment.replace(**changes) if changes else experiment)
 
 
 def _restore_versions(experiment: Any, folder: RunFolder, release: str) -> Declaration:

@@ -43,6 +43,7 @@ from .declaring.sweeps import (
     should_play,
     write_row,
 )
+from .plain.notes import warn_of_bindings
 from .plain.unbatched import build_batched_environment
 from .recording.blocks import choose_block_size
 from .specs import Spec, are_equal_declarations, check_known_fields, to_json_data
@@ -260,6 +261,7 @@ class Experiment:
         return tuple(sorted({*self.checkpoints, self.horizon}))
 
     @fixed_definitions()
+    @warn_of_bindings()
     def plan(
         self, unbuilt: Sequence[str] = (), *, lenient: bool = False, workers: int = 1
     ) -> tuple[list[Cell], list[LeftOut]]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import NoReturn
 
 import numpy as np
 
@@ -14,11 +15,34 @@ from bandits.simulation.checking.state_changes import Snapshot
 __all__ = ["keep_state"]
 
 
+class _LostValue:
+    """Stands for a value that a step has created, and that idle replications must not see. Any use raises an error.
+
+    An environment that only keeps such a value, or that sets the value again before reading it, plays unharmed.
+    """
+
+    def __init__(self, name: object) -> None:
+        self._name = name
+
+    def _refuse(self, *arguments: object, **keywords: object) -> NoReturn:
+        raise _make_error(self._name)
+
+    def __getattr__(self, name: str) -> object:
+        if name.startswith("_") or not hasattr(np.ndarray, name):
+            raise AttributeError(name)
+        self._refuse()
+
+    __array__ = __bool__ = __float__ = __index__ = __len__ = __iter__ = __getitem__ = __setitem__ = _refuse
+    __eq__ = __ne__ = __lt__ = __le__ = __gt__ = __ge__ = __neg__ = __invert__ = __pow__ = _refuse
+    __add__ = __radd__ = __sub__ = __rsub__ = __mul__ = __rmul__ = __truediv__ = __rtruediv__ = _refuse
+
+
 @contextmanager
 def keep_state(environment: object, is_idle: BoolArray) -> Iterator[None]:
     """Undo the block's changes to an environment in the replications that ``is_idle`` (B,) marks.
 
-    A single number, such as the round, belongs to no replication, and keeps its new value.
+    A single number, such as the round, belongs to no replication, and keeps its new value. A new attribute or entry
+    has no former value, and becomes a `_LostValue`.
 
     Raises:
         PlayError: The block has changed state whose last axis is not the replication.
@@ -27,13 +51,22 @@ def keep_state(environment: object, is_idle: BoolArray) -> Iterator[None]:
     yield
 
     for leaf, former in snapshot.list_changes():
-        if np.isscalar(leaf.value) and isinstance(leaf.name, str):
-            continue
+        is_attribute = isinstance(leaf.name, str)
         shape = np.shape(leaf.value)
-        if not isinstance(former, np.ndarray) or former.shape != shape or shape[-1:] != is_idle.shape:
-            raise PlayError(
-                f"only the arriving learner's bandit takes a step, but the change of '{leaf.path[0]}' cannot be undone "
-                "in the other bandits: let the constructor make it an array whose last axis is the replication, or use "
-                "arrival='cyclic'"
-            )
-        np.copyto(leaf.value, former, where=is_idle, casting="unsafe")
+        if np.isscalar(leaf.value) and is_attribute:
+            continue
+        if former is None and isinstance(leaf.holder, dict | list):
+            leaf.holder[leaf.name] = _LostValue(leaf.path[0])
+        elif former is None and is_attribute:
+            object.__setattr__(leaf.holder, leaf.name, _LostValue(leaf.path[0]))
+        elif isinstance(former, np.ndarray) and former.shape == shape and shape[-1:] == is_idle.shape:
+            np.copyto(leaf.value, former, where=is_idle, casting="unsafe")
+        else:
+            raise _make_error(leaf.path[0])
+
+
+def _make_error(name: object) -> PlayError:
+    return PlayError(
+        f"only the arriving learner's bandit takes a step, but the change of '{name}' cannot be undone in the other "
+        "bandits: let the constructor make it an array whose last axis is the replication, or use arrival='cyclic'"
+    )

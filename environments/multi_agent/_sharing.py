@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
+import dis
+from inspect import isfunction
+
+import numpy as np
+
 from bandits.fast_paths import has_user_methods
 from bandits.protocol import IntArray
 from bandits.simulation.checking.used_names import is_package_code
@@ -11,7 +16,9 @@ from bandits.simulation.specs import Spec
 from ..active_learning.failures import Failures
 from ..side_observations.graph_feedback import GraphFeedback
 
-__all__ = ["describe_sharing", "find_array_state", "get_innermost_class", "takes_world_rng"]
+__all__ = ["describe_sharing", "find_array_state", "get_innermost_class", "step_reads_round", "takes_world_rng"]
+
+_ARITHMETIC = ("COMPARE_OP", "CONTAINS_OP", "BINARY_OP")
 
 
 def describe_sharing(spec: Spec, bandit: IntArray, *, all_play: bool) -> str | None:
@@ -28,6 +35,25 @@ def describe_sharing(spec: Spec, bandit: IntArray, *, all_play: bool) -> str | N
             "share, take world_rng beside rng."
         )
     return "The learners of a bandit share the draws from streams.instance, not from streams.context or streams.reward."
+
+
+def step_reads_round(of: Spec) -> bool:
+    """Return whether a user's ``step`` may change the environment in certain rounds, such as at a change point.
+
+    On arrays every ``step`` takes the round for its streams, so only a comparison or arithmetic with the round counts.
+    """
+    entry = of.layers[-1].entries[0]
+    if entry.is_plain:
+        step = entry.target.binding.methods.get("step")
+        return step is not None and "t" in step.call.names
+
+    function = getattr(entry.target, "step", None)
+    if not isfunction(function) or is_package_code(function):
+        return False
+    round_name = function.__code__.co_varnames[1]
+    steps = list(dis.get_instructions(function))
+    loads = [i for i, step in enumerate(steps) if "LOAD_FAST" in step.opname and round_name in np.ravel(step.argval)]
+    return any(step.opname in _ARITHMETIC for i in loads for step in steps[i + 1 : i + 4])
 
 
 def get_innermost_class(of: Spec) -> type:

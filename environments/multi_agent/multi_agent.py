@@ -63,7 +63,7 @@ from ._inner import Arrival, ArrivingLearners, InnerBandits, SimultaneousLearner
 from ._inner_checks import check_alike, check_inner, check_noise_is_own, find_equal_bandits
 from ._objective import FixedArmObjective, MixedObjective
 from ._per_bandit import store_per_bandit
-from ._sharing import describe_sharing, find_array_state, get_innermost_class, takes_world_rng
+from ._sharing import describe_sharing, find_array_state, get_innermost_class, step_reads_round, takes_world_rng
 from ._stationary import StationaryBandits
 from ._team import Team, assign_learners
 from ._topologies import NETWORKS
@@ -295,7 +295,13 @@ class MultiAgent(Team):
             lines.append("it recommends arms, but the best arm changes with the context: use dis_linucb or club")
         if self.problem.arriving_learner is not None and supports(self._first, SupportsLogColumns):
             lines.append(f"the log columns of {self._specs[0].name} are left out: they belong to no single learner")
-        if self.problem.arriving_learner is not None and len(self._specs) > 1 and not self.regret_is_gap:
+        has_idle_bandits = self.problem.arriving_learner is not None and len(self._specs) > 1
+        if has_idle_bandits and self._arriving_learners is ArrivingLearners and step_reads_round(self._specs[0]):
+            lines.append(
+                f"step of {self._specs[0].name} reads the round, but only the arriving learner's bandit takes a step, "
+                "so the other bandits miss a change in that round: make changes over time in observe(t)"
+            )
+        if has_idle_bandits and not self.regret_is_gap:
             lines.append("each bandit has its benchmark for the whole run, not for the rounds in which it is played")
         return lines
 

@@ -1,7 +1,8 @@
 """Every public name of a released version can still be imported, and takes the arguments that it took.
 
 A file names_VERSION.txt never changes. It has a line for each public module, with its public names. Members follow
-their class and begin with a dot. ``=`` marks arguments with a default.
+their class and begin with a dot. ``=`` marks arguments with a default. Run this file as a script to write the
+list of the present release.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ import pytest
 from bandits._compat import located
 from bandits._compat.moves import MOVED
 from bandits._compat.tables import ATTRIBUTES, CALLS, RENAMED
+from bandits.version import RELEASES, __version__
 
 
 def import_if_installed(name):
@@ -31,23 +33,27 @@ def import_if_installed(name):
             raise
 
 
-def accepts_arguments(target, arguments: list[str]) -> bool:
+def accepts_arguments(target, arguments: list[str], *, is_member=False) -> bool:
     """Whether these arguments can be given by name, by position, and without those that had a default.
 
     A function whose arguments have changed is wrapped with an adapter: either a dict from former to present names of
     arguments, or the path of a function with the former signature.
     """
-    function = target.__init__ if inspect.isclass(target) else target
+    function = target.__init__ if inspect.isclass(target) else getattr(target, "__func__", target)
     is_wrapped = inspect.isfunction(function) and "adapter" in function.__code__.co_freevars
     adapter = inspect.getclosurevars(function).nonlocals["adapter"] if is_wrapped else {}
-    if is_wrapped and accepts_arguments(function.__wrapped__, arguments):
+    if is_wrapped and accepts_arguments(function.__wrapped__, arguments, is_member=is_member):
         return True
     if isinstance(adapter, str):
         target = located(adapter)
         adapter = {}
 
     signature = inspect.signature(getattr(target, "py_func", target))
-    if next(iter(signature.parameters), None) == "self" and "self" not in adapter.values():
+    first = next(iter(signature.parameters), None)
+    takes_instance = first in ("self", "cls") or (
+        is_member and first == "log" and arguments[:1] != ["log"]
+    )  # as in Log.summary
+    if takes_instance and "self" not in adapter.values():
         signature = signature.replace(parameters=[*signature.parameters.values()][1:])
     kinds = [one.kind for one in signature.parameters.values()]
     if kinds == [Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD]:
@@ -78,7 +84,8 @@ def find_broken_names(module, entries: list[str]):
             path = owner_name + name
 
         is_checked = has_signature and callable(target)
-        refuses_arguments = is_checked and not accepts_arguments(target, arguments.replace(",", " ").split())
+        words = arguments.replace(",", " ").split()
+        refuses_arguments = is_checked and not accepts_arguments(target, words, is_member=name.startswith("."))
         if target is missing or refuses_arguments:
             yield path
 
@@ -92,6 +99,11 @@ def test_released_names_exist_and_accept_released_arguments(release):
             broken += [f"{module_name}:{path}" for path in find_broken_names(module, entries)]
 
     assert not broken, "\n".join(broken)
+
+
+@pytest.mark.parametrize("release", RELEASES[:-1])
+def test_every_release_has_a_list_of_names(release):
+    assert Path(__file__).with_name(f"names_{release}.txt").stat().st_size > 0
 
 
 def test_every_entry_of_the_compat_tables_resolves():
@@ -252,3 +264,49 @@ except ModuleNotFoundError as error:
     process = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
 
     assert process.stdout.strip() == "bandits.results.never_there", process.stderr
+
+
+def format_entry(name, target, *, takes_instance=False):
+    """An entry of a list of names, such as ``.plot(kind=,*,out=)``."""
+    is_ours = str(getattr(target, "__module__", "")).startswith("bandits.")
+    if not is_ours or not (inspect.isfunction(target) or (inspect.isclass(target) and "__init__" in vars(target))):
+        return name
+
+    words = []
+    for parameter in list(inspect.signature(target).parameters.values())[takes_instance:]:
+        if parameter.kind in (Parameter.POSITIONAL_ONLY, Parameter.VAR_POSITIONAL):
+            return name
+        if parameter.kind is Parameter.KEYWORD_ONLY and "*" not in words:
+            words.append("*")
+        if parameter.kind is not Parameter.VAR_KEYWORD:
+            words.append(parameter.name + "=" * (parameter.default is not Parameter.empty))
+    return f"{name}({','.join(words)})"
+
+
+def format_module(module):
+    """The line of a module: its exported names, each class with the methods that the class defines."""
+    entries = [module.__name__]
+    for name in module.__all__:
+        target = getattr(module, name)
+        entries.append(format_entry(name, target))
+        members = vars(target) if inspect.isclass(target) and target.__module__.startswith("bandits.") else {}
+        methods = {key: value for key, value in members.items() if inspect.isfunction(value) and key[0] != "_"}
+        entries += [format_entry(f".{key}", method, takes_instance=True) for key, method in sorted(methods.items())]
+    return " ".join(entries)
+
+
+def list_public_modules():
+    """The names of the modules whose source has an ``__all__``, and whose path has no leading underscore."""
+    root = Path(__file__).parents[2]
+    for folder in ("bandits", "agents", "environments", "experiments"):
+        for path in sorted((root / folder).rglob("*.py")):
+            parts = [
+                part for part in path.relative_to(root).with_suffix("").parts if part not in ("bandits", "__init__")
+            ]
+            if "\n__all__" in path.read_text() and not any(part.startswith("_") for part in parts):
+                yield ".".join(["bandits", *parts])
+
+
+if __name__ == "__main__":
+    lines = [format_module(import_module(name)) + "\n" for name in list_public_modules()]
+    Path(__file__).with_name(f"names_{__version__}.txt").write_text("".join(lines))

@@ -194,6 +194,42 @@ def test_state_that_cannot_be_restored_is_refused():
         play(team(History, n_bandits=2, arrival="random"))
 
 
+@pytest.mark.parametrize("reads_last_round", [False, True])
+def test_value_that_step_creates_is_refused_only_if_a_later_round_reads_it(reads_last_round):
+    class Keeping(WearOnArrays):
+        last = None
+
+        def step(self, t, action):
+            if reads_last_round and self.last is not None:
+                action = np.minimum(action, self.last)
+            self.last = action.copy()
+            return super().step(t, self.last)
+
+    arriving = team(Keeping, n_bandits=2, arrival="random")
+    if reads_last_round:
+        with pytest.raises(BanditsError, match="'last' cannot be undone"):
+            play(arriving)
+    else:
+        assert (
+            play(arriving)[0]["regret"].tolist()
+            == play(team(WearOnArrays, n_bandits=2, arrival="random"))[0]["regret"].tolist()
+        )
+
+
+def test_change_point_in_step_is_reported_with_arrivals_on_several_bandits():
+    class Switching(Wear):
+        def step(self, t, arm):
+            return super().step(arm)
+
+    class SwitchingOnArrays(WearOnArrays):
+        def step(self, t, action):
+            return super().step(t, action * (t < 5))
+
+    for inner in (Switching, SwitchingOnArrays):
+        with pytest.warns(UserWarning, match=r"make changes over time in observe\(t\)"):
+            play(team(inner, n_bandits=2, arrival="cyclic"))
+
+
 def test_item_is_used_up_in_one_bandit_only():
     pools = team("failures", n_bandits=2, arrival="random").build(Streams(size=8))
 

@@ -109,11 +109,11 @@ def test_one_object_for_all_replications_is_refused():
         external_agent("one_object", object())
 
 
-def test_external_agent_is_listed_with_source_and_speed_note(external_instances):
+def test_external_agent_is_listed_with_its_source(external_instances):
     entry = registry.lookup("agent", "their_ucb1")
 
     assert entry.source == "a package"
-    assert "slow" in entry.summary
+    assert entry.summary == "their_ucb1, a plain agent."
 
 
 # --- contextual external agents

@@ -147,7 +147,7 @@ SHARED_INSTANCE = Coins(0)
         (make_variant(step=lambda self, arm: None), "reward from step must be a number, got None"),
         (make_variant(step=lambda self, arm: (0, 1.0, False, False, {})), "reward from step must be a number"),
         (make_variant(step=lambda self, arm: 1 / (1 - arm)), r"ZeroDivisionError.*test_external_environments.py"),
-        (make_variant(step=lambda self, arm: random.random()), "played twice.*from its seed"),
+        (make_variant(step=lambda self, arm: random.random()), "played twice.*Take rng"),
         (make_variant(observe=lambda self: [1.0]), "context, but none is declared"),
         (
             make_variant(problem=Problem(n_arms=2, context=Context(n_features=2, per_arm=False))),

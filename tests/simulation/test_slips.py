@@ -183,7 +183,7 @@ def test_external_agent_that_ignores_the_seed_is_rejected():
 
     external_agent("theirs", Theirs)
 
-    with pytest.raises(PlayError, match=r"played twice, .*its seed"):
+    with pytest.raises(PlayError, match=r"played twice, .*Take rng"):
         simulate(ARMS, agent("theirs"), horizon=20, replications=5)
 
 

@@ -367,7 +367,7 @@ def contradictions(recorded: pa.Table, declared: pa.Table, *, same_code: bool) -
     its metrics and, unless ``same_code`` is true, an environment's theoretical results. Bounds may differ by rounding,
     since another version of the solver may have computed them.
     """
-    ignored = {*READINGS, "arm_names"}  # names change no result
+    ignored = {*READINGS, "arm_names", "bindings"}  # names change no result, and the key covers a binding
     if not same_code:
         ignored |= {*_THEORY_COLUMNS, "agent_versions", "environment_versions"}
     stored_rows = {row["cell"]: row for row in recorded.to_pylist()}

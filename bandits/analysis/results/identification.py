@@ -85,6 +85,11 @@ def _compute_undecided_share(log: Records, cell: CellInfo, t: int) -> float:
     return float(np.mean([np.mean(answer < 0) for answer in recommendations if answer.size]))
 
 
+def compute_answered_share(log: Records, cell: CellInfo, t: int) -> float:
+    """Return the share of replications that an answer has ended by round t; 0 for an agent without answers."""
+    return 1.0 - _compute_undecided_share(log, cell, t) if select_best_arm_cells(log, [cell]) else 0.0
+
+
 def answer_tables(table: pd.DataFrame) -> list[TextTable]:
     """Format `answers` as one table for each environment, the fewest samples first."""
     tables = []

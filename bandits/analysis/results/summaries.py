@@ -22,6 +22,7 @@ from ..statistics.intervals import (
     pareto_mask,
 )
 from .cells import CellInfo, by_environment
+from .identification import compute_answered_share, select_best_arm_cells
 from .records import Records, fit_slopes
 
 if TYPE_CHECKING:
@@ -79,7 +80,8 @@ def summary(
         ``share_of_uniform_high`` are regret and its interval divided by the regret of uniform play: the normalised
         regret, 1 for uniform play. In `collaborative`, ``worst_regret``, ``worst_regret_low`` and ``worst_regret_high``
         are the mean regret of the worst learner, and its interval. Multi-agent runs also have the means ``messages``
-        and ``bits``. ``bound_name`` begins with "conjectured" if the bound has no proof.
+        and ``bits``. ``bound_name`` begins with "conjectured" if the bound has no proof. If agents recommend arms,
+        ``answered`` is the share of replications that an answer has ended, so that their regret has stopped growing.
 
     Raises:
         NotLogged: No agent logged the column.
@@ -105,6 +107,7 @@ def summary_rows(
     has_learners = column == "regret" and any(cell.assignment for cell in log.cells)
     has_network = column not in SENT and any(cell.n_learners is not None for cell in log.cells)
     averaged = any(cell.instances for cell in log.cells)
+    has_answers = bool(select_best_arm_cells(log))
 
     for cell in log.cells:
         t = cell.checkpoint(at)
@@ -141,6 +144,8 @@ def summary_rows(
         if lower_bound is not None and cell.bound_varies:
             row |= _normalise_interval(log.ratio_margins(cell, at=t).estimate_mean(level, method), 1.0)
         row["run_steps_per_s"] = cell.horizon / cell.seconds
+        if has_answers:
+            row["answered"] = compute_answered_share(log, cell, t)
         if averaged:
             row["unit"] = cell.unit
         if failures:

@@ -42,7 +42,10 @@ def tables_and_notes(log: Records, summary: Summary, column: str) -> tuple[list[
         stopping_keys = {cell.key for cell in select_best_arm_cells(log)}
     rows = [row for row in _to_rows(summary) if row["cell"] not in stopping_keys]
     best_arm = answer_tables(answers(log)) if stopping_keys else []
-    return [*best_arm, *summary_tables(rows, column)], summary_notes(rows, log.cells)
+    notes = summary_notes(rows, log.cells)
+    if any(row.get("answered") for row in _to_rows(summary)):
+        notes.append("An answer ends its replication, and later rounds add no reward or regret.")
+    return [*best_arm, *summary_tables(rows, column)], notes
 
 
 def leading_tables(log: Records, at: int | None = None, *, speed: bool = True) -> tuple[list[TextTable], list[str]]:

@@ -49,7 +49,7 @@ def read_agent_spec(metadata: Mapping[str, Any]) -> Spec:
         parent, inherited = inheritance
         if find_version(parent, metadata["version"]) < inherited:
             declared.setdefault("release", metadata["version"])
-    return Spec.from_json("agent", declared)
+    return Spec.from_json("agent", declared).mark_stored(metadata["version"])
 
 
 def export_state(agent: Agent, *, public: bool = False) -> dict[str, Any]:

@@ -28,6 +28,7 @@ from ...numerics.compiled import forget_outdated_code
 from ...numerics.streams import STREAM_VERSION, Streams
 from ...protocol import Abilities, Environment, Problem
 from ...simulation.declaring.conversion import as_spec
+from ...simulation.plain.notes import warn_of_bindings
 from ...simulation.playing.loop import MIN_LANES
 from ...simulation.playing.pairing import match_contexts
 from ...simulation.specs import Spec
@@ -135,7 +136,8 @@ class Policy(ServedAgent):
         else:
             served_problem = problem
         check_servable(agent, served_problem)
-        super().__init__(agent, served_problem, horizon, int(seed), int(most_waiting))
+        with warn_of_bindings():
+            super().__init__(agent, served_problem, horizon, int(seed), int(most_waiting))
 
     def act(self, context: Request = None, *, arm: Any = None, absent: Iterable[int | str] = ()) -> Choice:
         """Choose an arm for the next request. Once a budget is below 1, choose the last arm, which skips the round.

@@ -13,6 +13,7 @@ from ...analysis.results.trials.variants import LISTS
 from ...errors import BadParameter, BanditsError, did_you_mean, in_one_line
 from ...interfaces import supports
 from ...registry import lookup
+from ...simulation.declaring.releases import is_up_to
 from ...simulation.specs import Spec, compute_key, to_json_data
 from .. import NOISE_VERSION
 from ..training.declared import resolve_settings
@@ -162,6 +163,12 @@ class TrialCell:
     def takes_batches(self) -> bool:
         """Whether one call of ``run`` can compute several replications. A user's class must say so, by ``at_once``."""
         return self.trial.built_in or int(self.attribute("at_once", 1)) > 1
+
+    @property
+    def had_batches(self) -> bool:
+        """Whether the trial is pinned to a release that gave batches to a class without ``at_once``."""
+        is_pinned = self.trial.release is not None and is_up_to(self.trial.release, "0.6.0")
+        return is_pinned and not self.trial.built_in and self.attribute("at_once", None) is None
 
     @property
     def gpus(self) -> float:

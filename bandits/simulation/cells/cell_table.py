@@ -94,6 +94,7 @@ def _build_row(cell: Cell, instance: _Instance, agent_label: str) -> dict[str, A
         "agent_parameters": json.dumps(cell.agent.declared),
         "environment_versions": json.dumps(cell.environment.versions),
         "agent_versions": json.dumps(cell.agent.versions),
+        "bindings": _describe_bindings(cell),
         "n_arms": environment.problem.n_arms,
         "arm_names": instance.arm_names,
         "horizon": cell.horizon,
@@ -120,6 +121,12 @@ def _build_row(cell: Cell, instance: _Instance, agent_label: str) -> dict[str, A
     elif not cell.agent.gives_answers:
         row["uniform_regret"] = traits.uniform_regret
     return row
+
+
+def _describe_bindings(cell: Cell) -> str | None:
+    """Return what the methods of a cell's plain classes get, as JSON; None if the cell has no plain class."""
+    plain = [entry for entry in (*cell.environment.entries, *cell.agent.entries) if entry.is_plain]
+    return json.dumps({entry.name: entry.target.describe() for entry in plain}) if plain else None
 
 
 def _build_bound_columns(bounds: Sequence[Bound], environment: Environment) -> dict[str, Any]:
@@ -294,5 +301,6 @@ _SCHEMA = pa.schema(
         ("bound_status", pa.string()),
         ("upper_bound_status", pa.string()),
         ("arm_names", pa.list_(pa.string())),
+        ("bindings", pa.string()),
     ]
 )

@@ -19,6 +19,7 @@ from ..checking.overrides import check_overrides
 from ..checking.validation import RoundValidator
 from ..declaring.conversion import as_spec
 from ..declaring.sizes import MAX_HORIZON, MAX_REPLICATIONS, check_integer
+from ..plain.notes import warn_of_bindings
 from ..plain.unbatched import check_environment
 from ..playing.loop import MIN_LANES, guard_act
 from ..recording.agent_log import SupportsPlainObjects, find_log, list_log_warnings, unwrap
@@ -55,6 +56,7 @@ class Round:
     environment: Any = field(repr=False)
 
 
+@warn_of_bindings()
 def step_through(
     environment: Spec | str | type,
     agent: Spec | str | type,

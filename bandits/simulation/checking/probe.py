@@ -13,7 +13,7 @@ import copy
 import math
 import sys
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache
@@ -140,6 +140,7 @@ def probe(
     rewards: tuple[float, float] | None = None,
     gaps: bool = True,
     any_batch: bool = True,
+    plain: Collection[str] = (),
 ) -> None:
     """Refuse an agent or environment whose replications are not independent and reproducible.
 
@@ -151,6 +152,7 @@ def probe(
         rewards: Interval that holds the rewards, as the environment declares it.
         gaps: Whether the regret of a round is a gap, which cannot be negative.
         any_batch: Whether other batches must give the same actions. If not, a small batch is played twice.
+        plain: Those of "agent" and "environment" that are plain classes, which need other advice.
 
     Raises:
         PlayError: One line with the likely cause and the remedy.
@@ -188,7 +190,7 @@ def probe(
         culprit = "environment"
         if event.quantity in ("action", "point") or cause == "misused_arrays":
             culprit = "agent"
-        explanation = _explain_difference(cause, culprit)
+        explanation = _explain_difference(cause, culprit, is_plain=culprit in plain)
         raise PlayError(f"replications {first}-{first + 1}, round {event.t}: {explanation}", t=event.t)
 
     if any_batch:
@@ -250,14 +252,22 @@ def _are_close(a: Any, b: Any) -> bool:
     return np.allclose(a, b, rtol=1e-6, atol=1e-6 * scale, equal_nan=True)
 
 
-def _explain_difference(cause: str, party: str) -> str:
+def _explain_difference(cause: str, party: str, *, is_plain: bool) -> str:
     """Return the message for a difference: the symptom, the likely cause and its remedy."""
     verb = "chooses" if party == "agent" else "responds"
     stream = "agent" if party == "agent" else "reward"
+    if is_plain and cause != "misused_arrays":
+        symptom = f"played twice, the {party} {verb} differently"
+        if cause == "shared":
+            symptom = f"the {party} {verb} differently in a larger batch: replications share state"
+        return (
+            f"{symptom}. Take rng in the constructor (a learner: view.rng), draw only from that generator, also in "
+            "Numba helpers, and keep state in self, not in the class or the module"
+        )
     if cause == "random":
         advice = (
-            f"played twice, the {party} {verb} differently. Draw random numbers from streams.{stream}, not np.random "
-            f"(an external agent: from its seed; a learner: from view.rng), and keep state in self"
+            f"played twice, the {party} {verb} differently. Draw random numbers from streams.{stream}, not np.random, "
+            "and keep state in self"
         )
         if party == "agent" and "torch" in sys.modules:
             advice += ". With torch, subclass bandits.neural.agents.TorchAgent, and use self.networks and self.noise"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dis
 import inspect
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from functools import cached_property, lru_cache, partial
 from itertools import pairwise
 from types import CodeType, FunctionType, MethodType
@@ -64,9 +64,10 @@ def list_class_functions(cls: type) -> list[FunctionType]:
     return [function for base in cls.__mro__ for member in vars(base).values() for function in list_functions(member)]
 
 
-def is_own_helper(instance: object, name: str) -> bool:
-    """Return whether another method of an object names this method, and so is likely to call it."""
-    others = (function for function in list_class_functions(type(instance)) if function.__name__ != name)
+def is_own_helper(holder: object, name: str, ignoring: Collection[str] = ()) -> bool:
+    """Return whether another method of an object or class, except for some, names this method, and so may call it."""
+    cls = holder if isinstance(holder, type) else type(holder)
+    others = (function for function in list_class_functions(cls) if function.__name__ not in (name, *ignoring))
     return any(name in list_names(function.__code__) for function in others)
 
 

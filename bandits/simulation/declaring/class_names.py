@@ -29,7 +29,7 @@ def name_class(kind: Kind, cls: type) -> str:
     elif "streams" in inspect.signature(cls).parameters:
         register_environment(name)(cls)
     else:
-        register_environment(name)(adapt_class(kind, name, cls, is_plain=True))
+        register_environment(name)(adapt_class(kind, name, cls, form="environment"))
     return name
 
 

@@ -44,7 +44,7 @@ _read_built_in_keywords = cache(_read_keywords)
 def _list_wrapped_functions(target: Any) -> list[FunctionType]:
     """Return the user's functions from which the signature of a class was copied, highest priority first."""
     if hasattr(target, "__signature__"):  # the class wraps a plain class or a learner
-        constructor: Any = getattr(getattr(target, "factory", target), "make", None)
+        constructor: Any = getattr(getattr(target, "binding", None), "make", None)
         functions = [getattr(constructor, "__init__", None), constructor]
     elif hasattr(target.__init__, "__signature__"):  # a formula, or a constructor with **shared
         bases = [base for base in target.__mro__ if not _is_built_in(base)]

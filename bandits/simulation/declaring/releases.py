@@ -20,6 +20,7 @@ _LAST_WITH_FORMER_READERS = "0.4.0"  # see bandits.io.tables.revisions
 _LAST_WITHOUT_MULTI_HOT = "0.5.0"
 _LAST_WITH_PLAIN_PARAMETERS = "0.5.0"
 _LAST_WITHOUT_PARENTS = "0.5.0"  # up to this release, the key of a subclass said nothing of its parent
+_LAST_WITHOUT_BINDINGS = "0.7.0"  # up to this release, the key of a plain class said nothing of its binding
 
 
 def check_release(release: object) -> None:
@@ -46,6 +47,11 @@ def is_up_to(release: str, last_release: str) -> bool:
 def passes_plain_data(release: str | None) -> bool:
     """Return whether a release gave a user's class its parameters as plain data, such as a tuple for an array."""
     return release is not None and is_up_to(release, _LAST_WITH_PLAIN_PARAMETERS)
+
+
+def implies_binding(release: str) -> bool:
+    """Return whether only the number of a release says how its stored runs and policies have bound plain classes."""
+    return release in RELEASES and is_up_to(release, _LAST_WITHOUT_BINDINGS)
 
 
 def find_version(entry: Entry, release: str | None) -> int:

@@ -64,6 +64,8 @@ class Spec:
         keeps_types: Whether ``release`` leaves the types of parameters alone, as in what release 0.6.0 stored.
         labels: The labels of parameters that were given as Series, dicts or frames, by parameter and axis. Labels are
             in no key.
+        stored_by: For a plain class that a release up to 0.7.0 has stored, that release. Its binding then applies,
+            whatever ``release`` says, and is not part of the key.
     """
 
     kind: SpecKind
@@ -79,6 +81,7 @@ class Spec:
     former_key: bool = False
     keeps_types: bool = field(default=False, compare=False)
     labels: Record = field(default_factory=dict, compare=False)
+    stored_by: str | None = None
 
     def __post_init__(self) -> None:
         """Replace files and third-party objects by their contents, so that later changes to them have no effect.
@@ -187,6 +190,8 @@ class Spec:
             if inner := _read_nested_spec(entry, name, complete[name].data):
                 if self.release is not None:
                     inner = dataclasses.replace(_pin_specs(inner, self), former_key=self.former_key)
+                if self.stored_by is not None:
+                    inner = dataclasses.replace(inner, stored_by=self.stored_by)
                 _ = inner.parameters  # raises the errors of the nested spec now
                 complete[name] = Typed(inner)
         return complete
@@ -195,7 +200,15 @@ class Spec:
         """Return a copy that is pinned to a release, or to no release for None."""
         if release == self.release:
             return self
-        return dataclasses.replace(self, release=release, former_key=False, keeps_types=False)
+        return dataclasses.replace(self, release=release, former_key=False, keeps_types=False, stored_by=None)
+
+    def mark_stored(self, release: str) -> Spec:
+        """Return the spec with the binding that its plain classes had in the release that has stored the spec."""
+        if self.stored_by is None and releases.implies_binding(release):
+            with suppress(UsageError):  # the mistake is reported when the spec is played
+                marked = dataclasses.replace(self, stored_by=release)
+                return marked if any(entry.is_plain for entry in marked.entries) else self
+        return self
 
     @property
     def _has_plain_parameters(self) -> bool:
@@ -251,7 +264,7 @@ class Spec:
 
     @property
     def _key_details(self) -> dict[str, Any]:
-        """The part of `identity` that only users' classes have: types of parameters, and the parent's version."""
+        """The part of `identity` that only users' classes have: types, the parent's version, and the binding."""
         if self._entry.built_in and not self.types and not self._inner:
             return {}
 
@@ -260,6 +273,7 @@ class Spec:
         details |= {name: inner._key_details or None for name, inner in self._inner.items()}
         if not self.former_key and releases.versions_differ(self._entry, self.parameters):
             details["parent version"] = releases.find_parent_version(self._entry)
+        details["the binding"] = self._binding_changes or None
         return {name: detail for name, detail in details.items() if detail is not None}
 
     @property
@@ -267,7 +281,15 @@ class Spec:
     def versions(self) -> dict[str, int]:
         """The versions by name: of the class, of a built-in parent, and of nested agents."""
         inner = {name: version for spec in self._inner.values() for name, version in spec.versions.items()}
+        if self._binding_changes:  # so that no table pools these cells with those of another binding
+            inner[f"binding of {self.name}"] = int(self._entry.target.binding.rules)
         return inner | releases.list_versions(self._entry, self.parameters)
+
+    @property
+    @memoised
+    def _binding_changes(self) -> dict[str, str]:
+        """The part of a plain class's binding that differs from the binding which older keys imply."""
+        return self._entry.target.list_changes() if self._entry.is_plain and self.stored_by is None else {}
 
     def _drop_naming_parameters(self, parameters: Mapping[str, Any]) -> dict[str, Any]:
         """Leave out the ``naming_parameters`` that the registered class lists."""
@@ -288,12 +310,15 @@ class Spec:
     @property
     @memoised
     def _entry(self) -> Entry:
-        """The registry entry, with the class of the requested version."""
+        """The registry entry, with the class of the requested version, and for a plain class, of its binding."""
         requested = None
         if self._asks_for_version:
             requested = to_plain_data(self.given["version"])
         version = self.version if requested is None else requested
-        return releases.select_version(lookup(self.kind, self.name), version, self.release)
+        entry = releases.select_version(lookup(self.kind, self.name), version, self.release)
+        if not entry.is_plain:
+            return entry
+        return dataclasses.replace(entry, target=entry.target.rebind(self.stored_by or self.release, self.given))
 
     @property
     def _asks_for_version(self) -> bool:
@@ -527,17 +552,18 @@ class Spec:
             "types": types or None,
             "release": self.release,
             "labels": self.labels or None,
+            "stored_by": self.stored_by,
         }
         return declared | {name: value for name, value in optional.items() if value is not None}
 
     @staticmethod
     def from_json(kind: SpecKind, data: Mapping[str, Any]) -> Spec:
         """Read back what `as_json` wrote. Defaults that have changed since then stay as they were."""
-        copied_fields = ("defaults", "version", "release", "labels")
+        copied_fields = ("defaults", "version", "release", "labels", "stored_by")
         known_fields = ("name", "parameters", "title", "groups", "types", "plain_parameters", *copied_fields)
         check_known_fields(data, known_fields, f"{kind} '{data['name']}'")
-        if "release" in data:
-            releases.check_release(data["release"])
+        for name in data.keys() & {"release", "stored_by"}:
+            releases.check_release(data[name])
 
         types = dict.fromkeys(data["parameters"]) | data.get("types", {})
         optional = {name: data[name] for name in copied_fields if name in data}

@@ -5,46 +5,32 @@ from __future__ import annotations
 import hashlib
 import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import nullcontext
+from dataclasses import replace
 from functools import partial
 from itertools import repeat
-from typing import Any, ClassVar, Protocol
+from typing import Any, Protocol
 
 import numpy as np
 
-from ...errors import BadParameter, PlayError, UnsupportedProblem
-from ...interfaces import find_optional_methods
+from ...errors import BadParameter, PlayError
 from ...numerics.arrays import BoolArray
 from ...numerics.streams import Streams
 from ...protocol import Abilities, Feedback, FloatArray, IntArray, Problem
 from ...registry import register_agent
 from ..lanes import cut, stack_numbers
+from .adapter import Adapter
 from .adapter_list import announce_adapter
-from .arguments import (
-    CONTEXT_ROLES,
-    Columns,
-    check_answers,
-    cut_actions,
-    cut_feedback,
-    cut_info,
-    cut_round,
-    declare_answers,
-    fit_to_problem,
-    list_named_roles,
-    match_extras,
-    select_chosen_features,
-)
-from .binding import Call, Method, bind_hooks, bind_method, format_signature
-from .factory import Factory
+from .arguments import Columns, check_answers, cut_actions, cut_feedback, cut_info, cut_round, select_chosen_features
+from .binding import Binding, read_class, read_constructor, read_initialize
+from .calls import Call, Method, format_signature
+from .factory import make_batch, make_object
+from .helpers import check_helper_answer, has_helper_answer, read_shared_propensities, shares_propensities
 from .hooks import list_ignored_hooks
+from .notes import list_notes, report
+from .offers import CONTEXT_ROLES, list_unoffered_roles
 from .problems import split_problem
-from .roles import is_name_for_role, list_roles
+from .roles import HOOKS
 
-# The accepted names of the method that chooses an arm, and of the method that learns.
-SELECT_METHODS = ("select_arm", "select_action", "choose_arm", "choose_action", "get_action", "select", "choose", "act")
-_UPDATE_METHODS = ("update", "learn", "observe")
-_CONSTRUCTOR_ROLES = list_roles("agent", without=("n_arms", "seed", "rng"))
-_DIMENSION_NAMES = ("d", "dim", "dims", "dimension", "dimensions")  # of the features, or of a vector over the arms
 _DECLARED_ABILITIES = ("chooses_points", "plays_lists", "knows_neighbours", "needs_each_value")
 
 
@@ -58,12 +44,10 @@ class ForeignPolicy(Protocol):
         """Learn from the reward of the arm just chosen."""
 
 
-class PlainAgent:
+class PlainAgent(Adapter):
     """Plays one object of a plain class in each replication."""
 
     can_compile = True
-    factory: ClassVar[Factory]
-    without_features: ClassVar[Factory]  # reads no parameter as the number of features
     # Only an object shows whether it takes absent arms and side observations, so the constructor checks both.
     leaves_out_arms = True
     learns_from: tuple[str, ...] = ("reward", "observations")
@@ -73,21 +57,21 @@ class PlainAgent:
     def __init__(self, problem: Problem, streams: Streams, **parameters: Any) -> None:
         self._problem = problem
         lane_problems = split_problem(problem, streams.used)
-        factory = self._choose_factory(lane_problems[0], parameters)
-        role_values = (_collect_constructor_values(lane_problem, factory.call) for lane_problem in lane_problems)
+        binding = _decide_dimension(self._bind_given(parameters), lane_problems[0], parameters)
+        call = binding.constructor.call
+        role_values = (_collect_constructor_values(lane_problem, call) for lane_problem in lane_problems)
         seeds = derive_seeds(streams)[: streams.used]
-        self._policies, self._switch = factory.make_batch(partial(next, role_values), seeds, parameters)
+        self._policies, self._switch = make_batch(binding, partial(next, role_values), seeds, parameters)
         self._used = streams.used  # the other lanes only fill the batch, and have no object
 
-        is_initialized = "n_arms" not in factory.call.names and _has_initialize(self._policies[0])
-        if is_initialized:  # the class takes the number of arms in initialize(), not in the constructor
-            initialize = Method("initialize", bind_method(self._policies[0].initialize, ("n_arms",)))
+        first = self._policies[0]
+        if initialize := read_initialize(first, binding.constructor):
             self._call(initialize, range(self._used), {"n_arms": repeat(problem.n_arms)})
-
-        self._select = _bind_select_method(self._policies[0], problem)
-        self._learn = _bind_update_method(self._policies[0], problem, self._select)
-        if not is_initialized and CONTEXT_ROLES.isdisjoint([*self._select.call.names, *self._learn.call.names]):
-            _refuse_unused_features(factory, lane_problems[0])
+        binding = binding.fit(first, problem)
+        self._select = binding.methods["act"]
+        self._learn = binding.methods["update"]
+        if not initialize and CONTEXT_ROLES.isdisjoint([*self._select.call.names, *self._learn.call.names]):
+            _refuse_unused_features(binding, lane_problems[0])
 
         self.context: Any = None
         self._asked = 0  # the round of the last choice
@@ -101,37 +85,34 @@ class PlainAgent:
             self.point = np.repeat(problem.box.mean(axis=1, keepdims=True), streams.size, axis=1)
             self.remembers += ("point",)
 
-        self._hooks = bind_hooks(self._policies[0], "agent")
-        for name in self._hooks.keys() - {"log"}:  # `find_log` reads the objects
-            setattr(self, name, getattr(self, f"_{name}"))
-        for line in list_ignored_hooks(self._policies[0], "agent", ["log", *self._hooks]):
-            warnings.warn(line, stacklevel=1)
+        self._offer_hooks(binding)
+        report(list_notes(binding, first, list_unoffered_roles(problem)))
         announce_adapter(self)
 
-    def _choose_factory(self, problem: Problem, parameters: Mapping[str, Any]) -> Factory:
-        """Decide whether the ``d`` of a constructor ``(d, seed)`` is the number of features or of arms.
+    @classmethod
+    def declare(cls, binding: Binding) -> dict[str, Any]:
+        """Return the abilities of a plain agent."""
+        make = binding.make
+        declared: dict[str, Any] = {name: True for name in _DECLARED_ABILITIES if getattr(make, name, None) is True}
+        declared["graph_per_replication"] = True
+        declared["uses_horizon"] = bool(binding.constructor.call.names.keys() & {"horizon", "problem"})
+        declared["learns_from"] = (*(Abilities.of(make).learns_from or ("reward",)), "observations")
+        if "answer" in binding.methods:
+            declared["answer"] = cls._answer
+        return declared
 
-        Raises:
-            BadParameter: Both readings work.
-        """
-        names = self.factory.call.names
-        arms_factory = self.without_features
-        name = names.get("n_features", "")
-        if name.lower() not in _DIMENSION_NAMES or arms_factory.find_documented_name("n_arms", parameters) != name:
-            return self.factory
-        if len(names.get("n_arms", "")) > 1:  # a word outweighs the position; a letter such as k does not
-            return self.factory
+    def _offer_hooks(self, binding: Binding) -> None:
+        """Give the adapter the optional methods that the objects have."""
+        first = self._policies[0]
+        if has_helper_answer(first, "agent", binding.rules):
+            check_helper_answer(first)
+        self._shares_propensities = shares_propensities(first, binding.rules)
 
-        roles = _try_one_round(arms_factory, problem, parameters)
-        if roles is None or roles & {"initialize", "features", "arm_features", "chosen_features"}:
-            return self.factory
-        if problem.context is None or "context" not in roles:
-            return arms_factory
-        if problem.context.n_features == problem.n_arms:
-            return self.factory
-        if _try_one_round(self.factory, problem, parameters) is None:
-            return arms_factory
-        raise BadParameter(_describe_ambiguous_count(self.factory, problem))
+        self._hooks = {name: method for name, method in binding.methods.items() if name in HOOKS["agent"]}
+        for name in self._hooks.keys() - {"log"}:  # `find_log` reads the objects
+            setattr(self, name, getattr(self, f"_{name}"))
+        for line in list_ignored_hooks(first, binding, ["log", *self._hooks]):
+            warnings.warn(line, stacklevel=1)
 
     def _call(self, user_method: Method, lanes: Sequence[int], columns: Mapping[str, Iterable[Any]]) -> list[Any]:
         return user_method.call_on_lanes(self._policies, self._switch, lanes, columns)
@@ -226,8 +207,11 @@ class PlainAgent:
     # --- optional methods, which the constructor makes public if the objects have them
 
     def _ask(self, name: str, **columns: Iterable[Any]) -> list[Any]:
-        """Call an optional method of every object. Lanes that only fill the batch repeat the first result."""
-        results = self._call(self._hooks[name], range(self._used), {"t": repeat(self._asked), **columns})
+        """Call an optional method of every object, and return a result for each lane."""
+        return self._fill_batch(self._call(self._hooks[name], range(self._used), {"t": repeat(self._asked), **columns}))
+
+    def _fill_batch(self, results: list[Any]) -> list[Any]:
+        """Repeat the first result in the lanes that have no object."""
         return results + results[:1] * (self._arms.shape[-1] - self._used)
 
     def _answer(self) -> IntArray:
@@ -245,63 +229,72 @@ class PlainAgent:
         return stack_numbers(estimates, (self._problem.n_arms,), "the result of estimate_rewards")
 
     def _propensities(self, t: int) -> FloatArray:
-        return stack_numbers(self._ask("propensities"), (self._problem.n_arms,), "the result of propensities")
+        n_arms = self._problem.n_arms
+        if not self._shares_propensities:
+            return stack_numbers(self._ask("propensities"), (n_arms,), "the result of propensities")
+        results = [
+            read_shared_propensities(policy, self._hooks["propensities"], t, n_arms) for policy in self._policies
+        ]
+        return stack_numbers(self._fill_batch(results), (n_arms,), "the result of propensities")
 
     def _played(self, t: int, action: IntArray) -> None:
         self._ask("played", arm=self._cut_actions(action, range(self._used)))
 
 
-def _try_one_round(factory: Factory, problem: Problem, parameters: Mapping[str, Any]) -> set[str] | None:
-    """Play one round on a spare object if its methods take a ``context``, to see whether its shapes fit.
+def _decide_dimension(binding: Binding, problem: Problem, parameters: Mapping[str, Any]) -> Binding:
+    """Decide whether the ``d`` of a constructor ``(d, seed)`` is the number of features or of arms.
 
-    Returns:
-        The roles that the object's methods take, and "initialize" if it has that method; None after an error.
+    Raises:
+        BadParameter: Both readings work.
     """
-    try:
-        policy, generators = factory(_collect_constructor_values(problem, factory.call), 0, parameters)
-        select = _bind_select_method(policy, problem)
-        learn = _bind_update_method(policy, problem, select)
-        roles = {*select.call.names, *learn.call.names}
-        if problem.context is not None and "context" in roles:
-            n_features = problem.context.n_features
-            shape: tuple[int, ...] = (n_features,)
-            if problem.context.per_arm:
-                shape = (n_features, problem.n_arms)
-            context = np.ones(shape)
-            values = {"t": 1, "context": context, "available": list(range(problem.n_arms)), "absent": []}
-            with generators or nullcontext():
-                arm = select.call(getattr(policy, select.name), values)
-                learn.call(getattr(policy, learn.name), values | {"arm": arm, "reward": 0.5})
-    except Exception:  # a true fault shows again when the class is played
-        return None
-    if _has_initialize(policy):
-        return roles | {"initialize"}
-    return roles
+    names = binding.constructor.call.names
+    name = names.get("n_features", "n_features")
+    if name == "n_features" or len(names.get("n_arms", "")) > 1:  # a word outweighs the position; a letter does not
+        return binding
+
+    from .other_spellings import counts_arms, is_dimension
+
+    constructor = read_constructor(binding.make, "agent", binding.rules, parameters, without=("n_features",))
+    if not is_dimension(name) or not constructor.is_in_order or constructor.call.names["n_arms"] != name:
+        return binding
+
+    def build_spare(reading: Binding) -> tuple[Any, Any, Binding]:
+        values = _collect_constructor_values(problem, reading.constructor.call)
+        policy, generators = make_object(reading, values, 0, parameters)
+        return policy, generators, reading.fit(policy, problem)
+
+    with_arms = replace(binding, constructor=constructor)
+    is_arms = counts_arms(partial(build_spare, with_arms), partial(build_spare, binding), problem)
+    if is_arms is None:
+        raise BadParameter(_describe_ambiguous_count(binding, problem))
+    return with_arms if is_arms else binding
 
 
-def _has_initialize(policy: object) -> bool:
-    return bool(find_optional_methods(policy, ["initialize"]))
-
-
-def _refuse_unused_features(factory: Factory, problem: Problem) -> None:
+def _refuse_unused_features(binding: Binding, problem: Problem) -> None:
     """Refuse a class without contexts whose only count is a ``d``: it would play as many arms as there are features."""
-    counts = factory.call.names.keys() & {"n_features", "n_arms", "problem"}
-    if counts == {"n_features"} and problem.context and factory.call.names["n_features"].lower() in _DIMENSION_NAMES:
-        raise BadParameter(_describe_ambiguous_count(factory, problem))
+    names = binding.constructor.call.names
+    counts = names.keys() & {"n_features", "n_arms", "problem"}
+    if counts != {"n_features"} or names["n_features"] == "n_features" or not problem.context:
+        return
+
+    from .other_spellings import is_dimension
+
+    if is_dimension(names["n_features"]):
+        raise BadParameter(_describe_ambiguous_count(binding, problem))
 
 
-def _describe_ambiguous_count(factory: Factory, problem: Problem) -> str:
+def _describe_ambiguous_count(binding: Binding, problem: Problem) -> str:
     """Return the error message for a parameter that may count arms or features."""
-    counts = _collect_constructor_values(problem, factory.call)
+    counts = _collect_constructor_values(problem, binding.constructor.call)
     return (
-        f"'{factory.call.names['n_features']}' of {format_signature(factory.make)} may be the number of arms "
-        f"({counts['n_arms']}) or of features ({counts['n_features']}): name it n_arms or n_features"
+        f"'{binding.constructor.call.names['n_features']}' of {format_signature(binding.make)} may be the number of "
+        f"arms ({counts['n_arms']}) or of features ({counts['n_features']}): name it n_arms or n_features"
     )
 
 
 def _collect_constructor_values(problem: Problem, call: Call) -> dict[str, Any]:
     """Return the values that a constructor can ask for by name; None where the problem has none."""
-    role_values: dict[str, Any] = dict.fromkeys(_CONSTRUCTOR_ROLES)
+    role_values: dict[str, Any] = dict.fromkeys(list_unoffered_roles(problem))
     role_values |= {"n_arms": problem.n_arms, "horizon": problem.horizon, "problem": problem}
     if problem.context is not None:
         role_values["n_features"] = problem.context.n_features
@@ -309,77 +302,6 @@ def _collect_constructor_values(problem: Problem, call: Call) -> dict[str, Any]:
         sd = np.array(problem.observation_sd)  # a copy for each object
         role_values |= {"observation_sd": sd, "adjacency": np.isfinite(sd)}
     return role_values
-
-
-def _bind_select_method(policy: Any, problem: Problem) -> Method:
-    """Find and bind the method that chooses an arm.
-
-    Raises:
-        UnsupportedProblem: Arms can be absent, and the method has no parameter for them.
-    """
-    name = _find_method_name(policy, SELECT_METHODS, "select_arm(), which returns an arm")
-    function = getattr(policy, name)
-    call = bind_method(function, (), list_named_roles("act", problem))
-
-    if problem.absent is not None and not call.names.keys() & {"available", "absent"}:
-        raise UnsupportedProblem(
-            f"does not support sleeping (absent) arms or slates: give {name} a parameter available, the list of arms "
-            "to choose from. A class that returns a whole slate sets plays_lists = True"
-        )
-    return fit_to_problem(name, function, call, problem)
-
-
-def _bind_update_method(policy: Any, problem: Problem, select: Method) -> Method:
-    """Find and bind the method that learns.
-
-    Raises:
-        BadParameter: A parameter's name is ambiguous.
-        UnsupportedProblem: Some rewards show only as side observations, and the method does not take them.
-    """
-    name = _find_method_name(policy, _UPDATE_METHODS, "update(arm, reward)")
-    function = getattr(policy, name)
-    order = ("arm" if problem.n_places is None and problem.box is None else "arms", "reward")
-    call = bind_method(function, order, list_named_roles("update", problem), match_extras(function, problem))
-
-    if "loss" in call.required:
-        raise BadParameter(
-            f"{format_signature(function)} takes a {call.names['loss']}, but environments give rewards, of which more "
-            "is better: name the parameter reward, and convert it, such as by 1 - reward"
-        )
-    arm_name = call.names.get("arm", "")
-    if CONTEXT_ROLES.intersection(select.call.names) and is_name_for_role("features", arm_name):
-        raise BadParameter(
-            f"'{arm_name}' of {format_signature(function)} may be the arm or its features: name it arm, context or "
-            "chosen_features"
-        )
-    if problem.has_side_observations and call.names.get("reward") in ("rewards", "values", "payoffs"):
-        raise BadParameter(
-            f"'{call.names['reward']}' of {format_signature(function)} may be the reward of the arm played or the side "
-            "observations: name it reward, or observations for a dict from arm to value"
-        )
-    if problem.n_places is not None and call.names.get("reward") in ("rewards", "values", "payoffs", "clicks"):
-        raise BadParameter(
-            f"'{call.names['reward']}' of {format_signature(function)} may be the reward of the slate or the outcome "
-            "at each position: name it reward or observations"
-        )
-    if problem.unseen_rewards.size and "observations" not in call.names:
-        raise UnsupportedProblem(
-            f"learns from rewards, but the reward of arm {problem.unseen_rewards[0]} is not observed when pulled: give "
-            f"{name} a parameter observations"
-        )
-    return fit_to_problem(name, function, call.without(["loss"]), problem)
-
-
-def _find_method_name(policy: Any, names: Sequence[str], description: str) -> str:
-    """Return ``names[0]`` if the object has that method, or else the only one of ``names`` that it has."""
-    defined_names = [name for name in names if callable(getattr(policy, name, None))]
-    if len(defined_names) == 1 or names[0] in defined_names:
-        return defined_names[0]
-    if defined_names:
-        raise BadParameter(
-            f"{type(policy).__name__} has both {defined_names[0]} and {defined_names[1]}: name one of them {names[0]}"
-        )
-    raise BadParameter(f"{type(policy).__name__} needs a method {description}")
 
 
 def derive_seeds(streams: Streams) -> list[int]:
@@ -420,22 +342,4 @@ def external_agent(name: str, make: Callable[..., Any], *, source: str = "", com
         >>> log.to_pandas(at=100)["regret"].tolist()
         [25.0, 25.0]
     """
-    return register_agent(name, source=source, compiled=compiled)(build_agent_class(name, make))
-
-
-def build_agent_class(name: str, make: Callable[..., Any]) -> type:
-    """Return the agent on arrays that plays the objects of a plain class or factory."""
-    factory = Factory(make, ("n_arms", "seed"), _CONSTRUCTOR_ROLES)
-    other_roles = [role for role in _CONSTRUCTOR_ROLES if role != "n_features"]
-    return factory.build_class(
-        "agent",
-        name,
-        PlainAgent,
-        factory=factory,
-        without_features=Factory(make, ("n_arms", "seed"), other_roles),
-        graph_per_replication=True,
-        uses_horizon=bool(factory.call.names.keys() & {"horizon", "problem"}),
-        learns_from=(*(Abilities.of(make).learns_from or ("reward",)), "observations"),
-        **{ability: True for ability in _DECLARED_ABILITIES if getattr(make, ability, None) is True},
-        **declare_answers(make, PlainAgent._answer),
-    )
+    return register_agent(name, source=source, compiled=compiled)(PlainAgent.build(name, read_class(make, "agent")))

@@ -1,260 +1,426 @@
-"""Argument binding for plain classes: decide by name which value each parameter of a user's function gets.
+"""The binding of a plain class: its form, its methods, and the value that each of their arguments gets.
 
-A parameter gets a role (see `roles`) if it has one of the role's usual names, or else by position, where the documented
-order leaves no doubt.
+`read_class` reads a class once, and the adapters and the compiler play by the `Binding` that it returns. The rules:
+
+1. An argument with a listed name of `roles` gets that value, in any order. So does an argument of ``update`` that is
+   named after an entry of `Feedback.extras`.
+2. Any other argument keeps its default. In a constructor, it is a parameter that users set.
+3. If the problem does not offer a value, the argument keeps its default, too; without one, the pair is left out.
+
+Released programs need four exceptions, and the run names each argument that an exception affects:
+
+- After ``(n_arms, seed)``, an argument with a default stays a parameter, and ``reset()`` is not called.
+- Beside ``rng``, a ``seed`` with a number as its default stays a parameter: it may fix the instance.
+- In an agent's ``select_arm`` and ``update``, a ``t`` with a default keeps that default.
+- A learner's ``arm_features`` have the layout of ``context``, (d, K).
+
+A signature with a synonym, or with an unknown name in the place of a missing one, goes to `other_spellings`.
 """
 
 from __future__ import annotations
 
-import operator
-import re
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
-from functools import lru_cache
-from inspect import Parameter, isfunction, signature
-from itertools import repeat
-from types import MethodType
-from typing import Any, NamedTuple
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from inspect import Parameter
+from typing import Any
 
-from ...errors import BadParameter
+from ...errors import BadParameter, UnsupportedProblem
 from ...interfaces import find_optional_methods
-from ...numerics.global_generators import GeneratorSwitch
+from ...protocol import Problem
 from ..checking.used_names import is_own_helper
-from .roles import HOOKS, ROLES, is_name_for_role
+from . import offers
+from .calls import (
+    Call,
+    Method,
+    find_method,
+    is_required,
+    list_parameters,
+    list_positional_names,
+    may_be_count,
+    select_positional,
+    takes_any_keyword,
+    takes_unnamed,
+)
+from .helpers import is_helper
+from .messaging import SIGNATURES, can_send
+from .roles import ALIASES, HOOKS, HOOKS_UP_TO_0_6, LEADING, VIEW_FIELDS, Form, Rules, is_name_for_role, list_roles
 
-_CONTROL_THEORY = {"k": "t", "u": "arm"}  # the roles in step(k, u)
 _WITHOUT_ROUND = ("bound", "adjacency", "begin")  # optional methods that are called before the first round
 
 
 @dataclass(frozen=True)
-class Call:
-    """The arguments of a function: the role of each parameter that the engine fills.
+class Constructor:
+    """The arguments of a constructor, or of a factory function.
 
     Attributes:
-        positional: Roles of the first parameters, in order.
-        keywords: Roles of the other parameters, by name.
-        names: The parameter's name for each of these roles.
-        required: The roles whose parameters have no default.
+        call: The roles of the arguments that the engine fills.
+        parameters: The other arguments.
+        is_in_order: Whether the constructor begins in the documented order, such as ``(n_arms, seed)``.
+        undecided: The arguments whose reading depends on whether the user sets them.
+        question: The message for an argument that may be the seed or a parameter; None if there is no doubt.
     """
 
-    positional: tuple[str, ...]
-    keywords: Mapping[str, str]
-    names: Mapping[str, str]
-    required: frozenset[str]
-
-    @staticmethod
-    def of(parameters: Sequence[Parameter], roles: Mapping[str, str]) -> Call:
-        """Return the call that gives the parameters these roles, which are listed by the parameter's name."""
-        keywords = dict(roles)
-        positional = []
-        for parameter in select_positional(parameters):
-            if parameter.name not in keywords:
-                break
-            positional.append(keywords.pop(parameter.name))
-        names = {role: name for name, role in roles.items()}
-        required = frozenset(roles[p.name] for p in parameters if p.name in roles and is_required(p))
-        return Call(tuple(positional), keywords, names, required)
-
-    def without(self, roles: Collection[str]) -> Call:
-        """Return the call in which the parameters of these roles keep their defaults."""
-        if not roles:
-            return self
-        names = {role: name for role, name in self.names.items() if role not in roles}
-        n = next((i for i, role in enumerate(self.positional) if role in roles), len(self.positional))
-        keywords = {name: role for role, name in names.items() if role not in self.positional[:n]}
-        return Call(self.positional[:n], keywords, names, self.required)
-
-    def __call__(self, function: Callable[..., Any], values: Mapping[str, Any], /, **keywords: Any) -> Any:
-        """Call the function with the values of its roles, and with more keyword arguments."""
-        for name, role in self.keywords.items():
-            keywords[name] = values[role]
-        return function(*[values[role] for role in self.positional], **keywords)
-
-
-class Method(NamedTuple):
-    """A method of the user's objects.
-
-    Attributes:
-        name: Name of the method.
-        call: The roles of its parameters.
-        returned: The roles whose values come unchanged from the feedback, each with the parameter's default.
-    """
-
-    name: str
     call: Call
-    returned: Mapping[str, Any] = {}
+    parameters: tuple[Parameter, ...]
+    is_in_order: bool = True
+    undecided: tuple[str, ...] = ()
+    question: str | None = None
 
-    def call_on_lanes(
-        self, objects: Any, switch: GeneratorSwitch, lanes: Sequence[Any], columns: Mapping[str, Iterable[Any]]
-    ) -> list[Any]:
-        """Call the method of some objects, each under its global generators, and return the results.
 
-        Args:
-            objects: The objects, by lane; learners by the pair of number and lane.
-            switch: Switches between the objects' global generators.
-            lanes: The keys of the objects that are called.
-            columns: For each role, its value for each of these objects.
+@dataclass(frozen=True, eq=False)
+class Binding:
+    """The reading of a plain class.
+
+    Attributes:
+        make: The class, or a function that returns an object.
+        form: The form of the class.
+        rules: The release whose rules apply.
+        given: The arguments of `Constructor.undecided` that the user has set.
+        constructor: The arguments of the constructor.
+        methods: The methods that the engine calls. An agent's ``select_arm`` has the key "act". Before `fit`, this has
+            only what the class itself shows, as for a problem that offers every value.
+    """
+
+    make: Callable[..., Any]
+    form: Form
+    rules: Rules
+    given: tuple[str, ...]
+    constructor: Constructor
+    methods: Mapping[str, Method]
+
+    def fit(self, instance: object, problem: Problem | None) -> Binding:
+        """Return the binding for an object on its problem, which decides the extras and the kind of action.
+
+        Raises:
+            BadParameter: The meaning of an argument is unknown, or a method is missing.
+            UnsupportedProblem: A method needs a value that the problem does not offer.
         """
-        name, call, _ = self
-        calls = zip(lanes, _zip_columns([columns[role] for role in call.positional]), strict=False)
-        if not call.keywords:
-            return switch.collect(lanes, (getattr(objects[lane], name)(*arguments) for lane, arguments in calls))
+        methods = _read_hooks(instance, self.form, self.rules)
+        _READERS[self.form](instance, methods, self, problem)
+        return replace(self, methods=methods)
 
-        named = _zip_columns([columns[role] for role in call.keywords.values()])
-        results = (
-            getattr(objects[lane], name)(*arguments, **dict(zip(call.keywords, values, strict=True)))
-            for (lane, arguments), values in zip(calls, named, strict=False)
-        )
-        return switch.collect(lanes, results)
+    def names_role(self, name: str, role: str) -> bool:
+        """Return whether a method of the class has an argument with the name of a role, or with a synonym."""
+        return _has_synonym(list_parameters(find_method(self.make, name)), [role])
 
-    def check_arms(self, results: Sequence[Any], otherwise: str = "") -> list[int]:
-        """Return the method's results as arms. Any type of whole number will do, but 1.9 will not."""
-        arms = []
-        for result in results:
-            try:
-                arms.append(operator.index(result))
-            except TypeError:
-                expected = f"expected an arm, a whole number from 0{otherwise}"
-                raise TypeError(f"{self.name}() returned {result!r}, {expected}") from None
-        return arms
+    def calls_reset(self, holder: object) -> bool:
+        """Return whether the engine calls ``reset()`` after the constructor, for an object or its class."""
+        reset = find_method(holder, "reset")
+        if reset is None or list_parameters(reset) or self.form == "learner":
+            return False
+        if not self.constructor.is_in_order:
+            return True
+        # Up to 0.7.0, (n_arms, rng) counted as (n_arms, seed), so a class may have a helper reset() of its own.
+        begins_with_rng = self.form == "agent" and self.constructor.call.positional[1] == "rng"
+        return begins_with_rng and self.rules is Rules.CURRENT and not is_own_helper(holder, "reset")
 
 
-def _zip_columns(columns: Sequence[Iterable[Any]]) -> Iterable[tuple[Any, ...]]:
-    """Return the rows of some columns; without a column, empty rows."""
-    return zip(*columns, strict=False) if columns else repeat(())
-
-
-def bind_method(
-    function: Callable[..., Any], order: Sequence[str], named_roles: Sequence[str] = (), known: Mapping[str, str] = {}
-) -> Call:
-    """Decide which value each parameter of a method gets.
+def read_class(
+    make: Callable[..., Any], form: Form, rules: Rules = Rules.CURRENT, given: Collection[str] = ()
+) -> Binding:
+    """Read a plain class, or a function that returns its objects.
 
     Args:
-        function: A method of the user's object.
-        order: The roles of the documented form, such as ``("arm", "reward")``.
-        named_roles: Further roles, which are bound only by name.
-        known: The roles of some parameters, by name, which the caller has decided.
+        make: The class or function.
+        form: The form of the class.
+        rules: The release whose rules apply.
+        given: The parameters that the user has set.
 
     Raises:
-        BadParameter: A parameter without a default has no role.
+        BadParameter: ``make`` is not callable, or a learner lacks its view or a method.
     """
-    parameters = list_parameters(function, order)
-    order = [role for role in order if role not in known.values()]
-    named_roles = [role for role in named_roles if role not in (*order, *known.values())]
-    undecided = [p for p in parameters if p.name not in known]
-    roles = match_roles_by_name(undecided, [*order, *named_roles])
-    positional = select_positional(undecided)
-    if len(positional) >= len(order):
-        roles = _drop_accidental_roles(roles, positional, order)
-        for parameter, role in zip(positional, order, strict=False):
-            is_unassigned = roles.get(parameter.name) in (None, "features")  # the x of update(arm, x) is the reward
-            if is_unassigned and role not in roles.values():
-                roles[parameter.name] = role
+    if not callable(make):
+        got = type(make).__name__
+        raise BadParameter(
+            f"make must be a function that returns a new object for each replication, got one {got}: give "
+            f"lambda {', '.join(LEADING[form])}: {got}(...)"
+        )
 
-    for parameter in undecided:
-        if is_required(parameter) and parameter.name not in roles:
-            valid_names = ", ".join([*order, *(role for role in named_roles if ROLES[role].meaning)])
-            raise BadParameter(
-                f"{format_signature(function)} has the parameter '{parameter.name}', whose meaning is unknown: give it "
-                f"a default, or one of the names {valid_names}"
-            )
-    return Call.of(parameters, {**roles, **known})
+    constructor = _read_view(make) if form == "learner" else read_constructor(make, form, rules, given)
+    methods: dict[str, Method] = {}
+    binding = Binding(make, form, rules, tuple(n for n in constructor.undecided if n in given), constructor, methods)
+    if isinstance(make, type):
+        methods |= _read_hooks(make, form, rules)
+        with suppress(BadParameter, UnsupportedProblem, ValueError):  # an object or a problem may supply the rest
+            _READERS[form](make, methods, binding, None)
+    return binding
 
 
-def bind_hooks(instance: object, kind: str) -> dict[str, Method]:
-    """Bind the optional methods of an "agent", "learner" or "environment". Other signatures are a user's helpers."""
-    hooks = {}
-    for name, function in find_optional_methods(instance).items():
-        if name not in HOOKS[kind] or (name in ("begin", "played", "gap_of") and is_own_helper(instance, name)):
+# --- Constructors
+
+
+def read_constructor(
+    make: Callable[..., Any], form: Form, rules: Rules, given: Collection[str], without: tuple[str, ...] = ()
+) -> Constructor:
+    """Read the constructor of an agent, environment or optimiser, as if the roles ``without`` did not exist."""
+    order = LEADING[form]
+    listed = list_roles(form, without=without)
+    parameters = list_parameters(make)
+    undecided: Collection[str] = ()
+    question = None
+
+    # First the arguments that every release has filled.
+    if _has_listed_constructor(make, order, listed):
+        leading = list_positional_names(make)[: len(order)]
+        is_in_order = leading in ([*order], [*order[:-1], "rng"])
+        named = [p for p in parameters if p.name in listed]
+        roles = {p.name: p.name for p in named if _was_always_filled(p, leading, is_in_order)}
+    else:
+        from .other_spellings import guess_constructor
+
+        named_roles = [role for role in listed if role not in (*order, "rng")]
+        parameters, roles, is_in_order, undecided, question = guess_constructor(make, order, named_roles, given)
+    roles |= {p.name: p.name for p in parameters if p.name == "world_rng" and p.name in listed}
+
+    # Up to 0.7.0, the other listed names were parameters. So they still are if the user sets them.
+    unfilled = [p for p in parameters if p.name in listed and p.name not in roles]
+    if rules is Rules.CURRENT:
+        filled_roles = set(roles.values())
+        added = [p.name for p in unfilled if not _is_exception(p, form, filled_roles, is_in_order)]
+        roles |= {name: name for name in added if name not in given}
+
+    others = tuple(p for p in parameters if p.name not in roles)
+    undecided = dict.fromkeys([*undecided, *(p.name for p in unfilled)])
+    return Constructor(Call.of(parameters, roles), others, is_in_order, tuple(undecided), question)
+
+
+def _has_listed_constructor(make: Callable[..., Any], order: Sequence[str], listed: Sequence[str]) -> bool:
+    """Return whether a constructor has no synonym, and no other name that may stand for a role by its position."""
+    parameters = list_parameters(make)
+    unlisted = [p for p in parameters if p.name not in listed]
+    leading = [p for p in select_positional(parameters)[: len(order)] if p.name not in listed]
+    if takes_unnamed(make) or takes_any_keyword(make) or _has_synonym(unlisted, listed):
+        return False
+    return not any(may_be_count(p) or (isinstance(p.default, float) and p.default == 0) for p in leading)
+
+
+def _was_always_filled(parameter: Parameter, leading: Sequence[str], is_in_order: bool) -> bool:
+    """Return whether releases up to 0.7.0 filled a constructor's argument with a listed name."""
+    if not is_in_order:
+        return parameter.name not in ("n_arms", "horizon", "n_features") or may_be_count(parameter)
+    is_needed = is_required(parameter) and parameter.kind is not parameter.KEYWORD_ONLY
+    return parameter.name in leading or (is_needed and parameter.name not in ("seed", "rng"))
+
+
+def _is_exception(parameter: Parameter, form: Form, filled: Collection[str], is_in_order: bool) -> bool:
+    """Return whether a constructor's argument stays a parameter despite its listed name: see the top of this file."""
+    if parameter.name in filled:  # a synonym has the role
+        return True
+    if is_required(parameter):
+        return False
+    if is_in_order and form != "environment" and "seed" in filled:
+        return True
+    is_second_seed = parameter.name in ("seed", "rng") and ("seed" in filled or "rng" in filled)
+    return is_second_seed and parameter.default is not None
+
+
+def _read_view(learner: Any) -> Constructor:
+    """Read the constructor of a learner, whose first argument is its view, after a check of its methods."""
+    sends = find_optional_methods(learner, SIGNATURES) or isinstance(getattr(learner, "server", None), type)
+    missing = [name for name in ("act", "update", *(SIGNATURES if sends else ())) if not find_method(learner, name)]
+    if missing:
+        raise BadParameter(
+            f"the learner {learner.__name__} has no method {missing[0]}: it needs act(t) and update(t, arm, reward), "
+            "and for messages both send(t) and receive(t, sender, message)"
+        )
+
+    parameters = list_parameters(learner)
+    names = list_positional_names(learner)
+    if not names and not takes_unnamed(learner):
+        raise BadParameter(f"the learner {learner.__name__} needs a constructor __init__(self, view, *, parameters...)")
+    view = names[0] if names else "view"
+    call = Call(("view",), {}, {"view": view}, frozenset({"view"}))
+    others = tuple(p for p in parameters if p.name != view)
+    return Constructor(call, others, undecided=tuple(p.name for p in others if p.name in VIEW_FIELDS))
+
+
+# --- Methods. A reader adds them to ``methods``; without a problem, it reads the class for any problem.
+
+
+def _read_agent(holder: object, methods: dict[str, Method], binding: Binding, problem: Problem | None) -> None:
+    """Read ``select_arm`` and ``update`` of an agent."""
+    name = _find_method_name(holder, "select_arm", "select_arm(), which returns an arm")
+    function = find_method(holder, name) or getattr(holder, name)
+    choice = read_call(function, (), offers.list_offered_roles("act", problem))
+    methods["act"] = offers.fit_choice(name, function, _without_optional_round(choice), problem)
+
+    name = _find_method_name(holder, "update", "update(arm, reward)")
+    function = find_method(holder, name) or getattr(holder, name)
+    order = (offers.find_action_role(function, problem), "reward")
+    named_roles = offers.list_offered_roles("update", problem)
+    extras = offers.match_extras(function, problem)
+    if (call := _match_listed(function, order, named_roles, extras)) is None:
+        from .other_spellings import check_update_names, guess_call
+
+        call = _restore_listed(guess_call(function, order, named_roles, extras), function, order, binding.rules)
+        if problem is not None:
+            check_update_names(function, call, problem, not offers.CONTEXT_ROLES.isdisjoint(methods["act"].call.names))
+    methods["update"] = offers.fit_update(name, function, _without_optional_round(call.without(["loss"])), problem)
+
+
+def read_initialize(holder: object, constructor: Constructor) -> Method | None:
+    """Return the method ``initialize(n_arms)`` of an agent whose constructor does not take the number of arms."""
+    function = find_method(holder, "initialize")
+    if function is None or "n_arms" in constructor.call.names:
+        return None
+    return Method("initialize", read_call(function, ("n_arms",)))
+
+
+def _without_optional_round(call: Call) -> Call:
+    return call.without({"t"} - call.required)
+
+
+def _find_method_name(holder: object, listed: str, description: str) -> str:
+    """Return the name under which an agent has ``select_arm`` or ``update``."""
+    if callable(getattr(holder, listed, None)):
+        return listed
+
+    from .other_spellings import guess_method_name
+
+    if name := guess_method_name(holder, listed):
+        return name
+    raise BadParameter(f"{type(holder).__name__} needs a method {description}")
+
+
+def _read_learner(holder: object, methods: dict[str, Method], binding: Binding, problem: Problem | None) -> None:
+    """Read ``act`` and ``update`` of a learner."""
+    sends = can_send(holder)
+    for name, order in (("act", ("t",)), ("update", ("t", "arm", "reward"))):
+        function = find_method(holder, name)
+        unoffered = ("features", "arm_features", "loss")
+        named_roles = [role for role in offers.list_offered_roles(name, problem) if role not in unoffered]
+        known = offers.match_extras(function, problem) if name == "update" else {}
+        if binding.rules is Rules.CURRENT and any(p.name == "arm_features" for p in list_parameters(function)):
+            known.setdefault("arm_features", "features")  # the layout of the context
+
+        if (call := _match_listed(function, order, named_roles, known)) is None:
+            from .other_spellings import LearnerMethod, guess_learner_call
+
+            has_context = problem is None or problem.context is not None
+            context_name = methods["act"].call.names.get("context") if name == "update" else None
+            description = LearnerMethod(function, order, named_roles, known, has_context, context_name, sends)
+            call = _restore_listed(guess_learner_call(description, binding.rules), function, order, binding.rules)
+        methods[name] = offers.fit_learner_method(name, function, call, problem)
+
+
+def _read_environment(holder: object, methods: dict[str, Method], binding: Binding, problem: Problem | None) -> None:
+    """Read ``step``, ``observe`` and ``best_action`` of an environment."""
+    action = offers.find_action_role(find_method(holder, "step"), problem, is_system=True)
+    has_outcomes = "outcomes" in methods and action == "arm"
+    for name, order in (("step", (action,)), ("observe", ()), ("best_action", ())):
+        if (function := find_method(holder, name)) is None:
             continue
-        parameters = list_parameters(function, ())
-        roles = match_roles_by_name(parameters, HOOKS[kind][name])
-        takes_all = len(roles) == len(HOOKS[kind][name])
-        if name not in _WITHOUT_ROUND:
-            roles |= {p.name: "t" for p in parameters if p.name == "t"}
-        if takes_all and len(roles) == len(parameters):
+
+        reward = next((p for p in list_parameters(function) if p.name == "reward" and name == "step"), None)
+        if reward and is_required(reward) and not has_outcomes:
+            raise ValueError("step takes the reward that outcomes() draws: add that method, or remove the parameter")
+        takes_reward = reward and (is_required(reward) or (has_outcomes and binding.rules is Rules.CURRENT))
+        known = {"reward": "reward"} if takes_reward else {}
+
+        if (call := _match_listed(function, order, ("t",), known)) is None:
+            from .other_spellings import guess_environment_call
+
+            call = _restore_listed(
+                guess_environment_call(function, order, known), function, ("t", *order), binding.rules
+            )
+        # A reward with a default is passed only if a layer has drawn the outcomes.
+        defaults = {"reward": reward.default} if reward and takes_reward and not is_required(reward) else {}
+        methods[name] = Method(name, call, defaults)
+
+    if "step" not in methods and not has_outcomes:
+        raise ValueError(f"{type(holder).__name__} needs a method step(arm), which returns the reward")
+
+
+def _read_optimiser(holder: object, methods: dict[str, Method], binding: Binding, problem: Problem | None) -> None:
+    """Read ``ask`` and ``tell`` of an optimiser, if it has both."""
+    ask, tell = (find_method(holder, name) or getattr(holder, name, None) for name in ("ask", "tell"))
+    if ask and tell:
+        methods["ask"] = Method("ask", read_call(ask, ()))
+        methods["tell"] = Method("tell", read_call(tell, ("point", "value"), ("maximised",)))
+
+
+_READERS = {
+    "agent": _read_agent,
+    "learner": _read_learner,
+    "environment": _read_environment,
+    "optimiser": _read_optimiser,
+}
+
+
+def _read_hooks(holder: object, form: Form, rules: Rules) -> dict[str, Method]:
+    """Read the optional methods. With other arguments than those of `HOOKS`, a method is the user's helper."""
+    hooks = {}
+    for name, needed in HOOKS.get(form, {}).items():
+        function = find_method(holder, name)
+        if function is None or (rules is Rules.UP_TO_0_6 and name not in HOOKS_UP_TO_0_6):
+            continue
+
+        parameters = list_parameters(function)
+        listed = [*needed, *([] if name in _WITHOUT_ROUND else ["t"])]
+        if (form, name, rules) == ("environment", "log", Rules.CURRENT):
+            listed.append("estimate")
+        roles = {p.name: p.name for p in parameters if p.name in listed}
+        if needed and len(roles) < len(parameters):
+            from .other_spellings import match_synonyms
+
+            roles = match_synonyms(parameters, needed) | roles
+
+        fits = len(set(roles.values())) == len(parameters) and set(needed) <= set(roles.values())
+        if fits and not is_helper(holder, name, roles.values(), rules):
             hooks[name] = Method(name, Call.of(parameters, roles))
     return hooks
 
 
-def _drop_accidental_roles(
-    roles: Mapping[str, str], positional: Sequence[Parameter], order: Sequence[str]
-) -> dict[str, str]:
-    """Return the roles except where a parameter's name matches a role only by accident.
+def read_call(function: Callable[..., Any], order: Sequence[str], named_roles: Sequence[str] = ()) -> Call:
+    """Return the call of a method whose documented arguments are ``order``, and that can also take ``named_roles``."""
+    if (call := _match_listed(function, order, named_roles, {})) is not None:
+        return call
 
-    In ``update(index, reward, k=1)``, the option ``k`` is not the arm, since ``index`` would then get no value. In
-    ``step(k, u)`` of control theory, ``k`` is the round.
+    from .other_spellings import guess_call
+
+    return guess_call(function, order, named_roles)
+
+
+def _match_listed(
+    function: Callable[..., Any], order: Sequence[str], named_roles: Sequence[str], known: Mapping[str, str]
+) -> Call | None:
+    """Return the call that fills a method's listed names; None if the method has another spelling.
+
+    Args:
+        function: The method.
+        order: The roles of the documented signature, such as ``("arm", "reward")``.
+        named_roles: The further roles that the method can take.
+        known: The roles of some parameters, such as extras, which the caller has decided.
     """
-    documented = dict(zip(order, positional, strict=False))
-    if {p.name: role for role, p in documented.items()} == _CONTROL_THEORY:
-        return dict(_CONTROL_THEORY)
+    offered = [*order, *named_roles]
+    listed = {role: role for role in offered if role not in offers.UNLISTED_ROLES}
+    listed |= {alias: role for alias, role in ALIASES.items() if role in offered}
+    parameters = list_parameters(function)
+    roles = {p.name: listed[p.name] for p in parameters if p.name in listed} | dict(known)
 
-    required = {p.name for p in positional if is_required(p)}
-    unfilled = {role for role, p in documented.items() if p.name in required and p.name not in roles}
-    return {
-        name: role
-        for name, role in roles.items()
-        if name in required or role not in unfilled or re.search("arm|action|reward", name, re.IGNORECASE)
-    }
-
-
-def list_parameters(function: Callable[..., Any], order: Sequence[str]) -> list[Parameter]:
-    """Return the named parameters of a function. ``*args``, or no signature at all, stands for the documented order."""
-    try:
-        parameters = _read_parameters(function)
-    except ValueError:  # compiled
-        parameters = [Parameter("args", Parameter.VAR_POSITIONAL)]
-    named = [p for p in parameters if p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)]
-    if any(p.kind is p.VAR_POSITIONAL for p in parameters):
-        assigned_roles = match_roles_by_name([p for p in named if p.kind is not p.KEYWORD_ONLY], order).values()
-        n = len(select_positional(named))
-        named[n:n] = [Parameter(role, Parameter.POSITIONAL_ONLY) for role in order[n:] if role not in assigned_roles]
-    return named
+    unlisted = [p for p in parameters if p.name not in roles]
+    has_open_position = not set(order) <= set(roles.values()) and bool(select_positional(unlisted))
+    is_repeated = len(set(roles.values())) < len(roles)
+    if has_open_position or is_repeated or takes_unnamed(function):
+        return None
+    if any(map(is_required, unlisted)) or _has_synonym(unlisted, offered):
+        return None
+    return Call.of(parameters, roles)
 
 
-def _read_parameters(function: Callable[..., Any]) -> Sequence[Parameter]:
-    """Return all parameters of a function. A method is inspected once for its class, and again after a reload."""
-    if isinstance(function, MethodType) and isfunction(shared := function.__func__) and not vars(shared):
-        defaults = (*(shared.__defaults__ or ()), *(shared.__kwdefaults__ or {}).values())
-        return _read_method_parameters(shared, (shared.__code__, *map(id, defaults)))
-    return tuple(signature(function).parameters.values())
+def _restore_listed(guess: Call, function: Callable[..., Any], order: Sequence[str], rules: Rules) -> Call:
+    """Give each name of ``order`` its own value, if a guess gave that value to an option or to no argument."""
+    if rules is not Rules.CURRENT or takes_unnamed(function):
+        return guess
+    parameters = list_parameters(function)
+    roles = {name: role for role, name in guess.names.items()}
+    for parameter in parameters:
+        name = parameter.name
+        if name in order and name not in guess.required and not roles.get(name, "").startswith(offers.EXTRA):
+            roles = {other: role for other, role in roles.items() if role != name} | {name: name}
+    return Call.of(parameters, roles)
 
 
-@lru_cache(maxsize=256)
-def _read_method_parameters(function: Callable[..., Any], cache_key: object) -> Sequence[Parameter]:
-    return tuple(signature(MethodType(function, object())).parameters.values())
-
-
-def match_roles_by_name(parameters: Sequence[Parameter], roles: Sequence[str]) -> dict[str, str]:
-    """Return the roles that the parameters have by their names, as a dict from name to role.
-
-    Among several candidates for a role, a required parameter wins, and then a word beats a single letter. A tie leaves
-    the role unassigned.
-    """
-
-    def rank(parameter: Parameter) -> tuple[bool, bool]:
-        return not is_required(parameter), len(parameter.name) == 1
-
-    role_by_name = {}
-    for role in roles:
-        candidates = sorted((p for p in parameters if is_name_for_role(role, p.name)), key=rank)
-        if len(candidates) == 1 or (candidates and rank(candidates[0]) < rank(candidates[1])):
-            role_by_name[candidates[0].name] = role
-    return role_by_name
-
-
-def is_required(parameter: Parameter) -> bool:
-    """Return whether a parameter has no default."""
-    return parameter.default is parameter.empty
-
-
-def select_positional(parameters: Sequence[Parameter]) -> list[Parameter]:
-    """Return the parameters that can be given by position."""
-    return [p for p in parameters if p.kind is not p.KEYWORD_ONLY]
-
-
-def format_signature(function: Callable[..., Any]) -> str:
-    """Return a function with the names of its parameters, for messages: ``update(reward, arm)``."""
-    names = ", ".join(p.name for p in list_parameters(function, ()))
-    name = getattr(function, "__name__", "<lambda>").replace("<lambda>", "lambda")
-    return f"{name}({names})"
+def _has_synonym(parameters: Sequence[Parameter], roles: Sequence[str]) -> bool:
+    return any(is_name_for_role(role, p.name) for p in parameters for role in roles)

@@ -13,25 +13,24 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...errors import PlayError
-from ...interfaces import find_optional_methods
 from ...numerics.global_generators import GeneratorSwitch
 from ...numerics.held_generators import reseed_generators
 from ...numerics.learner_streams import LearnerStreams
 from ...numerics.streams import Stream, Streams
-from ...protocol import Agent, BoolArray, Bound, Feedback, FloatArray, IntArray, Problem, Traits
+from ...protocol import Agent, BoolArray, Bound, Feedback, FloatArray, IntArray, Traits
 from ...registry import register_environment
 from ..checking.declarations import list_ignored_traits
-from ..declaring.classes import read_parameters
-from ..delays.schedule import Arrivals
 from ..lanes import attach_extras, list_extras, stack_numbers
 from ..outcomes import play_outcomes, why_no_outcomes
+from .adapter import Adapter
 from .adapter_list import announce_adapter
 from .arguments import cut_actions
-from .binding import Method, bind_hooks, bind_method, is_required, list_parameters, select_positional
-from .factory import Factory
-from .hooks import find_common_bound, list_ignored_hooks, stack_columns
+from .binding import Binding, read_class
+from .factory import make_batch
+from .helpers import choose_learner_reading, list_learner_readings
+from .hooks import EnvironmentLog, find_common_bound, list_ignored_hooks
+from .notes import list_notes, name_class, report
 from .problems import OwnGraphs, are_equal, join_info, read_problem
-from .roles import list_roles
 from .spare_round import choose_spare_action
 
 _ARM_HOOKS = ("best_action", "informed_action", "best_single_arm", "user")  # these return whole numbers
@@ -40,11 +39,10 @@ _COMPARED_GRAPHS = 16  # if so many replications share a graph, all other replic
 _COMPARED_BOUNDS = 32  # if so many replications share a bound, it counts for all replications
 
 
-class PlainEnvironment:
+class PlainEnvironment(Adapter):
     """Plays one object of a plain class in each replication."""
 
     can_compile = True
-    factory: ClassVar[Factory]
     takes_world_rng: ClassVar[bool] = False
     _objects: list[Any]
     _switch: GeneratorSwitch
@@ -80,20 +78,43 @@ class PlainEnvironment:
             self._join_problems(streams.first)
         announce_adapter(self)
 
+    @classmethod
+    def declare(cls, binding: Binding) -> dict[str, Any]:
+        """Return whether the class says what its learners share."""
+        return {"takes_world_rng": "world_rng" in binding.constructor.call.names}
+
     def _make_objects(self, streams: Streams, isolate: bool = True) -> tuple[list[Any], GeneratorSwitch]:
         """Construct an object for each lane. Beside ``world_rng``, the seed and ``rng`` are a learner's own."""
+        binding = self._bind_given(self._parameters)
         seeds = _draw_seeds(streams.instance)
         worlds = ({"world_rng": seed} for seed in seeds)
         own_seeds = _draw_seeds(streams.reward) if self.takes_world_rng else seeds
-        return self.factory.make_batch(worlds.__next__, own_seeds, self._parameters, isolate=isolate)
+        return make_batch(binding, worlds.__next__, own_seeds, self._parameters, isolate=isolate)
 
     def _read_spare(self) -> None:
         """Read the declarations from a spare copy of replication 0, which is the same in every batch."""
         self._objects, self._switch = self._make_objects(Streams(self._seed))
         spare = self._objects[0]
-        self.problem = read_problem(spare)
-        self._calls = _bind_methods(spare, self.problem)
-        self._remarks = [*list_ignored_traits(spare), *list_ignored_hooks(spare, "environment", self._calls)]
+        has_learners, *others = list_learner_readings(spare, self.binding.rules)
+        if others:
+            has_learners = choose_learner_reading(spare, partial(self._play_spare, is_fresh=False))
+            meaning = "the arms of all learners" if has_learners else "one arm, although the class has n_learners"
+            report([f"{name_class(self.binding)}: step gets {meaning}. To be sure, name its parameter arm or arms"])
+
+        binding = self._play_spare(has_learners, is_fresh=not others)
+        report(list_notes(binding, self._objects[0]))
+
+    def _play_spare(self, has_learners: bool, *, is_fresh: bool) -> Binding:
+        """Play one round on the spare object, or on a new one unless that is fresh, and return its binding."""
+        if not is_fresh:
+            self._objects, self._switch = self._make_objects(Streams(self._seed))
+            self._outcomes.clear()
+        spare = self._objects[0]
+        self._has_learners = has_learners
+        self.problem = read_problem(spare, has_learners)
+        binding = self._bind_given(self._parameters).fit(spare, self.problem)
+        self._calls = binding.methods
+        self._remarks = [*list_ignored_traits(spare), *list_ignored_hooks(spare, binding, self._calls)]
 
         traits = Traits.of(spare)
         self.note = traits.note
@@ -111,11 +132,13 @@ class PlainEnvironment:
         self.observe(1)
         action = choose_spare_action(self.problem.replace(absent=self.problem.absent and self._collect_absent), 1)
         self.regret_unknown = bool(np.isnan(self.step(1, action).regret).all())
+        return binding
 
     def _offer_methods(self) -> None:
         """Give the adapter the optional methods that the objects have."""
         methods: dict[str, Callable[..., Any]] = {name: partial(self._collect_arms, name) for name in _ARM_HOOKS}
-        methods["log"] = partial(self._log, {})
+        takes_estimate = "log" in self._calls and "estimate" in self._calls["log"].call.names
+        methods["log"] = EnvironmentLog(partial(self._call, "log"), takes_estimate=takes_estimate)
         methods["outcomes"] = self._collect_outcomes
         methods["adjacency"] = self._collect_adjacency
         vars(self).update({name: methods[name] for name in methods if name in self._calls})
@@ -132,7 +155,7 @@ class PlainEnvironment:
     def _join_problems(self, first: int) -> None:
         """Merge the problems of all objects, which may differ only in their graphs, functions and ``info``."""
         spare = self.problem
-        problems = [read_problem(instance) for instance in self._objects]
+        problems = [read_problem(instance, self._has_learners) for instance in self._objects]
         if spare.has_side_observations and problems[0] is not spare and self._has_own_graphs():
             self._own_graphs = OwnGraphs(spare, problems, first)
             self.use_graphs([first])
@@ -152,7 +175,8 @@ class PlainEnvironment:
         """Return whether the first replications differ in their graphs. Every batch must get the same answer."""
         for replication in range(1, _COMPARED_GRAPHS):
             (instance,), _ = self._make_objects(Streams(self._seed, first=replication))
-            if not are_equal(vars(read_problem(instance))["observation_sd"], vars(self.problem)["observation_sd"]):
+            problem = read_problem(instance, self._has_learners)
+            if not are_equal(vars(problem)["observation_sd"], vars(self.problem)["observation_sd"]):
                 return True
         return False
 
@@ -234,8 +258,7 @@ class PlainEnvironment:
         size = len(self._objects)
         lanes = range(size) if action.ndim > 1 else np.flatnonzero(action >= 0).tolist()
         actions = self._cut_actions(action, lanes)
-        rewards = () if self.step_may_draw else self._collect_outcomes(t)[1][actions, lanes].tolist()
-        results = self._call("step", t, lanes, arm=actions, arms=actions, reward=rewards)
+        results = self._call("step", t, lanes, arm=actions, arms=actions, reward=self._cut_rewards(t, actions, lanes))
         if len(lanes) < size:
             by_lane = dict(zip(lanes, results, strict=True))
             zeros: dict[str, Any] = {name: np.zeros(shape) for name, shape in self._list_shapes().items()}
@@ -245,6 +268,14 @@ class PlainEnvironment:
         if self._own_graphs is not None:
             self._own_graphs.fill_borrowed_lanes(feedback)
         return feedback
+
+    def _cut_rewards(self, t: int, arms: Sequence[int], lanes: Sequence[int]) -> Iterable[Any]:
+        """Return the argument ``reward`` of ``step``. With a default, it needs a layer that has drawn the outcomes."""
+        defaults = self._calls["step"].returned
+        if self.step_may_draw or (defaults and t not in self._outcomes):
+            return repeat(defaults.get("reward"))
+        rewards: list[float] = self._collect_outcomes(t)[1][arms, lanes].tolist()
+        return rewards
 
     def _mask_idle(self, action: IntArray) -> IntArray:
         if isinstance(self._streams, LearnerStreams) and self._streams.is_idle is not None:
@@ -322,11 +353,10 @@ class PlainEnvironment:
             elif "best_action" not in self._calls or not np.array_equal(arms, self._call("best_action", t, [lane])):
                 gaps[..., lane] = np.nan
                 with suppress(Exception):  # the object's data may end with the horizon
-                    gaps[..., lane] = _as_feedback(self._call("step", t, [lane], arm=arms, arms=arms)[0]).regret
+                    rewards = self._cut_rewards(t, arms, [lane])
+                    (result,) = self._call("step", t, [lane], arm=arms, arms=arms, reward=rewards)
+                    gaps[..., lane] = _as_feedback(result).regret
         return np.where(gaps < 0, np.nan, gaps)  # a negative regret is no gap
-
-    def _log(self, is_column: dict[str, bool], t: int) -> dict[str, FloatArray]:
-        return stack_columns(self._call("log", t), is_column)
 
     def bound(self) -> Bound | None:
         """Return the lower bound, if the first replications agree on one."""
@@ -344,33 +374,6 @@ def is_plain_environment(target: object) -> bool:
 def _draw_seeds(stream: Stream) -> list[int]:
     seeds: list[int] = stream.integers(0, 2**32).tolist()
     return seeds
-
-
-def _bind_methods(instance: object, problem: Problem) -> dict[str, Method]:
-    """Bind the methods that an object has. If parameter names are unknown, the round comes before the action."""
-    methods = bind_hooks(instance, "environment")
-    plays_one_arm = problem.n_learners is None and problem.n_places is None and problem.box is None
-    orders: dict[str, tuple[str, ...]] = {
-        "step": ("arm" if plays_one_arm else "arms",),
-        "observe": (),
-        "best_action": (),
-    }
-    for name, function in find_optional_methods(instance, orders).items():
-        order = orders[name]
-        parameters = list_parameters(function, order)
-        known = {p.name: p.name for p in parameters if p.name == "reward" and name == "step" and is_required(p)}
-        if known and not ("outcomes" in methods and plays_one_arm):
-            raise ValueError("step takes the reward that outcomes() draws: add that method, or remove the parameter")
-        if sum(is_required(p) for p in select_positional(parameters) if p.name not in known) > len(order):
-            order = ("t", *order)
-        call = bind_method(function, order, list_roles("step", without=("arm", "arms", "reward")), known)
-        if call.names.get("t") != "t":
-            call = call.without({"t"} - call.required)
-        methods[name] = Method(name, call)
-
-    if "step" not in methods and not ("outcomes" in methods and plays_one_arm):
-        raise ValueError(f"{type(instance).__name__} needs a method step(arm), which returns the reward")
-    return methods
 
 
 def _as_feedback(result: Any) -> Feedback:
@@ -429,12 +432,5 @@ def external_environment(name: str, make: Callable[..., Any], *, source: str = "
         >>> log.to_pandas(at=20)["regret"].tolist()
         [2.5, 2.5]
     """
-    return register_environment(name, source=source, compiled=compiled)(build_environment_class(name, make))
-
-
-def build_environment_class(name: str, make: Callable[..., Any]) -> type:
-    """Return the environment on arrays that plays the objects of a plain class or factory."""
-    factory = Factory(make, ("seed",), ("world_rng",), read_parameters(Arrivals))  # delay=3 still delays rewards
-    # Runs store a fingerprint of this class, so a new attribute is set only where it differs from the default.
-    declared = {"takes_world_rng": True} if "world_rng" in factory.call.names else {}
-    return factory.build_class("environment", name, PlainEnvironment, factory=factory, **declared)
+    adapter = PlainEnvironment.build(name, read_class(make, "environment"))
+    return register_environment(name, source=source, compiled=compiled)(adapter)

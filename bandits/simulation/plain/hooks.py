@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 import warnings
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -13,18 +13,20 @@ from ...errors import PlayError
 from ...interfaces import find_optional_methods
 from ...protocol import Bound, FloatArray
 from ..checking.used_names import is_own_helper
-from ..lanes import stack_numbers, to_numbers
-from .roles import HOOKS
+from ..lanes import cut, stack_numbers, to_numbers
+from .binding import Binding
+from .roles import HOOKS, HOOKS_UP_TO_0_6, Rules, format_hook
 
 
-def list_ignored_hooks(instance: object, kind: str, called: Collection[str]) -> list[str]:
+def list_ignored_hooks(instance: object, binding: Binding, called: Collection[str]) -> list[str]:
     """Return a warning for each optional method of an object that neither the engine nor its own class calls.
 
     Args:
         instance: An object of a plain class.
-        kind: "agent", "learner" or "environment".
+        binding: The binding of the class.
         called: The methods that the engine calls.
     """
+    kind = binding.form
     lines = []
     for name, function in find_optional_methods(instance).items():
         is_method = inspect.ismethod(function) or hasattr(type(instance), name)
@@ -32,12 +34,42 @@ def list_ignored_hooks(instance: object, kind: str, called: Collection[str]) -> 
             continue
         reason = f"the engine does not call it on a plain {kind}, only on a class on arrays"
         if name in HOOKS[kind]:
-            reason = f"the engine calls it only as {name}({'t' if name == 'log' else ', '.join(HOOKS[kind][name])})"
+            reason = f"the engine calls it only as {format_hook(kind, name)}"
+        if name in HOOKS[kind] and name not in HOOKS_UP_TO_0_6 and binding.rules is Rules.UP_TO_0_6:
+            reason = "releases up to 0.6.0 did not call it"
         lines.append(f"{type(instance).__name__}.{name} is ignored: {reason}. If it is your own helper, rename it")
     return lines
 
 
-def stack_columns(logs: Sequence[object], is_column: dict[str, bool]) -> dict[str, FloatArray]:
+class EnvironmentLog:
+    """The method ``log`` of a batch of plain environments. A layer that passes the log on also carries the estimates.
+
+    Args:
+        call: Calls ``log`` of every object, as ``call(t, estimate=...)``.
+        takes_estimate: Whether the objects' ``log`` has the argument ``estimate``.
+
+    Attributes:
+        get_estimate: Returns the agent's estimate of the means, (K, B). It is set when the agent is built.
+    """
+
+    def __init__(self, call: Callable[..., list[Any]], *, takes_estimate: bool) -> None:
+        self.takes_estimate = takes_estimate
+        self.get_estimate: Callable[[], FloatArray] | None = None
+        self._call = call
+        self._is_column: dict[str, bool] = {}
+
+    def __call__(self, t: int) -> dict[str, FloatArray]:
+        """Return the columns after round t."""
+        estimates = []
+        if self.takes_estimate:
+            if self.get_estimate is None:
+                raise PlayError("log(estimate) needs a single learner, whose estimate it gets: remove the parameter")
+            estimate = self.get_estimate()
+            estimates = cut(estimate, range(estimate.shape[-1]))
+        return _stack_columns(self._call(t, estimate=estimates), self._is_column)
+
+
+def _stack_columns(logs: Sequence[object], is_column: dict[str, bool]) -> dict[str, FloatArray]:
     """Join the results of an environment's ``log`` into columns whose last axis is the replication.
 
     A name that first comes with a text, or another value that the log cannot hold, is left out with a warning.

@@ -2,12 +2,11 @@
 
 An agent with ``plays_population`` plays all N learners of all B replications, and nothing keeps it from reading a
 neighbour's rewards. The object of a plain learner gets its own rewards and copies of the messages that reach it, and no
-other data. Python is called for every learner, replication and round, so plain learners are slow.
+other data.
 """
 
 from __future__ import annotations
 
-import inspect
 import operator
 import warnings
 from collections.abc import Callable, Mapping, Sequence
@@ -17,53 +16,34 @@ from typing import Any, TypeVar
 
 import numpy as np
 
-from ...errors import BadParameter, PlayError, UnsupportedProblem
-from ...interfaces import find_optional_methods
+from ...errors import PlayError, UnsupportedProblem
 from ...network import Network
 from ...numerics.global_generators import GeneratorSwitch
 from ...numerics.streams import Streams
-from ...protocol import Feedback, IntArray, Problem, method
+from ...protocol import Feedback, IntArray, Problem
 from ...registry import register_agent
 from ...structure import Structure
-from ..checking.used_names import can_return_value
 from ..declaring.typed_values import copy_parameters
 from ..delays.inbox import RewardInbox
 from ..lanes import cut
+from .adapter import Adapter
 from .adapter_list import announce_adapter
-from .arguments import (
-    CONTEXT_ROLES,
-    Columns,
-    check_answers,
-    cut_feedback,
-    cut_info,
-    cut_round,
-    declare_answers,
-    fit_to_problem,
-    is_returned,
-    list_named_roles,
-    match_extras,
-    select_chosen_features,
-)
-from .binding import (
-    Method,
-    bind_hooks,
-    bind_method,
-    format_signature,
-    is_required,
-    list_parameters,
-    match_roles_by_name,
-    select_positional,
-)
+from .arguments import Columns, check_answers, cut_feedback, cut_info, cut_round, select_chosen_features
+from .binding import Binding, read_class
+from .calls import Method
+from .helpers import check_helper_answer, has_helper_answer
 from .hooks import list_ignored_hooks
 from .mail import Mail, Node
 from .messages import Arm
+from .messaging import Server, read_messaging
+from .notes import list_notes, report
+from .offers import CONTEXT_ROLES, is_returned
 from .problems import split_problem
-from .roles import is_name_for_role
+from .roles import HOOKS
 
 T = TypeVar("T", bound=type)
 Position = tuple[int, int]  # a learner's number and lane
 
-_MESSAGING = ("send", "receive")
 _NO_NETWORK = "sends messages, but the environment has no network: run it on collaborative"
 _NO_SWITCH = GeneratorSwitch([])  # learners draw from view.rng
 
@@ -113,7 +93,7 @@ class LocalView:
         return Arm(number)
 
 
-class PlainLearners:
+class PlainLearners(Adapter):
     """Plays one object for each learner and replication, and carries their messages over the network."""
 
     can_compile = True
@@ -122,11 +102,10 @@ class PlainLearners:
     takes_delayed_rewards = True
     reads_revealed = True
     follows_graph = True
-    make: Any  # the user's class
 
     def __init__(self, problem: Problem, streams: Streams, **parameters: Any) -> None:
         assert problem.n_learners is not None
-        learner_class = type(self).make
+        learner_class = self.binding.make
         self._problem = problem
         self._lane_problems = split_problem(problem, streams.used)
         self._streams = streams
@@ -135,22 +114,20 @@ class PlainLearners:
 
         self._servers: dict[Position, Node] = {}
         self._mail: Mail | None = None
-        self._sends = can_send(learner_class)
-        server_class = getattr(learner_class, "server", None)
-        if isinstance(server_class, type) and can_send(server_class):
-            if problem.network is None:
-                raise UnsupportedProblem(_NO_NETWORK)
-            self._connect_servers(problem.network, server_class, parameters)
+        messaging = read_messaging(learner_class)
+        self._sends = messaging.sends
+        if messaging.needs_network and problem.network is None:
+            raise UnsupportedProblem(_NO_NETWORK)
+        if problem.network is not None and messaging.server is not None:
+            self._connect_servers(problem.network, messaging.server, parameters)
         elif problem.network is not None:
             self._mail = Mail(problem.network, problem.network.pairs.tolist(), problem.network.route)
-        elif self._sends and can_return_value(method(learner_class, "send")):
-            raise UnsupportedProblem(_NO_NETWORK)
 
         self._learners: dict[Position, Any] = {}
         for lane, number in np.ndindex(streams.used, self._n_learners):
             view = self._make_view(number, lane, self._mail)
             self._learners[number, lane] = learner_class(view, **copy_parameters(parameters))
-        self._bind_methods(self._learners[0, 0])
+        self._take_methods(self._learners[0, 0])
 
         self._action = np.zeros((self._n_learners, streams.size), dtype=np.int64)
         self._round = 0
@@ -158,34 +135,49 @@ class PlainLearners:
         self._kept: dict[tuple[int, int, int], tuple[Any, ...]] = {}  # arguments of update, by round, learner and lane
         announce_adapter(self)
 
-    def _bind_methods(self, learner: object) -> None:
+    @classmethod
+    def declare(cls, binding: Binding) -> dict[str, Any]:
+        """Return the abilities of a plain learner."""
+        declared: dict[str, Any] = {"uses_horizon": getattr(binding.make, "uses_horizon", False) is True}
+        declared["leaves_out_arms"] = binding.names_role("act", "available") or binding.names_role("act", "absent")
+        if binding.names_role("update", "observations"):
+            declared["learns_from"] = ("reward", "observations")
+        if "answer" in binding.methods:
+            declared["answer"] = cls._answer
+        return declared
+
+    def _take_methods(self, learner: object) -> None:
+        """Fit the binding to the problem, and keep its methods."""
         problem = self._problem
-        self._select = _bind_learner_method(learner, "act", problem)
-        self._learn = _bind_learner_method(learner, "update", problem, self._select.call.names.get("context"))
+        binding = self.binding.fit(learner, problem)
+        self._select = binding.methods["act"]
+        self._learn = binding.methods["update"]
         self._observes_only_reward = "observations" in self._learn.returned and _has_only_rewards(problem)
 
-        uses_contexts = "context" in self._select.call.names and problem.context is not None
+        uses_contexts = not CONTEXT_ROLES.isdisjoint(self._select.call.names) and problem.context is not None
         if self._inbox.is_delayed and uses_contexts and CONTEXT_ROLES.isdisjoint(self._learn.call.names):
             raise UnsupportedProblem(
                 "rewards are delayed, so update needs the context of their round: write update(t, arm, reward, context)"
             )
 
-        self._hooks = bind_hooks(learner, "learner")
-        for line in list_ignored_hooks(learner, "learner", ["log", *self._hooks]):
+        if has_helper_answer(learner, "learner", binding.rules):
+            check_helper_answer(learner)
+        self._hooks = {name: method for name, method in binding.methods.items() if name in HOOKS["learner"]}
+        for line in list_ignored_hooks(learner, binding, ["log", *self._hooks]):
             warnings.warn(line, stacklevel=1)
+        report(list_notes(binding, learner))
 
-    def _connect_servers(self, network: Network, server_class: type, parameters: Mapping[str, Any]) -> None:
+    def _connect_servers(self, network: Network, server: Server, parameters: Mapping[str, Any]) -> None:
         """Construct the server of each replication, with the parameters that its constructor names."""
         links = network.connect_server()
         number = self._n_learners
         self._mail = Mail(network, [(number, learner) for learner in range(number)], links.upload)
         self._replies = Mail(network, [(learner, number) for learner in range(number)], links.download)
 
-        accepted = inspect.signature(server_class).parameters
-        server_parameters = {name: value for name, value in parameters.items() if name in accepted}
+        server_parameters = {name: value for name, value in parameters.items() if name in server.parameters}
         for lane in range(self._streams.used):
             view = self._make_view(number, lane, self._replies)
-            self._servers[number, lane] = server_class(view, **copy_parameters(server_parameters))
+            self._servers[number, lane] = server.cls(view, **copy_parameters(server_parameters))
 
     def _make_view(self, number: int, lane: int, mail: Mail | None) -> LocalView:
         problem = self._lane_problems[lane]
@@ -299,78 +291,9 @@ class PlainLearners:
         return answers
 
 
-def can_send(cls: type) -> bool:
-    """Return whether the class of a learner or server has the methods for messages."""
-    return len(find_optional_methods(cls, _MESSAGING)) == len(_MESSAGING)
-
-
 def _has_only_rewards(problem: Problem) -> bool:
     """Return whether learners on a network observe nothing else: ``observations`` is then a graph's own entry."""
     return problem.network is not None and not is_returned("observations", problem)
-
-
-def _bind_learner_method(learner: object, name: str, problem: Problem, context_name: str | None = None) -> Method:
-    """Bind ``act`` or ``update``, in which the context may have any name. ``context_name`` is its name in ``act``."""
-    function = getattr(learner, name)
-    order = ("t",) if name == "act" else ("t", "arm", "reward")
-    named_roles = [role for role in list_named_roles(name, problem) if role not in ("features", "arm_features", "loss")]
-    known = {} if name == "act" else match_extras(function, problem)
-    parameters = [p for p in list_parameters(function, order) if p.name not in known]
-
-    # The first parameters have the documented order, unless a word among their names says otherwise.
-    roles = match_roles_by_name([p for p in parameters if len(p.name) > 1 or p.name == "t"], [*order, *named_roles])
-    leading = dict(zip((p.name for p in select_positional(parameters)), order, strict=False))
-    if len(leading) < len(order) or any(roles.get(word, role) != role for word, role in leading.items()):
-        leading = match_roles_by_name(parameters, order)
-    known |= {word: role for word, role in roles.items() if role not in order} | leading
-
-    unknown = next((p.name for p in parameters if is_required(p) and p.name not in known), None)
-    if unknown and "context" not in known.values():
-        is_usual = unknown == context_name or is_name_for_role("features", unknown)
-        description = f"'{unknown}' of {format_signature(function)}"
-        if problem.context is None and not is_usual:
-            raise UnsupportedProblem(
-                f"{description} gets no value: the environment has no context, and returns nothing of that name. Give "
-                "the parameter a default"
-            )
-        if not is_usual and (name == "update" or unknown == "arm_features"):
-            warnings.warn(f"{description} gets the context, (d,) or (d, K): name it context", stacklevel=1)
-        known[unknown] = "context"
-
-    always = ["t", "context", "available"]
-    if problem.network is not None:
-        always.append("observations")
-    return fit_to_problem(name, function, bind_method(function, order, named_roles, known), problem, always)
-
-
-def build_learner_class(name: str, learner: Any) -> type:
-    """Build the agent class for a learner's class, with the constructor's parameters after the view."""
-    is_silent = not find_optional_methods(learner, _MESSAGING) and not isinstance(getattr(learner, "server", 0), type)
-    for method_name in ("act", "update", *(() if is_silent else _MESSAGING)):
-        if method(learner, method_name) is None:
-            raise BadParameter(
-                f"the learner {learner.__name__} has no method {method_name}: it needs act(t) and "
-                "update(t, arm, reward), and for messages both send(t) and receive(t, sender, message)"
-            )
-
-    accepted = list(inspect.signature(learner).parameters.values())
-    if not accepted or accepted[0].kind is accepted[0].KEYWORD_ONLY:
-        raise BadParameter(f"the learner {learner.__name__} needs a constructor __init__(self, view, *, parameters...)")
-
-    leading = [inspect.Parameter(argument, inspect.Parameter.POSITIONAL_ONLY) for argument in ("problem", "streams")]
-    settable = [p.replace(kind=p.KEYWORD_ONLY) for p in accepted[1:] if p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)]
-    attributes = {
-        "__doc__": learner.__doc__ or f"{name}: a multi-agent algorithm with one object for each learner.",
-        "__module__": learner.__module__,
-        "__signature__": inspect.Signature([*leading, *settable]),
-        "make": staticmethod(learner),
-        "uses_horizon": getattr(learner, "uses_horizon", False) is True,
-        "leaves_out_arms": bool(match_roles_by_name(list_parameters(learner.act, ()), ("available", "absent"))),
-        **declare_answers(learner, PlainLearners._answer),
-    }
-    if match_roles_by_name(list_parameters(learner.update, ()), ["observations"]):
-        attributes["learns_from"] = ("reward", "observations")
-    return type(name, (PlainLearners,), attributes)
 
 
 def register_learner(name: str, *, source: str = "", version: int = 1, compiled: bool = False) -> Callable[[T], T]:
@@ -409,7 +332,7 @@ def register_learner(name: str, *, source: str = "", version: int = 1, compiled:
     register = register_agent(name, source=source, version=version, compiled=compiled)
 
     def decorate(learner: T) -> T:
-        register(build_learner_class(name, learner))
+        register(PlainLearners.build(name, read_class(learner, "learner"), learner.__module__))
         return learner
 
     return decorate

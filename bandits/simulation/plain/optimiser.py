@@ -29,9 +29,11 @@ from ...numerics.global_generators import GlobalGenerators
 from ...numerics.streams import Streams
 from ...protocol import Feedback, FloatArray, IntArray, Problem
 from ...registry import register_agent
+from .adapter import Adapter
 from .agent import derive_seeds
-from .binding import bind_method
-from .factory import Factory
+from .binding import Binding, read_class
+from .factory import make_object
+from .notes import list_notes, report
 
 Function = Callable[[ArrayLike], float]
 
@@ -102,14 +104,23 @@ class OptimiserAgent:
             self._optimisers[b].tell(self.point[:, b].copy(), -float(feedback.reward[b]))
 
 
+class PlainOptimiser(OptimiserAgent, Adapter):
+    """Plays a user's optimiser, whose arguments are bound by name."""
+
+    @classmethod
+    def declare(cls, binding: Binding) -> dict[str, Any]:
+        """Return the function that constructs an optimiser."""
+        return {"make": staticmethod(partial(_make_by_name, binding))}
+
+
 class _BoundByName:
     """A user's ask-and-tell object, whose ``tell`` gets its arguments by name."""
 
-    def __init__(self, optimiser: Optimiser, generators: GlobalGenerators | None) -> None:
+    def __init__(self, optimiser: Optimiser, generators: GlobalGenerators | None, binding: Binding) -> None:
         self._optimiser = optimiser
         self._generators = generators or nullcontext()
-        self._ask = bind_method(optimiser.ask, ())
-        self._tell = bind_method(optimiser.tell, ("point", "value"), ("maximised",))
+        self._ask = binding.methods["ask"].call
+        self._tell = binding.methods["tell"].call
 
     def ask(self) -> ArrayLike:
         with self._generators:
@@ -122,12 +133,14 @@ class _BoundByName:
             self._tell(self._optimiser.tell, values)
 
 
-def _make_by_name(factory: Factory, box: FloatArray, seed: int, /, **parameters: Any) -> Any:
+def _make_by_name(binding: Binding, box: FloatArray, seed: int, /, **parameters: Any) -> Any:
     """Construct a user's optimiser for one replication."""
     role_values = {"box": box, "lower": box[:, 0].copy(), "upper": box[:, 1].copy(), "n_features": len(box)}
-    optimiser, generators = factory(role_values, seed, parameters)
-    if hasattr(optimiser, "ask") and hasattr(optimiser, "tell"):
-        return _BoundByName(optimiser, generators)
+    optimiser, generators = make_object(binding, role_values, seed, parameters)
+    binding = binding.fit(optimiser, None)
+    report(list_notes(binding, optimiser))
+    if binding.methods:
+        return _BoundByName(optimiser, generators, binding)
     if not callable(optimiser):
         raise BadParameter(f"{type(optimiser).__name__} needs the methods ask() and tell(point, value)")
     return optimiser
@@ -198,7 +211,7 @@ def external_optimiser(name: str, make: Make, *, source: str = "") -> type:
         name: Name to register.
         make: Returns the object for one replication, or a function that minimises a given objective and returns the
             best point. ``make`` can take the ``box``, (d, 2), or its columns ``lower`` and ``upper``; the dimension
-            ``dim``; and a ``seed`` or ``rng``, as in `external_agent`. All other parameters of ``make`` become
+            ``n_features``; and a ``seed`` or ``rng``, as in `external_agent`. All other parameters of ``make`` become
             parameters of the agent.
         source: Paper or package that the optimiser comes from.
 
@@ -226,6 +239,4 @@ def external_optimiser(name: str, make: Make, *, source: str = "") -> type:
         >>> bool(log.to_pandas(at=200)["simple_regret"].max() < 2.0)
         True
     """
-    factory = Factory(make, ("box", "seed"), ("lower", "upper", "n_features"))
-    cls = factory.build_class("agent", name, OptimiserAgent, make=staticmethod(partial(_make_by_name, factory)))
-    return register_agent(name, source=source)(cls)
+    return register_agent(name, source=source)(PlainOptimiser.build(name, read_class(make, "optimiser")))

@@ -17,13 +17,17 @@ from ...protocol import Feedback, Problem
 from ...text.wording import shorten_text
 from ..checking.observation_checks import check_noise_matrix
 from ..lanes import cut, stack, to_numbers
-from .binding import list_parameters
 
 _BATCH_ONLY_FIELDS = ("network", "arriving_learner")  # fields of Problem
 
 
-def read_problem(instance: object) -> Problem:
-    """Return the attribute ``problem`` of an object, or a `Problem` of its attributes such as ``n_arms``."""
+def read_problem(instance: Any, has_learners: bool) -> Problem:
+    """Return the attribute ``problem`` of an object, or a `Problem` of its attributes such as ``n_arms``.
+
+    Args:
+        instance: An object of a plain environment.
+        has_learners: Whether the attribute ``n_learners`` is the problem's, and not the class's own business.
+    """
     problem = getattr(instance, "problem", None)
     if not isinstance(problem, Problem):
         n_arms = getattr(instance, "n_arms", None)
@@ -36,15 +40,9 @@ def read_problem(instance: object) -> Problem:
             interval = (float(interval[0]), float(interval[1])) if np.isfinite(interval).all() else None
         problem = Problem(n_arms=int(n_arms), reward_range=interval)
 
-        # Beside step(arm), the attribute n_learners is the class's own business.
-        n_learners = getattr(instance, "n_learners", None)
-        if (
-            n_learners
-            and hasattr(instance, "step")
-            and all(p.name != "arm" for p in list_parameters(instance.step, ()))
-        ):
-            allows_idle = getattr(instance, "allows_idle", None) is True
-            problem = problem.replace(n_learners=checks.at_least("n_learners", n_learners, 1), allows_idle=allows_idle)
+        if has_learners:
+            n_learners = checks.at_least("n_learners", instance.n_learners, 1)
+            problem = problem.replace(n_learners=n_learners, allows_idle=getattr(instance, "allows_idle", None) is True)
 
     for name in _BATCH_ONLY_FIELDS:
         if getattr(problem, name) is not None:

@@ -39,6 +39,7 @@ from ..plain.unbatched import build_batched_agent
 from ..specs import Spec
 from ..wrappers.arriving_copies import ArrivingCopies
 from ..wrappers.copies import Copies
+from ..wrappers.estimates import show_estimates
 from ..wrappers.observation_updates import ObservationUpdates
 from ..wrappers.rescaling import Rescaled, RewardScale
 from ..wrappers.shuffled_arms import Shuffled, why_not_shuffled
@@ -110,7 +111,7 @@ def build_player(
     match_contexts(agent, environment)
     problem = make_agent_problem(agent, environment.problem, horizon)
     problem = problem.replace(**_collect_privileged_fields(abilities, environment))
-    is_plain = not agent.built_in and any(entry.user_class is not entry.target for entry in agent.entries)
+    is_plain = any(entry.is_plain for entry in agent.entries)
     may_sense_collisions = abilities.plays_population and problem.network is None and not spec.built_in
     if is_plain or may_sense_collisions:
         problem = problem.replace(extra_names=cache(partial(find_extra_names, spec.build, streams.seed, horizon)))
@@ -164,7 +165,7 @@ def build_player(
         if reason := why_not_shuffled(problem):
             raise BadParameter(f"the arms of {spec.label} cannot be shuffled: {reason}")
         player = Shuffled(player, problem, streams)
-    return player
+    return show_estimates(player, agent.label, environment, streams.size)
 
 
 def match_contexts(agent: Spec, environment: Environment) -> None:

@@ -20,9 +20,10 @@ from ...interfaces import SupportsLogColumns, find_optional_methods, supports
 from ...numerics.arrays import FloatArray
 from ...protocol import Agent, Problem
 from ..delays.agent import DelayedAgent
-from ..plain.binding import list_parameters
+from ..plain.calls import list_parameters
 from ..wrappers.arriving_copies import ArrivingCopies
 from ..wrappers.copies import Copies
+from ..wrappers.estimates import Estimated
 from ..wrappers.observation_updates import ObservationUpdates
 from ..wrappers.rescaling import Rescaled
 from ..wrappers.shuffled_arms import Shuffled
@@ -31,7 +32,7 @@ from ..wrappers.slate import SlateAgent
 Columns = dict[str, FloatArray]  # each in the shape of a reward, or with a further first axis, such as the arms
 AgentLog = Callable[[int], Columns]
 
-_WRAPPERS = (ArrivingCopies, Copies, DelayedAgent, ObservationUpdates, Rescaled, Shuffled, SlateAgent)
+_WRAPPERS = (ArrivingCopies, Copies, DelayedAgent, Estimated, ObservationUpdates, Rescaled, Shuffled, SlateAgent)
 
 
 class AgentColumn(str):
@@ -98,7 +99,7 @@ def _find_log(player: Agent, n_arms: int, shape: tuple[int, ...]) -> AgentLog | 
 def _logs_columns(agent: object) -> TypeGuard[SupportsLogColumns]:
     """Return whether an agent has ``log(t)``. A method such as ``log(message)`` does not count."""
     log = find_optional_methods(agent, ["log"]).get("log")
-    return log is not None and [parameter.name for parameter in list_parameters(log, ())] == ["t"]
+    return log is not None and [parameter.name for parameter in list_parameters(log)] == ["t"]
 
 
 def list_log_warnings(player: Agent) -> list[str]:

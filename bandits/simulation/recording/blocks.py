@@ -67,7 +67,7 @@ class Blocks:
         n = 0
         for name, values in log.items():
             n = values.shape[-1]
-            rows = np.ascontiguousarray(values.reshape(-1, n), dtype=np.float64)
+            rows = np.ascontiguousarray(np.ma.filled(values.reshape(-1, n).astype(np.float64, copy=False), np.nan))
             if name not in self._sums:
                 is_vector = values.ndim > log["reward"].ndim  # such as pulls, of which only the mean is kept
                 sample_size = 1 if is_vector else choose_sample_size(self._size, len(rows))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Callable
 from typing import Any
 
@@ -17,6 +18,11 @@ from ..checking.used_names import is_package_code
 from ..outcomes import find_outcomes, play_outcomes, why_no_outcomes
 from ..wrappers.copies import Copies
 
+_UNKNOWN_GAP = (
+    "the gap of a recommended arm is unknown, so wrong, optimal and simple_regret have missing values: give the "
+    "environment a method gap_of(arm)"
+)
+
 
 class Answers:
     """The recommendations (``answer()``) and stopping times of the replications of a batch.
@@ -26,9 +32,13 @@ class Answers:
         environment: The environment. Answers can be judged if the environment has ``best_single_arm``, or
             ``best_action`` and contexts that do not change. With ``gap_of``, several arms may be best.
         size: Number of replications B.
+
+    Attributes:
+        is_unjudged: The replications whose answer has an unknown gap, (B,).
     """
 
     def __init__(self, agent: SupportsRecommendation, environment: Environment, size: int) -> None:
+        self.is_unjudged = np.zeros(size, dtype=np.bool_)
         self._get_answer = agent.answer
         self._get_best_arm = _find_best_arm_method(environment)
         self._get_gap = find_gap_method(environment, size)
@@ -74,11 +84,12 @@ class Answers:
         if self._get_gap is not None:
             gaps = self._get_gap(t, np.where(just_stopped, self._arms, -1))
         is_wrong = gaps > 0.0
-        if np.isnan(gaps[..., just_stopped]).any():
-            if self._get_best_arm is not None:
-                is_wrong |= np.isnan(gaps) & (self._arms != self._get_best_arm(t))
-            elif self._get_gap is not None:
-                raise PlayError("the gap of the recommended arm is unknown: give the environment a method gap_of")
+        is_unknown = np.isnan(gaps) & just_stopped
+        if is_unknown.any() and self._get_best_arm is not None:
+            is_wrong |= is_unknown & (self._arms != self._get_best_arm(t))
+        elif is_unknown.any() and self._get_gap is not None:  # the data have ended, or the regret is no gap
+            self.is_unjudged |= np.atleast_2d(is_unknown).any(axis=0)
+            warnings.warn(_UNKNOWN_GAP, stacklevel=1)
 
         self._answer_gap[just_stopped] = np.atleast_2d(gaps).mean(axis=0)[just_stopped]
         self._wrong[just_stopped] = np.atleast_2d(is_wrong)[:, just_stopped].any(axis=0)

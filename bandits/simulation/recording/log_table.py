@@ -30,6 +30,9 @@ def to_table(log: dict[str, Any], replications: range, checkpoints: tuple[int, .
             # a list of no fixed size: one dataset then holds environments with different numbers of arms
             starts = column(np.arange(0, flat.size + 1, width, dtype=np.int32))
             columns[name] = pa.ListArray.from_arrays(starts, column(flat))
+        elif np.ma.isMaskedArray(values):
+            is_missing = np.ma.getmaskarray(values).transpose(-1, *range(values.ndim - 1)).reshape(-1)
+            columns[name] = pa.array(by_replication.reshape(-1), mask=is_missing)
         else:
             columns[name] = column(by_replication.reshape(-1))
 

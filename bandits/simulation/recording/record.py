@@ -241,7 +241,14 @@ class Record:
             (C, N, K, B).
         """
         extra_columns = self._network_columns | self._environment_columns | self._agent_columns
-        log = self._log | {name: np.stack(rows) for name, rows in extra_columns.items()}
+        log = self._add_optimal(self._log | {name: np.stack(rows) for name, rows in extra_columns.items()})
+        if self._answers is not None and self._answers.is_unjudged.any():  # counts have no NaN, so mask them
+            is_missing = (log["answer"] >= 0) & self._answers.is_unjudged
+            log |= {name: np.ma.array(log[name], mask=is_missing) for name in log.keys() & {"wrong", "optimal"}}
+        return log
+
+    def _add_optimal(self, log: dict[str, Any]) -> dict[str, Any]:
+        """Add the column ``optimal`` to a log, if the environment knows the gaps."""
         if self._gaps is None or (self._answers is not None and ("wrong" not in log or len(self._reward_shape) > 1)):
             return log
 

@@ -13,6 +13,7 @@ from ...protocol import Abilities, Agent, Problem
 from ..checking.validation import RoundValidator
 from ..delays.agent import DelayedAgent
 from ..state import is_deterministic
+from ..wrappers.estimates import Estimated
 from ..wrappers.observation_updates import ObservationUpdates
 from ..wrappers.rescaling import Rescaled
 from ..wrappers.shuffled_arms import Shuffled
@@ -72,7 +73,7 @@ class Traced:
 
 def _make_propensity_function(agent: Agent, *, single_arm: bool) -> Callable[[int, IntArray], FloatArray | float]:
     """Return a function for the probability of the latest action, (B,), which is NaN unless known exactly."""
-    if isinstance(agent, DelayedAgent | ObservationUpdates | Rescaled):
+    if isinstance(agent, DelayedAgent | Estimated | ObservationUpdates | Rescaled):
         return _make_propensity_function(agent.agent, single_arm=single_arm)
     if isinstance(agent, Shuffled):
         inner = _make_propensity_function(agent.agent, single_arm=single_arm)

@@ -12,7 +12,7 @@ from ...numerics.streams import Streams
 from ...protocol import Abilities, Agent, BoolArray, Feedback, IntArray, Problem
 from ..delays.agent import find_learn_each
 from ..delays.masked_update import MaskedUpdate
-from ..plain.arguments import WithheldExtras
+from ..plain.offers import WithheldExtras
 
 UNEQUAL_NOISE = (
     "counts all observations of an arm alike, but their noise differs between edges: use an agent that weighs them, "

@@ -47,6 +47,10 @@ class Rescaled:
         """Let the agent learn from the rescaled feedback."""
         self.agent.update(t, action, self._scale.rescale_feedback(action, feedback))
 
+    def restore_units(self, means: FloatArray) -> FloatArray:
+        """Map the agent's estimates of means back to the environment's unit."""
+        return self._scale.low + self._scale.width * means
+
 
 @dataclass(frozen=True)
 class RewardScale:

@@ -16,7 +16,7 @@ from ...numerics.arrays import IntArray
 from ...protocol import Abilities, Agent, BoolArray, Feedback, Problem
 from ..delays.agent import find_learn_each
 from ..delays.masked_update import MaskedUpdate
-from ..plain.arguments import WithheldExtras
+from ..plain.offers import WithheldExtras
 
 _FORWARDED = {"answer", "leading", "phases", "estimate", "learns_own_choices", "needs_each_value"}
 

@@ -20,7 +20,7 @@ from ....numerics.global_generators import GeneratorSwitch
 from ....numerics.kernels import kernel
 from ....protocol import Feedback, Problem
 from ...plain.agent import PlainAgent
-from ...plain.binding import Method
+from ...plain.calls import Method
 from ...plain.environment import PlainEnvironment
 from ...plain.learner import PlainLearners
 from ..class_compiler import ClassCompiler

@@ -15,8 +15,8 @@ from ....numerics.capture import launch
 from ....numerics.kernels import kernel
 from ....protocol import Feedback, Problem
 from ...lanes import list_extras
-from ...plain.arguments import CONTEXT_ROLES, is_returned
-from ...plain.binding import Method
+from ...plain.calls import Method
+from ...plain.offers import CONTEXT_ROLES, is_returned
 from ..class_compiler import ClassCompiler
 from ..kinds import FEEDBACK, FLOAT, INT, NONE, Kind, describe, make_array_kind
 from ..memory import get_shape

@@ -1,0 +1,173 @@
+"""The base of all adapters, which play the objects of a plain class as an agent or environment on arrays."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+from collections.abc import Collection, Mapping
+from inspect import Parameter
+from typing import Any, ClassVar, cast
+
+from ...io.plugins.sources import is_installed
+from ..declaring.classes import read_parameters
+from ..declaring.memo import memoised
+from ..declaring.releases import is_up_to
+from ..delays.schedule import Arrivals
+from .binding import Binding, read_class
+from .calls import format_signature, is_required, select_positional
+from .helpers import ignores_n_learners, shares_propensities
+from .notes import describe_binding
+from .roles import LEADING, Rules, list_roles
+
+_WITHOUT_EFFECT_ON_LOGS = ("leading", "estimate", "estimate_rewards", "propensities")
+
+
+class Adapter:
+    """An adapter. For each plain class, `build` derives the class that is registered.
+
+    Attributes:
+        binding: The binding of the plain class.
+    """
+
+    binding: ClassVar[Binding]
+
+    @classmethod
+    def declare(cls, binding: Binding) -> dict[str, Any]:
+        """Return the class attributes, such as abilities, that follow from a binding."""
+        return {}
+
+    @classmethod
+    def build(cls, name: str, binding: Binding, module: str | None = None) -> type:
+        """Return the class to register, which takes the parameters that users set as keyword-only arguments."""
+        settable = [p for p in binding.constructor.parameters if _can_be_set(p, binding)]
+        leading = ("streams",) if binding.form == "environment" else ("problem", "streams")
+        signature = [Parameter(argument, Parameter.POSITIONAL_ONLY) for argument in leading]
+        signature += [p.replace(kind=p.KEYWORD_ONLY) for p in settable]
+
+        attributes = {
+            "__doc__": inspect.getdoc(binding.make) or f"{name}, a plain {binding.form}.",
+            "__module__": module or _find_registering_module(binding.make),
+            "__signature__": inspect.Signature(signature),
+            "binding": binding,
+        }
+        if examples := getattr(binding.make, "examples", None):  # for the contract tests of a contributed class
+            attributes["examples"] = examples
+        if binding.form != "learner":
+            # Up to 0.3.0 only keyword-only parameters could be set. Cells that set no others keep their keys.
+            attributes["later_parameters"] = tuple(p.name for p in select_positional(settable) if not is_required(p))
+            attributes["resolve"] = staticmethod(functools.partial(_check_given, binding))
+        return type(name, (cls,), attributes | cls.declare(binding))
+
+    @classmethod
+    def rebind(cls, release: str | None, given: Collection[str]) -> type:
+        """Return the class that plays with the rules of a release, and with these parameters set by the user."""
+        rules = Rules.CURRENT
+        if release is not None and is_up_to(release, "0.7.0"):
+            rules = Rules.UP_TO_0_6 if is_up_to(release, "0.6.0") else Rules.OF_0_7
+
+        decided = tuple(name for name in cls.binding.constructor.undecided if name in given)
+        if (rules, decided) == (cls.binding.rules, cls.binding.given):
+            return cls
+        return _build_again(cast(Any, cls), _read_again(cls.binding, rules, decided))
+
+    @classmethod
+    @memoised
+    def list_changes(cls) -> dict[str, str]:
+        """Return the part of the binding that differs from that of release 0.7.0, for the key of a cell."""
+        now = _summarise(cls.binding)
+        former = _summarise(_read_again(cls.binding, Rules.OF_0_7, cls.binding.given))
+        return {name: now.get(name, "unused") for name in sorted({*now, *former}) if now.get(name) != former.get(name)}
+
+    @classmethod
+    def describe_trace_change(cls) -> str | None:
+        """Return how a trace reads ``propensities``, if release 0.7.0 did that otherwise, for the key of a cell."""
+        if "propensities" not in _read_again(cls.binding, Rules.OF_0_7, cls.binding.given).methods:
+            return None
+        if "propensities" not in cls.binding.methods:
+            return "unused"
+        return "on a copy" if shares_propensities(cls.binding.make, cls.binding.rules) else None
+
+    @classmethod
+    @memoised
+    def describe(cls) -> dict[str, str]:
+        """Return what the constructor and each method get."""
+        return describe_binding(cls.binding)
+
+    def _bind_given(self, parameters: Collection[str]) -> Binding:
+        """Return the binding for these parameters. It is the class's own, unless no `Spec` has chosen the class."""
+        binding = self.binding
+        given = {*binding.given, *(name for name in binding.constructor.undecided if name in parameters)}
+        if len(given) == len(binding.given):
+            return binding
+        return _read_again(binding, binding.rules, tuple(sorted(given)))
+
+
+@functools.cache
+def _read_again(binding: Binding, rules: Rules, given: tuple[str, ...]) -> Binding:
+    return read_class(binding.make, binding.form, rules, given)
+
+
+@functools.cache  # the compiler and the probe recognise a class by its identity
+def _build_again(adapter: Any, binding: Binding) -> type:
+    base: type[Adapter] = adapter.__bases__[0]
+    return base.build(adapter.__name__, binding, adapter.__module__)
+
+
+def _summarise(binding: Binding) -> dict[str, str]:
+    """Return all decisions of a binding that can change a log, as texts. Keys depend on these texts."""
+    calls = {name: method.call for name, method in binding.methods.items() if name not in _WITHOUT_EFFECT_ON_LOGS}
+    calls["__init__"] = binding.constructor.call
+    summary = {}
+    for name, call in calls.items():
+        pairs = (f"{argument}={'context' if role == 'features' else role}" for role, argument in call.names.items())
+        summary[name] = " ".join(sorted(pairs))
+
+    if binding.calls_reset(binding.make):
+        summary["reset"] = ""
+    if binding.form == "environment" and ignores_n_learners(binding.make, binding.rules):
+        summary["n_learners"] = "unused"
+    return summary
+
+
+def _check_given(binding: Binding, arguments: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Raise `ValueError` for a parameter that the user has not set, and that may be a role under another name."""
+    constructor = binding.constructor
+    if constructor.question is not None:
+        raise ValueError(constructor.question)
+
+    settable = [p for p in select_positional(constructor.parameters) if _can_be_set(p, binding)]
+    missing = [p.name for p in settable if is_required(p) and p.name not in arguments]
+    if missing:
+        roles = dict.fromkeys([*LEADING[binding.form], *list_roles(binding.form, without=("rng", "world_rng"))])
+        unused = [role for role in roles if role not in constructor.call.names]
+        remedy = f", or rename it if it is one of {', '.join(unused)}" if unused else ""
+        signature = format_signature(binding.make)
+        raise ValueError(f"{signature} needs the parameter '{missing[0]}': pass {missing[0]}=...{remedy}")
+    return arguments
+
+
+def _can_be_set(parameter: Parameter, binding: Binding) -> bool:
+    """Return whether a parameter without a role can be set through a `Spec`."""
+    if parameter.kind is parameter.KEYWORD_ONLY or binding.form == "learner":
+        return True
+    if parameter.kind is parameter.POSITIONAL_ONLY or parameter.name in ("problem", "streams"):
+        return False
+    reserved = read_parameters(Arrivals) if binding.form == "environment" else ()  # delay=3 still delays rewards
+    return is_required(parameter) or parameter.name not in reserved
+
+
+def _find_registering_module(make: Any) -> str:
+    """Return the module from which worker processes get the registration.
+
+    This is the module of ``make``. If ``make`` comes from an installed library, whose import registers nothing, the
+    caller's module is used instead.
+    """
+    while isinstance(make, functools.partial):
+        make = make.func
+    module = str(make.__module__)
+    frame = inspect.currentframe()
+    while frame is not None and str(frame.f_globals.get("__name__")).startswith("bandits."):
+        frame = frame.f_back
+    if frame is None or not is_installed(module):
+        return module
+    return str(frame.f_globals.get("__name__", module))

@@ -1,0 +1,181 @@
+"""Signatures of a user's functions, and calls that give each parameter the value of its role."""
+
+from __future__ import annotations
+
+import operator
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import lru_cache
+from inspect import Parameter, getattr_static, isfunction, signature
+from itertools import repeat
+from types import MethodType
+from typing import Any, NamedTuple
+
+from ...numerics.global_generators import GeneratorSwitch
+from ...protocol import method
+
+
+@dataclass(frozen=True)
+class Call:
+    """The arguments of a function: the role of each parameter that the engine fills.
+
+    Attributes:
+        positional: Roles of the first parameters, in order.
+        keywords: Roles of the other parameters, by name.
+        names: The parameter's name for each of these roles.
+        required: The roles whose parameters have no default.
+    """
+
+    positional: tuple[str, ...]
+    keywords: Mapping[str, str]
+    names: Mapping[str, str]
+    required: frozenset[str]
+
+    @staticmethod
+    def of(parameters: Sequence[Parameter], roles: Mapping[str, str]) -> Call:
+        """Return the call that gives the parameters these roles, which are listed by the parameter's name."""
+        keywords = dict(roles)
+        positional = []
+        for parameter in select_positional(parameters):
+            if parameter.name not in keywords:
+                break
+            positional.append(keywords.pop(parameter.name))
+        names = {role: name for name, role in roles.items()}
+        required = frozenset(roles[p.name] for p in parameters if p.name in roles and is_required(p))
+        return Call(tuple(positional), keywords, names, required)
+
+    def without(self, roles: Collection[str]) -> Call:
+        """Return the call in which the parameters of these roles keep their defaults."""
+        if not roles:
+            return self
+        names = {role: name for role, name in self.names.items() if role not in roles}
+        n = next((i for i, role in enumerate(self.positional) if role in roles), len(self.positional))
+        keywords = {name: role for role, name in names.items() if role not in self.positional[:n]}
+        return Call(self.positional[:n], keywords, names, self.required)
+
+    def __call__(self, function: Callable[..., Any], values: Mapping[str, Any], /, **keywords: Any) -> Any:
+        """Call the function with the values of its roles, and with more keyword arguments."""
+        for name, role in self.keywords.items():
+            keywords[name] = values[role]
+        return function(*[values[role] for role in self.positional], **keywords)
+
+
+class Method(NamedTuple):
+    """A method of the user's objects.
+
+    Attributes:
+        name: Name of the method.
+        call: The roles of its parameters.
+        returned: The roles whose values come unchanged from the feedback, each with the parameter's default.
+    """
+
+    name: str
+    call: Call
+    returned: Mapping[str, Any] = {}
+
+    def call_on_lanes(
+        self, objects: Any, switch: GeneratorSwitch, lanes: Sequence[Any], columns: Mapping[str, Iterable[Any]]
+    ) -> list[Any]:
+        """Call the method of some objects, each under its global generators, and return the results.
+
+        Args:
+            objects: The objects, by lane; learners by the pair of number and lane.
+            switch: Switches between the objects' global generators.
+            lanes: The keys of the objects that are called.
+            columns: For each role, its value for each of these objects.
+        """
+        name, call, _ = self
+        calls = zip(lanes, _zip_columns([columns[role] for role in call.positional]), strict=False)
+        if not call.keywords:
+            return switch.collect(lanes, (getattr(objects[lane], name)(*arguments) for lane, arguments in calls))
+
+        named = _zip_columns([columns[role] for role in call.keywords.values()])
+        results = (
+            getattr(objects[lane], name)(*arguments, **dict(zip(call.keywords, values, strict=True)))
+            for (lane, arguments), values in zip(calls, named, strict=False)
+        )
+        return switch.collect(lanes, results)
+
+    def check_arms(self, results: Sequence[Any], otherwise: str = "") -> list[int]:
+        """Return the method's results as arms. Any type of whole number will do, but 1.9 will not."""
+        arms = []
+        for result in results:
+            try:
+                arms.append(operator.index(result))
+            except TypeError:
+                expected = f"expected an arm, a whole number from 0{otherwise}"
+                raise TypeError(f"{self.name}() returned {result!r}, {expected}") from None
+        return arms
+
+
+def _zip_columns(columns: Sequence[Iterable[Any]]) -> Iterable[tuple[Any, ...]]:
+    """Return the rows of some columns; without a column, empty rows."""
+    return zip(*columns, strict=False) if columns else repeat(())
+
+
+def find_method(holder: object, name: str) -> Any:
+    """Return a method of an object or class, in both cases without the parameter ``self``; None if there is none."""
+    function = method(holder, name)
+    if isinstance(holder, type) and isfunction(getattr_static(holder, name, None)):
+        return MethodType(function, object())
+    return function
+
+
+def list_parameters(function: Callable[..., Any]) -> list[Parameter]:
+    """Return the parameters of a function, without ``*args`` and ``**kwargs``."""
+    return [p for p in _read_parameters(function) if p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)]
+
+
+def takes_unnamed(function: Callable[..., Any]) -> bool:
+    """Return whether a function takes ``*args``, or has no signature."""
+    return any(p.kind is p.VAR_POSITIONAL for p in _read_parameters(function))
+
+
+def takes_any_keyword(function: Callable[..., Any]) -> bool:
+    """Return whether a function takes ``**kwargs``."""
+    return any(p.kind is p.VAR_KEYWORD for p in _read_parameters(function))
+
+
+def _read_parameters(function: Callable[..., Any]) -> Sequence[Parameter]:
+    """Return all parameters of a function. A method is inspected once for its class, and again after a reload."""
+    if isinstance(function, MethodType) and isfunction(shared := function.__func__) and not vars(shared):
+        defaults = (*(shared.__defaults__ or ()), *(shared.__kwdefaults__ or {}).values())
+        return _read_method_parameters(shared, (shared.__code__, *map(id, defaults)))
+    try:
+        return tuple(signature(function).parameters.values())
+    except ValueError:  # compiled
+        return [Parameter("args", Parameter.VAR_POSITIONAL)]
+
+
+@lru_cache(maxsize=256)
+def _read_method_parameters(function: Callable[..., Any], cache_key: object) -> Sequence[Parameter]:
+    return tuple(signature(MethodType(function, object())).parameters.values())
+
+
+def is_required(parameter: Parameter) -> bool:
+    """Return whether a parameter has no default."""
+    return parameter.default is parameter.empty
+
+
+def may_be_count(parameter: Parameter) -> bool:
+    """Return whether the default of a parameter, if it has one, may stand for a number of arms, rounds or features."""
+    default = parameter.default
+    is_whole = isinstance(default, int) or (isinstance(default, float) and default >= 100 and default.is_integer())
+    return is_required(parameter) or default is None or is_whole
+
+
+def select_positional(parameters: Sequence[Parameter]) -> list[Parameter]:
+    """Return the parameters that can be given by position."""
+    return [p for p in parameters if p.kind is not p.KEYWORD_ONLY]
+
+
+def list_positional_names(function: Callable[..., Any]) -> list[str]:
+    """Return the names of the parameters that a function or class takes by position."""
+    return [parameter.name for parameter in select_positional(list_parameters(function))]
+
+
+def format_signature(function: Callable[..., Any]) -> str:
+    """Return a function with the names of its parameters, for messages: ``update(reward, arm)``."""
+    names = ", ".join(p.name for p in list_parameters(function))
+    name = getattr(function, "__name__", "<lambda>").replace("<lambda>", "lambda")
+    return f"{name}({names})"

@@ -1,0 +1,129 @@
+"""Names with two released meanings: up to 0.6.0 they were the user's own, and in 0.7.0 the engine took them.
+
+Programs of both releases must stay right. So a method that its class calls counts as a helper, and a class that works
+in both readings gets a question. No further name will need this module: see CONTRIBUTING.md.
+"""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Callable, Collection
+from contextlib import suppress
+from numbers import Integral
+from typing import Any
+
+import numpy as np
+
+from ...errors import BadParameter
+from ...numerics.global_generators import GlobalGenerators
+from ...protocol import FloatArray, Problem
+from ..checking.used_names import is_own_helper, list_class_functions, list_names
+from ..lanes import to_numbers
+from .calls import Method, find_method, format_signature, list_parameters
+from .roles import HOOKS, Form, Rules
+
+# Methods that no run of 0.6.0 has called, so a call from there makes no method a helper
+_NOT_IN_PLAY = ("__repr__", "__str__", "leading", "estimate", "estimate_rewards", "played")
+
+
+def is_helper(holder: object, name: str, roles: Collection[str], rules: Rules) -> bool:
+    """Return whether a method is the helper of its class, although it has the signature of an optional method."""
+    if name in ("begin", "played", "gap_of") or "estimate" in roles:
+        return is_own_helper(holder, name)
+    return name == "answer" and rules is Rules.CURRENT and is_own_helper(holder, name, ignoring=_NOT_IN_PLAY)
+
+
+def has_helper_answer(holder: object, form: Form, rules: Rules) -> bool:
+    """Return whether an agent or learner has an ``answer()`` that release 0.7.0 would call, and that is a helper."""
+    function = find_method(holder, "answer")
+    if function is None or "answer" not in HOOKS.get(form, ()) or any(p.name != "t" for p in list_parameters(function)):
+        return False
+    return is_helper(holder, "answer", (), rules)
+
+
+def check_helper_answer(instance: Any) -> None:
+    """Ask the user about a helper ``answer()``, unless it has a result at once, which no stopping rule has.
+
+    Raises:
+        BadParameter: A new object is undecided, so the method may also be meant to end the replication.
+    """
+    function = find_method(instance, "answer")
+    with suppress(Exception), GlobalGenerators(0):  # on a copy, since the method may draw or change the state
+        result = copy.deepcopy(instance).answer(**{p.name: 1 for p in list_parameters(function)})
+        if result is not None and not (isinstance(result, Integral) and result < 0):
+            return
+
+    raise BadParameter(
+        f"{type(instance).__name__} calls its own {format_signature(function)}, which may be a helper or the "
+        'recommendation that ends a replication. For a helper, rename the method, or pin release="0.6.0". For a '
+        'recommendation, let answer() and the other methods call a helper of another name, or pin release="0.7.0"'
+    )
+
+
+def shares_propensities(holder: object, rules: Rules) -> bool:
+    """Return whether an agent calls its own ``propensities``, so that one more call might change its plays."""
+    if rules is not Rules.CURRENT or find_method(holder, "propensities") is None:
+        return False
+    return is_own_helper(holder, "propensities", ignoring=_NOT_IN_PLAY)
+
+
+def read_shared_propensities(instance: Any, method: Method, t: int, n_arms: int) -> FloatArray:
+    """Call ``propensities`` twice on a copy of an agent. Return the result if it is the same, and else NaN.
+
+    Another result shows a helper that samples or changes the state, so the agent has used neither result.
+    """
+    with suppress(Exception), GlobalGenerators(0):  # a helper may fail outside its place in the round
+        function = copy.deepcopy(instance).propensities
+        first, second = (to_numbers(method.call(function, {"t": t}), (n_arms,)) for _ in range(2))
+        if first is not None and second is not None and np.array_equal(first, second):
+            return first
+    return np.full(n_arms, np.nan)
+
+
+def list_learner_readings(instance: object, rules: Rules) -> tuple[bool, ...]:
+    """Return whether an environment's attribute ``n_learners`` counts the arms of its ``step``; both if in doubt."""
+    n_learners = getattr(instance, "n_learners", None)
+    if isinstance(getattr(instance, "problem", None), Problem) or not isinstance(n_learners, Integral):
+        return (False,)
+    if not n_learners:
+        return (False,)
+    return _read_step(instance, rules)
+
+
+def ignores_n_learners(cls: object, rules: Rules) -> bool:
+    """Return whether a pin keeps a class's ``n_learners`` from the engine, which release 0.7.0 would have read."""
+    if not isinstance(cls, type) or _read_step(cls, rules) != (False,) or _read_step(cls, Rules.OF_0_7) == (False,):
+        return False
+    return hasattr(cls, "n_learners") or any("n_learners" in list_names(f.__code__) for f in list_class_functions(cls))
+
+
+def _read_step(holder: object, rules: Rules) -> tuple[bool, ...]:
+    step = find_method(holder, "step")
+    names = ["arm"] if step is None else [p.name for p in list_parameters(step)]
+    if "arm" in names:
+        return (False,)
+    if "arms" in names or "actions" in names or rules is Rules.OF_0_7:
+        return (True,)
+    return (False,) if rules is Rules.UP_TO_0_6 else (False, True)
+
+
+def choose_learner_reading(instance: Any, play_round: Callable[[bool], object]) -> bool:
+    """Return whether ``n_learners`` counts the arms of ``step``, by a round on a spare object in each reading.
+
+    Raises:
+        BadParameter: Both readings work, or neither does.
+    """
+    errors: dict[bool, Exception] = {}
+    for has_learners in (False, True):
+        try:
+            play_round(has_learners)
+        except Exception as error:
+            errors[has_learners] = error
+    if len(errors) == 1:
+        return False in errors
+
+    failures = f" It fails with both: {errors[False]}; {errors[True]}." if errors else ""
+    raise BadParameter(
+        f"{type(instance).__name__} has n_learners = {instance.n_learners}, so {format_signature(instance.step)} may "
+        f"take one arm or the arms of all learners.{failures} Name the parameter arm or arms"
+    )

@@ -1,0 +1,264 @@
+"""Every row of plain-arguments.md, in every form that offers it, in permuted orders, with and without defaults."""
+
+import itertools
+import random
+import subprocess
+import sys
+import warnings
+
+import numpy as np
+import pytest
+
+from bandits import Context, Feedback, Problem, agent, environment, external_optimiser, step_through
+from bandits.errors import BindingWarning
+from bandits.numerics.streams import Streams
+from bandits.simulation.cell import Cell
+from bandits.simulation.plain.agent import derive_seeds
+from bandits.simulation.plain.roles import ROLES, list_roles
+
+HORIZON = 23
+FEATURES = np.arange(6.0).reshape(2, 3)  # (d, K)
+NOISE = np.array([[1.0, 2.0, np.inf], [np.inf, 1.0, np.inf], [np.inf, 3.0, 1.0]])
+DEFAULT = 1000  # a number, which may stand for a count or a seed
+SEED = derive_seeds(Streams(0, 2))[0]
+
+
+class Market:
+    """Offers a value for every role of a round, with arm 0 absent."""
+
+    problem = Problem(
+        n_arms=3, context=Context(n_features=2, per_arm=True), info={"tax": 0.2}, absent=lambda t: np.arange(3) == 0
+    )
+
+    def observe(self):
+        return FEATURES
+
+    def step(self, arm):
+        return Feedback(0.75, 0.25, observations=np.array([7.0]), costs=np.array([4.0]), extras={"fee": 0.125})
+
+
+class Graph:
+    """Offers a value for every role of an agent's constructor."""
+
+    problem = Problem(n_arms=3, context=Context(n_features=2, per_arm=False), observation_sd=NOISE)
+
+    def observe(self):
+        return FEATURES[:, 0]
+
+    def step(self, arm):
+        return Feedback(0.75, 0.25, np.full(3, 0.75))
+
+
+ROUND = {
+    "t": 1,
+    "context": FEATURES,
+    "arm_features": FEATURES.T,
+    "available": [1, 2],
+    "absent": [0],
+    "info": {"tax": 0.2},
+    "arm": 2,
+    "reward": 0.75,
+    "chosen_features": FEATURES[:, 2],
+    "observations": [7.0],
+    "costs": [4.0],
+    "fee": 0.125,
+}
+SETTING = {
+    "n_arms": 3,
+    "seed": SEED,
+    "rng": np.random.default_rng(SEED).random(),
+    "horizon": HORIZON,
+    "n_features": 2,
+    "observation_sd": NOISE,
+    "adjacency": np.isfinite(NOISE),
+    "problem": 3,
+}
+
+
+def list_names(place, without=()):
+    return [name for name in list_roles(place, without=without) if ROLES[name].meaning]
+
+
+def list_signatures(names, needed=()):
+    """Each name with the needed names, and all names together, in several orders and with 0, 1 or all defaults."""
+    draw = random.Random(0)
+    groups = [list(dict.fromkeys([*needed, name])) for name in names]
+    orders = [
+        order
+        for group in groups
+        for order in itertools.islice(itertools.permutations(group), 0, None, len(group) - 1 or 1)
+    ]
+    orders += [tuple(draw.sample(names, len(names))) for _ in range(3)]
+    signatures = [(order, len(order) - n_defaults) for order in orders for n_defaults in (0, 1, len(order))]
+    return list(dict.fromkeys(signatures))
+
+
+def write_method(names, n_required, seen, result=None):
+    """A method with these arguments and an option, which notes what they get in its first call."""
+    arguments = [name if i < n_required else f"{name}={DEFAULT}" for i, name in enumerate(names)]
+    namespace = {"note": lambda values: seen or seen.update(values), "result": result}
+    exec(
+        f"def method({', '.join(['self', *arguments, 'option=0.1'])}):\n    note(locals())\n    return result",
+        namespace,
+    )
+    return namespace["method"]
+
+
+def play_first_round(world, player):
+    """Return the notes of a run."""
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always", BindingWarning)
+        next(step_through(world, player, horizon=HORIZON))
+    return " ".join(str(warning.message) for warning in caught)
+
+
+def check(seen, expected, notes, exceptions, signature):
+    """Each argument has its value, or is an exception that keeps its default and is named. Nothing is guessed."""
+    assert seen.pop("option") == 0.1, signature
+    assert "the engine reads" not in notes, signature
+    del seen["self"]
+    for name, value in seen.items():
+        if name in exceptions:
+            assert (value, f"'{name}'" in notes) == (DEFAULT, True), (signature, name)
+            continue
+        if isinstance(value, np.random.Generator):
+            value = value.random()
+        np.testing.assert_equal(getattr(value, "n_arms", value), expected[name], err_msg=f"{name} of {signature}")
+
+
+def make_class(**methods):
+    standard = {"select_arm": lambda self, available=None: 2, "update": lambda self, arm, reward: None}
+    return type("Mine", (), standard | methods)
+
+
+def make_learner(**methods):
+    standard = {"__init__": lambda self, view: None, "act": lambda self, available: 2}
+    return type("Mine", (), standard | {"update": lambda self, arm, reward: None} | methods)
+
+
+def test_constructor_of_an_agent():
+    for names, n_required in list_signatures(list_names("agent"), needed=["n_arms", "rng"]) + list_signatures(
+        list_names("agent", without=("rng",)), needed=["n_arms", "seed"]
+    ):
+        seen = {}
+        notes = play_first_round(Graph, make_class(__init__=write_method(names, n_required, seen)))
+
+        exceptions = []
+        if names[:2] == ("n_arms", "seed"):
+            exceptions = names[max(2, n_required) :]
+        elif names[:2] == ("n_arms", "rng") and "seed" in names[n_required:]:
+            exceptions = ["seed"]
+        check(seen, SETTING, notes, exceptions, (names, n_required))
+
+
+@pytest.mark.parametrize("form", ["agent", "learner"])
+@pytest.mark.parametrize("place", ["act", "update"])
+def test_methods_of_an_agent_or_learner(form, place):
+    names = list_names(place, without=("arms",)) + ["fee"] * (place == "update")
+    for order, n_required in list_signatures(names, needed=["available"] if place == "act" else ["arm", "reward"]):
+        seen = {}
+        method = write_method(order, n_required, seen, result=2)
+        if form == "agent":
+            notes = play_first_round(Market, make_class(**{"select_arm" if place == "act" else place: method}))
+            check(seen, ROUND, notes, {"t"}.intersection(order[n_required:]), (order, n_required))
+        else:
+            team = environment("multi_agent", of=environment(Market), n_learners=2)
+            notes = play_first_round(team, make_learner(**{place: method}))
+            check(seen, ROUND | {"arm_features": FEATURES}, notes, [], (order, n_required))
+
+
+def test_constructor_of_an_environment():
+    streams = Streams(0, 2)
+    instance, noise = (int(stream.integers(0, 2**32)[0]) for stream in (streams.instance, streams.reward))
+    for names, n_required in list_signatures(list_names("environment"), needed=["rng"]):
+        seen = {}
+        methods = {"__init__": write_method(names, n_required, seen), "step": lambda self, arm: 0.0}
+        notes = play_first_round(type("Mine", (), methods | {"n_arms": 3}), "uniform")
+
+        seed = noise if "world_rng" in names else instance
+        draws = {
+            name: np.random.default_rng(value).random() for name, value in (("rng", seed), ("world_rng", instance))
+        }
+        second = {"seed": "rng", "rng": "seed"}.get(names[0])
+        check(seen, draws | {"seed": seed}, notes, {second}.intersection(names[n_required:]), (names, n_required))
+
+
+def test_step_of_an_environment():
+    for names, n_required in list_signatures(list_names("step", without=("arms",)), needed=["arm"]):
+        seen = {}
+        outcomes = lambda self: (np.zeros(1), np.array([0.75]))
+        cls = type("Mine", (), {"n_arms": 1, "outcomes": outcomes, "step": write_method(names, n_required, seen, 0.0)})
+        notes = play_first_round(cls, "uniform")
+
+        check(seen, ROUND | {"arm": 0}, notes, {"reward"}.intersection(names[n_required:]), (names, n_required))
+
+
+@pytest.mark.parametrize("action", ["arms", "slate"])
+def test_slate_reaches_step_and_update(action):
+    for names, n_required in list_signatures([action, "t"], needed=[action]):
+        in_step, in_update = {}, {}
+        step = write_method(names, n_required, in_step, Feedback(1.0, 0.0, np.ones(2)))
+        world = type("Mine", (), {"problem": Problem(n_arms=3, n_places=2), "step": step})
+        update = write_method([*names[::-1], "reward"], 3, in_update)
+        notes = play_first_round(world, make_class(plays_lists=True, select_arm=lambda self: [2, 1], update=update))
+
+        check(in_step, {action: [0, 1], "t": 1}, notes, [], names)  # the first call is on a spare object
+        check(in_update, {action: [2, 1], "t": 1, "reward": 1.0}, notes, [], names)
+
+
+def test_log_of_an_environment():
+    for names in itertools.permutations(list_names("log")):
+        seen = {}
+        namespace = {"note": seen.update}
+        exec(f"def log(self, {', '.join(names)}): note(locals()); return {{}}", namespace)
+        world = environment(type("Mine", (), {"n_arms": 3, "step": lambda self, arm: 0.0, "log": namespace["log"]}))
+        cell = Cell(world, agent(make_class(estimate=lambda self: [3, 1, 2])), 0, (5,), 2)
+        built = cell.build_environment(Streams(0, 2))
+        cell.build_agent(built, Streams(0, 2))
+        built.log(4)
+
+        assert (seen["t"], seen["estimate"].tolist()) == (4, [3, 1, 2])
+
+
+def test_constructor_of_an_optimiser():
+    box = np.array([[-5.0, 10.0], [0.0, 15.0]])
+    expected = SETTING | {"box": box, "lower": box[:, 0], "upper": box[:, 1]}
+    for names, n_required in list_signatures(list_names("optimiser", without=("seed",)), needed=["rng"]):
+        seen = {}
+        methods = {"ask": lambda self: [0.0, 0.0], "tell": lambda self, point, value: None}
+        external_optimiser("mine", type("Mine", (), methods | {"__init__": write_method(names, n_required, seen)}))
+        notes = play_first_round(environment("black_box", function="branin"), "mine")
+
+        check(seen, expected, notes, [], (names, n_required))
+
+
+LISTED = """
+import sys
+from bandits import environment, simulate
+
+class World:
+    n_arms = 2
+    def __init__(self, rng, gap=0.5): self.gap = gap
+    def step(self, t, arm): return arm * self.gap, (1 - arm) * self.gap
+
+class Agent:
+    def __init__(self, n_arms, rng, horizon=10, c=2.0): ...
+    def select_arm(self, t, epsilon=0.1): return 0
+    def update(self, reward, arm): ...
+
+class Learner:
+    def __init__(self, view): ...
+    def act(self, t): return 0
+    def update(self, arm, reward, t): ...
+
+simulate(World, Agent, horizon=3, replications=2)
+simulate(environment("multi_agent", of=environment(World), n_learners=2), Learner, horizon=3, replications=2)
+print([name for name in sys.modules if "other_spellings" in name])
+"""
+
+
+@pytest.mark.slow
+def test_class_with_listed_names_needs_no_guess():
+    result = subprocess.run([sys.executable, "-W", "error", "-c", LISTED], capture_output=True, text=True, check=True)
+
+    assert result.stdout == "[]\n"
