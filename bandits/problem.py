@@ -18,7 +18,7 @@ from .numerics.kernels import best_arms, best_of
 from .preparation import INDICATORS as INDICATORS
 from .preparation import Preparation as Preparation
 from .preparation import Source as Source
-from .problem_features import BASIC, Feature
+from .problem_features import BASIC, Feature, Layer
 
 if TYPE_CHECKING:
     from .network import Design, Inbox, Network
@@ -210,7 +210,7 @@ class Rewards:
         n_items: Number of items, such as test questions, on which every arm has a score; None if rewards are not from
             such a set. See ``shares_items`` of `Abilities`.
         extra_names: Returns the names of the values in the feedback beside reward and regret. The engine sets this
-            field for plain classes, which ask for such values by name.
+            field for users' agents, which may read such values.
     """
 
     feedback: str = "reward"
@@ -363,6 +363,7 @@ class Problem(Truth, Population, Rewards, Arms):
         info: Further information for agents, by name; built-in agents ignore it. A value, such as a tree, holds for the
             whole run. A function of the round t, such as a variance, returns an array whose last axis is the
             replication; agents may call the function in ``act`` and ``update`` of that round. None if there is none.
+        layers: The layers between the environment and the agent, from the outside in. The engine sets this field.
 
     Example:
         >>> from bandits import Problem
@@ -376,6 +377,7 @@ class Problem(Truth, Population, Rewards, Arms):
     horizon: int | None = None
     preparation: Callable[[], Preparation] | None = field(default=None, compare=False, repr=False)
     info: Mapping[str, Any] | None = field(default=None, compare=False, repr=False)
+    layers: tuple[Layer, ...] = field(default=(), compare=False, repr=False)
 
     if TYPE_CHECKING:  # in a frozen subclass, mypy would read the field with the type that it is set with
         observation_sd: _NoiseMatrix = field(default=_NoiseMatrix())
@@ -417,6 +419,10 @@ class Problem(Truth, Population, Rewards, Arms):
             if feature in unhandled:
                 return (reasons or {}).get(feature, f"does not support {feature.noun}")
         return None
+
+    def add_layer(self, layer: Layer) -> Self:
+        """Return the problem of an agent that plays inside a further layer."""
+        return self.replace(layers=(*self.layers, layer))
 
     def raw_column(self, name: str, context: FloatArray) -> NDArray[Any]:
         """Return a column of the table as it was before standardisation, for contexts (d, B).
@@ -480,6 +486,14 @@ class Feedback:
     observations: FloatArray | None = None
     costs: FloatArray | None = None
     extras: dict[str, Any] | None = field(default=None, kw_only=True)
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name):
+            """Find a field of the environment's subclass of `Feedback`, which layers pass on among the extras."""
+            if name != "extras" and not name.startswith("_") and name in (self.extras or ()):
+                return self.extras[name]
+            return object.__getattribute__(self, name)
 
     def revealed(self, problem: Problem, action: IntArray) -> Revealed:
         """Return the side observations as lists: which arms each replication has observed, and their values.

@@ -12,6 +12,7 @@ from typing import Any
 from bandits.errors import UnsupportedProblem
 from bandits.interfaces import SupportsPendingPlays, supports
 from bandits.numerics.streams import Streams
+from bandits.problem_features import ALL_FEEDBACK, Layer, RoundValue
 from bandits.protocol import Feedback, IntArray, Problem
 from bandits.registry import lookup, register_agent
 from bandits.simulation.playing.pairing import build_adapted_agent, make_agent_problem
@@ -31,6 +32,8 @@ class FixedBudgetSampler(FixedBudget):
     """
 
     examples: tuple[dict[str, str], ...] = ({}, {"sampler": "top_two_thompson"})
+    # A sampler's answer is not lost: the purpose of this agent is to replace that answer.
+    layer = Layer("fixed_budget", ALL_FEEDBACK | {RoundValue.ANSWERS, RoundValue.ENVIRONMENT_COLUMNS})
 
     def __init__(self, problem: Problem, streams: Streams, *, sampler: Spec | None = None, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
@@ -53,6 +56,10 @@ class FixedBudgetSampler(FixedBudget):
 def _build_sampler(sampler: Spec, problem: Problem, streams: Streams, budget: int) -> Any:
     """Construct the sampling agent with the budget as its horizon. Refuse an agent that needs more than rewards."""
     abilities = lookup("agent", sampler.name).abilities
+    if sampler.entries[0].is_plain:  # whose updates a delay could not undo
+        raise UnsupportedProblem(
+            f"the sampler must be a class on arrays, got the plain class {sampler.label}: give it a method answer()"
+        )
     if (
         abilities.is_oracle
         or "observations" in abilities.learns_from

@@ -20,16 +20,21 @@ import numpy as np
 
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
-from bandits.problem_features import Feature
+from bandits.problem_features import ALL_FEEDBACK, NAMED_FEEDBACK, RESULTS, Feature, Layer, RoundValue
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
-from bandits.simulation.plain.offers import WithheldExtras
 from bandits.simulation.playing.pairing import build_arriving_copies, build_copies
 from bandits.simulation.specs import Spec
 
 from ._population import require_field
 
 __all__ = ["Centralised"]
+
+_TURNS = Layer(
+    "centralised with learners that play in turn",
+    RESULTS,
+    dict.fromkeys(NAMED_FEEDBACK, "a turn returns only its reward. Use multi_agent with arrival='cyclic'"),
+)
 
 
 @register_agent("centralised", source="this project")
@@ -41,6 +46,14 @@ class Centralised:
         pooled: Let one copy play for all learners, even if their bandits differ.
     """
 
+    layer = Layer(
+        "centralised",
+        ALL_FEEDBACK | {RoundValue.ENVIRONMENT_COLUMNS},
+        {
+            RoundValue.ANSWERS: "its learners play until the horizon. Use a regret minimiser, such as imed",
+            RoundValue.AGENT_COLUMNS: "a copy belongs to a bandit, and not to a learner",
+        },
+    )
     plays_population = True
     knows_bandits = True
     plays_in_turn = True
@@ -79,10 +92,7 @@ class Centralised:
         for n in sorted({len(group) for group in members}):
             turns = np.column_stack([group for group in members if len(group) == n])  # (n, bandits)
             self._in_turn = turns[0]
-            pooled_problem = problem.replace(
-                horizon=problem.horizon and n * problem.horizon,
-                extra_names=problem.extra_names and WithheldExtras(problem),
-            )
+            pooled_problem = problem.replace(horizon=problem.horizon and n * problem.horizon).add_layer(_TURNS)
             if problem.absent is not None:
                 pooled_problem = pooled_problem.replace(absent=self._find_absent)
             self._teams.append((build_copies(learner, pooled_problem, streams, turns.shape[1], family=n), turns))

@@ -33,6 +33,7 @@ from bandits.network import Design
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
+from bandits.problem_features import ALL_FEEDBACK, Layer, RoundValue
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
 from bandits.simulation.captured_round import decline_capture, has_capture, is_capturable
@@ -68,6 +69,11 @@ class GossipWrapper:
     """
 
     examples = ({"first_phase": 3, "growth": 1.3},)
+    layer = Layer(
+        "gossip",
+        ALL_FEEDBACK | {RoundValue.AGENT_COLUMNS, RoundValue.ENVIRONMENT_COLUMNS},
+        {RoundValue.ANSWERS: "its learners play until the horizon. Use a regret minimiser, such as imed"},
+    )
     plays_population = True
     takes_delayed_rewards = True  # the copies wait for their rewards
     uses_horizon = True  # only if the learner does

@@ -33,6 +33,7 @@ from ._rehearsal import find_reason_to_refuse
 __all__ = ["EachObservation"]
 
 _ALREADY_USES_OBSERVATIONS = "learns from side observations itself: play it without each_observation"
+_COUNTS_PLAYS = "expects one reward for each of its plays: use an agent that does not count pending plays, such as imed"
 
 
 @register_agent("each_observation", source="this project, after Caron et al. (2012)")
@@ -66,6 +67,8 @@ class EachObservation(ObservationUpdates):
         else:
             abilities = Abilities.of(agent)
         _refuse(learner, _why_declared_unsuitable(abilities))
+        if supports(agent, SupportsPendingPlays):  # only the objects of a plain class show that
+            _refuse(learner, _COUNTS_PLAYS)
         is_declared = bool(abilities.learns_any_arm)
         _refuse(learner, find_reason_to_refuse(learner, agent, problem_without_graph, streams.size, is_declared))
 
@@ -86,12 +89,10 @@ def _why_class_is_unsuitable(learner: Spec) -> str | None:
     reads_observations = abilities.reads_revealed or "observations" in abilities.learns_from
     if not supports(entry.target, SupportsPlainObjects) and reads_observations:
         return _ALREADY_USES_OBSERVATIONS
-    if abilities.plays_population:
-        return "is a multi-agent algorithm: use an agent for one learner, such as imed"
     if learner.gives_answers:
         return "does best-arm identification, and plans its own samples: use a regret minimiser, such as imed"
     if supports(entry.target, SupportsPendingPlays):
-        return "expects one reward for each of its plays: use an agent that does not count pending plays, such as imed"
+        return _COUNTS_PLAYS
     return _why_declared_unsuitable(abilities)
 
 

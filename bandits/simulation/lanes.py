@@ -78,6 +78,20 @@ def list_extras(feedback: Feedback, problem: Problem) -> dict[str, Any]:
     return extras
 
 
+def has_lanes(values: Any, size: int) -> bool:
+    """Return whether an extra has a last axis for the replications of a batch of this size."""
+    if isinstance(values, list | tuple):
+        values = to_numbers(values)
+    return isinstance(values, np.ndarray) and values.shape[-1:] == (size,)
+
+
+def list_batched_extras(feedback: Feedback, problem: Problem) -> dict[str, NDArray[Any]]:
+    """Return the extras that can be split by replication. A run warns an agent that reads any other extra."""
+    size = feedback.reward.shape[-1]
+    extras = list_extras(feedback, problem)
+    return {name: np.asarray(values) for name, values in extras.items() if has_lanes(values, size)}
+
+
 def has_learner_axis(values: NDArray[Any], problem: Problem) -> bool:
     """Return whether an extra has a value for each learner, (.., N, B), and not one value for all, (.., B)."""
     return problem.arriving_learner is None and values.shape[-2:-1] == (problem.n_learners,)
@@ -86,7 +100,7 @@ def has_learner_axis(values: NDArray[Any], problem: Problem) -> bool:
 def split_extras(feedback: Feedback, problem: Problem) -> list[dict[str, Any]]:
     """Return the extras of each lane of a single-learner problem."""
     lanes = range(feedback.reward.size)
-    columns = {name: cut(values, lanes) for name, values in list_extras(feedback, problem).items() if np.ndim(values)}
+    columns = {name: cut(values, lanes) for name, values in list_batched_extras(feedback, problem).items()}
     return [{name: column[lane] for name, column in columns.items()} for lane in lanes]
 
 

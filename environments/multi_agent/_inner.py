@@ -23,10 +23,12 @@ from bandits.simulation.checking.validation import RoundValidator
 from bandits.simulation.lanes import attach_extras, list_extras, split_extras
 from bandits.simulation.outcomes import Outcomes, find_outcomes
 from bandits.simulation.plain.environment import is_plain_environment
+from bandits.simulation.recording.agent_log import SystemColumn
 from bandits.simulation.recording.identification import find_gap_method
 
 from ._bandits import Bandits
 from ._idle_bandits import keep_state
+from ._sharing import get_innermost_environment
 
 __all__ = ["Arrival", "ArrivingLearners", "InnerBandits", "SimultaneousLearners"]
 
@@ -164,9 +166,10 @@ class SimultaneousLearners(InnerBandits):
     def read_problems(self) -> None:
         super().read_problems()
         # A plain class skips the step of an idle learner. A class on arrays takes a step, which must change nothing.
-        inner_class = type(self.environments[0])
-        self._skips_steps = is_plain_environment(inner_class) and not self.problem.has_side_observations
-        allows_idle = self._skips_steps or inner_class.__module__.startswith(_UNCHANGED_BY_PLAYS)
+        inner_class = type(get_innermost_environment(self.environments[0]))
+        has_graph = self.problem.has_side_observations
+        self._skips_steps = is_plain_environment(inner_class) and not has_graph
+        allows_idle = self._skips_steps or (inner_class.__module__.startswith(_UNCHANGED_BY_PLAYS) and not has_graph)
         self.problem = self.problem.replace(context_per_learner=True, allows_idle=allows_idle)
 
     def observe(self, t: int) -> FloatArray | None:
@@ -295,6 +298,13 @@ class ArrivingLearners(InnerBandits):
         if by_bandit := self._split_extras(feedbacks):
             extras = [by_bandit[bandit][lane] for lane, bandit in enumerate(self.bandit[self._learner])]
         return attach_extras(self._add_observations(feedbacks, [arm] * len(feedbacks)), extras, arm.shape)
+
+    def collect_columns(self, t: int) -> dict[str, NDArray[Any]]:
+        """Return the columns of the environment that all learners play; none if there are several bandits."""
+        first, *others = self.environments
+        if others or not supports(first, SupportsLogColumns):
+            return {}
+        return {SystemColumn(name): values for name, values in first.log(t).items()}
 
     def _play_bandits(self, t: int, arm: IntArray) -> list[Feedback]:
         """Return the feedback of each bandit, which counts in the replications where its learner has arrived."""

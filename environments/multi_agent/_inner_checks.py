@@ -42,7 +42,7 @@ def check_inner(spec: Spec, environment: Environment) -> None:
     if find_optional_methods(innermost).get("watch") not in (None, Scored.watch):
         reason = reason or "does not support an environment that reads the agent's state"
     if reason:
-        raise ValueError(f"the layer {reason}: use an environment with one learner, one arm and one reward a round")
+        raise ValueError(f"multi_agent {reason}: use an environment with one learner, one arm and one reward a round")
 
 
 def check_alike(environments: Sequence[Environment]) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dis
 from inspect import isfunction
+from typing import Any
 
 import numpy as np
 
@@ -15,8 +16,16 @@ from bandits.simulation.specs import Spec
 
 from ..active_learning.failures import Failures
 from ..side_observations.graph_feedback import GraphFeedback
+from ..structured.structured import Structured
 
-__all__ = ["describe_sharing", "find_array_state", "get_innermost_class", "step_reads_round", "takes_world_rng"]
+__all__ = [
+    "describe_sharing",
+    "find_array_state",
+    "get_innermost_class",
+    "get_innermost_environment",
+    "step_reads_round",
+    "takes_world_rng",
+]
 
 _ARITHMETIC = ("COMPARE_OP", "CONTAINS_OP", "BINARY_OP")
 
@@ -67,10 +76,16 @@ def takes_world_rng(of: Spec) -> bool:
     return getattr(get_innermost_class(of), "takes_world_rng", False)
 
 
-def find_array_state(environment: object) -> object | None:
-    """Return the environment on arrays, inside any feedback graph, if a play may change its state."""
-    if isinstance(environment, GraphFeedback):
+def get_innermost_environment(environment: object) -> Any:
+    """Return the environment inside all layers."""
+    while isinstance(environment, GraphFeedback | Structured):
         environment = environment.inner
+    return environment
+
+
+def find_array_state(environment: object) -> object | None:
+    """Return the environment on arrays, inside any layers, if a play may change its state."""
+    environment = get_innermost_environment(environment)
     cls = type(environment)
     is_stateless = is_package_code(cls) and not has_user_methods(cls) and not issubclass(cls, Failures)
     return None if is_stateless or is_plain_environment(cls) else environment

@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from bandits import checks
-from bandits.interfaces import SupportsActiveArms, SupportsUpperBound, supports
+from bandits.interfaces import SupportsActiveArms, SupportsRecommendation, SupportsUpperBound, supports
 from bandits.io.graphs.graph import describe_edges
 from bandits.labels.matching import make_number_labels
 from bandits.network import Design, Network
@@ -20,6 +20,8 @@ from bandits.numerics.capture import ROUND, launch
 from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, Agent, BoolArray, Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.simulation.checking.used_names import is_package_code
+from bandits.simulation.recording.agent_log import list_players
+from bandits.simulation.wrappers.copies import Copies
 from bandits.text.docstrings import inherit_descriptions
 
 from .._base import BaseEnvironment
@@ -139,6 +141,7 @@ class Team(BaseEnvironment):
         self._any_has_played = False  # whether any learner has played in this round yet
         self._may_idle = True  # false for built-in agents, whose learners never sit out a round
         self._watched: SupportsActiveArms | None = None
+        self._learners_stop_apart = False  # whether each learner's regret ends with its own answer
 
     def _build_gossip_matrix(
         self, network: str | Sequence[Sequence[float]], edge_probability: float | None, seed: int, connect_bandits: bool
@@ -237,6 +240,8 @@ class Team(BaseEnvironment):
         """Log from now on which learners hold their bandit's best arm, if the agent reports its active sets."""
         if supports(agent, SupportsActiveArms):
             self._watched = agent
+        are_copies = any(isinstance(player, Copies) for player in list_players(agent))
+        self._learners_stop_apart = are_copies and supports(agent, SupportsRecommendation)
         self._may_idle = not is_package_code(type(agent))
         # A baseline that bypasses the network is not affected by faults or attacks.
         self._falsifies_rewards = not Abilities.of(agent).shares_outside_network
@@ -250,7 +255,8 @@ class Team(BaseEnvironment):
         regret = self._total_regret
         is_worst = np.arange(len(regret))[:, None] == regret.argmax(axis=0)
         columns: dict[str, Any] = {"messages": self.network.messages, "bits": self.network.bits}
-        columns["worst_regret"] = regret * is_worst
+        if not self._learners_stop_apart:  # the team is not told the answers
+            columns["worst_regret"] = regret * is_worst
 
         is_best = None if self._watched is None else self._bandits.mark_best_arms(t)
         if self._watched is not None and is_best is not None:

@@ -44,6 +44,7 @@ from bandits.network.adversary import Attack
 from bandits.network.schedule import ActiveLinks
 from bandits.numerics.learner_streams import LearnerStreams
 from bandits.numerics.streams import Streams
+from bandits.problem_features import BATCHED_FEEDBACK, RESULTS, Layer, RoundValue
 from bandits.protocol import Agent, Bound, Environment, Feedback, FloatArray, IntArray, Traits
 from bandits.registry import register_environment
 from bandits.simulation.cells.instances import SupportsDrawnGraphs
@@ -64,12 +65,19 @@ from ._inner_checks import check_alike, check_inner, check_noise_is_own, find_eq
 from ._objective import FixedArmObjective, MixedObjective
 from ._per_bandit import store_per_bandit
 from ._sharing import describe_sharing, find_array_state, get_innermost_class, step_reads_round, takes_world_rng
+from ._split_bandits import find_split_bandits
 from ._stationary import StationaryBandits
 from ._team import Team, assign_learners
 from ._topologies import NETWORKS
 from ._users import match_learners, read_user_names
 
 __all__ = ["MultiAgent"]
+
+_SEVERAL_BANDITS = Layer(
+    "multi_agent with arriving learners on several bandits",
+    BATCHED_FEEDBACK | (RESULTS - {RoundValue.ENVIRONMENT_COLUMNS}),
+    {RoundValue.ENVIRONMENT_COLUMNS: "they belong neither to a learner nor to the whole system. Use one bandit"},
+)
 
 
 @register_environment("multi_agent", source="this project", version=2)
@@ -97,6 +105,7 @@ class MultiAgent(Team):
         {"of": "drifting(n_arms=7, volatility=0.02)", "n_learners": 4, "active_links": "random_pair"},
     )
     later_parameters = ("weights", "users")
+    layer = Layer("multi_agent", BATCHED_FEEDBACK | RESULTS)
     _learner_streams = LearnerStreams
     _arriving_learners = ArrivingLearners
 
@@ -149,6 +158,7 @@ class MultiAgent(Team):
         self._own_share = checks.within("own_share", own_share, "[0, 1]")
         self._specs = _specify_bandits(of, n_bandits, per_bandit, assignment)
         self._seed = streams.seed
+        self._planned_horizon = 1
         built: dict[int, dict[Any, Any]] = {id(spec): {} for spec in self._specs}
 
         @cache
@@ -260,6 +270,9 @@ class MultiAgent(Team):
                 environment.begin(horizon)
         self._refresh_problem()
 
+    def _plan_horizon(self, horizon: int) -> None:
+        self._planned_horizon = horizon
+
     def show_contexts(self, form: str) -> None:
         for environment in self._environments:
             if supports(environment, SupportsContextForms):
@@ -283,7 +296,7 @@ class MultiAgent(Team):
     def watch(self, agent: Agent) -> None:
         super().watch(agent)
         if self._specs[0].inner_environment and supports(self._first, SupportsWatch):
-            self._first.watch(unwrap(agent))  # lets an inner layer refuse the agent
+            self._first.watch(agent)  # lets an inner layer refuse the agent
 
     def remarks(self, agent: Agent) -> list[str]:
         lines = [*self._sharing_warnings, *super().remarks(agent)]
@@ -293,9 +306,10 @@ class MultiAgent(Team):
         context = self.problem.context
         if context is not None and context.features is None and supports(agent, SupportsStickyArms):
             lines.append("it recommends arms, but the best arm changes with the context: use dis_linucb or club")
-        if self.problem.arriving_learner is not None and supports(self._first, SupportsLogColumns):
-            lines.append(f"the log columns of {self._specs[0].name} are left out: they belong to no single learner")
         has_idle_bandits = self.problem.arriving_learner is not None and len(self._specs) > 1
+        if has_idle_bandits and supports(self._first, SupportsLogColumns):
+            loss = _SEVERAL_BANDITS.why_not_carried({RoundValue.ENVIRONMENT_COLUMNS})
+            lines.append(f"the log columns of {self._specs[0].name} are left out, because {loss}")
         if has_idle_bandits and self._arriving_learners is ArrivingLearners and step_reads_round(self._specs[0]):
             lines.append(
                 f"step of {self._specs[0].name} reads the round, but only the arriving learner's bandit takes a step, "
@@ -309,11 +323,12 @@ class MultiAgent(Team):
     def _sharing_warnings(self) -> list[str]:
         """Check once before a run, on test copies, that learners and bandits share the right random draws."""
         spec, *others = self._specs
-        all_play = self.problem.arriving_learner is None
-        declares_sharing = spec.built_in or takes_world_rng(spec)
+        shares_bandits = self.problem.arriving_learner is None and self.bandit.size > len(self._specs)
         lines = [] if spec.built_in else list_ignored_traits(self._first)
         try:
-            if all_play and not declares_sharing and self.bandit.size > len(self._specs):
+            if shares_bandits and takes_world_rng(spec):
+                lines += find_split_bandits(spec, self._seed, self._planned_horizon)
+            elif shares_bandits and not spec.built_in:
                 check_noise_is_own(spec, self._first.problem, self._seed)
             if others and all(other is spec for other in others):
                 lines += find_equal_bandits(spec, self._seed)
@@ -361,7 +376,7 @@ class MultiAgent(Team):
     def log(self, t: int) -> dict[str, Any]:
         columns = super().log(t)
         if self.regret_unknown:
-            del columns["worst_regret"]
+            columns.pop("worst_regret", None)
         if isinstance(self._bandits, InnerBandits):
             columns |= self._bandits.collect_columns(t)
         return columns

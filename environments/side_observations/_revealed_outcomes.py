@@ -19,7 +19,6 @@ from bandits.protocol import (
     FloatArray,
     IntArray,
     Traits,
-    method,
 )
 from bandits.simulation.lanes import list_extras
 from bandits.simulation.outcomes import Outcomes, play_outcomes
@@ -27,6 +26,7 @@ from bandits.simulation.outcomes import Outcomes, play_outcomes
 from ..stochastic.arms import AnyArms
 from ._bounds import compute_family_bound
 from ._feedback_graph import Graphs
+from ._inner_step import InnerStep
 from ._kernels import pick_along_edges
 from ._on_graph import OnGraph
 
@@ -35,12 +35,13 @@ _TOLERANCE = 1e-6  # allows for the rounding of float32
 
 
 class RevealedOutcomes(OnGraph):
-    """Plays an environment on a feedback graph. Rewards come from ``outcomes``; regret and state, from ``step``.
+    """Plays an environment on a feedback graph. Observations come from ``outcomes``; regret and state, from ``step``.
 
     Args:
         streams: Random streams of the batch.
         inner: The environment.
         outcomes: The environment's method ``outcomes``.
+        inner_step: The environment's method ``step``.
         graphs: The feedback graphs.
         edge_probability: Probability that an edge between different arms fires.
         scales_noise: Whether the edges' noise levels differ from the revealed arms' Gaussian reward noise.
@@ -51,6 +52,7 @@ class RevealedOutcomes(OnGraph):
         streams: Streams,
         inner: Environment,
         outcomes: Outcomes,
+        inner_step: InnerStep,
         graphs: Graphs,
         edge_probability: float,
         scales_noise: bool,
@@ -59,7 +61,8 @@ class RevealedOutcomes(OnGraph):
         self._inner = inner
         self._learner_streams = streams if isinstance(streams, LearnerStreams) else None
         self._outcomes = outcomes
-        self._inner_step = method(inner, "step")
+        self._inner_step = inner_step
+        self._has_self_loop = np.isfinite(self._union.own_sd)
         self._key = streams.reward.substream("edges").key  # the inner environment may use any slot of its stream
         self._reward_sd = inner.problem.noise_sd if scales_noise else None
         if self._reward_sd is not None and not np.all(self._reward_sd):
@@ -97,7 +100,7 @@ class RevealedOutcomes(OnGraph):
         if self._reward_sd is not None:
             self._scale_noise(means, self._reward_sd)
 
-        out.regret = self._advance(t, action, means, absent)
+        out.regret = self._advance(t, action, means, rewards, absent)
         return out
 
     def _scale_noise(self, means: FloatArray, reward_sd: FloatArray) -> None:
@@ -107,26 +110,46 @@ class RevealedOutcomes(OnGraph):
         mean = means[arms, self._lanes]
         np.copyto(values, mean + sd / reward_sd[arms] * (values - mean), where=differs)
 
-    def _advance(self, t: int, action: IntArray, means: FloatArray, absent: BoolArray | None) -> FloatArray:
-        """Let the environment play the round, and return the regret."""
-        if self._inner_step is None:
+    def _advance(
+        self, t: int, action: IntArray, means: FloatArray, rewards: FloatArray, absent: BoolArray | None
+    ) -> FloatArray:
+        """Let the environment play the round, pass on its feedback, and return the regret."""
+        if not self._inner_step.exists:
             return play_outcomes(means, means, action, absent).regret
 
         is_checked = self._checks_regret and t <= _CHECKED_ROUNDS
         gap = play_outcomes(means, means, action, absent).regret if is_checked else None  # step may change the means
-        feedback: Feedback = self._inner_step(t, action)
+        feedback = self._inner_step.play(t, action, rewards)
         regret = feedback.regret
+        if self._inner_step.counts_reward:
+            self._replace_reward(action, feedback.reward)
         self._sparse.costs = feedback.costs
         self._sparse.extras = list_extras(feedback, self.problem) or None
         if gap is not None and np.shape(regret) == gap.shape:
-            if self._learner_streams is not None and self._learner_streams.is_idle is not None:
-                gap = np.where(self._learner_streams.is_idle, regret, gap)
-            for b in np.flatnonzero(~np.isclose(regret, gap, _TOLERANCE, _TOLERANCE)):
+            is_wrong = ~np.isclose(regret, gap, _TOLERANCE, _TOLERANCE) & self._mark_playing()
+            if is_wrong.any():
+                b = is_wrong.argmax()
                 raise PlayError(
                     f"step gives arm {action[b]} the regret {regret[b]:g}, but its gap in the means of outcomes is "
                     f"{gap[b]:g}: return (means, rewards) of this round, in this order, or set regret_is_gap = False"
                 )
         return regret
+
+    def _replace_reward(self, action: IntArray, reward: FloatArray) -> None:
+        """Let the reward from ``step`` count. An arm without a self-loop keeps its reward of 0."""
+        if np.shape(reward) != action.shape:
+            raise PlayError(f"the environment's reward must have the shape {action.shape}, got {np.shape(reward)}")
+
+        is_changed = (reward != self._sparse.reward) & self._has_self_loop[action] & self._mark_playing()
+        if is_changed.any():
+            np.copyto(self._sparse.reward, reward, where=is_changed)
+            self._inner_step.warn_if_change_is_unread()
+
+    def _mark_playing(self) -> BoolArray:
+        """Return the replications in which the environment takes a step: all, unless another bandit's learner plays."""
+        if self._learner_streams is None or self._learner_streams.is_idle is None:
+            return np.ones(self._lanes.size, dtype=np.bool_)
+        return ~self._learner_streams.is_idle
 
     def _compute_lane_bound(self, lane: int, graphs: Sequence[FeedbackGraph]) -> Bound | None:
         if (

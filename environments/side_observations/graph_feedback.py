@@ -1,8 +1,8 @@
 """Graph feedback as a layer: in any environment, playing an arm also reveals the rewards of its out-neighbours.
 
 The inner environment states the rewards of all arms in ``outcomes(t)``. Playing arm i reveals the reward of every arm j
-with an edge from i to j, unless j is absent. Contexts, regret, oracles and log columns come from the inner
-environment.
+with an edge from i to j, unless j is absent. A ``step`` that takes ``reward`` gets the played arm's outcome, and
+returns the reward that counts. Contexts, regret, oracles and log columns come from the inner environment.
 
 The Graves-Lai bound needs independent, stationary arms of a known family, and a graph that says nothing of their means.
 So the bound is shown for `gaussian`, `bernoulli` and the families of `arms`, on a given or drawn graph, and nowhere
@@ -16,9 +16,10 @@ References:
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import inspect
+from collections.abc import Mapping, Sequence
 from functools import partial
-from typing import Literal
+from typing import Any, Literal
 
 import numpy as np
 
@@ -36,7 +37,7 @@ from bandits.interfaces import (
     supports,
 )
 from bandits.numerics.streams import Streams
-from bandits.problem_features import ARM_DESCRIPTIONS, DENSE_CONTEXTS, Feature
+from bandits.problem_features import ALL_FEEDBACK, ARM_DESCRIPTIONS, DENSE_CONTEXTS, RESULTS, Feature, Layer, RoundValue
 from bandits.protocol import (
     Abilities,
     Bound,
@@ -52,17 +53,18 @@ from bandits.registry import register_environment
 from bandits.simulation.checking.declarations import list_ignored_traits
 from bandits.simulation.checking.used_names import list_reachable_names
 from bandits.simulation.outcomes import find_outcomes
-from bandits.simulation.recording.agent_log import unwrap
+from bandits.simulation.recording.agent_log import list_players, unwrap
 from bandits.simulation.specs import Spec
+from bandits.simulation.wrappers.observation_updates import ObservationUpdates
 
 from ..stochastic.bernoulli import Bernoulli
 from ..stochastic.gaussian import Gaussian
 from ._feedback_graph import Draw, Graph, Graphs, Instance, Sigma, Weights, describe_graph
 from ._graph_bandit import GraphBandit
+from ._inner_step import InnerStep
 from ._layer_graphs import LayerGraphs, build_inner, has_edge_levels, is_computed, store_graph
 from ._layer_names import choose_arm_names
 from ._revealed_outcomes import RevealedOutcomes
-from ._second_draw import warn_of_second_draw
 
 __all__ = ["GraphFeedback"]
 
@@ -77,10 +79,11 @@ _WHY_UNSUPPORTED = {
     Feature.SIDE_OBSERVATIONS: "is there already: use an environment without one, such as gaussian",
 }
 # The optional methods of the inner environment that a graph does not change
-_DELEGATED_METHODS = ("log", "best_action", "informed_action", "best_single_arm", "gap_of", "renewed")
+_DELEGATED_METHODS = ("log", "best_action", "informed_action", "best_single_arm", "gap_of", "renewed", "user")
+_USER_ATTRIBUTES = ("n_users", "user_names", "user_weights")
 
 
-@register_environment("graph_feedback", source="Mannor and Shamir (2011)")
+@register_environment("graph_feedback", source="Mannor and Shamir (2011)", version=2)
 class GraphFeedback:
     """Feedback graph on any environment: an arm also reveals the rewards of its out-neighbours.
 
@@ -117,6 +120,21 @@ class GraphFeedback:
     alternatives = ("sigma", "sd")
     parameter_aliases = (("sd", "sigma"),)
     resolve = staticmethod(store_graph)
+    layer = Layer(
+        "graph_feedback",
+        (ALL_FEEDBACK - {RoundValue.OBSERVATIONS}) | RESULTS,
+        {RoundValue.OBSERVATIONS: "the graph's observations replace them. Let step return them among the extras"},
+    )
+    _step_class = InnerStep
+
+    @staticmethod
+    def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
+        """Return whether the inner environment's ``step`` may take ``reward``. Only its objects tell for a factory."""
+        entry = parameters["of"].layers[-1].entries[0]
+        if entry.built_in or not isinstance(entry.user_class, type):
+            return not entry.built_in
+        step = method(entry.user_class, "step")
+        return step is not None and "reward" in inspect.signature(step).parameters
 
     def __init__(
         self,
@@ -140,9 +158,7 @@ class GraphFeedback:
     ) -> None:
         inner = self._inner = build_inner(of, streams)
         _check_inner(inner)
-        self._of = of
-        step = method(inner, "step")
-        self._step_may_draw = getattr(inner, "step_may_draw", step is not None and not is_built_in(step))
+        self._inner_step = self._step_class(of, inner)
         self.outcomes = find_outcomes(inner, of.label, streams.size)
         self._observe = method(inner, "observe")
         self._arm_names = None if arm_names is None else tuple(arm_names)
@@ -161,7 +177,9 @@ class GraphFeedback:
             has_bound = inner.bound() is not None
         else:
             scales_noise = has_edge_levels(graph_parameters)
-            self._rounds = RevealedOutcomes(streams, inner, self.outcomes, batch_graphs, edge_probability, scales_noise)
+            self._rounds = RevealedOutcomes(
+                streams, inner, self.outcomes, self._inner_step, batch_graphs, edge_probability, scales_noise
+            )
             has_bound = self._rounds.has_bound
         self._is_computed = is_computed(graph_parameters)
         self._has_bound = has_bound and not self._is_computed
@@ -170,8 +188,10 @@ class GraphFeedback:
         traits = Traits.of(inner)
         delegated = find_optional_methods(inner, _DELEGATED_METHODS)
         vars(self).update(vars(traits), **delegated)
+        if "user" in delegated:
+            vars(self).update({name: getattr(inner, name, None) for name in _USER_ATTRIBUTES})
         notes = [traits.note, describe_graph(graph, self.problem, batch_graphs)]
-        if self._step_may_draw:
+        if self._inner_step.draws_own_reward:
             notes.append("Rewards come from outcomes, not from step.")
         self.note = " ".join(filter(None, notes)) or None
 
@@ -220,6 +240,7 @@ class GraphFeedback:
                 "reads feedback.observations, where an absent neighbour would count as a reward of 0: read "
                 "feedback.revealed, and declare reads_revealed"
             )
+        self._inner_step.is_reward_unread = _learns_only_from_observations(agent)
         if self._inner.problem.n_items is None and supports(self._inner, SupportsWatch):
             self._inner.watch(agent)
 
@@ -227,12 +248,9 @@ class GraphFeedback:
         lines = list_ignored_traits(self._inner)
         if supports(self._inner, SupportsRemarks):
             lines += self._inner.remarks(agent)
-        if self._step_may_draw:
-            lines += warn_of_second_draw(self._of)
+        lines += self._inner_step.list_warnings()
 
-        learner = unwrap(agent)
-        is_built_in_agent = type(learner).__module__.startswith("bandits.agents.")
-        if self._guesses_scale and is_built_in_agent and "observations" in Abilities.of(learner).learns_from:
+        if self._guesses_scale and _is_graph_algorithm(unwrap(agent)):
             lines.append(
                 "rewards are neither Gaussian nor bounded, so it assumes the noise level 1: give the graph a scale="
             )
@@ -302,6 +320,16 @@ def _build_graph_bandit(
     means = arms.means[:, 0] if arms.means.shape[1] == 1 else arms.means
     noise_factor = None if arms.sd is None else 1.0
     return GraphBandit(streams, Instance(means, graphs), edge_probability, arm_names=None, noise_factor=noise_factor)
+
+
+def _is_graph_algorithm(agent: object) -> bool:
+    """Return whether an agent without wrappers is a built-in algorithm for side observations."""
+    return type(agent).__module__.startswith("bandits.agents.") and "observations" in Abilities.of(agent).learns_from
+
+
+def _learns_only_from_observations(agent: object) -> bool:
+    """Return whether an agent learns about the arm played from the arm's observation, and not from its reward."""
+    return any(isinstance(player, ObservationUpdates) or _is_graph_algorithm(player) for player in list_players(agent))
 
 
 def _reads_dense_observations(agent: object) -> bool:

@@ -21,10 +21,10 @@ import numpy as np
 
 from bandits.fast_paths import has_user_methods, is_built_in, stands_for
 from bandits.feedback_graph import Revealed
-from bandits.interfaces import SupportsBegin, SupportsRejection, supports
+from bandits.interfaces import SupportsBegin, SupportsRejection, find_optional_methods, supports
 from bandits.labels.alignment import LABELS, has_labels
 from bandits.numerics.streams import Streams
-from bandits.problem_features import ARM_DESCRIPTIONS, Feature
+from bandits.problem_features import ALL_FEEDBACK, ARM_DESCRIPTIONS, RESULTS, Feature, Layer
 from bandits.protocol import Bound, Context, Environment, Feedback, FloatArray, IntArray, Traits, method
 from bandits.registry import register_environment
 from bandits.simulation.cells.instances import SupportsDrawnGraphs
@@ -54,7 +54,16 @@ _WHY_UNSUPPORTED = {
     Feature.STRUCTURE: "is there already: state all facts in one layer",
 }
 # The optional methods of the inner environment that facts do not change
-_DELEGATED_METHODS = ("log", "best_action", "best_single_arm", "gap_of", "renewed", "watch", "remarks")
+_DELEGATED_METHODS = (
+    "log",
+    "best_action",
+    "informed_action",
+    "best_single_arm",
+    "gap_of",
+    "renewed",
+    "watch",
+    "remarks",
+)
 
 
 @register_environment("structured", source="Combes, Magureanu and Proutiere (2017)")
@@ -80,6 +89,7 @@ class Structured:
         {"of": "gaussian(means=[0.1, 0.5, 0.8, 0.6, 0.2], sd=0.5)", "unimodal": True, "lipschitz": 2.0},
         {"of": "bernoulli(means=[0.2, 0.5, 0.7, 0.6])", "concave": True, "lipschitz": 1.0, "high": 0.9},
     )
+    layer = Layer("structured", ALL_FEEDBACK | RESULTS)
 
     def __init__(
         self,
@@ -127,7 +137,7 @@ class Structured:
         if self.why_no_outcomes is None:
             self.outcomes = find_outcomes(inner, of.label, streams.size)
         vars(self).update(vars(Traits.of(inner)))
-        vars(self).update({name: method(inner, name) for name in _DELEGATED_METHODS if method(inner, name)})
+        vars(self).update(find_optional_methods(inner, _DELEGATED_METHODS))
         self.note = " ".join(filter(None, (Traits.of(inner).note, self._bounds.explain_missing_bound()))) or None
 
     @classmethod
@@ -146,6 +156,11 @@ class Structured:
                 "bound with bandits.structured_bound"
             )
         return {**parameters, "constraints": constraints.to_table().tolist()}
+
+    @property
+    def inner(self) -> Environment:
+        """The environment that the layer wraps."""
+        return self._inner
 
     @property
     def means(self) -> FloatArray | None:

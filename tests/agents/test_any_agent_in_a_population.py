@@ -312,7 +312,7 @@ def test_learners_can_be_swept_together_with_another_parameter():
         (agent("gossip", learner="exp3"), UnsupportedProblem, "exp3 cannot be restricted to an active set"),
         (agent("centralised", learner="gossip"), UnsupportedProblem, "must be a single-learner agent"),
         (agent("centralised", learner="rucb"), UnsupportedProblem, "learns from preference"),
-        (agent("gossip", learner="lucb"), UnsupportedProblem, "does best-arm identification"),
+        (agent("centralised", learner="lucb"), UnsupportedProblem, "does best-arm identification"),
     ],
 )
 def test_unsuitable_learner_is_rejected(spec, error, message):

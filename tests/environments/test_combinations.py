@@ -1,5 +1,6 @@
 """Plays the combinations of layers, environments and agents. Run this file to write docs/reference/combinations.md."""
 
+import sys
 import warnings
 from functools import cache, partial
 from pathlib import Path
@@ -8,6 +9,7 @@ import pytest
 
 from bandits import Experiment, agent, environment, simulate
 from bandits.errors import UsageError
+from bandits.problem_features import NAMED_FEEDBACK, RESULTS, Layer, RoundValue
 from bandits.registry import entries, lookup
 from bandits.simulation.job import SimulationJob
 
@@ -21,12 +23,23 @@ batch sizes. A "no" is refused with a reason.
 
 ## Environments
 
-Each row is the first example of an environment. UCB1 plays it, inside `each_observation` where there is a graph.
+Each row is the first example of an environment. UCB1 plays it, inside `each_observation` where there is a graph. The
+graph goes inside `structured`.
 
 {environments}
 
 These environments have other actions or feedback, and UCB1 plays them in neither layer:
 {others}.
+
+## Values of a round
+
+Each layer declares the values that it carries unchanged. A plain class that takes a value which a layer drops is
+refused. In all other cases the run keeps its numbers, and warns if your agent may need the value. A value may refer to
+arms if it has an axis of length K, or only whole numbers below K.
+
+| layer | does not carry |
+| --- | --- |
+{losses}
 
 ## Multi-agent algorithms
 
@@ -40,6 +53,8 @@ DELAY = "exponential:3"
 
 
 def add_graph(inner, **parameters):
+    if inner.name == "structured":  # a graph goes inside a structure
+        return inner.with_parameters(of=add_graph(inner.inner_environment), **parameters)
     return environment("graph_feedback", of=inner, graph="cycle", **parameters)
 
 
@@ -102,6 +117,27 @@ def format_table(headings, rows):
     return "\n".join(f"| {' | '.join(line)} |" for line in lines)
 
 
+def list_declared_layers():
+    """Return the layers that the package declares, in its modules and in registered classes."""
+    classes = [entry.target for kind in ("agent", "environment") for entry in entries(kind)]
+    modules = [module for name, module in sys.modules.items() if name.startswith("bandits.")]
+    members = [getattr(cls, "layer", None) for cls in classes]
+    members += [member for module in modules for member in vars(module).values()]
+    return sorted({member for member in members if isinstance(member, Layer)}, key=lambda layer: layer.name)
+
+
+def describe_losses(layer):
+    """Name the values that a layer does not carry, without the special cases of feedback that is lost anyway."""
+    lost = [kind for kind in RoundValue if kind not in layer.carries]
+    if NAMED_FEEDBACK.isdisjoint(layer.carries):
+        lost = [kind for kind in lost if kind in NAMED_FEEDBACK | RESULTS]
+    return "; ".join(kind.value for kind in lost) or "(carries all)"
+
+
+def format_losses():
+    return "\n".join(f"| {layer.name} | {describe_losses(layer)} |" for layer in list_declared_layers())
+
+
 def write_page():
     by_environment = {}
     for entry in entries("environment"):
@@ -122,9 +158,14 @@ def write_page():
     layered = {name: row for name, row in by_environment.items() if "yes" in row}
     return TEXT.format(
         environments=format_table(["environment", *LAYERS], layered),
+        losses=format_losses(),
         others=", ".join(f"`{name}`" for name in by_environment if name not in layered),
         agents=format_table(["agent", *OPTIONS], by_agent),
     )
+
+
+def test_reference_page_lists_every_declared_layer():
+    assert format_losses() in PAGE.read_text()
 
 
 @pytest.mark.slow

@@ -103,7 +103,7 @@ def test_layer_passes_on_optional_methods(layer):
     world.watch("greedy")
 
     assert watched == ["greedy"]
-    assert world.remarks("greedy") == ["greedy ignores prices"]
+    assert world.remarks("greedy")[0] == "greedy ignores prices"
     assert world.best_action(1).tolist() == [1, 1]
     assert world.log(5)["revenue"].tolist() == [15, 15]
 
@@ -129,8 +129,18 @@ def test_each_learner_logs_the_columns_of_its_bandit():
     assert not {"regret", "worst_regret"} & {*log.to_pandas()}
 
 
-def test_arriving_learners_warn_of_dropped_log_columns():
-    with pytest.warns(UserWarning, match="log columns of .* are left out"):
-        log = simulate(LAYERS["arrivals"](environment(Shop)), "uniform", horizon=5, replications=2)
+def test_arriving_learners_of_one_bandit_log_its_columns_once():
+    log = simulate(LAYERS["arrivals"](environment(Shop)), "uniform", horizon=5, replications=2, checkpoints=1)
+
+    assert log.to_pandas()["revenue"].tolist() == [15, 15]
+
+
+def test_arriving_learners_of_several_bandits_warn_of_dropped_log_columns():
+    team = environment(
+        "multi_agent", of=environment(Shop), per_bandit={"price": [2, 7]}, n_learners=2, arrival="cyclic"
+    )
+
+    with pytest.warns(UserWarning, match="log columns of .* are left out, because multi_agent with arriving"):
+        log = simulate(team, "uniform", horizon=5, replications=2)
 
     assert "revenue" not in log.to_pandas()

@@ -5,8 +5,7 @@ import pickle
 import numpy as np
 import pytest
 
-from bandits import Bound, Experiment, Feedback, Problem, Streams, agent, environment, simulate
-from bandits.environments.side_observations._second_draw import warn_of_second_draw
+from bandits import Bound, Context, Experiment, Feedback, Problem, Streams, agent, environment, simulate
 from bandits.errors import BanditsError
 from bandits.numerics.learner_streams import LearnerStreams
 from bandits.registry import lookup
@@ -82,6 +81,39 @@ def test_learners_share_world_rng_and_not_rng(cls):
     assert (rows["regret"].nunique(), rows["reward"].nunique()) == (10, 20)
     assert rows["reward"][::4].tolist() == alone["reward"].tolist()
     assert not note
+
+
+class MeansFromRng:
+    n_arms = 3
+
+    def __init__(self, rng, world_rng):
+        self.means = rng.random(3)
+
+    def step(self, arm):
+        return self.means[arm], self.means.max() - self.means[arm]
+
+
+class ChangeFromRng(MeansFromRng):
+    def __init__(self, rng, world_rng):
+        self.rng = rng
+        self.means = world_rng.random(3)
+
+    def observe(self, t):
+        if t == 40:
+            self.means = self.rng.random(3)
+
+
+class ContextualMeansFromRng(MeansFromRng):
+    problem = Problem(n_arms=3, context=Context(n_features=1, per_arm=False))
+
+    def observe(self):
+        return [1.0]
+
+
+@pytest.mark.parametrize("cls", [MeansFromRng, ChangeFromRng, ContextualMeansFromRng])
+def test_means_from_rng_beside_world_rng_cause_a_warning(cls):
+    with pytest.warns(UserWarning, match="play different bandits.*world_rng"):
+        play(team(cls))
 
 
 def test_note_names_the_shared_draws_without_world_rng():
@@ -296,26 +328,74 @@ def test_step_gets_the_logged_reward(layer):
     assert not note
 
 
-def test_state_that_follows_a_second_draw_causes_a_warning():
-    class SecondDraw(Stock):
+class Fee(Stock):
+    regret_is_gap = False
+
+    def outcomes(self):
+        return np.full(3, 0.75), np.full(3, 0.75)
+
+    def step(self, arm, reward):
+        return reward - 0.25, 0.25
+
+
+class OptionalFee(Fee):
+    outcomes = Fee.outcomes
+
+    def step(self, arm, reward=None):
+        return (0.375 if reward is None else reward) - 0.25, 0.25
+
+
+class ArrayFee:
+    problem = Problem(n_arms=3)
+    regret_is_gap = False
+
+    def __init__(self, streams):
+        self.means = np.full((3, streams.size), 0.75)
+
+    def observe(self, t): ...
+
+    def outcomes(self, t):
+        return self.means, self.means
+
+    def step(self, t, action, reward=None):
+        return Feedback(reward - 0.25, np.zeros(action.size))
+
+
+@pytest.mark.parametrize("cls", [Fee, OptionalFee, ArrayFee])
+def test_reward_that_step_returns_counts_under_a_graph(cls):
+    assert play(on_graph(cls))[0]["reward"].tolist() == [30] * 5
+
+
+def test_optional_reward_keeps_its_default_without_a_graph():
+    assert play(OptionalFee)[0]["reward"].tolist() == [7.5] * 5
+
+
+def test_version_1_of_the_graph_logs_the_reward_from_outcomes():
+    first_version = environment("graph_feedback", of=environment(Fee), graph="cycle", version=1)
+
+    assert play(first_version)[0]["reward"].tolist() == [45] * 5
+
+
+def test_agent_that_learns_from_observations_alone_is_told_once_that_it_misses_the_fee():
+    with pytest.warns(UserWarning, match="changes the reward, but graph_feedback reveals") as caught:
+        play(on_graph(Fee), agent("each_observation", learner=agent("ucb1")))
+
+    assert len(caught) == 1
+
+
+def test_step_without_a_reward_is_told_once_that_its_draw_is_not_logged():
+    class OwnDraw(Fee):
+        outcomes = Fee.outcomes
+
         def step(self, arm):
-            return super().step(arm, self.outcomes()[1][arm])
+            return 0.75, 0.25
 
-        outcomes = Stock.outcomes
+    with pytest.warns(UserWarning, match=r"step draws is not the logged one.*step\(arm, reward\)") as caught:
+        rows, note = play(on_graph(OwnDraw))
 
-    with pytest.warns(UserWarning, match=r"changes 'left'.*step\(arm, reward\)"):
-        assert "Rewards come from outcomes" in play(on_graph(SecondDraw))[1]
-
-
-def test_check_for_a_second_draw_plays_from_round_1():
-    class FilledInRoundOne(Stock):
-        def observe(self, t):
-            if t == 1:
-                self.rounds = []
-            self.rounds.append(t)
-            assert len(self.rounds) == t
-
-    assert warn_of_second_draw(environment(FilledInRoundOne)) == []
+    assert len(caught) == 1
+    assert rows["reward"].tolist() == [45] * 5
+    assert "Rewards come from outcomes" in note
 
 
 def test_step_with_a_reward_needs_outcomes():

@@ -23,10 +23,6 @@ class Snapshot:
         self._size = size
         self._values = {leaf.path: copy.copy(leaf.value) for leaf in self._list_data()}
 
-    def count_numbers(self) -> int:
-        """Return the size of the snapshot."""
-        return sum(np.size(value) for value in self._values.values())
-
     def list_changes(self) -> list[tuple[Leaf, object]]:
         """Return each value that has changed since the snapshot, with its former value, or None if it is new."""
         pairs = ((leaf, self._values.get(leaf.path)) for leaf in self._list_data())

@@ -176,10 +176,12 @@ class DelayedAgent:
         self._queue.send(t, action, feedback.reward, notes)
 
     def _may_read_extras(self, feedback: Feedback) -> bool:
-        if self._problem.extra_names is not None:  # a plain class
+        if self._learn_each is not None:
+            return False
+        if self._problem.extra_names is not None:  # a user's agent, and the first round need not have all extras
             return True
-        is_users = self._learn_each is None and not is_built_in(self.agent.update)
-        return is_users and (feedback.costs is not None or bool(getattr(feedback, "extras", None)))
+        has_extras = feedback.costs is not None or bool(getattr(feedback, "extras", None))
+        return has_extras and not is_built_in(self.agent.update)
 
     def _extract_observations(self, action: IntArray, feedback: Feedback) -> Sequence[NDArray[Any]]:
         """Return the arrays with the observations beside the reward, in the form that the agent reads."""

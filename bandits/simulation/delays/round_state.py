@@ -9,10 +9,14 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from ...errors import warn_at_caller
+from ...fast_paths import is_built_in
 from ...numerics.arrays import IntArray
 from ...numerics.capture import launch
 from ...numerics.kernels import kernel, unsigned
 from ...protocol import Abilities, Agent, Problem
+from ..state import walk_state
+from .schedule import DELAYS
 
 
 @kernel
@@ -47,6 +51,7 @@ class RoundState:
         paths = (name.split(".") for name in self._names or ())  # a wrapper has dotted paths into its inner agent
         # The object and the attribute name of each remembered array.
         self._where = [(reduce(getattr, holders, agent), name) for *holders, name in paths]
+        self._is_act_unchecked = DELAYS in problem.layers  # a simulation of a user's agent
 
     @property
     def needed(self) -> bool:
@@ -85,7 +90,33 @@ class RoundState:
         """Restore the state for an update in round t from the saved arrays, ``notes``. Return the unused arrays."""
         if self._names is None:
             self._agent.act(t, notes[0])
+            if self._is_act_unchecked:
+                self._is_act_unchecked = False
+                _check_act_is_repeatable(self._agent, t, notes[0])
             return notes[1:]
         for (holder, name), array in zip(self._where, notes, strict=False):
             setattr(holder, name, array)
         return notes[len(self._names) :]
+
+
+def _check_act_is_repeatable(agent: Agent, t: int, context: Any) -> None:
+    """Warn if a user's ``act``, which has just been called, changes the state when it gets the same arguments again."""
+    chooser: Any = agent
+    while is_built_in(chooser.act) and hasattr(chooser, "agent"):  # a wrapper, such as for slates
+        chooser = chooser.agent
+    if is_built_in(chooser.act):
+        return
+
+    before = _copy_numbers(chooser)
+    agent.act(t, context)
+    changed = [path for path, numbers in _copy_numbers(chooser).items() if numbers != before.get(path)]
+    if changed:
+        warn_at_caller(
+            f"{type(chooser).__name__}.act changes '{changed[0][0]}' with each call, but delayed feedback calls act "
+            "again with the context of each late reward. To be asked once, list what update needs in remembers"
+        )
+
+
+def _copy_numbers(agent: object) -> dict[tuple[Any, ...], bytes]:
+    leaves = (leaf for leaf in walk_state(agent) if isinstance(leaf.value, int | float | np.generic | np.ndarray))
+    return {leaf.path: np.asarray(leaf.value).tobytes() for leaf in leaves}

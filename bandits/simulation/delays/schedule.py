@@ -22,7 +22,9 @@ from ...errors import BadParameter
 from ...io.tables.number_files import ENDINGS, read_numbers
 from ...numerics.arrays import FloatArray
 from ...numerics.streams import Stream
+from ...problem_features import BATCHED_FEEDBACK, RESULTS, Layer
 
+DELAYS = Layer("delayed feedback", BATCHED_FEEDBACK | RESULTS)
 NEVER = 2**62  # later than any round
 
 

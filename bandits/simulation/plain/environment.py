@@ -124,6 +124,8 @@ class PlainEnvironment(Adapter):
         self.leading_metric = traits.leading_metric if "log" in self._calls else None
         vars(self).update({name: getattr(spare, name, None) for name in ("n_users", "user_names", "user_weights")})
         self.step_may_draw = "step" in self._calls and "reward" not in self._calls["step"].call.names
+        # A feedback graph switches this off, because its observations must come from the same draw as the reward.
+        self.keeps_default_reward = "step" in self._calls and "reward" in self._calls["step"].returned
         self.why_no_outcomes = why_no_outcomes(spare)
         if self.why_no_outcomes is None and "outcomes" not in self._calls:
             self.why_no_outcomes = "has a method outcomes with other parameters than outcomes() or outcomes(t)"
@@ -270,10 +272,9 @@ class PlainEnvironment(Adapter):
         return feedback
 
     def _cut_rewards(self, t: int, arms: Sequence[int], lanes: Sequence[int]) -> Iterable[Any]:
-        """Return the argument ``reward`` of ``step``. With a default, it needs a layer that has drawn the outcomes."""
-        defaults = self._calls["step"].returned
-        if self.step_may_draw or (defaults and t not in self._outcomes):
-            return repeat(defaults.get("reward"))
+        """Return the argument ``reward`` of ``step``."""
+        if self.step_may_draw or self.keeps_default_reward:
+            return repeat(self._calls["step"].returned.get("reward"))
         rewards: list[float] = self._collect_outcomes(t)[1][arms, lanes].tolist()
         return rewards
 
@@ -306,8 +307,8 @@ class PlainEnvironment(Adapter):
         feedbacks = [_as_feedback(result) for result in results]
         shapes = self._list_shapes()
         columns = {name: [getattr(feedback, name) for feedback in feedbacks] for name in shapes}
-        if n_learners is not None:  # the learners share a regret of the whole system equally
-            columns["regret"] = [[r / n_learners] * n_learners if np.ndim(r) == 0 else r for r in columns["regret"]]
+        if n_learners is not None:
+            columns["regret"] = list(map(self._share_regret, columns["regret"]))
         if self.problem.n_places is not None:
             columns["observations"] = list(map(_pad_outcomes, columns["observations"], action.T))
         stacked: dict[str, Any] = {
@@ -321,6 +322,11 @@ class PlainEnvironment(Adapter):
         if n_learners is not None:
             rows = [_select_learner(row, learner, n_learners) for learner in range(n_learners) for row in rows]
         return attach_extras(Feedback(**stacked), rows, stacked["reward"].shape)
+
+    def _share_regret(self, regret: Any) -> Any:
+        """Let the learners share a regret of the whole system equally."""
+        n_learners = self.problem.n_learners
+        return [regret / n_learners] * n_learners if n_learners and np.ndim(regret) == 0 else regret
 
     def _collect_outcomes(self, t: int) -> tuple[FloatArray, FloatArray]:
         """Call ``outcomes`` of every object only once in a round, because a second call would draw other rewards."""
@@ -344,7 +350,7 @@ class PlainEnvironment(Adapter):
         for lane in np.flatnonzero(np.atleast_2d(action)[0] >= 0).tolist():
             arms = cut_actions(self.problem, action, [lane])
             if "gap_of" in self._calls:
-                gaps[..., lane] = self._call("gap_of", t, [lane], arm=arms)[0]
+                gaps[..., lane] = self._share_regret(self._call("gap_of", t, [lane], arm=arms)[0])
             elif self.why_no_outcomes is None:
                 means = (
                     self._outcomes[t][0][:, lane] if t in self._outcomes else self._call("outcomes", t, [lane])[0][0]
@@ -355,7 +361,7 @@ class PlainEnvironment(Adapter):
                 with suppress(Exception):  # the object's data may end with the horizon
                     rewards = self._cut_rewards(t, arms, [lane])
                     (result,) = self._call("step", t, [lane], arm=arms, arms=arms, reward=rewards)
-                    gaps[..., lane] = _as_feedback(result).regret
+                    gaps[..., lane] = self._share_regret(_as_feedback(result).regret)
         return np.where(gaps < 0, np.nan, gaps)  # a negative regret is no gap
 
     def bound(self) -> Bound | None:

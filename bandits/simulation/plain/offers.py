@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from dataclasses import dataclass
 from typing import Any
 
 from ...errors import UnsupportedProblem
@@ -22,17 +21,6 @@ _WHY_NOT_RETURNED = {
 
 class NeedsSideObservations(UnsupportedProblem):
     """A plain class takes ``observations``, and its problem has none."""
-
-
-@dataclass(frozen=True)
-class WithheldExtras:
-    """The `Problem.extra_names` inside a wrapper that passes on only rewards, such as one for each slate position."""
-
-    outer: Problem
-
-    def __call__(self) -> Collection[str]:
-        """Return no names."""
-        return ()
 
 
 def list_offered_roles(place: str, problem: Problem | None) -> tuple[str, ...]:
@@ -71,6 +59,11 @@ def is_returned(name: str, problem: Problem) -> bool:
     return problem.extra_names is not None and name in problem.extra_names()
 
 
+def list_returned_names(update: Method) -> set[str]:
+    """Return the names of the further feedback that ``update`` takes, the observations of a graph included."""
+    return {role.removeprefix(EXTRA) for role in update.returned} | (update.call.names.keys() & {"observations"})
+
+
 def match_extras(function: Callable[..., Any], problem: Problem | None) -> dict[str, str]:
     """Return the role of each parameter of ``update`` that is named after an entry of `Feedback.extras`.
 
@@ -82,11 +75,6 @@ def match_extras(function: Callable[..., Any], problem: Problem | None) -> dict[
             return {}
         required = [p.name for p in list_parameters(function) if is_required(p)]
         return {name: EXTRA + name for name in required if not any(is_name_for_role(role, name) for role in ROLES)}
-
-    if isinstance(problem.extra_names, WithheldExtras) and (outer := problem.extra_names.outer).extra_names:
-        for name in sorted(set(names).intersection(outer.extra_names())):
-            if name != "observations" or outer.n_places is None:
-                raise UnsupportedProblem(f"takes '{name}', but learns here from single rewards: remove the parameter")
 
     reserved = ("t", "arm", "action", "reward", "context", *_WHY_NOT_RETURNED)
     return {name: EXTRA + name for name in names if name not in reserved and is_returned(name, problem)}

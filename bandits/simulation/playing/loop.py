@@ -115,7 +115,7 @@ def play(
                     played = environment.problem.mask_idle(t, action)
                 record.add(played, validator.feedback(feedback))  # before `update`, which may reuse the arrays
                 update(t, action, feedback)
-                done = answers is not None and answers.all_given(t)
+                done = answers is not None and answers.all_given(t, record.on_stop)
 
             if t <= checkpoint:  # else the compiled loop has already recorded this checkpoint
                 record.checkpoint(t)

@@ -2,13 +2,15 @@
 
 The loop knows one kind of agent. Slates (`SlateAgent`), delayed feedback (`DelayedAgent`), rescaled rewards
 (`Rescaled`) and shuffled arms (`Shuffled`) are wrappers around the agent, innermost first, so they can be combined
-freely. In a multi-agent environment, a single-learner agent plays as independent `Copies`.
+freely. In a multi-agent environment, a single-learner agent plays as independent `Copies`. Each wrapper declares what
+it carries: see `bandits.simulation.playing.carrying`.
 """
 
 from __future__ import annotations
 
-from functools import cache, partial
-from typing import Any
+from abc import abstractmethod
+from functools import partial
+from typing import Any, Protocol
 
 import numpy as np
 
@@ -27,23 +29,24 @@ from ...interfaces import (
     supports,
 )
 from ...numerics.streams import Streams
-from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
+from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature, Layer, RoundValue
 from ...protocol import Abilities, Agent, Environment, IntArray, Problem, Traits
-from ...registry import entries, lookup
+from ...registry import Entry, entries, lookup
 from ..declaring.memo import memoised
 from ..delays.agent import DelayedAgent
 from ..delays.inbox import RewardInbox
-from ..delays.schedule import Arrivals
-from ..plain.spare_round import find_extra_names
+from ..delays.schedule import DELAYS, Arrivals
 from ..plain.unbatched import build_batched_agent
+from ..recording.record import RECORDER
 from ..specs import Spec
 from ..wrappers.arriving_copies import ArrivingCopies
 from ..wrappers.copies import Copies
 from ..wrappers.estimates import show_estimates
 from ..wrappers.observation_updates import ObservationUpdates
 from ..wrappers.rescaling import Rescaled, RewardScale
-from ..wrappers.shuffled_arms import Shuffled, why_not_shuffled
+from ..wrappers.shuffled_arms import SHUFFLING, Shuffled, why_not_shuffled
 from ..wrappers.slate import SlateAgent
+from .carrying import FurtherFeedback, check_carried, describe_loss
 
 # Features that any agent can play, if only by ignoring them. Feedback and graphs have further checks of their own.
 _FOR_ALL_AGENTS = (
@@ -78,8 +81,18 @@ _DELAYABLE = (
 _WHY_NOT_DELAYED = {
     Feature.EPISODES: "in episodic RL, agents see the next state at once",
     Feature.BUDGETS: "with knapsacks, agents see their costs at once",
-    Feature.ROUND_INFO: "problem.info tells of the present round only. Put such numbers into the context",
+    Feature.ROUND_INFO: (
+        "update may read problem.info, which tells of the present round only. Put such numbers into the context"
+    ),
 }
+
+
+class SupportsPlannedHorizon(Protocol):
+    """A built-in environment whose ``remarks`` depend on the horizon. A plan asks for these without ``begin``."""
+
+    @abstractmethod
+    def _plan_horizon(self, horizon: int) -> None:
+        """Receive the horizon."""
 
 
 def build_player(
@@ -100,6 +113,7 @@ def build_player(
         BadParameter: No agent can play the environment as declared.
     """
     abilities = _read_abilities(agent)
+    shuffles = shuffle_arms and not abilities.is_oracle  # an oracle is told the arms as the environment numbers them
     traits = Traits.of(environment)
     max_rounds = traits.most_rounds
     if max_rounds is not None and horizon > max_rounds:
@@ -111,10 +125,10 @@ def build_player(
     match_contexts(agent, environment)
     problem = make_agent_problem(agent, environment.problem, horizon)
     problem = problem.replace(**_collect_privileged_fields(abilities, environment))
-    is_plain = any(entry.is_plain for entry in agent.entries)
-    may_sense_collisions = abilities.plays_population and problem.network is None and not spec.built_in
-    if is_plain or may_sense_collisions:
-        problem = problem.replace(extra_names=cache(partial(find_extra_names, spec.build, streams.seed, horizon)))
+    if not agent.built_in:
+        problem = problem.replace(layers=_list_outer_layers(spec, shuffles))
+    if _may_read_further_feedback(agent, spec, problem):
+        problem = problem.replace(extra_names=FurtherFeedback(spec, problem, streams.seed, horizon))
     if problem.n_learners is not None:
         problem = problem.replace(inbox=RewardInbox(problem, spec.arrivals, streams, horizon))
     if shuffle_arms and abilities.knows_neighbours:
@@ -128,7 +142,7 @@ def build_player(
     except NeedsUnitRewards as refusal:
         scale = RewardScale.of(problem, agent, refusal)
         if scale.low != 0 and spec.arrivals and spec.arrivals.window is not None:  # a censored reward is 0
-            raise
+            raise NeedsUnitRewards(f"{refusal}. Rescaling does not support a conversion window") from None
         problem = scale.rescale_problem()
         player = build_adapted_agent(agent, problem, streams)
 
@@ -140,6 +154,8 @@ def build_player(
         )
     if supports(environment, SupportsWatch):
         environment.watch(player)
+    if supports(environment, SupportsPlannedHorizon):
+        environment._plan_horizon(horizon)
 
     renewed = None
     if supports(environment, SupportsMortalArms):
@@ -161,11 +177,35 @@ def build_player(
 
     if scale is not None:
         player = Rescaled(player, scale)
-    if shuffle_arms and not abilities.is_oracle:  # an oracle is told the arms as the environment numbers them
+    if shuffles:
         if reason := why_not_shuffled(problem):
             raise BadParameter(f"the arms of {spec.label} cannot be shuffled: {reason}")
         player = Shuffled(player, problem, streams)
     return show_estimates(player, agent.label, environment, streams.size)
+
+
+def _may_read_further_feedback(agent: Spec, spec: Spec, problem: Problem) -> bool:
+    """Return whether an agent may read values by name, or values that the engine does not know in advance."""
+    if agent.built_in:  # multi-player agents sense collisions
+        return _read_abilities(agent).plays_population and problem.network is None and not spec.built_in
+    return not spec.built_in or any(entry.is_plain for entry in agent.entries)
+
+
+def _list_outer_layers(spec: Spec, shuffles: bool) -> tuple[Layer, ...]:
+    """Return the layers that an environment and the run's options put around every agent, from the outside in."""
+    layers = [*filter(None, map(_find_layer, reversed(spec.layers))), RECORDER]
+    if shuffles:
+        layers.append(SHUFFLING)
+    if spec.arrivals:
+        layers.append(DELAYS)
+    return tuple(layers)
+
+
+@memoised
+def _find_layer(spec: Spec) -> Layer | None:
+    """Return the declaration of an agent or environment that wraps another; None for any other."""
+    layer = getattr(spec.entries[0].target, "layer", None)
+    return layer if isinstance(layer, Layer) else None
 
 
 def match_contexts(agent: Spec, environment: Environment) -> None:
@@ -210,16 +250,30 @@ def build_adapted_agent(agent: Spec, problem: Problem, streams: Streams) -> Agen
         return Copies(partial(_build_learner, agent), problem, streams, problem.n_learners)
 
     if problem.n_places is None or abilities.plays_lists:
-        return build_batched_agent(agent, problem, streams.for_agent())
+        return _build_checked_agent(agent, problem, streams)
 
     slate_agent = SlateAgent(problem, streams.size)
-    player = build_batched_agent(agent, slate_agent.problem, streams.for_agent())
+    player = _build_checked_agent(agent, slate_agent.problem, streams)
     if supports(player, SupportsPendingPlays):
         raise UnsupportedProblem(
             f"agent {agent.label}: needs a reward for every pull, but unexamined positions of a slate give none: "
             "use cucb or ucb1"
         )
     return slate_agent.fill(player)
+
+
+def _build_checked_agent(agent: Spec, problem: Problem, streams: Streams) -> Agent:
+    """Construct an agent, and check that the layers of its problem carry what the agent takes and gives."""
+    loss = describe_loss(problem.layers, {RoundValue.ANSWERS})
+    if loss and agent.gives_answers:
+        raise UnsupportedProblem(f"agent {agent.label}: does best-arm identification, but {loss}")
+    if layer := _find_layer(agent):
+        problem = problem.add_layer(layer)
+
+    player = build_batched_agent(agent, problem, streams.for_agent())
+    if not agent.entries[0].built_in:
+        check_carried(agent.label, player, problem)
+    return player
 
 
 def build_copies(learner: Spec | str, problem: Problem, streams: Streams, n: int, **options: Any) -> Copies:
@@ -255,11 +309,6 @@ def _check_learner(learner: Spec | str) -> Spec:
     abilities = _read_abilities(learner)
     if abilities.plays_population:
         raise UnsupportedProblem(f"learner must be a single-learner agent, such as imed, got {learner.label}")
-    if learner.gives_answers:
-        raise UnsupportedProblem(
-            f"agent {learner.label}: does best-arm identification and stops, but these learners "
-            "play until the horizon: use a regret minimiser, such as imed"
-        )
     return learner
 
 
@@ -280,7 +329,10 @@ def make_agent_problem(agent: Spec, problem: Problem, horizon: int | None) -> Pr
     """
     abilities = _read_abilities(agent)
     reason = _why_feedback_is_misread(problem, abilities.learns_from) or _why_graph_is_misread(problem, abilities)
-    reason = reason or _why_not_played(problem, _read_abilities(find_chooser(agent)))
+    chooser = find_chooser(agent)
+    if chooser is not agent and _read_abilities(chooser).plays_population:
+        reason = f"{chooser.label} is a multi-agent algorithm: use an agent for one learner, such as imed"
+    reason = reason or _why_not_played(problem, _read_abilities(chooser))
     if reason:
         raise UnsupportedProblem(f"agent {agent.label}: {reason}")
     return problem.replace(horizon=horizon if abilities.uses_horizon else None)
@@ -390,6 +442,17 @@ def _check_multi_agent_delays(agent: Spec, spec: Spec, player: object) -> None:
         )
 
 
+def _may_read_info_in_update(entry: Entry) -> bool:
+    """Return whether an agent's ``update`` can get at `Problem.info`, which built-in agents ignore."""
+    if not entry.is_plain:
+        return not entry.built_in
+    binding = entry.target.binding
+    update = binding.methods.get("update")  # unknown for a factory
+    return (
+        update is None or "info" in update.call.names or bool({"problem", "view"} & {*binding.constructor.call.names})
+    )
+
+
 def _check_delays(agent: Spec, spec: Spec, player: Agent, problem: Problem, horizon: int) -> None:
     """Refuse delayed feedback where it makes no sense, or where no reward would ever count.
 
@@ -406,6 +469,8 @@ def _check_delays(agent: Spec, spec: Spec, player: Agent, problem: Problem, hori
     handled = _DELAYABLE
     if not spec.arrivals:  # the wrapper only calls played() and resets arms: feedback comes at once
         handled |= {Feature.EPISODES, Feature.BUDGETS, Feature.ROUND_INFO}
+    if not any(map(_may_read_info_in_update, agent.entries)):
+        handled |= {Feature.ROUND_INFO}
     if reason := problem.why_unsupported(handled, _WHY_NOT_DELAYED):
         raise BadParameter(f"rewards of {spec.label} cannot be delayed: {reason}")
     if Abilities.of(player).needs_each_value:

@@ -51,11 +51,16 @@ class SupportsPlainObjects(Protocol):
         """Return the objects of a lane, one for each learner; none if the lane only fills up the batch."""
 
 
+def list_players(player: object) -> list[object]:
+    """Return the engine's wrappers around an agent, from the outside in, and then the agent."""
+    if isinstance(player, _WRAPPERS):
+        return [player, *list_players(player.agent)]
+    return [player]
+
+
 def unwrap(player: object) -> object:
     """Return the agent inside the engine's wrappers."""
-    while isinstance(player, _WRAPPERS):
-        player = player.agent
-    return player
+    return list_players(player)[-1]
 
 
 def find_log(player: Agent, problem: Problem, size: int) -> AgentLog | None:
@@ -88,12 +93,8 @@ def _find_log(player: Agent, n_arms: int, shape: tuple[int, ...]) -> AgentLog | 
         return _find_log(player.agent, n_arms, shape)
 
     if supports(player, SupportsPlainObjects):
-        if not _logs_columns(player.objects_of(0)[0]):
-            return None
-        return partial(_read_objects, player, shape)
-    if not _logs_columns(player):
-        return None
-    return partial(_read_columns, player, shape)
+        return partial(_read_objects, player, shape) if has_log_columns(player) else None
+    return partial(_read_columns, player, shape) if _logs_columns(player) else None
 
 
 def _logs_columns(agent: object) -> TypeGuard[SupportsLogColumns]:
@@ -102,14 +103,17 @@ def _logs_columns(agent: object) -> TypeGuard[SupportsLogColumns]:
     return log is not None and [parameter.name for parameter in list_parameters(log)] == ["t"]
 
 
+def has_log_columns(agent: object) -> bool:
+    """Return whether an agent without wrappers, or its objects of a plain class, add columns to the log."""
+    return _logs_columns(agent.objects_of(0)[0] if supports(agent, SupportsPlainObjects) else agent)
+
+
 def list_log_warnings(player: Agent) -> list[str]:
     """Return a warning if an agent has a method ``log`` that the engine does not call."""
     agent = unwrap(player)
     if supports(agent, SupportsPlainObjects):
         agent = agent.objects_of(0)[0]
 
-    if isinstance(player, ArrivingCopies) and _logs_columns(agent):
-        return [f"{type(agent).__name__}.log(t) is ignored: learners that arrive one at a time have no common round"]
     log = find_optional_methods(agent, ["log"]).get("log")
     if not inspect.ismethod(log) or _logs_columns(agent):
         return []

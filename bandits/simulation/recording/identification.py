@@ -61,9 +61,17 @@ class Answers:
             return TeamAnswers(agent, environment, size)
         return Answers(agent, environment, size)
 
-    def all_given(self, t: int) -> bool:
-        """Ask the agent after round t; True once every replication has answered."""
+    def all_given(self, t: int, on_stop: Callable[[int, BoolArray], None] | None = None) -> bool:
+        """Ask the agent after round t; True once every replication has answered.
+
+        ``on_stop(t, stopped)`` is called if plays stop counting in this round, with a mask in the shape of a reward.
+        """
+        counted_before = None if on_stop is None else self.counting
         n_playing = store_answers(self._read_answers(), t, self._answers, self._samples, self._playing)
+        if on_stop is not None and counted_before is not None:
+            stopped = counted_before & ~self.counting
+            if stopped.any():
+                on_stop(t, stopped)  # first, because judging an answer may take a further step of a plain environment
         if n_playing < self._n_playing:
             self._judge(t, (self._samples == t) & (self._answers >= 0))
         self._n_playing = n_playing
@@ -107,6 +115,11 @@ class Answers:
         """Mask of the replications that have no answer yet, (B,)."""
         return self._playing > 0.0
 
+    @property
+    def counting(self) -> BoolArray:
+        """A new mask of the plays that still count, in the shape of a reward."""
+        return self.playing
+
     def log(self, t: int, regret: FloatArray | None = None) -> dict[str, Any]:
         """Return the log columns after round t, each (B,). Before an answer, simple regret is ``regret / t``."""
         columns: dict[str, Any] = {"samples": self._samples.copy(), "answer": self._answers.copy()}
@@ -147,6 +160,11 @@ class TeamAnswers(Answers):
         is_undecided = self._arms < 0
         self._counts[:] = is_undecided if self._are_copies else is_undecided.any(axis=0)
         return np.where(is_undecided.any(axis=0), -1, self._arms[0])
+
+    @property
+    def counting(self) -> BoolArray:
+        """A new mask of the learners whose plays still count, (N, B)."""
+        return self._counts.copy()
 
     def count_plays(self, action: IntArray) -> IntArray:
         """Add the learners' plays to the samples, and return the action with -1 for the plays that do not count."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any, NamedTuple
 
@@ -12,9 +13,13 @@ from ...interfaces import SupportsLogColumns, supports
 from ...numerics.arrays import FloatArray, IntArray, zeros
 from ...numerics.capture import launch
 from ...numerics.kernels import kernel, unsigned
+from ...problem_features import ALL_FEEDBACK, RESULTS, Layer
 from ...protocol import Environment, Feedback, Traits
-from .agent_log import AgentColumn, AgentLog, SystemColumn
+from .agent_log import AgentColumn, AgentLog, Columns, SystemColumn
+from .environment_log import EnvironmentColumns
 from .identification import Answers, TeamAnswers
+
+RECORDER = Layer("the log", ALL_FEEDBACK | RESULTS)
 
 _RESERVED = {  # names that a log or its tables have already
     "cell", "environment", "agent", "replication", "t", "learner", "regret", "reward", "pulls", "replications", "low",
@@ -51,6 +56,8 @@ class Record:
     Attributes:
         latest: Regret of the latest round, not a copy. Only checkpoints read this array, so the column ``optimal`` adds
             no work to other rounds.
+        on_stop: Keeps the environment's columns where plays stop counting, for `Answers.all_given`; None without
+            such columns.
     """
 
     def __init__(
@@ -97,11 +104,10 @@ class Record:
         if self._pulls is not None:
             self._log["pulls"] = np.empty((checkpoints, *self._pulls.shape), dtype=np.int32)
 
-        # The environment's columns go on changing after a replication has answered, until the whole batch has. They
-        # would depend on the batch, so best-arm identification omits these columns.
         self._environment_log = None
-        if answers is None and supports(environment, SupportsLogColumns):
-            self._environment_log = environment.log
+        if supports(environment, SupportsLogColumns):
+            self._environment_log = EnvironmentColumns(environment.log, self._reward_shape)
+        self.on_stop = None if self._environment_log is None else self._environment_log.freeze
         self._agent_log = agent_log
         self._environment_columns: dict[str, list[Any]] = {}  # the values of each column at each checkpoint
         self._agent_columns: dict[str, list[Any]] = {}
@@ -162,13 +168,8 @@ class Record:
             if self._allows_idle and self._latest_action is not None:  # sitting out is no optimal action
                 self._gaps[self._n_written][self._latest_action < 0] = np.inf
 
-        if self._environment_log is not None:
-            self._keep_environment_columns(self._environment_log(t))
-        elif self._answers is not None:
-            for name, values in self._answers.log(t, self._regret).items():
-                self._keep_system_column(name, values)
-        if self._agent_log is not None:
-            self._keep_agent_columns(self._agent_log(t))
+        if self._environment_log or self._agent_log or self._answers:
+            self._keep_further_columns(t)
         if self._network is not None:
             traffic = self._answers if isinstance(self._answers, TeamAnswers) else self._network
             for name, counts in ("messages", traffic.messages), ("bits", traffic.bits):
@@ -177,31 +178,32 @@ class Record:
                     _append_row(self._network_columns, name, self._arrange_learners(counts.copy()))
         self._n_written += 1
 
-    def _keep_environment_columns(self, columns: Any) -> None:
-        """Check and keep the columns that the environment adds at a checkpoint. Learners are summed."""
-        if not isinstance(columns, dict) or not all(isinstance(name, str) for name in columns):
-            raise PlayError("log() of the environment must return its columns by name, such as {'cost': self.cost}")
+    def _keep_further_columns(self, t: int) -> None:
+        """Keep the columns of the environment, the answers and the agent."""
+        columns = {} if self._environment_log is None else self._environment_log.read(t)
+        agent_columns = {} if self._agent_log is None else self._agent_log(t)
+
+        if self._answers is not None:
+            answer_columns = self._answers.log(t, self._regret)
+            for name in sorted(columns.keys() & {*_RESERVED, *answer_columns, *agent_columns}):
+                del columns[name]
+                if not self._n_written:
+                    warnings.warn(f"'{name}' from log() is left out: a best-arm run has that column", stacklevel=1)
+            columns |= {SystemColumn(name): values for name, values in answer_columns.items()}
+
+        self._keep_environment_columns(columns)
+        self._keep_agent_columns(agent_columns)
+
+    def _keep_environment_columns(self, columns: Columns) -> None:
+        """Keep the columns that the environment and the answers add at a checkpoint. Learners are summed."""
         self._check_names("log() of the environment", columns, self._environment_columns, _RESERVED)
         for name, values in columns.items():
-            values = np.array(values)
-            is_by_learner = self._reward_shape in (values.shape, values.shape[1:])
-            is_of_system = self._reward_shape[-1:] in (values.shape, values.shape[1:])
-            if not (is_by_learner or is_of_system) or values.dtype.kind not in "biuf":
-                raise PlayError(
-                    f"log() of the environment must give '{name}' numbers in the shape of a reward, "
-                    f"{self._reward_shape}, got {values.dtype} of shape {values.shape}"
-                )
-            if is_by_learner:
+            if not isinstance(name, SystemColumn):
                 _append_row(self._environment_columns, name, self._arrange_learners(values))
+            elif len(self._shape) > 1:  # each learner's row repeats the value
+                _append_row(self._environment_columns, name, np.broadcast_to(values, (self._shape[0], *values.shape)))
             else:
-                self._keep_system_column(name, values)
-
-    def _keep_system_column(self, name: str, values: Any) -> None:
-        """Keep a column (.., B) that has one value for all learners."""
-        if len(self._shape) > 1:
-            name = SystemColumn(name)
-            values = np.broadcast_to(values, (self._shape[0], *values.shape))
-        _append_row(self._environment_columns, name, values)
+                _append_row(self._environment_columns, str(name), values)
 
     def _keep_agent_columns(self, columns: Mapping[str, FloatArray]) -> None:
         """Check and keep the columns that the agent adds at a checkpoint. Learners are averaged."""

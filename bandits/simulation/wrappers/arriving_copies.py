@@ -18,10 +18,20 @@ from ...errors import PlayError, with_location
 from ...interfaces import SupportsPendingPlays, supports
 from ...numerics.arrays import IntArray
 from ...numerics.streams import Streams
+from ...problem_features import BATCHED_FEEDBACK, Layer, RoundValue
 from ...protocol import Agent, Feedback, Problem
 from ..checking.validation import RoundValidator
 from ..delays.round_state import RoundState
 from .single_learner import make_streams, narrow_feedback, narrow_problem
+
+ARRIVING_COPIES = Layer(
+    "playing as copies that arrive one at a time",
+    BATCHED_FEEDBACK | {RoundValue.ENVIRONMENT_COLUMNS},
+    {
+        RoundValue.ANSWERS: "such copies play until the horizon. Use arrival='all', or a class for one learner",
+        RoundValue.AGENT_COLUMNS: "such copies have no common round. Use arrival='all', or a class for one learner",
+    },
+)
 
 _LANES = 2  # the smallest batch; the second lane repeats the first
 
@@ -142,6 +152,8 @@ class ArrivingCopies:
             replication = self._streams.first + lane
             streams = make_streams(self._streams.seed, replication * self._owner.size + number, _LANES, used=1)
             problem = narrow_problem(self._problem, _OneLane(self, lane))
+            # The layers are checked with the first copy, so that no warning is repeated.
+            problem = problem.replace(layers=()) if self._copies else problem.add_layer(ARRIVING_COPIES)
             if problem.horizon is not None and self._problem.arrival_share is not None:
                 expected_plays = problem.horizon * self._problem.arrival_share[self._owner == number].sum()
                 problem = problem.replace(horizon=math.ceil(round(expected_plays, 6)) or 1, max_plays=problem.horizon)

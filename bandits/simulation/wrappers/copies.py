@@ -20,11 +20,14 @@ from ...numerics.capture import ROUND, launch
 from ...numerics.kernels import kernel, unsigned
 from ...numerics.streams import Streams
 from ...problem import GrowingArms
+from ...problem_features import BATCHED_FEEDBACK, RESULTS, Layer
 from ...protocol import Abilities, Agent, Feedback, Problem, RoundKernels
 from ..captured_round import decline_capture, has_built_in_kernels, launch_act
 from ..checking.validation import RoundValidator
 from ..delays.inbox import RewardInbox
 from .single_learner import make_streams, narrow_feedback, narrow_problem
+
+COPIES = Layer("playing as independent copies", BATCHED_FEEDBACK | RESULTS)
 
 
 @kernel
@@ -87,7 +90,7 @@ class Copies:
         self._played = empty(lanes, np.int64)
         self._feedback = Feedback(empty(lanes), np.full(lanes, np.nan))
 
-        learner_problem = narrow_problem(problem, self)
+        learner_problem = narrow_problem(problem, self).add_layer(COPIES)
         if self._inactive is not None:
             learner_problem = learner_problem.replace(absent=self._inactive)
         copy_streams = make_streams(streams.seed, n * streams.first, lanes, n * streams.used, family)

@@ -9,10 +9,10 @@ import numpy as np
 from ...errors import PlayError
 from ...feedback_graph import Revealed
 from ...numerics.streams import Streams
+from ...problem_features import NAMED_FEEDBACK, Layer, RoundValue
 from ...protocol import Abilities, Agent, BoolArray, Feedback, IntArray, Problem
 from ..delays.agent import find_learn_each
 from ..delays.masked_update import MaskedUpdate
-from ..plain.offers import WithheldExtras
 
 UNEQUAL_NOISE = (
     "counts all observations of an arm alike, but their noise differs between edges: use an agent that weighs them, "
@@ -22,12 +22,7 @@ UNEQUAL_NOISE = (
 
 def remove_graph(problem: Problem) -> Problem:
     """Return the problem without its side observations."""
-    return problem.replace(
-        observation_sd=None,
-        edge_probability=1.0,
-        graph_at=None,
-        extra_names=problem.extra_names and WithheldExtras(problem),
-    )
+    return problem.replace(observation_sd=None, edge_probability=1.0, graph_at=None)
 
 
 class ObservationUpdates:
@@ -42,6 +37,11 @@ class ObservationUpdates:
         agent: The agent.
     """
 
+    layer = Layer(
+        "each_observation",
+        {RoundValue.AGENT_COLUMNS, RoundValue.ENVIRONMENT_COLUMNS},
+        dict.fromkeys(NAMED_FEEDBACK, "an update has one revealed reward. Let the agent take observations instead"),
+    )
     reads_revealed = True
     follows_graph = True
     graph_per_replication = True

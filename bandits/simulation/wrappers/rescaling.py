@@ -17,7 +17,7 @@ from ...errors import NeedsUnitRewards, UnsupportedProblem
 from ...feedback_graph import FeedbackGraph
 from ...interfaces import SupportsRecommendation, supports
 from ...problem import SparseFeedback
-from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
+from ...problem_features import ALL_FEEDBACK, DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, RESULTS, Feature, Layer, RoundValue
 from ...protocol import Agent, Feedback, FloatArray, IntArray, Problem
 from ..specs import Spec
 
@@ -28,6 +28,11 @@ _RESCALABLE = (
     | {Feature.SPARSE_CONTEXTS, Feature.SLEEPING_ARMS, Feature.SLATES, Feature.ROUND_INFO, Feature.EPISODES}
     | {Feature.SIDE_OBSERVATIONS, Feature.UNCERTAIN_GRAPH, Feature.MULTI_AGENT, Feature.ARRIVING_LEARNERS}
 ) - {Feature.PRICES, Feature.OTHER_FEEDBACK}
+RESCALING = Layer(
+    "rescaling rewards to [0, 1]",
+    (ALL_FEEDBACK - {RoundValue.IN_REWARD_UNITS}) | RESULTS,
+    {RoundValue.IN_REWARD_UNITS: "the value keeps its unit. If that matters, let the agent accept any reward_range"},
+)
 
 
 class Rescaled:
@@ -68,8 +73,10 @@ class RewardScale:
             UnsupportedProblem: Rescaling would change the problem, or the meaning of the agent's parameters.
         """
         low, high = problem.reward_range or (-math.inf, math.inf)
-        if not 0 < high - low < math.inf or problem.why_unsupported(_RESCALABLE):
+        if not 0 < high - low < math.inf:
             raise refusal
+        if reason := problem.why_unsupported(_RESCALABLE):
+            raise NeedsUnitRewards(f"{refusal}. Rescaling {reason}") from None
         if agent.gives_answers and agent.parameters.get("epsilon"):
             raise UnsupportedProblem(f"{refusal}. Rewards are not rescaled for you, because epsilon has their unit")
         return cls(problem, low, high - low)
@@ -80,7 +87,7 @@ class RewardScale:
 
     def rescale_problem(self) -> Problem:
         """Return the problem as the agent sees it."""
-        problem = self.problem
+        problem = self.problem.add_layer(RESCALING)
         changes: dict[str, Any] = {"reward_range": (0.0, 1.0)}
         if problem.noise_sd is not None:
             changes["noise_sd"] = problem.noise_sd / self.width

@@ -14,7 +14,7 @@ import numpy as np
 from ...interfaces import SupportsRecommendation, supports
 from ...numerics.arrays import IntArray
 from ...numerics.streams import Streams
-from ...problem_features import Feature
+from ...problem_features import ALL_FEEDBACK, RESULTS, Feature, Layer, RoundValue
 from ...protocol import Agent, Feedback, Problem
 from ..checking.validation import RoundValidator
 
@@ -22,6 +22,14 @@ from ..checking.validation import RoundValidator
 _SYMMETRIC = frozenset(
     {Feature.CONTEXTS, Feature.FIXED_CONTEXTS, Feature.SPARSE_CONTEXTS, Feature.EPISODES, Feature.POINTS}
     | {Feature.DUELS, Feature.SLATES, Feature.OTHER_FEEDBACK, Feature.ITEMS}
+)
+SHUFFLING = Layer(
+    "shuffle_arms",
+    (ALL_FEEDBACK - {RoundValue.BY_ARM}) | RESULTS,
+    {
+        RoundValue.BY_ARM: "the value keeps the environment's order. If it names arms, or has an entry for each arm, "
+        "the results are wrong: leave out shuffle_arms"
+    },
 )
 
 

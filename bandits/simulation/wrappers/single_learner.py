@@ -17,7 +17,7 @@ from ...numerics.streams import Streams
 from ...problem import Population, SparseFeedback
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature
 from ...protocol import Feedback, Problem
-from ..lanes import has_learner_axis, list_extras
+from ..lanes import has_learner_axis, list_batched_extras
 
 _SEED_STEP = 0x9E3779B97F4A7C15  # 2^64 / golden ratio, as in Philox's key schedule: far from any seed that users choose
 _PER_LEARNER = (
@@ -93,17 +93,25 @@ def narrow_problem(problem: Problem, lanes: LaneSelection) -> Problem:
 
 def narrow_feedback(problem: Problem, feedback: Feedback, agent_feedback: Feedback, lanes: LaneSelection) -> Feedback:
     """Return ``agent_feedback`` plus the agent's part of the side observations and extras in ``feedback``."""
+
+    def select_extra(values: NDArray[Any]) -> NDArray[Any]:
+        return lanes.select(values, has_learner_axis(values, problem))
+
     if problem.extra_names is not None or getattr(feedback, "extras", None):
-        arrays = {name: values for name, values in list_extras(feedback, problem).items() if np.ndim(values)}
-        agent_feedback.extras = {name: lanes.select(a, has_learner_axis(a, problem)) for name, a in arrays.items()}
+        arrays = list_batched_extras(feedback, problem)
+        agent_feedback.extras = {name: select_extra(values) for name, values in arrays.items()}
+        for name in ("costs", "observations"):  # an agent on arrays reads these fields, as without learners
+            has_field = name in arrays and getattr(feedback, name, None) is not None
+            setattr(agent_feedback, name, select_extra(np.asarray(getattr(feedback, name))) if has_field else None)
     if not problem.has_side_observations:
         return agent_feedback
 
     select = partial(lanes.select, has_learners=problem.arriving_learner is None)
-    reward, regret, extras = agent_feedback.reward, agent_feedback.regret, agent_feedback.extras
+    reward, regret = agent_feedback.reward, agent_feedback.regret
+    further: dict[str, Any] = {"costs": agent_feedback.costs, "extras": agent_feedback.extras}
     if isinstance(feedback, SparseFeedback) and feedback.lists is not None:
         lists = Revealed(*map(select, feedback.lists))
-        return SparseFeedback(reward, regret, lists=lists, n_arms=problem.n_arms, extras=extras)
+        return SparseFeedback(reward, regret, lists=lists, n_arms=problem.n_arms, **further)
 
     assert feedback.observations is not None  # the loop has checked that
-    return Feedback(reward, regret, select(feedback.observations), extras=extras)
+    return Feedback(reward, regret, select(feedback.observations), **further)

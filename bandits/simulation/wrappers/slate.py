@@ -7,16 +7,24 @@ from the top.
 
 from __future__ import annotations
 
-import dataclasses
 from typing import Any
 
 import numpy as np
 
+from ...fast_paths import is_built_in
 from ...numerics.arrays import IntArray
+from ...problem_features import NAMED_FEEDBACK, RESULTS, Layer
 from ...protocol import Abilities, Agent, BoolArray, Feedback, Problem
 from ..delays.agent import find_learn_each
 from ..delays.masked_update import MaskedUpdate
-from ..plain.offers import WithheldExtras
+from ..delays.schedule import DELAYS
+from ..plain.agent import PlainAgent
+
+SLATES = Layer(
+    "filling a slate arm by arm",
+    RESULTS,
+    dict.fromkeys(NAMED_FEEDBACK, "an update has the outcome of one position. Choose whole slates, with plays_lists"),
+)
 
 _FORWARDED = {"answer", "leading", "phases", "estimate", "learns_own_choices", "needs_each_value"}
 
@@ -40,13 +48,7 @@ class SlateAgent:
         self._absent = problem.absent
         self._regret = np.full(size, np.nan)
         absent = problem.absent if problem.n_places == 1 else self.taken  # a single position excludes nothing
-        self.problem = dataclasses.replace(
-            problem,
-            n_places=None,
-            looks=None,
-            absent=absent,
-            extra_names=problem.extra_names and WithheldExtras(problem),
-        )
+        self.problem = problem.replace(n_places=None, looks=None, absent=absent).add_layer(SLATES)
 
     def __getattr__(self, name: str) -> Any:
         """Forward the agent's optional methods and declarations that mean the same for a slate."""
@@ -58,9 +60,19 @@ class SlateAgent:
     def remembers(self) -> tuple[str, ...] | None:
         """The paths of the arrays that the agent remembers; None if it is asked again with the old context."""
         names = Abilities.of(self.agent).remembers
-        if names is None or (names and self.problem.context is not None):
+        if names is None or (names and self.problem.context is not None and self._may_ask_again()):
             return None
         return tuple(f"agent.{name}" for name in names)
+
+    def _may_ask_again(self) -> bool:
+        """Return whether the agent's arrays may be computed anew, by calling ``act`` with the old context.
+
+        A simulation never does that to a user's ``act``, which may count its calls. A `Policy` does, for agents on
+        arrays, because its files hold the contexts of pending slates.
+        """
+        if isinstance(self.agent, PlainAgent):
+            return False
+        return is_built_in(self.agent.act) or DELAYS not in self.problem.layers
 
     def taken(self, t: int) -> BoolArray:
         """Return the arms that are in the slate already, or absent."""

@@ -151,7 +151,7 @@ class CompiledEnvironment(PlainEnvironment):
 
     def step(self, t: int, action: IntArray) -> Feedback:
         """Play round t."""
-        if (loop := self._loops.get("step")) is None:
+        if (loop := self._loops.get("step")) is None or self.keeps_default_reward:
             return super().step(t, action)
 
         action = self._mask_idle(action)

@@ -1,0 +1,68 @@
+"""Rounds on a spare environment, which show what the feedback holds before an agent is built."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Iterator
+from contextlib import suppress
+from itertools import islice
+from types import SimpleNamespace
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from ...interfaces import SupportsBegin, SupportsWatch, supports
+from ...numerics.streams import Streams
+from ...protocol import Environment, Traits
+from ..declaring.memo import memoised
+from ..lanes import list_extras
+from ..plain.spare_round import choose_spare_action
+from ..specs import Spec
+
+_SAMPLED_ROUNDS = 16  # a value may be None in some rounds, or change its length
+_SAMPLED_HORIZON = 1000
+_FIRST_SAMPLED_REPLICATION = 10**6  # so that a user who traces replication 0 does not see it twice
+
+
+class Samples(NamedTuple):
+    """Some rounds of a batch: the value of each extra in each round, and the size of the batch."""
+
+    values: dict[str, list[Any]]
+    size: int
+
+
+def find_extra_names(spec: Spec, seed: int, horizon: int) -> frozenset[str]:
+    """Return the names of the extras in the first round of the first replications: the same for every batch."""
+    with suppress(Exception):  # the environment may need its agent; a true fault shows again in the run
+        return frozenset(next(_play_rounds(spec.build(Streams(seed, 2)), 2, horizon)))
+    return frozenset()
+
+
+@memoised
+def sample_extras(spec: Spec) -> Samples:
+    """Return the extras as their source returns them: the innermost environment that can play without its layers."""
+    for source in reversed(spec.layers):
+        rounds = []
+        with suppress(Exception):  # as above; also, the environment's data may end
+            size = 3 if source.build(Streams(size=2)).problem.n_arms == 2 else 2  # tells arms from replications
+            environment = source.build(Streams(0, size, _FIRST_SAMPLED_REPLICATION))
+            horizon = Traits.of(environment).most_rounds or _SAMPLED_HORIZON
+            for extras in islice(_play_rounds(environment, size, horizon), _SAMPLED_ROUNDS):
+                rounds.append({name: copy.copy(values) for name, values in extras.items()})
+        if rounds:
+            names = {name for extras in rounds for name in extras}
+            return Samples({name: [extras.get(name) for extras in rounds] for name in names}, size)
+    return Samples({}, 0)
+
+
+def _play_rounds(environment: Environment, size: int, horizon: int) -> Iterator[dict[str, Any]]:
+    """Play a new environment with a batch of this size, and yield the extras of each round."""
+    if supports(environment, SupportsBegin):
+        environment.begin(horizon)
+    problem = environment.problem
+    if problem.box is not None and supports(environment, SupportsWatch):
+        environment.watch(SimpleNamespace(point=np.tile(problem.box.mean(axis=1, keepdims=True), size)))
+
+    for t in range(1, horizon + 1):
+        environment.observe(t)
+        yield list_extras(environment.step(t, choose_spare_action(problem, size, t)), problem)
