@@ -14,7 +14,7 @@ from types import SimpleNamespace
 
 import numpy as np
 
-from bandits import environment, register_agent, register_environment, simulate
+from bandits import Feedback, environment, register_agent, register_environment, simulate
 
 REPLICATIONS = 100
 HORIZON = 10_000
@@ -118,6 +118,64 @@ class LinUCB:
         self.target += reward * chosen_features
 
 
+class Glimpses:
+    """Bernoulli arms of which a play may reveal another."""
+
+    n_arms = 10
+    reward_range = (0, 1)
+
+    def __init__(self, rng):
+        self.rng = rng
+        self.means = np.linspace(0.9, 0.1, 10)
+
+    def step(self, arm):
+        seen = {}
+        if self.rng.random() < 0.3:
+            other = self.rng.integers(10)
+            seen[other] = float(self.rng.random() < self.means[other])
+        reward = float(self.rng.random() < self.means[arm])
+        return Feedback(reward, 0.9 - self.means[arm], observations=seen)
+
+
+class Delays(Glimpses):
+    def step(self, arm):
+        reward = float(self.rng.random() < self.means[arm])
+        return Feedback(reward, 0.9 - self.means[arm], extras={"delay": self.rng.exponential()})
+
+
+class Counting:
+    def __init__(self, n_arms):
+        self.total = np.ones(n_arms)
+        self.count = np.ones(n_arms)
+
+    def select_arm(self, t):
+        return np.argmax(self.total / self.count + np.sqrt(np.log(t) / self.count))
+
+    def update(self, arm, reward, observations):
+        self.total[arm] += reward
+        self.count[arm] += 1
+        for other, value in observations.items():
+            self.total[other] += value
+            self.count[other] += 1
+
+
+class Discounting(Counting):
+    def update(self, arm, reward, delay):
+        self.total[arm] += reward / (1 + delay)
+        self.count[arm] += 1
+
+
+class Sampling(LinUCB):
+    """Linear Thompson sampling, whose time goes into a function that compiled code calls back."""
+
+    def __init__(self, n_features, rng):
+        super().__init__(n_features, rng)
+        self.rng = rng
+
+    def select_arm(self, arm_features):
+        return np.argmax(arm_features @ self.rng.multivariate_normal(self.inverse @ self.target, self.inverse))
+
+
 def loop_thompson(rng: np.random.Generator) -> None:
     world, player = Adverts(rng), Thompson(5, rng)
     for _ in range(HORIZON):
@@ -148,12 +206,30 @@ def loop_gossip(rng: np.random.Generator) -> None:
                 learners[receiver].receive(t, sender, message)
 
 
-def loop_linucb(rng: np.random.Generator) -> None:
-    player = LinUCB(10, rng)
+def loop_linucb(rng: np.random.Generator, cls: type = LinUCB) -> None:
+    player = cls(10, rng)
     for _ in range(HORIZON):
         features = rng.normal(size=(10, 10)) / 3
         arm = player.select_arm(features)
         player.update(features[arm] @ THETA + rng.normal(), features[arm])
+
+
+def loop_glimpses(rng: np.random.Generator) -> None:
+    world = Glimpses(rng)
+    player = Counting(10)
+    for t in range(1, HORIZON + 1):
+        arm = player.select_arm(t)
+        feedback = world.step(arm)
+        player.update(arm, feedback.reward, feedback.observations)
+
+
+def loop_delays(rng: np.random.Generator) -> None:
+    world = Delays(rng)
+    player = Discounting(10)
+    for t in range(1, HORIZON + 1):
+        arm = player.select_arm(t)
+        feedback = world.step(arm)
+        player.update(arm, feedback.reward, **feedback.extras)
 
 
 WORKLOADS = [
@@ -161,6 +237,13 @@ WORKLOADS = [
     (GraphUCB, environment("gaussian_side_observations", means=GRAPH_MEANS, graph="cycle"), loop_graph),
     (Gossip, environment("collaborative", n_learners=N_LEARNERS, means=[TEAM_MEANS]), loop_gossip),
     (LinUCB, environment("linear", n_arms=10, n_features=10, parameter=THETA, sd=1.0), loop_linucb),
+    (
+        Sampling,
+        environment("linear", n_arms=10, n_features=10, parameter=THETA, sd=1.0),
+        partial(loop_linucb, cls=Sampling),
+    ),
+    (Counting, "glimpses", loop_glimpses),
+    (Discounting, "delays", loop_delays),
 ]
 
 
@@ -175,7 +258,8 @@ def measure_seconds(play: Callable[[], object]) -> list[float]:
 
 def measure_engine(cls: type, world: object, horizon: int, compiled: bool) -> tuple[float, float]:
     """Return the microseconds of a round, and the further seconds of the first run."""
-    register_environment("adverts", compiled=compiled)(Adverts)
+    for own in (Adverts, Glimpses, Delays):
+        register_environment(own.__name__.lower(), compiled=compiled)(own)
     register_agent("plain", compiled=compiled)(cls)
     seconds = measure_seconds(partial(simulate, world, "plain", horizon=horizon, replications=REPLICATIONS))
     return 1e6 * min(seconds) / horizon / REPLICATIONS, seconds[0] - min(seconds)

@@ -9,36 +9,29 @@ import sys
 import warnings
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import partial
-from types import FunctionType, MemberDescriptorType
+from types import BuiltinMethodType, FunctionType, MemberDescriptorType, MethodType
 from typing import Any, TypeVar, cast
 
 import numpy as np
-from numba import types
-from numba.core import ir
 from numba.core.compiler_lock import global_compiler_lock
-from numba.core.errors import NumbaError
 from numba.core.registry import cpu_target
 
-from .kinds import BOOL, INT, NUMBERS, OBJECT, Kind, join, normalise, strip_none, substitute
-from .memory import store
+from .callback import BUILT_INS, perform
+from .cases import by_cases
+from .kinds import NONE, OBJECT, UNKNOWN, Kind, is_container, join, list_parts, strip_none, substitute
 from .numpy_c import check_interface
+from .operations import Operations
+from .origins import ANY_ORIGIN, Flows
+from .pure_functions import is_distribution, is_pure_function
 from .records import SIMPLE_KINDS, Field, Layout, Records
-from .refusal import Location, NotCompilable
+from .refusal import Location, NeedsWiderKind, NotCompilable
+from .rewriter import DISPLAYS, INNER_CONTAINERS, name_variable
 from .rules.containers import fit
 from .source import find_definition
 from .statements import rewrite_function
-from .subset import LISTED_ON, OPERATIONS, NeedsWiderKind, apply, describe_unlisted, unwrap
-from .terms import (
-    Term,
-    as_address,
-    as_term,
-    call,
-    call_by_address,
-    in_order,
-    is_constant,
-    make_dispatcher,
-    make_intrinsic,
-)
+from .subset import OPERATIONS, UNEXPECTED_NONE, apply, describe_unlisted, unwrap
+from .terms import NOTHING, Term, as_term, call_by_address, is_constant, make_dispatcher, stop
+from .unions import UnionPipeline
 
 T = TypeVar("T")
 
@@ -46,7 +39,10 @@ _log = logging.getLogger(__name__)
 
 NUMPY_GENERATOR = "np.random"  # fields of a `Scope`
 PYTHON_GENERATOR = "random"
+_NUMPY_GLOBAL = np.random.random.__self__  # type: ignore[attr-defined]  # the owner of the module's functions
+_PYTHON_GLOBAL = random.random.__self__  # type: ignore[attr-defined]  # likewise
 _LIBRARIES = {*sys.stdlib_module_names, "numpy", "scipy", "pandas", "sklearn", "torch", "cvxpy", "networkx", "numba"}
+_NO_MEMBER = object()
 _MAX_WIDENINGS = 30  # a list that holds itself would widen for ever
 
 
@@ -68,6 +64,8 @@ class ClassCompiler:
         records: The layouts of all classes.
         scope_kind: The kind of a `Scope`.
         shared: The values of the globals in a `Scope`, other than the global generators.
+        operations: The operations in the compiled functions.
+        flows: The assignments in these functions.
     """
 
     def __init__(self, examples: Iterable[object], sources: Mapping[str, str]) -> None:
@@ -75,39 +73,44 @@ class ClassCompiler:
         self.records = Records(examples)
         self.scope_kind = self.records.find_object_kind(Scope)
         self.shared: dict[str, object] = {}
+        self.operations = Operations()
+        self.flows: Flows = self.records.flows
         self._sources = sources
 
         self._entries: dict[Hashable, Callable[[], object]] = {}
         self._kernels: dict[Hashable, object] = {}
         self._members: dict[Hashable, object] = {}  # of classes
         self._guards: list[tuple[Callable[[], object], object]] = []
+        self._guards_of_data: list[tuple[Callable[[], object], object]] = []
         self._functions: dict[object, Any] = {}  # a dispatcher or a refusal, by function and kinds of arguments
-        self._refusals: dict[int, NotCompilable] = {}  # by operation
-        self._locations: list[Location | None] = [None]  # by operation
-        self._running = np.zeros(1, dtype=np.int64)  # the operation that compiled code has reached
+        self._failed_operations: list[int] = []  # of the functions that have a refusal
         self._widenings: list[tuple[str, Kind, Kind]] = []
-        self._has_wider_fields = False
+        self._version = 0  # counts how often all functions were dropped
+        self._is_outdated = False  # whether all functions must be compiled again
 
     def add_entries(self, entries: Mapping[Hashable, Callable[[], object]]) -> bool:
-        """Compile the methods that the engine calls, and return whether the layout of some record has changed.
+        """Compile the methods that the engine calls, and return whether earlier code or records are outdated.
 
         Args:
             entries: Functions that compile a method each, by a key for the method and the kinds of its arguments.
         """
-        if entries.keys() <= self._entries.keys():
+        if entries.keys() <= self._entries.keys() and not self._is_outdated:
             return False
 
+        version = self._version
         size = self.records.count_bytes()
         with global_compiler_lock, warnings.catch_warnings(action="ignore"):
             cpu_target.target_context.refresh()
             earlier, self._entries = self._entries, {}  # a refusal may leave earlier methods uncompiled
             self._settle([*earlier.values(), *entries.values()])
             self._entries = {**earlier, **entries}
-        return self.records.count_bytes() != size
+        return self._version != version or self.records.count_bytes() != size
 
     def _settle(self, entries: Sequence[Callable[[], object]]) -> None:
         """Compile all methods until no kind widens. A method may show the kind that an earlier method has lacked."""
         for _ in range(_MAX_WIDENINGS):
+            if self._is_outdated:
+                self._drop_functions()
             n_widenings = len(self._widenings)
             refusals = []
             for compile_method in entries:
@@ -116,17 +119,37 @@ class ClassCompiler:
                 except NotCompilable as refusal:
                     refusals.append(refusal)
 
-            if self._has_wider_fields:
-                self._functions.clear()
-                self._kernels.clear()
-                self._has_wider_fields = False
-            elif len(self._widenings) > n_widenings:
-                self._functions = {key: f for key, f in self._functions.items() if not isinstance(f, NotCompilable)}
-            elif refusals:
-                raise refusals[0]
-            else:
+            self._is_outdated |= self.flows.is_trust_broken()
+            if self._is_outdated or len(self._widenings) > n_widenings:
+                self._drop_refusals()
+                continue
+            if not refusals:
                 return
+
+            # The container may be an attribute under another name, as in ``for rewards in self.rewards``.
+            for request in refusals:
+                if isinstance(request, NeedsWiderKind):
+                    self._widen_fields(None, request.old, request.new)
+            if not self._is_outdated:
+                raise refusals[0]
         raise NotCompilable("the types of its attributes do not settle: give each attribute one type")
+
+    def _drop_functions(self) -> None:
+        self._functions.clear()
+        self._kernels.clear()
+        self.operations.forget_refusals(range(len(self.operations)))
+        self.flows.forget_trust()
+        self._version += 1
+        self._is_outdated = False
+
+    def _drop_refusals(self) -> None:
+        self._functions = {key: f for key, f in self._functions.items() if not isinstance(f, NotCompilable)}
+        self.operations.forget_refusals(self._failed_operations)
+        self._failed_operations.clear()
+
+    def outdate_code(self) -> None:
+        """Make the next call of `add_entries` compile all methods again."""
+        self._is_outdated = True
 
     def build_once(self, build: Callable[..., T], *arguments: Hashable) -> T:
         """Return ``build(self, *arguments)``, such as a kernel around a method, which holds until a kind widens."""
@@ -141,67 +164,46 @@ class ClassCompiler:
 
     def watch(self, read: Callable[[], T]) -> T:
         """Return a value on which the machine code depends, such as a method or a global, and remember it."""
-        self._guards.append((read, value := read()))
+        value = read()
+        self._guards.append((read, value))
+        if not _is_from_library(value):
+            self._guards_of_data.append((read, value))
         return value
 
     def is_current(self) -> bool:
         """Return whether all methods, helpers and globals are still those that were compiled."""
         return all(_is_unchanged(read(), value) for read, value in self._guards)
 
-    def leave(self) -> Term:
-        """Return the term that marks the end of a call by the engine."""
-        return self._mark_operation(0)
-
-    def _mark_operation(self, number: int) -> Term:
-        return call(store, as_address(self._running.ctypes.data), INT, number)
-
-    def take_stop(self) -> Location | None:
-        """Return the line at which this compiler's code has stopped since the last call, if it has."""
-        location = self._locations[int(self._running[0])]
-        self._running[0] = 0
-        return location
+    def has_same_data(self) -> bool:
+        """Like `is_current`, and quicker, for the globals and class attributes other than methods and libraries."""
+        return all(_is_unchanged(read(), value) for read, value in self._guards_of_data)
 
     def add_operation(self, rule: Callable[..., Term], location: Location, variables: Sequence[str]) -> Any:
-        """Return the intrinsic of one operation in a user's code.
-
-        numba tries an operation with provisional types, so a refusal only counts if it is the last answer.
-
-        Args:
-            rule: Returns the term of the operation.
-            location: The operation's line.
-            variables: The variables and attributes whose kinds the operation may widen.
-        """
-        number = len(self._locations)
-        self._locations.append(location)
-
-        def try_rule(*operands: Term) -> Term | None:
-            self._refusals.pop(number, None)
-            try:
-                result = _require_wide_number(rule(*operands))
-                return in_order(self._mark_operation(number), result)
-            except NotCompilable as refusal:
-                if isinstance(refusal, NeedsWiderKind):
-                    self._widen(variables, refusal.old, refusal.new)
-                self._refusals[number] = NotCompilable(refusal.reason, refusal.location or location)
-            except NumbaError:
-                _log.debug("numba refuses an operation at %s", location, exc_info=True)
-                self._refusals[number] = NotCompilable(f"these types are not compiled: use what {LISTED_ON}", location)
-            return None
-
-        return make_intrinsic(try_rule)
+        """Return the intrinsic of one operation, which may widen the containers in some variables and attributes."""
+        return self.operations.add(rule, location, lambda request: self._widen(variables, request.old, request.new))
 
     def _widen(self, variables: Sequence[str], old: Kind, new: Kind) -> None:
         for variable in variables:
             if (variable, old, new) not in self._widenings:
                 self._widenings.append((variable, old, new))
-            for layout in self.records.layouts:
-                if variable in layout.fields:
-                    self._change_field(layout, variable, substitute(layout.fields[variable].kind, old, new))
+            self._widen_fields(variable, old, new)
+
+        if is_container(old) and is_container(new):  # as when [[] for _ in arms] gets a float in an inner list
+            for inner in zip(list_parts(old), list_parts(new), strict=False):
+                if is_container(inner[0]) and inner[0] != inner[1]:
+                    self._widen([INNER_CONTAINERS], inner[0], strip_none(inner[1]))
+
+    def _widen_fields(self, name: str | None, old: Kind, new: Kind) -> None:
+        """Replace a kind in the attributes of a name, or in all attributes."""
+        for layout in self.records.layouts:
+            for own_name, field in list(layout.fields.items()):
+                if name in (None, own_name):
+                    self._change_field(layout, own_name, substitute(field.kind, old, new))
 
     def _change_field(self, layout: Layout, name: str, kind: Kind) -> None:
         if kind != layout.fields[name].kind:
             layout.set_field(name, kind)
-            self._has_wider_fields = True
+            self._is_outdated = True
 
     def widen_variable(self, variable: str, value: Term) -> Term:
         """Give a new list or dict the kind that later operations on its variable need."""
@@ -232,20 +234,30 @@ class ClassCompiler:
 
     def read_attribute(self, name: str, scope: Term, owner: Term) -> Term:
         """Return ``owner.name``."""
-        owner = unwrap(owner)
-        if owner.family != OBJECT:
-            return apply(f"{owner.family}.{name}", owner)
+        return by_cases(partial(self._read_attribute, name), scope, owner)
 
+    def _read_attribute(self, name: str, scope: Term, owner: Term) -> Term:
+        if unwrap(owner).family != OBJECT:
+            return apply(f"{unwrap(owner).family}.{name}", owner)
+
+        owner = unwrap(owner)
         layout = self.records.get_layout(owner.kind)
         member = self._find_member(layout.cls, name)
         if isinstance(member, property):
+            self.flows.add(name, ANY_ORIGIN)
             return self.call_function(member.fget, scope, owner)
         _require_plain_attribute(name, member)
         return self.records.find_field(layout, name).read(owner)
 
     def write_attribute(self, name: str, value: Term, owner: Term) -> Term:
         """Return ``owner.name = value``."""
+        self.flows.add(name, value.list_sources())
+        return by_cases(partial(self._write_attribute, name), owner, value, n_split=1)
+
+    def _write_attribute(self, name: str, owner: Term, value: Term) -> Term:
         owner = unwrap(owner)
+        if owner.kind == UNKNOWN:
+            return stop(UNEXPECTED_NONE)
         layout = self.records.get_layout(owner.kind) if owner.family == OBJECT else None
         if layout is None or inspect.isfunction(layout.cls.__setattr__):
             raise NotCompilable(f"setting {name} of this object is not compiled: keep the value in self")
@@ -259,10 +271,26 @@ class ClassCompiler:
         self, name: str, after: type | None, scope: Term, owner: Term, /, *arguments: Term, **keywords: Term
     ) -> Term:
         """Return ``owner.name(...)``. For ``super()``, the search for the method starts ``after`` a class."""
-        owner = unwrap(owner)
-        if owner.family != OBJECT:
-            return apply(f"{owner.family}.{name}()", owner, *arguments, **keywords)
 
+        def call_on(owner: Term, scope: Term, *given: Term) -> Term:
+            named = dict(zip(keywords, given[len(arguments) :], strict=True))
+            return self._call_method(name, after, scope, owner, given[: len(arguments)], named)
+
+        return by_cases(call_on, owner, scope, *arguments, *keywords.values(), n_split=1)
+
+    def _call_method(
+        self,
+        name: str,
+        after: type | None,
+        scope: Term,
+        owner: Term,
+        arguments: Sequence[Term],
+        keywords: Mapping[str, Term],
+    ) -> Term:
+        if unwrap(owner).family != OBJECT:
+            return perform(f"{unwrap(owner).family}.{name}()", owner, *arguments, **keywords)
+
+        owner = unwrap(owner)
         layout = self.records.get_layout(owner.kind)
         member = self._find_member(layout.cls, name, after)
         layout.methods.add(name)
@@ -277,29 +305,40 @@ class ClassCompiler:
     def _find_member(self, cls: type, name: str, after: type | None = None) -> object:
         bases = cls.__mro__[cls.__mro__.index(after) + 1 :] if after else cls.__mro__
         if (bases, name) not in self._members:
-            self._members[bases, name] = self.watch(
-                lambda: next((vars(b)[name] for b in bases if name in vars(b)), None)
-            )
+            read = partial(_look_up_member, bases, name)
+            member = self._members[bases, name] = read()
+            if member is _NO_MEMBER or hasattr(member, "__get__"):  # a method, or an attribute of the objects
+                self._guards.append((read, member))
+            else:
+                self.watch(read)
         return self._members[bases, name]
 
     def call_function(self, function: Any, scope: Term, /, *arguments: Term, **keywords: Term) -> Term:
         """Call a listed function, a function of a global generator, or a function of the user."""
-        generator = getattr(function, "__self__", None)
-        for name, draw in ((NUMPY_GENERATOR, np.random.random), (PYTHON_GENERATOR, random.random)):
-            if generator is getattr(draw, "__self__", draw):
-                layout = self.records.get_layout(self.scope_kind)
-                if name not in layout.fields:
-                    layout.set_field(name, SIMPLE_KINDS[type(generator)])
-                source = layout.fields[name].read(scope)
-                return self.call_method(function.__name__, None, scope, source, *arguments, **keywords)
+        owner = getattr(function, "__self__", None)
+        if owner is _NUMPY_GLOBAL or owner is _PYTHON_GLOBAL:
+            generator = self._read_global_generator(owner, scope)
+            return self.call_method(function.__name__, None, scope, generator, *arguments, **keywords)
+        if is_distribution(owner) and function.__name__ == "rvs" and keywords.get("random_state", NOTHING).kind == NONE:
+            if self.watch(lambda: owner.random_state) is not _NUMPY_GLOBAL:  # type: ignore[union-attr]  # not None
+                raise NotCompilable("a distribution with a generator of its own is not compiled: pass random_state")
+            keywords["random_state"] = self._read_global_generator(_NUMPY_GLOBAL, scope)
 
-        if isinstance(function, Hashable) and function in OPERATIONS:
-            return apply(function, *arguments, **keywords)
-        if not isinstance(function, FunctionType) or str(function.__module__).partition(".")[0] in _LIBRARIES:
+        if isinstance(function, Hashable) and (
+            function in OPERATIONS or function in BUILT_INS or is_pure_function(function)
+        ):
+            return perform(function, *arguments, **keywords)
+        if not isinstance(function, FunctionType) or _is_from_library(function):
             name = getattr(function, "__name__", type(function).__name__)
             raise NotCompilable(describe_unlisted(getattr(function, "__qualname__", name)))
 
-        operands = [scope, *_bind_arguments(function, arguments, keywords)]
+        bound = _bind_arguments(function, arguments, keywords)
+        for name, argument in bound.items():
+            variable = name_variable(function.__code__, name)
+            self.flows.add(variable, argument.list_sources())
+            if argument.is_new:
+                bound[name] = self.widen_variable(variable, argument)
+        operands = [scope, *bound.values()]
         key = (function, *(operand.kind for operand in operands))
         if key not in self._functions:
             self._functions[key] = NotCompilable("recursion is not compiled: write a loop")
@@ -308,70 +347,81 @@ class ClassCompiler:
             raise compiled
         return call_by_address(compiled, operands)
 
+    def _read_global_generator(self, generator: object, scope: Term) -> Term:
+        name = NUMPY_GENERATOR if generator is _NUMPY_GLOBAL else PYTHON_GENERATOR
+        layout = self.records.get_layout(self.scope_kind)
+        if name not in layout.fields:
+            layout.set_field(name, SIMPLE_KINDS[type(generator)])
+        return layout.fields[name].read(scope)
+
     def _compile(self, function: FunctionType, kinds: tuple[Kind, ...]) -> Any:
         """Return the dispatcher of a user's function, or the refusal."""
         for part in ("__code__", "__defaults__", "__kwdefaults__"):
-            self.watch(partial(getattr, function, part))
+            self._guards.append((partial(getattr, function, part), getattr(function, part)))
         code = function.__code__
-        first_operation = len(self._locations)
+        first_operation = len(self.operations)
         try:
             rewritten = rewrite_function(self, function, find_definition(code, self._sources), kinds[1:])
         except NotCompilable as refusal:
             return refusal
 
-        own_operations = range(first_operation, len(self._locations))
+        own_operations = range(first_operation, len(self.operations))
         dispatcher = make_dispatcher(rewritten)
+        merged: list[tuple[Kind, Kind]] = []
+        dispatcher._compiler.pipeline_class = partial(UnionPipeline, merged)
         try:
             dispatcher.compile(kinds)
         except Exception as error:  # numba fails in many ways
             _log.debug("numba refuses %s", code.co_qualname, exc_info=True)
+            self._failed_operations += own_operations
+            if request := self.operations.find_widening(own_operations):
+                return request
+
             line = getattr(getattr(error, "loc", None), "line", None) or code.co_firstlineno
             reason = "a variable or result whose type differs between branches is not compiled: give it one type"
-            unexplained = NotCompilable(reason, Location(code.co_filename, line, code.co_name))
-            return next((self._refusals[number] for number in own_operations if number in self._refusals), unexplained)
-
-        if line := _find_widened_bool(dispatcher.overloads[kinds].type_annotation):
-            reason = "a variable that is a bool at times and a number at others is not compiled: convert it with int()"
-            return NotCompilable(reason, Location(code.co_filename, line, code.co_name))
+            for old, new in merged:  # as for ``return []`` beside ``return [arm]``
+                self._widen([name_variable(code, DISPLAYS)], old, new)
+            refusal = NeedsWiderKind(reason, *merged[0]) if merged else NotCompilable(reason)
+            return refusal.locate(Location(code.co_filename, line, code.co_name))
         return dispatcher
 
 
-def _find_widened_bool(inferred: Any) -> int | None:
-    """Return a line where numba merges a bool into a number. In Python, that may be NumPy's bool, whose + is "or"."""
-    for block in getattr(inferred, "blocks", {}).values():  # code from the disk has no operation, and no blocks
-        for step in block.find_insts(ir.Assign):
-            if isinstance(step.value, ir.Var):
-                source, target = (normalise(strip_none(inferred.typemap[x.name])) for x in (step.value, step.target))
-                if source == BOOL != target:
-                    return step.loc.line
-    return None
-
-
-def _bind_arguments(function: FunctionType, arguments: Sequence[Term], keywords: Mapping[str, Term]) -> list[Term]:
-    """Return a term for each parameter of a function."""
+def _bind_arguments(function: FunctionType, arguments: Sequence[Term], keywords: Mapping[str, Term]) -> dict[str, Term]:
+    """Return a term for each parameter of a function, other than ``*args`` and ``**kwargs``, which must stay empty."""
     signature = inspect.signature(function, follow_wrapped=False)
     location = Location(function.__code__.co_filename, function.__code__.co_firstlineno, function.__code__.co_name)
-    if function.__code__.co_flags & (inspect.CO_VARARGS | inspect.CO_VARKEYWORDS):
-        raise NotCompilable(
-            "*args and **kwargs are not compiled: name the parameters, or remove the decorator", location
-        )
     try:
         bound = signature.bind(*arguments, **keywords)
     except TypeError as error:
         raise NotCompilable(f"the call of {function.__name__} would fail, so correct it: {error}") from None
 
-    bound.apply_defaults()
-    for name, value in bound.arguments.items():
-        if not isinstance(value, Term) and not is_constant(value):
+    terms = {}
+    for name, parameter in signature.parameters.items():
+        if parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
+            if name in bound.arguments:
+                reason = (
+                    "*args and **kwargs that get values are not compiled: name the parameters, or remove the decorator"
+                )
+                raise NotCompilable(reason, location)
+        elif name in bound.arguments:
+            terms[name] = bound.arguments[name]
+        elif is_constant(parameter.default):
+            terms[name] = as_term(parameter.default)
+        else:
             raise NotCompilable(f"the default of {name} is not compiled: use a number, a text or None", location)
-    return [as_term(value) for value in bound.arguments.values()]
+    return terms
 
 
-def _require_wide_number(result: Term) -> Term:
-    """Refuse a single narrow number, which would lose its type in a variable that also holds an int."""
-    if isinstance(result.kind, types.Number) and result.kind not in NUMBERS:
-        raise NotCompilable(f"a single number of type {result.kind} is not compiled: give the array dtype=int")
-    return result
+def _is_from_library(value: object) -> bool:
+    """Return whether a value is a module, or a function or class of Python or of a library."""
+    if inspect.ismodule(value):
+        return True
+    module = str(getattr(value, "__module__", type(value).__module__))
+    return callable(value) and module.partition(".")[0] in _LIBRARIES
+
+
+def _look_up_member(bases: Sequence[type], name: str) -> object:
+    return next((vars(base)[name] for base in bases if name in vars(base)), _NO_MEMBER)
 
 
 def _require_plain_attribute(name: str, member: object) -> None:
@@ -380,4 +430,6 @@ def _require_plain_attribute(name: str, member: object) -> None:
 
 
 def _is_unchanged(now: object, before: object) -> bool:
+    if isinstance(before, BuiltinMethodType | MethodType):  # each look at ``np.add.at`` gives a new object
+        return now == before
     return now is before or (is_constant(before) and type(now) is type(before) and repr(now) == repr(before))

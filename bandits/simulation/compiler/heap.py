@@ -1,53 +1,77 @@
-"""The records of one batch, filled from Python's objects. Arrays and NumPy's generators are shared, not copied."""
+"""The memory of one batch's compiled objects, filled from Python's objects.
+
+An object becomes a *record*, a block of 64-bit words. Compiled code refers to the object by the record's address:
+
+    read-only | is set, value | is set, value | ...
+
+The first word is 1 if compiled code must not change the object. Each attribute that compiled code uses has a field: a
+word that is 1 once the attribute is set, and then the value in numba's layout for the field's kind. `records` chooses
+the kinds and the offsets. Memory starts as zeros, which stand for None, and for "no reference to release".
+
+Arrays and NumPy's generators are shared with Python. Lists, dicts, deques and objects are *copied*, once each, so that
+two names for one list stay two names for one list. `Heap.close` releases all copies.
+
+A copy is right only while no Python code uses the original. So a value is *lasting* if it was there before the batch,
+as a global or a class attribute is. Its copy is read-only, and `Heap.has_outside_change` watches its original.
+
+Values enter and leave the memory through the kernels of `transfer`.
+"""
 
 from __future__ import annotations
 
-import ctypes
 import operator
-from collections.abc import Callable, Iterable, Sequence
+import sys
+from collections import defaultdict, deque
+from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import closing
-from functools import cache, partial
+from functools import partial
 from typing import Any
 
 import numpy as np
 from numba import types
 
 from ...numerics.arrays import IntArray
-from ...numerics.kernels import kernel
-from ...protocol import Feedback
 from ..plain.messages import Arm
+from . import transfer
+from .decoding import is_plain
 from .kinds import (
-    BOOL,
-    FEEDBACK,
-    FEEDBACK_FIELDS,
-    FLOAT,
+    DEQUE,
+    DICT,
     INT,
     MAX_WHOLE,
     NAMED,
-    NONE,
+    NO_AXES,
     OBJECT,
     ROW,
     TEXT,
+    UNION,
     UNKNOWN,
     Kind,
-    Tagged,
     describe,
-    erase_tags,
     get_family,
+    list_members,
     list_parts,
     number_text,
-    strip_none,
-    texts,
 )
-from .memory import WORD, load, make_null, measure, store
-from .records import SIMPLE_KINDS, Records
-from .refusal import NotCompilable
-from .rules.container_kernels import collect_dict
+from .memory import WORD, list_offsets, measure
+from .records import SIMPLE_KINDS, Records, spell_default
+from .refusal import NotCompilable, UnlikeExamples
 from .rules.samplers import GENERATORS, make_source
 
-_C_TYPES: dict[Kind, Any] = {BOOL: ctypes.c_bool, INT: ctypes.c_int64, FLOAT: ctypes.c_double}
-_CONTAINERS: dict[type, str] = {list: "list", dict: "dict", tuple: ROW, range: ROW}
+# The families in which a value of each class of Python can be stored
+_FAMILIES: dict[type, tuple[str, ...]] = {
+    list: ("list",),
+    deque: (DEQUE,),
+    dict: (DICT, NAMED),
+    defaultdict: (DICT,),
+    tuple: ("tuple", ROW),
+    range: (ROW,),
+}
 _UNSET = object()
+
+Watch = tuple[
+    Callable[[], list[object]], list[object]
+]  # a function that reads an original's parts, and its first result
 
 
 class Heap:
@@ -55,17 +79,20 @@ class Heap:
 
     Args:
         records: The layouts of the classes.
+        lasting: The identities of the lasting values.
     """
 
-    def __init__(self, records: Records) -> None:
+    def __init__(self, records: Records, lasting: Collection[int] = ()) -> None:
         self._records = records
-        self._is_writing_argument = False
+        self._lasting = lasting
         self._memory: list[IntArray] = []
-        self._kept: list[object] = []  # generators, with their words
-        self._addresses: dict[int, int] = {}  # of objects and generators
-        self._containers: dict[int, tuple[int, Kind]] = {}  # where each list or dict was first written
-        self._erasers: list[Callable[[], None]] = []
-        self._copied: dict[int, tuple[Callable[[], list[object]], list[object]]] = {}  # a reader, and what it has read
+        self._erasers: list[Callable[[], None]] = []  # these release the references in the memory
+        self._kept: list[object] = []  # generators, with their sources
+        self._addresses: dict[int, int] = {}  # of records and sources, by the identity of the original
+        self._containers: dict[int, tuple[int, Kind]] = {}  # the address and kind of each container's first reference
+        self._unfinished: set[int] = set()  # the containers whose items are being written
+        self._watches: dict[int, Watch] = {}  # by the identity of the original
+        self._lasting_watches: list[Watch] = []
 
     def close(self) -> None:
         """Release all lists, dicts and arrays. The memory stays, in zeros, so a late call finds no attribute set."""
@@ -74,7 +101,24 @@ class Heap:
         for memory in self._memory:
             memory.fill(0)
         self._kept.clear()
-        self._copied.clear()
+        self._watches.clear()
+
+    def allocate(self, kind: Kind, count: int) -> int:
+        """Return the address of room for some values of a kind."""
+        address = self._allocate_bytes(count * measure(kind))
+        self._release_later(address, kind, count)
+        return address
+
+    def _allocate_bytes(self, size: int) -> int:
+        memory = np.zeros(size // WORD + 1, dtype=np.int64)
+        self._memory.append(memory)
+        return memory.ctypes.data
+
+    def _release_later(self, address: int, kind: Kind, count: int) -> None:
+        if transfer.has_references(kind):
+            self._erasers.append(partial(transfer.erase_values, address, kind, count))
+
+    # Objects
 
     def add_objects(self, objects: Iterable[object]) -> IntArray:
         """Copy objects into records, and return the addresses of the records."""
@@ -87,299 +131,184 @@ class Heap:
             fields = self._records.get_layout(self._records.find_object_kind(type(instance))).fields
             attributes = getattr(instance, "__dict__", {})
             for name in fields.keys() & attributes.keys():
-                if fields[name].is_assigned or isinstance(attributes[name], list | dict):
+                if fields[name].is_assigned or isinstance(attributes[name], list | dict | deque):
                     del attributes[name]
             self._watch(instance, partial(_list_attributes, instance, list(fields)))
         return addresses
-
-    def has_copied(self, value: object) -> bool:
-        """Return whether compiled code works on a copy of a list, a dict or an object."""
-        return id(value) in self._copied
-
-    def has_outside_change(self) -> bool:
-        """Return whether Python has changed a list, a dict or an object since it was copied."""
-        return any([*map(id, read())] != [*map(id, parts)] for read, parts in self._copied.values())
-
-    def _watch(self, original: object, read: Callable[[], list[object]]) -> None:
-        self._copied[id(original)] = read, read()
-
-    def make_writer(self, address: int, kind: Kind) -> Callable[[Any], None]:
-        """Return a function that writes an argument of exactly this kind, without taking any memory of the heap."""
-        if kind == types.Optional(UNKNOWN):
-            return lambda none: None
-        if _is_numeric(kind):
-            return partial(_compile(_build_writer, kind), address)
-        if get_family(kind) == NAMED and _is_numeric(kind.content):
-            write = self.make_writer(address, kind.content)
-            return lambda values: write(tuple(values.values()))
-        return partial(self._write_argument, address, kind)
-
-    def _write_argument(self, address: int, kind: Kind, value: object) -> None:
-        self._is_writing_argument = True
-        if type(value) not in _CONTAINERS or get_family(kind) in ("tuple", NAMED):
-            _write_plain(address, kind, self._encode(kind, value))
-            return
-        with closing(Heap(self._records)) as temporary:
-            temporary._write(address, kind, value)
-            if temporary._addresses:
-                raise NotCompilable("a list of objects as an argument is not compiled: pass an array")
-
-    def allocate(self, kind: Kind, count: int) -> int:
-        """Return the address of room for some values of a kind."""
-        address = self._allocate_bytes(count * measure(kind))
-        self._release_later(address, kind, count)
-        return address
-
-    def _release_later(self, address: int, kind: Kind, count: int) -> None:
-        if not _find_c_type(kind):
-            self._erasers.append(partial(_compile(_build_eraser, kind), address, count))
-
-    def _allocate_bytes(self, size: int) -> int:
-        self._memory.append(memory := np.zeros(size // WORD + 1, dtype=np.int64))
-        return memory.ctypes.data
 
     def _add_object(self, instance: object) -> int:
         if id(instance) in self._addresses:
             return self._addresses[id(instance)]
 
         layout = self._records.get_layout(self._records.find_object_kind(type(instance)))
-        for name in layout.methods.intersection(getattr(instance, "__dict__", ())):
-            raise NotCompilable(f"an attribute that replaces the method {name} is not compiled: branch in the method")
+        if replaced := layout.methods.intersection(getattr(instance, "__dict__", ())):
+            raise NotCompilable(
+                f"an attribute that replaces the method {min(replaced)} is not compiled: branch in the method"
+            )
 
         address = self._addresses[id(instance)] = self._allocate_bytes(layout.size)
+        transfer.write_value(address, INT, id(instance) in self._lasting)
         self._watch(instance, partial(_list_attributes, instance, list(layout.fields)))
         for name, field in layout.fields.items():
             self._release_later(address + field.offset + WORD, field.kind, 1)
-            if (value := getattr(instance, name, _UNSET)) is not _UNSET:
-                _write_plain(address + field.offset, INT, 1)
-                try:
-                    self._write(address + field.offset + WORD, field.kind, value)
-                except NotCompilable as refusal:
-                    raise NotCompilable(f"in the attribute {name}, {refusal.reason}") from None
+            value = getattr(instance, name, _UNSET)
+            if value is _UNSET:
+                continue
+            if not self._records.flows.allows(name, value):
+                raise UnlikeExamples(
+                    f"the attribute {name} is a number of NumPy only at times: convert it with int or float"
+                )
+
+            transfer.write_value(address + field.offset, INT, 1)
+            try:
+                self._write(address + field.offset + WORD, field.kind, value)
+            except NotCompilable as refusal:
+                refusal.reason = f"in the attribute {name}, {refusal.reason}"
+                raise
         return address
 
+    def _add_generator(self, generator: object) -> int:
+        if id(generator) not in self._addresses:
+            source, owner = make_source(generator)
+            self._kept += [generator, source, owner]
+            self._addresses[id(generator)] = source.ctypes.data
+        return self._addresses[id(generator)]
+
+    # Values
+
+    def make_writer(self, address: int, kind: Kind) -> Callable[[Any], None]:
+        """Return a function that writes an argument of exactly this kind, without taking any memory of the heap."""
+        if kind == types.Optional(UNKNOWN):
+            return lambda none: None
+        if is_plain(kind):
+            return transfer.make_writer(address, kind)
+        if get_family(kind) == NAMED and is_plain(kind.content):
+            write = transfer.make_writer(address, kind.content)
+            return lambda values: write(tuple(values.values()))
+        return partial(self._write_argument, address, kind)
+
+    def _write_argument(self, address: int, kind: Kind, value: object) -> None:
+        transfer.erase_values(address, kind, 1)
+        with closing(Heap(self._records)) as temporary:
+            temporary._write(address, kind, value)
+            if temporary._addresses:
+                raise NotCompilable("an object or a generator as an argument is not compiled: pass numbers or arrays")
+
     def _write(self, address: int, kind: Kind, value: Any) -> None:
-        if value is None and isinstance(kind, types.Optional):
-            return  # None is zero
-        if _CONTAINERS.get(type(value)) != get_family(strip_none(kind)):
-            _write_plain(address, kind, self._encode(kind, value))
+        """Write a value into memory that holds zeros."""
+        if isinstance(kind, types.Optional):
+            if value is not None:
+                self._write(address, kind.type, value)  # an optional value is its content, and then a flag
+                transfer.set_flag(address + list_offsets(kind)[1])
             return
 
+        members = list_members(kind)
+        position = next((i for i, member in enumerate(members) if self._holds(member, value)), None)
+        if position is None:
+            raise UnlikeExamples(
+                f"some replication has no {describe(kind)} like the first: give all replications one type"
+            )
+
+        family = get_family(kind)
+        if family == UNION:
+            self._write(address + list_offsets(kind.content)[position], kind.content[position], value)
+        elif family in ("tuple", NAMED):
+            self._write_parts(address, kind, value)
+        elif family in ("list", ROW, DEQUE, DICT):
+            self._write_container(address, kind, value)
+        else:
+            transfer.write_value(address, kind, self._encode(kind, value))
+
+    def _holds(self, kind: Kind, value: Any) -> bool:
+        """Return whether a kind, which is no union, is that of a value. The items of containers are checked later."""
+        if type(value) in SIMPLE_KINDS:
+            return bool(SIMPLE_KINDS[type(value)] == kind)
+
+        family = get_family(kind)
+        if type(value) is np.ndarray:
+            array, ndim = (kind.content, 0) if family == NO_AXES else (kind, getattr(kind, "ndim", None))
+            return value.ndim == ndim and value.dtype == array.dtype.name and value.flags.aligned
+        if family == OBJECT:
+            return type(value) is self._records.get_layout(kind).cls
+        if family not in _FAMILIES.get(type(value), ()):
+            return False
+        if family == "tuple":
+            return len(value) == len(kind)
+        if family == NAMED:
+            return bool(tuple(value) == kind.detail)
+        return family != DICT or spell_default(value) == kind.detail
+
+    def _encode(self, kind: Kind, value: Any) -> object:
+        """Return a value that has no parts in the form that numba takes for its kind without the tags."""
+        if type(value) is Arm:
+            raise NotCompilable("an arm that the constructor marks is not compiled: call as_arm in send")
+        if kind == INT and abs(int(value)) >= MAX_WHOLE:
+            raise NotCompilable("a whole number from 2**53 is not compiled: use a float, or math.inf")
+        if kind == TEXT:
+            return number_text(value)
+        if type(value) in GENERATORS:
+            return self._add_generator(value)
+        if get_family(kind) == OBJECT:
+            return self._add_object(value)
+        return value.reshape(1) if get_family(kind) == NO_AXES else value
+
+    def _write_parts(self, address: int, kind: Kind, value: Any) -> None:
+        if isinstance(value, dict):
+            self._watch(value, partial(_list_items, value))
+            kind, value = kind.content, value.values()
+        for offset, part_kind, part in zip(list_offsets(kind), kind, value, strict=True):
+            self._write(address + offset, part_kind, part)
+
+    def _write_container(self, address: int, kind: Kind, value: Any) -> None:
+        """Write the items into columns of their own, from which a kernel builds the container."""
         if id(value) in self._containers:
             first_address, first_kind = self._containers[id(value)]
+            if id(value) in self._unfinished:
+                raise NotCompilable("a list or dict to which its own items refer is not compiled: refer to its owner")
             if first_kind != kind:
                 raise NotCompilable("a list or dict that another attribute shares is not compiled here: copy it")
-            _compile(_build_copier, kind)(address, first_address)
+            transfer.copy_value(address, kind, first_address)
             return
-        if isinstance(value, list | dict):
+        if not isinstance(value, tuple | range):
             self._containers[id(value)] = address, kind
             self._watch(value, partial(_list_items, value))
 
-        container = strip_none(kind)
-        item_kinds = list_parts(container.content if isinstance(container, Tagged) else container)
+        self._unfinished.add(id(value))
+        item_kinds = list_parts(kind.content if get_family(kind) == ROW else kind)
         columns = (value, value.values()) if isinstance(value, dict) else (value,)
         starts = [self.allocate(item_kind, len(value)) for item_kind in item_kinds]
         for start, item_kind, items in zip(starts, item_kinds, columns, strict=True):
             for i, item in enumerate(items):
                 self._write(start + i * measure(item_kind), item_kind, item)
-        _compile(_build_collector, kind)(address, starts[0], starts[-1], len(value))
 
-    def _encode(self, kind: Kind, value: Any) -> object:
-        """Return a value without lists and dicts in the form that numba takes for the kind without its tags."""
-        if isinstance(kind, types.Optional):
-            return None if value is None else self._encode(kind.type, value)
+        self._unfinished.discard(id(value))
+        max_length = getattr(value, "maxlen", None)
+        limit = sys.maxsize if max_length is None else max_length
+        transfer.build_container(address, kind, starts, len(value), limit, id(value) in self._lasting)
 
-        own_kind = SIMPLE_KINDS.get(type(value))
-        if own_kind is INT and abs(int(value)) >= MAX_WHOLE:
-            raise NotCompilable("a whole number from 2**53 is not compiled: use a float, or math.inf")
-        if type(value) is Arm:
-            raise NotCompilable("an arm that the constructor marks is not compiled: call as_arm in send")
-        if own_kind == kind or (own_kind, kind) == (INT, FLOAT):
-            if type(value) in GENERATORS:
-                return self._add_generator(value)
-            return number_text(value) if kind == TEXT else value
+    # Originals
 
-        if isinstance(kind, types.Array) and type(value) is np.ndarray:
-            if (value.dtype, value.ndim) == (kind.dtype.name, kind.ndim) and value.flags.aligned:
-                return value
-        elif isinstance(kind, types.BaseTuple) and type(value) is tuple and len(value) == len(kind):
-            return tuple(map(self._encode, kind, value))
-        elif get_family(kind) == NAMED and type(value) is dict and tuple(value) == kind.detail:
-            if not self._is_writing_argument:
-                self._watch(value, partial(_list_items, value))
-            return self._encode(kind.content, tuple(value.values()))
-        elif get_family(kind) == OBJECT and type(value) is self._records.get_layout(kind).cls:
-            return self._add_object(value)
-        elif get_family(kind) == _CONTAINERS.get(type(value)):
-            raise NotCompilable("a list or dict inside a tuple or a dict by name is not compiled: use an array")
-        raise NotCompilable(f"some replication has no {describe(kind)} like the first: give all replications one type")
+    def has_copied(self, value: object) -> bool:
+        """Return whether compiled code works on a copy of a list, a dict or an object."""
+        return id(value) in self._watches
 
-    def _add_generator(self, generator: object) -> int:
-        if id(generator) not in self._addresses:
-            words, bits = make_source(generator)
-            self._kept += [generator, words, bits]
-            self._addresses[id(generator)] = words.ctypes.data
-        return self._addresses[id(generator)]
+    def has_outside_change(self, only_lasting: bool = False) -> bool:
+        """Return whether Python has changed a list, a dict or an object since it was copied."""
+        for read, parts in self._lasting_watches if only_lasting else self._watches.values():
+            now = read()
+            if len(now) != len(parts) or not all(map(operator.is_, now, parts)):
+                return True
+        return False
 
-    def find_difference(self, address: int, instance: object, seen: set[int] | None = None) -> str | None:
-        """Return the name of an attribute whose value differs between a record and an object of Python."""
-        seen = set() if seen is None else seen
-        if address in seen:
-            return None
-        seen.add(address)
-
-        layout = self._records.get_layout(self._records.find_object_kind(type(instance)))
-        for name, field in layout.fields.items():
-            is_set = bool(_read_plain(address + field.offset, INT))
-            if is_set != hasattr(instance, name):
-                return name
-            if is_set:
-                stored = _read_plain(address + field.offset + WORD, field.kind)
-                if not self._are_equal(field.kind, stored, getattr(instance, name), seen):
-                    return name
-        return None
-
-    def _are_equal(self, kind: Kind, stored: Any, value: Any, seen: set[int]) -> bool:
-        if stored is None or value is None:
-            return stored is value
-
-        kind = strip_none(kind)
-        family = get_family(kind)
-        if family == OBJECT:
-            is_same_class = type(value) is self._records.get_layout(kind).cls
-            return is_same_class and self.find_difference(stored, value, seen) is None
-        if family in (NAMED, ROW):
-            return self._are_equal(kind.content, stored, list(value.values()) if family == NAMED else value, seen)
-        if family == "dict":
-            return self._are_equal(types.List(kind.keyvalue_type), list(dict(stored).items()), value.items(), seen)
-        if family in ("list", "tuple"):
-            kinds = kind if family == "tuple" else [kind.dtype] * len(stored)
-            items = zip(kinds, stored, value, strict=False)
-            return len(stored) == len(value) and all(self._are_equal(*item, seen) for item in items)
-        if kind == TEXT:
-            return bool(texts[stored] == value)
-        return type(value) in GENERATORS or np.array_equal(stored, value, equal_nan=True)
-
-
-def make_reader(address: int, kind: Kind) -> Callable[[], Any]:
-    """Return a function that reads the result of a method as a value of Python."""
-    if kind == NONE:
-        return lambda: None
-    read = _compile(_build_reader, kind)
-    decode = _make_decoder(kind)
-    return lambda: decode(read(address))
-
-
-def _is_numeric(kind: Kind) -> bool:
-    if isinstance(kind, types.BaseTuple):
-        return all(map(_is_numeric, kind))
-    return kind in _C_TYPES or isinstance(kind, types.Array)
-
-
-def _make_decoder(kind: Kind) -> Callable[[Any], Any]:
-    """Return a function that turns what numba returns for a kind without its tags into the value of Python."""
-    if _is_numeric(kind) or kind in (NONE, UNKNOWN):
-        return lambda stored: stored
-    if kind == TEXT:
-        return texts.__getitem__
-
-    decoders = [_make_decoder(part) for part in list_parts(kind)]
-    if isinstance(kind, types.Optional):
-        return lambda stored: None if stored is None else decoders[0](stored)
-    if isinstance(kind, types.BaseTuple):
-        return lambda stored: tuple(map(operator.call, decoders, stored))
-    if isinstance(kind, types.List):
-        return lambda stored: list(map(decoders[0], stored))
-    if isinstance(kind, types.DictType):
-        return lambda stored: {key: decoders[1](item) for key, item in dict(stored).items()}
-    if get_family(kind) == NAMED:
-        return lambda stored: dict(zip(kind.detail, decoders[0](stored), strict=True))
-    if get_family(kind) == FEEDBACK:
-        return lambda stored: Feedback(**dict(zip(FEEDBACK_FIELDS, decoders[0](stored), strict=True)))
-    raise NotCompilable(f"a result of type {describe(kind)} is not compiled: return numbers, arrays or lists")
-
-
-def _write_plain(address: int, kind: Kind, value: object) -> None:
-    if c_type := _find_c_type(kind):
-        c_type.from_address(address).value = value
-    else:
-        _compile(_build_writer, kind)(address, value)
-
-
-def _read_plain(address: int, kind: Kind) -> Any:
-    if c_type := _find_c_type(kind):
-        return c_type.from_address(address).value
-    return _compile(_build_reader, kind)(address)
-
-
-@cache
-def _find_c_type(kind: Kind) -> Any:
-    return _C_TYPES.get(erase_tags(kind))
+    def _watch(self, original: object, read: Callable[[], list[object]]) -> None:
+        watch = self._watches[id(original)] = read, read()
+        if id(original) in self._lasting:
+            self._lasting_watches.append(watch)
 
 
 def _list_attributes(instance: object, names: Iterable[str]) -> list[object]:
     return [getattr(instance, name, _UNSET) for name in names]
 
 
-def _list_items(container: list[object] | dict[object, object]) -> list[object]:
-    return [*container, *container.values()] if isinstance(container, dict) else container.copy()
-
-
-Kernel = tuple[Callable[..., Any], tuple[Kind, ...]]  # a function, and the kinds of its arguments
-
-
-@cache
-def _compile(build: Callable[[Kind], Kernel], kind: Kind) -> Callable[..., Any]:
-    """Return a kernel that takes its arguments as they are declared, without numba's look at their types."""
-    function, signature = build(erase_tags(kind))
-    dispatcher = kernel(function).machine_code  # type: ignore[attr-defined]  # of `Compiled`
-    entry: Callable[..., Any] = dispatcher.compile(signature)
-    return entry
-
-
-def _build_writer(kind: Kind) -> Kernel:
-    def write_value(address: int, value: object) -> None:
-        store(address, kind, value)
-
-    return write_value, (INT, kind)
-
-
-def _build_reader(kind: Kind) -> Kernel:
-    def read_value(address: int) -> object:
-        return load(address, kind)
-
-    def read_items(address: int) -> object:  # numba's dict takes seconds to compile its methods for Python
-        return [item for item in load(address, kind).items()]  # noqa: C416 - as in `list_items`
-
-    return read_items if isinstance(kind, types.DictType) else read_value, (INT,)
-
-
-def _build_copier(kind: Kind) -> Kernel:
-    def copy_value(address: int, source: int) -> None:
-        store(address, kind, load(source, kind))
-
-    return copy_value, (INT, INT)
-
-
-def _build_eraser(kind: Kind) -> Kernel:
-    size = measure(kind)
-
-    def erase_values(address: int, count: int) -> None:
-        for i in range(count):
-            store(address + size * i, kind, make_null(kind))
-
-    return erase_values, (INT, INT)
-
-
-def _build_collector(kind: Kind) -> Kernel:
-    item = list_parts(strip_none(kind))[-1]
-    size = measure(item)
-
-    def write_list(address: int, keys: int, items: int, count: int) -> None:
-        store(address, kind, [load(items + size * i, item) for i in range(count)])
-
-    def write_dict(address: int, keys: int, items: int, count: int) -> None:
-        pairs = [(load(keys + WORD * i, INT), load(items + size * i, item)) for i in range(count)]
-        store(address, kind, collect_dict(pairs, item))
-
-    return write_list if isinstance(strip_none(kind), types.List) else write_dict, (INT,) * 4
+def _list_items(container: Iterable[object]) -> list[object]:
+    return [*container, *container.values()] if isinstance(container, dict) else list(container)

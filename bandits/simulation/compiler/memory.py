@@ -1,4 +1,4 @@
-"""Raw memory in compiled code: values at addresses, and views of arrays."""
+"""Raw memory in compiled code: values at addresses, views of arrays, and the insides of lists."""
 
 from __future__ import annotations
 
@@ -9,12 +9,15 @@ from typing import Any
 from numba import types
 from numba.core import cgutils
 from numba.core.registry import cpu_target
+from numba.cpython.listobj import ListInstance
 from numba.extending import intrinsic
 
-from .kinds import INT, MAX_AXES, NONE, Kind, make_array_kind
-from .terms import Code, Term, keep_reference_counts
+from .kinds import BOOL, INT, MAX_AXES, NONE, Kind, make_array_kind
+from .numpy_c import FLAGS_OFFSET, WRITEABLE_FLAG
+from .terms import Code, Term, in_order, keep_reference_counts, require
 
 WORD = 8  # bytes
+CHANGE_OF_SHARED_STATE = "a change of a global, or of a value that outlives the batch: keep a copy in self"
 _STACK_ITEMS = 16  # NumPy takes another loop, with other bits, if input and output lie within one vector
 
 
@@ -23,6 +26,20 @@ def measure(kind: Kind) -> int:
     """Return the bytes that a value takes in memory, in whole words."""
     context = cpu_target.target_context
     return int(-(-context.get_abi_sizeof(context.get_data_type(kind)) // WORD) * WORD)
+
+
+@cache
+def list_offsets(kind: Kind) -> list[int]:
+    """Return the offsets in bytes of a tuple's items, or of an optional value's content and flag."""
+    context = cpu_target.target_context
+    parts = [kind.type, BOOL] if isinstance(kind, types.Optional) else list(kind)
+    offsets = []
+    end = 0
+    for stored in map(context.get_data_type, parts):
+        alignment = context.get_abi_alignment(stored)
+        offsets.append(-(-end // alignment) * alignment)
+        end = offsets[-1] + context.get_abi_sizeof(stored)
+    return offsets
 
 
 @intrinsic
@@ -61,6 +78,18 @@ def make_null(_: object, kind: Kind) -> Any:
 
 
 @intrinsic
+def require_kind(_: object, value: Kind, kind: Kind) -> Any:
+    """Return an optional value as one of its kind without None; stop at None."""
+    stored = kind.instance_type
+
+    def emit(context: Code, builder: Code, signature: object, values: Code) -> Code:
+        context.nrt.incref(builder, stored, values[0])
+        return values[0]
+
+    return stored(stored, kind), emit
+
+
+@intrinsic
 def make_view(_: object, base: Kind, offset: Kind, shape: Kind, strides: Kind) -> Any:
     """Return a view of an array's memory. Offset and strides are in bytes, and nothing checks them."""
     kind = types.Array(base.dtype, len(shape), "A")
@@ -70,7 +99,7 @@ def make_view(_: object, base: Kind, offset: Kind, shape: Kind, strides: Kind) -
         array = context.make_array(base)(context, builder, values[0])
         data = cgutils.pointer_add(builder, array.data, values[1])
         context.nrt.incref(builder, base, values[0])
-        return _emit_array(context, builder, kind, data, values[2], values[3], array.meminfo)
+        return _emit_array(context, builder, kind, data, values[2], values[3], array)
 
     return kind(base, INT, sizes, sizes), emit
 
@@ -95,7 +124,7 @@ def arrange(x: Term, axes: Sequence[int | None]) -> Term:
     def emit(context: Code, builder: Code, value: Code) -> Code:
         if x.ndim:
             array = context.make_array(x.kind)(context, builder, value)
-            data, owner = array.data, array.meminfo
+            data, owner = array.data, array
         else:
             data, owner = cgutils.alloca_once(builder, context.get_data_type(x.kind), size=_STACK_ITEMS), None
             context.pack_value(builder, x.kind, value, data)
@@ -128,12 +157,73 @@ def get_shape(x: Term) -> Term:
     return Term(types.UniTuple(INT, x.ndim), emit, [x])
 
 
+def is_writeable(x: Term) -> Term:
+    """Return whether compiled code may change an array or a list.
+
+    An array is read-only if it is, or is a view of, a read-only array of NumPy. A list is read-only after `freeze`.
+    """
+
+    def test_array(context: Code, builder: Code, value: Code) -> Code:
+        parent = context.make_array(x.kind)(context, builder, value).parent
+        result = cgutils.alloca_once_value(builder, cgutils.true_bit)
+        with builder.if_then(cgutils.is_not_null(builder, parent)):
+            flags = builder.load(cgutils.pointer_add(builder, parent, FLAGS_OFFSET, cgutils.int32_t.as_pointer()))
+            builder.store(cgutils.is_true(builder, builder.and_(flags, flags.type(WRITEABLE_FLAG))), result)
+        return builder.load(result)
+
+    def test_list(context: Code, builder: Code, value: Code) -> Code:
+        return builder.not_(ListInstance(context, builder, x.kind, value).dirty)
+
+    return Term(BOOL, test_array if x.family == "ndarray" else test_list, [x])
+
+
+def check_writeable(x: Term) -> Term:
+    """Return an array or a list that a user's code is about to change; stop if it is read-only."""
+    problem = "a write to a read-only array: write to a .copy()" if x.family == "ndarray" else CHANGE_OF_SHARED_STATE
+    return in_order(require(is_writeable(x), problem), x)
+
+
+@intrinsic
+def freeze(_: object, items: Kind) -> Any:
+    """Make a list read-only, by the flag ``dirty``. numba itself uses that flag only for lists that Python passes."""
+
+    def emit(context: Code, builder: Code, signature: object, values: Code) -> None:
+        ListInstance(context, builder, items, values[0])._payload.dirty = cgutils.true_bit
+
+    return NONE(items), emit
+
+
+@intrinsic
+def remove_item(_: object, items: Kind, position: Kind) -> Any:
+    """Remove and return the item at a valid position of a list, and move all later items at once.
+
+    numba's ``pop(i)`` leaves a reference behind the last item, which the next ``append`` releases a second time.
+    """
+
+    def emit(context: Code, builder: Code, signature: object, values: Code) -> Code:
+        keep_reference_counts(builder)
+        instance = ListInstance(context, builder, items, values[0])
+        one = cgutils.intp_t(1)
+        last = builder.sub(instance.size, one)
+        item = instance.getitem(values[1])
+        instance.move(values[1], builder.add(values[1], one), builder.sub(last, values[1]))
+        instance.zfill(last, instance.size)
+        instance.resize(last)
+        return item
+
+    return items.dtype(items, INT), emit
+
+
 def _point_at(context: Code, builder: Code, address: Code, kind: Kind) -> Code:
     return builder.inttoptr(address, context.get_data_type(kind).as_pointer())
 
 
 def _emit_array(context: Code, builder: Code, kind: Kind, data: Code, shape: Code, strides: Code, owner: Code) -> Code:
+    """Return a view. Its ``parent`` is that of the owner, and tells `is_writeable` the flags of NumPy's array."""
     array = context.make_array(kind)(context, builder)
+    meminfo, parent = (None, None) if owner is None else (owner.meminfo, owner.parent)
     itemsize = context.get_abi_sizeof(context.get_data_type(kind.dtype))
-    context.populate_array(array, data=data, shape=shape, strides=strides, itemsize=itemsize, meminfo=owner)
+    context.populate_array(
+        array, data=data, shape=shape, strides=strides, itemsize=itemsize, meminfo=meminfo, parent=parent
+    )
     return array._getvalue()

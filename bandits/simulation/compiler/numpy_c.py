@@ -41,7 +41,38 @@ class _Ufunc(ctypes.Structure):
         ("functions", ctypes.POINTER(ctypes.c_size_t)),
         ("data", ctypes.POINTER(ctypes.c_size_t)),
         ("ntypes", ctypes.c_int),
+        ("reserved1", ctypes.c_int),
+        ("name", ctypes.c_void_p),
+        ("types", ctypes.POINTER(ctypes.c_ubyte)),  # the type numbers of each loop's inputs and outputs
     )
+
+
+class _Array(ctypes.Structure):
+    """The first fields of ``PyArrayObject_fields``, from the public header ``ndarraytypes.h``."""
+
+    _fields_ = (
+        ("head", ctypes.c_byte * object.__basicsize__),
+        ("data", ctypes.c_void_p),
+        ("nd", ctypes.c_int),
+        ("dimensions", ctypes.c_void_p),
+        ("strides", ctypes.c_void_p),
+        ("base", ctypes.c_void_p),
+        ("descr", ctypes.c_void_p),
+        ("flags", ctypes.c_int),
+    )
+
+
+FLAGS_OFFSET = _Array.flags.offset
+WRITEABLE_FLAG = 0x400
+
+# The private gufuncs behind ``np.linalg``, with the signatures for which `rules.linear_algebra` lays out the strides
+_LINALG_SIGNATURES = {
+    "inv": "(m,m)->(m,m)",
+    "cholesky_lo": "(m,m)->(m,m)",
+    "solve": "(m,m),(m,n)->(m,n)",
+    "det": "(m,m)->()",
+    "slogdet": "(m,m)->(),()",
+}
 
 
 def find_loop(ufunc: np.ufunc, dtypes: Sequence[object]) -> Term:
@@ -51,16 +82,22 @@ def find_loop(ufunc: np.ufunc, dtypes: Sequence[object]) -> Term:
 
 def find_linalg_loop(name: str) -> Term:
     """Return the `Loop` for floats behind a function of ``np.linalg``. On failure, the loop writes NaN."""
-    ufunc = getattr(import_module("numpy.linalg._umath_linalg"), name)
+    ufunc = _get_linalg_ufunc(name)
     return find_loop(ufunc, [FLOAT] * ufunc.nargs)
+
+
+def _get_linalg_ufunc(name: str) -> np.ufunc:
+    ufunc: np.ufunc = getattr(import_module("numpy.linalg._umath_linalg"), name)
+    return ufunc
 
 
 def _find_addresses(ufunc: np.ufunc, dtypes: Sequence[object]) -> Loop:
     fields = _Ufunc.from_address(id(ufunc))
     has_known_layout = (fields.nin, fields.nout, fields.ntypes) == (ufunc.nin, ufunc.nout, ufunc.ntypes)
-    wanted = "".join(np.dtype(str(dtype)).char for dtype in dtypes)
-    for position, signature in enumerate(ufunc.types):
-        if has_known_layout and signature.replace("->", "") == wanted and fields.functions[position]:
+    wanted = [np.dtype(str(dtype)).num for dtype in dtypes]
+    for position in range(fields.ntypes if has_known_layout else 0):
+        own_types = fields.types[position * fields.nargs : (position + 1) * fields.nargs]
+        if own_types == wanted and fields.functions[position]:
             return fields.functions[position], fields.data[position] if fields.data else 0
     raise NotCompilable(f"np.{ufunc.__name__} is not compiled for {dtypes[0]}: convert the numbers to float")
 
@@ -93,11 +130,8 @@ def _declare_sampler(name: str, result: Kind, *parameters: Kind) -> Any:
 random_unit = _declare_sampler("random_standard_uniform", FLOAT)
 random_uniform = _declare_sampler("random_uniform", FLOAT, FLOAT, FLOAT)
 random_normal = _declare_sampler("random_normal", FLOAT, FLOAT, FLOAT)
-random_laplace = _declare_sampler("random_laplace", FLOAT, FLOAT, FLOAT)
-random_gumbel = _declare_sampler("random_gumbel", FLOAT, FLOAT, FLOAT)
 random_beta = _declare_sampler("random_beta", FLOAT, FLOAT, FLOAT)
 random_gamma = _declare_sampler("random_gamma", FLOAT, FLOAT, FLOAT)
-random_poisson = _declare_sampler("random_poisson", INT, FLOAT)
 random_binomial = _declare_sampler("random_binomial", INT, FLOAT, INT, INT)
 random_interval = _declare_sampler("random_interval", INT, INT)
 random_bounded = _declare_sampler("random_bounded_uint64", INT, INT, INT, INT, INT)
@@ -105,13 +139,14 @@ random_bounded = _declare_sampler("random_bounded_uint64", INT, INT, INT, INT, I
 
 @cache
 def check_interface() -> None:
-    """Link the samplers, and compare one sampler and one loop with NumPy's Python interface.
+    """Link the samplers, and compare a sampler, a loop, an array's flags and signatures with the Python interface.
 
     Raises:
         NotCompilable: This NumPy or this Python has another interface.
     """
     try:
-        works = sys.implementation.name == "cpython" and _link_samplers() and _test_sum()
+        tests = (_link_samplers, _test_sum, _test_flags, _test_signatures)
+        works = sys.implementation.name == "cpython" and all(test() for test in tests)
     except (AttributeError, ImportError, OSError, ValueError, NotCompilable):
         works = False
     if not works:
@@ -138,6 +173,18 @@ def _test_sum() -> bool:
 
     ctypes.PYFUNCTYPE(None, *[ctypes.c_size_t] * 4)(function)(*(table.ctypes.data for table in tables), data)
     return bool(total[0] == values.sum())
+
+
+def _test_flags() -> bool:
+    writeable = np.zeros(2)
+    read_only = np.broadcast_to(writeable, 2)
+    flags = [_Array.from_address(id(array)).flags & WRITEABLE_FLAG for array in (writeable, read_only)]
+    return flags == [WRITEABLE_FLAG, 0]
+
+
+def _test_signatures() -> bool:
+    signatures = {name: str(_get_linalg_ufunc(name).signature).replace(" ", "") for name in _LINALG_SIGNATURES}
+    return signatures == _LINALG_SIGNATURES and np.matmul.signature == "(n?,k),(k,m?)->(n?,m?)"
 
 
 @cache

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple, Self
 
 
 class Location(NamedTuple):
@@ -32,10 +32,34 @@ class NotCompilable(Exception):
         self.reason = reason
         self.location = location
 
+    def locate(self, location: Location) -> Self:
+        """Return a copy without a traceback, and with this line unless the refusal has a line already."""
+        located = type(self).__new__(type(self), self.reason)
+        vars(located).update(vars(self), location=self.location or location)
+        return located
+
     def __str__(self) -> str:
         if self.location is None:
             return self.reason
         return f"{self.reason} ({self.location})"
+
+
+class UnlikeExamples(NotCompilable):
+    """An attribute has another type than in the objects for which its class was compiled."""
+
+
+class NeedsWiderKind(NotCompilable):
+    """A container gets an item that its kind cannot hold, such as a float in a list of whole numbers.
+
+    Attributes:
+        old: The kind of the container.
+        new: The kind that the container must have from its start.
+    """
+
+    def __init__(self, reason: str, old: Any, new: Any) -> None:
+        super().__init__(reason)
+        self.old = old
+        self.new = new
 
 
 @contextmanager

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import inspect
 import operator
 from collections.abc import Generator, Iterator, Sequence
 from functools import partial
@@ -11,11 +12,15 @@ from types import CodeType, FunctionType
 import numpy as np
 from numba import types
 
-from .expressions import OPERATORS, SCOPE, ExpressionRewriter, Host, Operand, require_value
+from .callback import perform
+from .cases import by_cases
+from .expressions import OPERATORS, ExpressionRewriter, require_value
 from .kinds import INT, NONE, UNKNOWN, Kind
-from .rules.containers import iterate
+from .origins import combine_sources
+from .refusal import NotCompilable
+from .rewriter import SCOPE, Host, Operand
 from .subset import apply
-from .terms import Term, convert, require
+from .terms import Term, as_term, convert, in_order, require, require_equal
 
 _ONLY_NONE = (NONE, types.Optional(UNKNOWN))
 
@@ -26,12 +31,16 @@ def rewrite_function(
     """Return a function for numba. The function takes the scope, and then all its arguments by position.
 
     Raises:
-        NotCompilable: The function has syntax outside the subset.
+        NotCompilable: The function is a generator.
     """
+    if inspect.isgeneratorfunction(function):
+        raise NotCompilable(f"the generator {function.__name__} is not compiled: return a list")
+
     parameters = [p.arg for p in (*definition.args.posonlyargs, *definition.args.args, *definition.args.kwonlyargs)]
     rewriter = _StatementRewriter(compiler, function)
     rewriter.assigned = set(parameters)
-    stored = {node.id for node in ast.walk(definition) if isinstance(node, ast.Name) and type(node.ctx) is ast.Store}
+    rewriter.empty_parameters = {p.arg for p in (definition.args.vararg, definition.args.kwarg) if p is not None}
+    stored = _list_stored_names(definition)
     rewriter.always_none = {name for name, kind in zip(parameters, kinds, strict=True) if kind in _ONLY_NONE} - stored
     body = rewriter.rewrite_block(definition.body)
 
@@ -49,12 +58,21 @@ def rewrite_function(
 class _StatementRewriter(ExpressionRewriter):
     def rewrite_block(self, block: Sequence[ast.stmt]) -> list[ast.stmt]:
         """Rewrite some statements."""
-        rewritten = [ast.copy_location(new, statement) for statement in block for new in self._rewrite(statement)]
+        rewritten = [ast.copy_location(new, old) for old in block for new in self._rewrite_or_stop(old)]
         return rewritten or [ast.Pass()]
+
+    def _rewrite_or_stop(self, node: ast.stmt) -> list[ast.stmt]:
+        try:
+            return list(self._rewrite(node))
+        except NotCompilable as refusal:
+            names = sorted(_list_stored_names(node))  # these get no value, so that their uses are no further obstacles
+            self.assigned.update(names)
+            targets: list[ast.expr] = [ast.Name(name, ast.Store()) for name in (self.make_name(), *names)]
+            return [ast.Assign(targets, self.stop_at(node, refusal))]
 
     def _rewrite(self, node: ast.stmt) -> Iterator[ast.stmt]:
         match node:
-            case ast.Expr(ast.Constant()) | ast.AnnAssign(value=None) | ast.Pass():
+            case ast.Expr(ast.Constant()) | ast.AnnAssign(value=None) | ast.Pass() | ast.Global() | ast.Nonlocal():
                 pass
             case ast.Break() | ast.Continue() | ast.Return(None):
                 yield node
@@ -97,7 +115,10 @@ class _StatementRewriter(ExpressionRewriter):
     def _store(self, target: ast.expr, value: Operand, original: ast.expr) -> Iterator[ast.stmt]:
         """Yield the statements of ``target = value``."""
         match target:
+            case ast.Name(name) if not self.is_variable(name):
+                raise NotCompilable(f"setting the global {name} is not compiled: keep the state in attributes")
             case ast.Name(name):
+                self.note_assignment(target, value)
                 if self.is_new(value):
                     value = self.operate(target, partial(self.compiler.widen_variable, self.name_root(target)), value)
                 yield _assign(name, self.as_code(target, value))
@@ -111,7 +132,7 @@ class _StatementRewriter(ExpressionRewriter):
             case ast.Tuple(parts) | ast.List(parts):
                 names = [self.make_name() for _ in parts]
                 variables = ast.Tuple([ast.Name(name, ast.Store()) for name in names], ast.Store())
-                yield ast.Assign([variables], self.operate(target, _prepare_unpacking, value))
+                yield ast.Assign([variables], self.operate(target, partial(_unpack, len(parts)), value))
                 for part, name in zip(parts, names, strict=True):
                     yield from self._store(part, ast.Name(name, ast.Load()), original)
             case _:
@@ -120,10 +141,15 @@ class _StatementRewriter(ExpressionRewriter):
     def _update(self, node: ast.AugAssign) -> Iterator[ast.stmt]:
         """Yield the statements of ``target += value``, which evaluate the parts of the target once."""
         target = node.target
-        in_place = partial(apply, getattr(operator, f"i{OPERATORS[type(node.op)].rstrip('_')}"))
+        in_place = partial(perform, getattr(operator, f"i{OPERATORS[type(node.op)].rstrip('_')}"))
 
         def combine(old: Operand) -> ast.expr:
-            return self.operate(node, in_place, old, self.rewrite(node.value), widens=[target])
+            sources = self.list_sources(target)
+            new = self.operate(
+                node, in_place, self.note_sources(old, sources), self.rewrite(node.value), widens=[target]
+            )
+            self.note_sources(new, combine_sources(sources, self.list_sources(node.value)))
+            return new
 
         if isinstance(target, ast.Name):
             yield from self._store(target, combine(self.rewrite(target)), target)
@@ -135,7 +161,9 @@ class _StatementRewriter(ExpressionRewriter):
             yield ast.Expr(self.operate(node, partial(self.compiler.write_attribute, target.attr), new, owner))
         else:
             index = yield from self._evaluate_once(self.rewrite(target.slice))
-            new = combine(self.operate(node, _read_item_to_update, owner, index))
+            new = combine(
+                self.operate(node, self.note_part(target, _read_item_to_update), owner, index, widens=[target])
+            )
             yield ast.Expr(self.operate(node, _write_item, new, owner, index, widens=[target]))
 
     def _rewrite_branches(self, node: ast.If) -> ast.If:
@@ -160,7 +188,8 @@ class _StatementRewriter(ExpressionRewriter):
         else:
             item = self.make_name()
             loop = ast.For(ast.Name(item, ast.Store()), self.rewrite_iterable(node.iter), [], [])
-            loop.body += self._store(node.target, ast.Name(item, ast.Load()), node.target)
+            value = self.note_sources(ast.Name(item, ast.Load()), self.list_item_sources(node.iter))
+            loop.body += self._store(node.target, value, node.target)
         loop.body += self.rewrite_block(node.body)
 
         self.assigned = before.copy()
@@ -179,15 +208,35 @@ def _assign(name: str, value: ast.expr) -> ast.stmt:
 
 
 def _write_item(value: Term, container: Term, index: Term) -> Term:
-    return apply(operator.setitem, container, index, value)
+    return perform(operator.setitem, container, index, value)
 
 
 def _read_item_to_update(container: Term, index: Term) -> Term:
     """Read a narrow whole number as an int. The store that follows checks the range."""
-    item = apply(operator.getitem, container, index)
+    item = perform(operator.getitem, container, index)
     return convert(item, INT) if isinstance(item.kind, types.Integer) else item
 
 
-def _prepare_unpacking(value: Term) -> Term:
-    value = require_value(value)
-    return value if value.family == "tuple" else iterate(value)
+def _unpack(count: int, packed: Term) -> Term:
+    """Return the tuple of the items for ``a, b = packed``."""
+
+    def list_items(packed: Term) -> Term:
+        packed = require_value(packed)
+        if packed.kind == UNKNOWN or (packed.family == "tuple" and len(packed.kind) == count):
+            return packed
+        items = apply(list, packed)
+        has_count = require_equal(apply(len, items), count, "another number of values to unpack")
+        return in_order(has_count, as_term(tuple(apply(operator.getitem, items, i) for i in range(count))))
+
+    return by_cases(list_items, packed)
+
+
+def _list_stored_names(node: ast.AST) -> set[str]:
+    """Return the names to which a statement may assign."""
+    names = set()
+    for part in ast.walk(node):
+        if isinstance(part, ast.Name) and isinstance(part.ctx, ast.Store):
+            names.add(part.id)
+        elif isinstance(part, ast.alias):
+            names.add(part.asname or part.name.partition(".")[0])
+    return names

@@ -1,4 +1,4 @@
-"""The listed subset: the table of all operations that are compiled. The modules of `rules` fill the table.
+"""The listed subset: the table of all operations that have rules. The modules of `rules` fill the table.
 
 An operation is a function, such as ``np.log`` or ``operator.add``; a method, such as "ndarray.sum()"; or an attribute,
 such as "ndarray.T". It has one or more rules. A rule returns None for operands that it does not cover.
@@ -7,66 +7,54 @@ such as "ndarray.T". It has one or more rules. A rule returns None for operands 
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple, TypeVar
 
-from .kinds import ARM, UNKNOWN, Kind, describe, strip_none
+from .cases import by_cases, has_cases
+from .kinds import ARM, UNKNOWN, describe, strip_none
 from .refusal import NotCompilable
-from .terms import Term, as_term, convert, untag
+from .terms import Term, as_term, convert, stop, untag
 
 R = TypeVar("R", bound=Callable[..., Term | None])
 
 LISTED_ON = 'the page "Compiled classes" lists'
+UNEXPECTED_NONE = "None: give the variable a value of its type from the start"
 _REMEDIES = {
     "print": "remove it, or return the value from log(t)",
     "isinstance": "decide this in the constructor",
     "hasattr": "set the attribute to None in the constructor, and test for None",
-    "at": "write a loop",
     "set": "use an array of bool",
     "map": "use a list comprehension",
     "filter": "use a list comprehension",
-    "einsum": "use @ and sum(axis=...)",
-    "tensordot": "use @",
-    "pinv": "use np.linalg.inv or np.linalg.solve",
     "default_rng": "create the generator in the constructor",
-    "multivariate_normal": "use mean + np.linalg.cholesky(cov) @ rng.normal(size=d)",
-    "dirichlet": "divide rng.gamma(alpha) by its sum",
 }
 
 
 class _Entry(NamedTuple):
     rule: Callable[..., Term | None]
     family: str | None
-    keeps_operands: bool
+    keeps_none: bool
+    keeps_unions: bool
 
 
 OPERATIONS: dict[object, list[_Entry]] = {}
 
 
-class NeedsWiderKind(NotCompilable):
-    """A container gets an item that its kind cannot hold, such as a float in a list of whole numbers."""
-
-    def __init__(self, old: Kind, new: Kind) -> None:
-        super().__init__(
-            f"a {describe(old)} that becomes a {describe(new)} here is not compiled: create it with such items, as in "
-            "[0.0] * n"
-        )
-        self.old = old
-        self.new = new
-
-
-def listed(*operations: object, on: str | None = None, keeps_operands: bool = False) -> Callable[[R], R]:
+def listed(
+    *operations: object, on: str | None = None, keeps_none: bool = False, keeps_unions: bool = False
+) -> Callable[[R], R]:
     """Add a rule to the table.
 
     Args:
         operations: The operations that the rule implements.
         on: The family that the first operand must have.
-        keeps_operands: Whether the rule gets its operands without `unwrap`, to store them or to test for None.
+        keeps_none: Whether the rule gets its operands without `unwrap`, as a test for None does.
+        keeps_unions: Whether the rule also gets unions as they are, and not case by case, as a store does.
     """
 
     def add(rule: R) -> R:
         for operation in operations:
-            OPERATIONS.setdefault(operation, []).append(_Entry(rule, on, keeps_operands))
+            OPERATIONS.setdefault(operation, []).append(_Entry(rule, on, keeps_none or keeps_unions, keeps_unions))
         return rule
 
     return add
@@ -78,23 +66,66 @@ def apply(operation: object, /, *arguments: object, **keywords: object) -> Term:
     Raises:
         NotCompilable: The operation is not listed, or not for these operands.
     """
-    name = str(getattr(operation, "__name__", operation)).removesuffix("()")
-    if operation not in OPERATIONS:
-        raise NotCompilable(describe_unlisted(name))
+    return apply_by_cases(apply_rules, operation, arguments, keywords)
 
-    operands = [as_term(argument) for argument in arguments]
-    named = {keyword: unwrap(as_term(argument)) for keyword, argument in keywords.items()}
-    for rule, family, keeps_operands in OPERATIONS[operation]:
-        given = operands if keeps_operands else [unwrap(operand) for operand in operands]
-        if family is not None:
-            if not given or unwrap(given[0]).family != family:
+
+Applier = Callable[[object, Sequence[Term], Mapping[str, Term]], Term]
+
+
+def apply_by_cases(
+    applier: Applier, operation: object, arguments: Sequence[object], keywords: Mapping[str, object]
+) -> Term:
+    """Call a function like `apply_rules` for each case of the unions among the operands."""
+    operands = [as_term(operand) for operand in (*arguments, *keywords.values())]
+
+    def separate(terms: Sequence[Term]) -> tuple[Sequence[Term], dict[str, Term]]:
+        return terms[: len(arguments)], dict(zip(keywords, terms[len(arguments) :], strict=True))
+
+    if any(map(has_cases, operands)):
+        storing = [entry for entry in OPERATIONS.get(operation, []) if entry.keeps_unions]
+        if (result := _try_rules(storing, *separate(operands))) is not None:
+            return result
+    return by_cases(lambda *terms: applier(operation, *separate(terms)), *operands)
+
+
+def apply_rules(operation: object, operands: Sequence[Term], keywords: Mapping[str, Term]) -> Term:
+    """Return the term of the first rule that covers some operands, which are no unions."""
+    kinds = [operand.kind for operand in (*operands, *keywords.values())]
+    entries = OPERATIONS.get(operation, [])
+    if UNKNOWN in kinds:  # an earlier operation has stopped
+        return stop("a value that does not exist")
+
+    is_always_none = UNKNOWN in map(strip_none, kinds)
+    if is_always_none:
+        entries = [entry for entry in entries if entry.keeps_none]
+    if (result := _try_rules(entries, operands, keywords)) is not None:
+        return result
+    if is_always_none:
+        return stop(UNEXPECTED_NONE)
+
+    name = name_operation(operation)
+    if not entries:
+        raise NotCompilable(describe_unlisted(name))
+    parts = [*(describe(operand.kind) for operand in operands), *(f"{keyword}=..." for keyword in keywords)]
+    raise NotCompilable(f"{name}({', '.join(parts)}) is not compiled: use a form that {LISTED_ON}")
+
+
+def _try_rules(entries: Sequence[_Entry], operands: Sequence[Term], keywords: Mapping[str, Term]) -> Term | None:
+    for entry in entries:
+        named = keywords if entry.keeps_none else {keyword: unwrap(term) for keyword, term in keywords.items()}
+        given = operands if entry.keeps_none else [unwrap(operand) for operand in operands]
+        if entry.family is not None:
+            if not given or unwrap(given[0]).family != entry.family:
                 continue
             given = [unwrap(given[0]), *given[1:]]
-        if _can_bind(rule, given, named) and (result := rule(*given, **named)) is not None:
+        if _can_bind(entry.rule, given, named) and (result := entry.rule(*given, **named)) is not None:
             return result
+    return None
 
-    kinds = [*(describe(operand.kind) for operand in operands), *(f"{keyword}=..." for keyword in named)]
-    raise NotCompilable(f"{name}({', '.join(kinds)}) is not compiled: use a form that {LISTED_ON}")
+
+def name_operation(operation: object) -> str:
+    """Return the name of an operation in a note."""
+    return str(getattr(operation, "__name__", operation)).removesuffix("()")
 
 
 def describe_unlisted(name: str) -> str:
@@ -106,10 +137,10 @@ def describe_unlisted(name: str) -> str:
 def unwrap(term: Term) -> Term:
     """Return a value to compute with: stop at None, and take an arm as a whole number."""
     term = convert(term, strip_none(term.kind))
-    return untag(term) if term.kind in (ARM, UNKNOWN) else term
+    return untag(term) if term.kind == ARM else term
 
 
-def _can_bind(rule: Callable[..., object], operands: list[Term], named: dict[str, Term]) -> bool:
+def _can_bind(rule: Callable[..., object], operands: Sequence[Term], named: Mapping[str, Term]) -> bool:
     try:
         inspect.signature(rule).bind(*operands, **named)
     except TypeError:

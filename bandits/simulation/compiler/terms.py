@@ -23,7 +23,8 @@ from numba.extending import intrinsic
 
 from ...numerics.compiled import Compiled
 from ...numerics.program_code import emit_call
-from .kinds import BOOL, INT, MAX_WHOLE, NONE, NUMBERS, TEXT, Kind, Tagged, get_family, normalise, number_text
+from .kinds import BOOL, INT, MAX_WHOLE, NONE, NUMBERS, TEXT, UNKNOWN, Kind, Tagged, get_family, normalise, number_text
+from .origins import ANY_ORIGIN, Origin, Sources, find_origin
 from .refusal import NotCompilable
 
 Code: TypeAlias = Any  # a value or a builder of llvmlite, or numba's context
@@ -41,6 +42,7 @@ class Term:
         is_owned: Whether the code returns a new reference, which has to be released.
         constant: The value, if the source code states it.
         is_new: Whether the source code creates the list or dict on the spot, so that no other name refers to it.
+        origin: Where the value comes from, if that is known.
     """
 
     kind: Kind
@@ -49,6 +51,7 @@ class Term:
     is_owned: bool = False
     constant: Any = VARIABLE
     is_new: bool = False
+    origin: Origin | None = None
 
     @property
     def family(self) -> str:
@@ -65,6 +68,18 @@ class Term:
         """The kind of the items of an array or list; for a number, its own kind."""
         return getattr(self.kind, "dtype", self.kind)
 
+    def list_sources(self) -> Sources:
+        """Return the sources of the value: see `origins`."""
+        if self.constant is not VARIABLE:
+            return frozenset([find_origin(self.constant)])
+        return ANY_ORIGIN if self.origin is None else self.origin.sources
+
+    def comes_from(self, origin: str) -> bool:
+        """Return whether a number is certain to be Python's, or certain to be NumPy's."""
+        if self.origin is None:
+            return self.list_sources() == {origin}
+        return self.origin.flows.trust(self.origin.sources, origin)
+
 
 def make_intrinsic(rule: Callable[..., Term | None]) -> Any:
     """Return a function for compiled code, which applies a rule to a tuple of operands."""
@@ -78,14 +93,14 @@ def make_intrinsic(rule: Callable[..., Term | None]) -> Any:
             return None
 
         def emit(context: Code, builder: Code, signature: object, arguments: Sequence[Code]) -> Code:
-            return _emit_term(context, builder, result, {packed: arguments[0]})
+            return emit_term(context, builder, result, {packed: arguments[0]})
 
         return result.kind(packed.kind), emit
 
     return intrinsic(operation)
 
 
-def _emit_term(context: Code, builder: Code, result: Term, values: dict[Term, Code]) -> Code:
+def emit_term(context: Code, builder: Code, result: Term, values: dict[Term, Code]) -> Code:
     """Write the code of a term, release its intermediate values, and return a new reference to its value."""
 
     def evaluate(term: Term) -> Code:
@@ -205,12 +220,32 @@ def convert(term: Term, kind: Kind) -> Term:
     """Cast a term as numba does. A cast from an optional kind raises for None."""
     if term.kind == kind:
         return term
-    return Term(kind, lambda context, builder, value: context.cast(builder, value, term.kind, kind), [term])
+
+    def emit(context: Code, builder: Code, value: Code) -> Code:
+        return context.cast(builder, value, term.kind, kind)
+
+    return Term(kind, emit, [term], origin=term.origin)
+
+
+def reinterpret(term: Term, kind: Kind) -> Term:
+    """Return a value as one of another kind with the same memory, such as the kind without its tags."""
+
+    def emit(context: Code, builder: Code, value: Code) -> Code:
+        memory = cgutils.alloca_once(builder, context.get_data_type(term.kind))
+        context.pack_value(builder, term.kind, value, memory)
+        return context.unpack_value(builder, kind, builder.bitcast(memory, context.get_data_type(kind).as_pointer()))
+
+    return term if term.kind == kind else Term(kind, emit, [term])
+
+
+def is_none(x: Term) -> Term:
+    """Return ``x is None``."""
+    return call(operator.is_, x, None) if isinstance(x.kind, types.Optional) else as_term(x.kind == NONE)
 
 
 def split(packed: Term) -> list[Term]:
     """Return the items of a tuple."""
-    return [_extract(packed, position, kind) for position, kind in enumerate(packed.kind)]
+    return [extract(packed, position, kind) for position, kind in enumerate(packed.kind)]
 
 
 def tag(term: Term, family: str, detail: Any = None) -> Term:
@@ -220,7 +255,7 @@ def tag(term: Term, family: str, detail: Any = None) -> Term:
 
 def untag(term: Term) -> Term:
     """Return the content of a term of a `Tagged` kind."""
-    return _extract(term, 0, term.kind.content)
+    return extract(term, 0, term.kind.content)
 
 
 def in_order(*terms: Term) -> Term:
@@ -230,7 +265,7 @@ def in_order(*terms: Term) -> Term:
 
 def mark_new(term: Term) -> Term:
     """Return a term that `Term.is_new`."""
-    return replace(in_order(term), is_new=True)
+    return replace(in_order(term), is_new=True, origin=term.origin)
 
 
 def select(condition: Term, if_true: Term, if_false: Term) -> Term:
@@ -253,7 +288,13 @@ def require_equal(a: object, b: object, problem: str) -> Term:
     return require(call(operator.eq, a, b), problem)
 
 
-def _extract(packed: Term, position: int, kind: Kind) -> Term:
+def stop(problem: str) -> Term:
+    """Stop the compiled code. The term has no value."""
+    return Term(UNKNOWN, lambda context, builder, _: context.get_constant_null(UNKNOWN), [require(ZERO, problem)])
+
+
+def extract(packed: Term, position: int, kind: Kind) -> Term:
+    """Return a field of a tuple or of another structure."""
     return Term(kind, lambda context, builder, value: builder.extract_value(value, position), [packed])
 
 

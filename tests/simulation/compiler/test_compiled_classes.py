@@ -7,10 +7,12 @@ import sys
 import warnings
 
 import numpy as np
+import published_styles
 import pytest
 from compiled_plays import COINS, LATE, Drift, Rotation, compare_with_python, play, tabulate
 from numba.core.runtime import _nrt_python
 from pandas.testing import assert_frame_equal
+from published_styles import Glimpses, ReadsGlimpses
 
 from bandits import (
     Context,
@@ -26,6 +28,7 @@ from bandits import (
 )
 from bandits.errors import BadParameter
 from bandits.io.plugins.fingerprint import fingerprint
+from bandits.simulation.compiler.playing.compiled_objects import CompiledObjects
 
 slow = pytest.mark.slow
 TEAM = {"n_learners": 4, "means": [[0.1, 0.7, 0.3, 0.5, 0.6]]}
@@ -248,6 +251,62 @@ class WithoutGraph(Rotation):
             self.arm = max(observations, key=observations.get)
 
 
+class Stock:
+    problem = Problem(n_arms=4, reward_range=(0, 1), budgets=np.array([900.0, 700.0]))
+
+    def __init__(self, rng):
+        self.rng = rng
+
+    def step(self, arm):
+        return Feedback(self.rng.random() < arm / 4, (3 - arm) / 4, costs=self.rng.random(2) * arm / 4)
+
+
+class Thrifty(Rotation):
+    def update(self, arm, reward, costs):
+        self.arm = (arm + 1 + int(costs[0] > 2 * costs[1])) % 4
+
+
+class Adder:
+    def __init__(self, view):
+        self.uploads = []
+
+    def receive(self, t, sender, message):
+        self.uploads.append(message)
+
+    def send(self, t):
+        total = sum(upload[1] for upload in self.uploads) if self.uploads else None
+        self.uploads = []
+        return total
+
+
+class Reporting(Rests):
+    server = Adder
+
+    def act(self, t):
+        return self.arm
+
+    def send(self, t):
+        return t, self.arm
+
+    def receive(self, t, sender, message):
+        self.arm = (self.arm + message) % 4
+
+
+class Optimist:
+    """``max(1, x)`` is the int 1, so the restart makes an array of whole numbers, which truncates later estimates."""
+
+    def __init__(self, n_arms):
+        self.values = np.ones(n_arms)
+
+    def select_arm(self):
+        return self.values.argmax()
+
+    def update(self, t, arm, reward):
+        self.values[arm] += (reward - self.values[arm]) / 9
+        if t == LATE:
+            self.values = np.full(4, max(1, self.values.max()))
+
+
 SETTINGS = {
     "built-in agents": lambda register: (register(Ratings), ["ucb1", "ucb_chernoff", "thompson_beta", "exp3"]),
     "built-in graph": lambda register: (
@@ -256,6 +315,15 @@ SETTINGS = {
     ),
     "unused default": lambda register: (COINS, register(WithoutGraph)),
     "info": lambda register: (register(Ratings), register(Informed)),
+    "observations and extras": lambda register: (register(Glimpses), register(ReadsGlimpses)),
+    "delayed observations and extras": lambda register: (register(Glimpses, delay=2), register(ReadsGlimpses)),
+    "extras beside a built-in agent": lambda register: (register(Glimpses), "ucb1"),
+    "costs": lambda register: (register(Stock), register(Thrifty)),
+    "uploads to a list that starts empty": lambda register: (
+        environment("collaborative", **TEAM, network="server"),
+        register(Reporting),
+    ),
+    "restart from a whole number": lambda register: (COINS, register(Optimist)),
     "idle learners": lambda register: (environment("collaborative", **TEAM), register(Rests)),
     "arriving learners": lambda register: (
         environment("multi_agent", of=register(Tiring), n_learners=3, arrival="random"),
@@ -321,6 +389,24 @@ def test_setting_compiles_and_has_the_log_of_python(setting):
 
 @slow
 @pytest.mark.parametrize(
+    ("world", "cls"),
+    [*((None, cls) for cls in published_styles.AGENTS), *published_styles.PAIRS],
+    ids=lambda cls: getattr(cls, "__name__", "coins"),
+)
+def test_class_in_a_published_style_compiles_and_has_the_log_of_python(world, cls):
+    assert compare_with_python(lambda register: (COINS if world is None else register(world), register(cls))) == []
+
+
+@slow
+@pytest.mark.parametrize("setting", ["observations and extras", "costs", "extras beside a built-in agent"])
+def test_feedback_passes_from_step_to_update_without_python(setting, monkeypatch):
+    monkeypatch.delattr(CompiledObjects, "_make_frame")  # any call of a single object would fail
+
+    assert compare_with_python(SETTINGS[setting]) == []
+
+
+@slow
+@pytest.mark.parametrize(
     "setting", ["contexts", "delayed contexts", "graph layer", "idle learners", "late and lost messages"]
 )
 def test_setting_has_the_log_of_python_outside_the_compiled_loop(setting, monkeypatch):
@@ -341,6 +427,8 @@ def test_options_of_a_run_keep_the_log_of_python(options):
     [
         (environment("graph_feedback", of=COINS, graph="cycle"), GraphGreedy),
         (COINS, LateTypes),
+        (COINS, published_styles.SlidingWindow),
+        (COINS, published_styles.Softmax),
         (environment("collaborative", **TEAM, network="server", message_delay=2), Client),
     ],
 )

@@ -1,6 +1,9 @@
 """Classes with ``compiled=True`` that fall back to Python. The comment "here" marks the line that the note names."""
 
 import inspect
+import itertools
+import operator
+import re
 import warnings
 
 import numpy as np
@@ -16,6 +19,8 @@ from bandits import (
 )
 from bandits.errors import PlayError
 from bandits.simulation.compiler import numpy_c
+from bandits.simulation.compiler.playing import cell_player
+from bandits.simulation.compiler.subset import OPERATIONS
 from bandits.simulation.job import SimulationJob
 
 slow = pytest.mark.slow
@@ -26,7 +31,7 @@ TEAM = environment("multi_agent", of=COINS, n_learners=3, network="ring")
 
 class Unlisted(Rotation):
     def select_arm(self):
-        return int(np.median([self.arm, 1, 3]))  # here
+        return len(str(self.arm))  # here
 
 
 class Imports(Rotation):
@@ -54,46 +59,59 @@ class SinglePrecision(Rotation):
         return self.weights.argmax()  # here
 
 
-class TwoTypes(Rotation):
-    def select_arm(self, t):
-        bonus = np.ones(4) if t > 3 else 0.0  # here
-        return (np.arange(4) + bonus).argmax()
-
-
 class AddsFlags(Rotation):
     def select_arm(self, t):
-        flag = np.float64(t) > 3 if t > LATE else 0  # here
-        return int(flag + flag)
+        flag = np.float64(t) > 3 if t > LATE else 0
+        return int(flag + flag)  # here
 
 
 class ChangesGlobal(Rotation):
     def select_arm(self, t):
         if t > LATE:
-            SEEN.append(t)
+            SEEN.append(t)  # here
         return self.arm
 
 
-class Truncates(Rotation):
-    """The array holds whole numbers in Python, as long as the start is an int."""
+class ChangesAliasOfGlobal(Rotation):
+    def __init__(self, n_arms):
+        super().__init__(n_arms)
+        self.prices = PRICES
 
     def select_arm(self, t):
-        values = np.full(4, 0 if t < 50 else 0.1)
-        values[2] = 0.5
-        return values.argmax()
+        if t == LATE:
+            self.prices[0] += 0.0  # here
+        return self.arm
+
+
+class TakesRootOfCount(Rotation):
+    """The origin of a loop's item is open. NumPy's int takes ``sqrt`` here, and Python's takes ``pow``."""
+
+    counts = np.arange(1, 30_001)
+
+    def select_arm(self, t):
+        return int(max([count**0.5 for count in self.counts[: 30_000 if t == LATE else 1]])) % 4  # here
+
+
+class PrintsLate(Rotation):
+    def select_arm(self, t):
+        if t == LATE:
+            print(f"round {t}")  # here
+        return self.arm
 
 
 @pytest.mark.parametrize(
     ("cls", "advice"),
     [
         (Imports, "import at the top of the file"),
-        pytest.param(Unlisted, "median is not compiled", marks=slow),
+        pytest.param(Unlisted, "str is not compiled", marks=slow),
         pytest.param(Overflows, "2**53", marks=slow),
         pytest.param(DividesByZero, "a division by zero", marks=slow),
         pytest.param(SinglePrecision, "use float64", marks=slow),
-        pytest.param(AddsFlags, "convert it with int()", marks=slow),
-        pytest.param(TwoTypes, "give it one type", marks=slow),
-        pytest.param(ChangesGlobal, "changing the global SEEN", marks=slow),
-        pytest.param(Truncates, "differs from Python's", marks=slow),
+        pytest.param(AddsFlags, "differs for NumPy's numbers", marks=slow),
+        pytest.param(ChangesGlobal, "a change of a global", marks=slow),
+        pytest.param(TakesRootOfCount, "convert it with float()", marks=slow),
+        pytest.param(ChangesAliasOfGlobal, "a change of a global", marks=slow),
+        pytest.param(PrintsLate, "print is not compiled", marks=slow),
     ],
 )
 def test_other_code_plays_in_python_with_one_note(cls, advice):
@@ -111,11 +129,6 @@ class StaticChoice(Rotation):
     @staticmethod
     def select_arm():
         return 1
-
-
-class FloatArm(Rotation):
-    def select_arm(self, t):
-        return self.arm if t > 0 else 0.5
 
 
 class TwoGenerators(Rotation):
@@ -177,11 +190,6 @@ class SendsList:
         self.arm = int(message[0])
 
 
-class MarksFloat(SendsList):
-    def send(self, t):
-        return (self.view.as_arm(self.arm if t > 0 else 0.5),)
-
-
 class MarksInConstructor(SendsList):
     def __init__(self, view):
         super().__init__(view)
@@ -196,11 +204,9 @@ class MarksInConstructor(SendsList):
     ("world", "cls", "advice"),
     [
         (COINS, StaticChoice, "an ordinary method"),
-        (COINS, FloatArm, "a result that may be float"),
         (COINS, TwoGenerators, "beside a generator of its own"),
         (LateCosts, ReadsCosts, "only in some rounds"),
         (TEAM, SendsList, "send numbers, arrays or tuples"),
-        (TEAM, MarksFloat, "as_arm(int, float) is not compiled"),
         (TEAM, MarksInConstructor, "call as_arm in send"),
     ],
 )
@@ -215,7 +221,7 @@ def test_agent_that_the_adapter_refuses_plays_in_python(world, cls, advice):
     ("cls", "advice"),
     [
         (SleepingArm, "a function in its Problem"),
-        (FunctionInInfo, "a function in its Problem"),
+        (FunctionInInfo, "info['price'] is a function"),
         (ListInInfo, "that Problem.info shares"),
     ],
 )
@@ -227,7 +233,7 @@ def test_environment_that_shares_state_through_the_problem_plays_in_python(cls, 
 
 @slow
 @pytest.mark.parametrize("holder", ["list", "number"])
-def test_value_that_python_changes_after_the_pilot_leaves_the_agent_in_python(holder):
+def test_value_that_python_changes_and_restores_after_the_pilot_leaves_the_agent_in_python(holder):
     hints = [0]
     offset = 0
 
@@ -235,9 +241,9 @@ def test_value_that_python_changes_after_the_pilot_leaves_the_agent_in_python(ho
         def observe(self, t):
             nonlocal offset
             if holder == "list":
-                hints[0] = int(t > LATE)
+                hints[0] = int(LATE < t < LATE + 9)
             else:
-                offset = int(t > LATE)
+                offset = int(LATE < t < LATE + 9)
 
     class Follower(Rotation):
         shared = hints
@@ -255,9 +261,13 @@ def test_stop_of_the_agent_leaves_the_environment_compiled():
     assert len(compare_with_python(lambda register: (register(Drift), register(Overflows)))) == 1
 
 
-def test_failed_self_test_of_numpy_leaves_the_class_in_python(monkeypatch):
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [("_test_sum", lambda: False), ("_LINALG_SIGNATURES", {"solve": "(m,m),(m)->(m)"}), ("WRITEABLE_FLAG", 0x100)],
+)
+def test_failed_self_test_of_numpy_leaves_the_class_in_python(name, value, monkeypatch):
     numpy_c.check_interface.cache_clear()
-    monkeypatch.setattr(numpy_c, "_test_sum", lambda: False)
+    monkeypatch.setattr(numpy_c, name, value)
 
     (note,) = compare_with_python(lambda register: (COINS, register(Rotation)), horizon=20)
 
@@ -283,8 +293,26 @@ class Raises(Rotation):
         return 1
 
 
+class WritesToReadOnlyArray(Rotation):
+    rates = np.frombuffer(bytes(32))
+
+    def select_arm(self, t):
+        if t == 290:
+            self.rates[1:][0] = 0.5
+        return 1
+
+
+class ShrinksDictInLoop(Rotation):
+    def select_arm(self, t):
+        totals = {0: 0.5, 1: 0.25}
+        for arm in totals:
+            if t == 290:
+                del totals[arm]
+        return 1
+
+
 @slow
-@pytest.mark.parametrize("cls", [ReadsPastTheEnd, ForgetsAVariable, Raises])
+@pytest.mark.parametrize("cls", [ReadsPastTheEnd, ForgetsAVariable, Raises, WritesToReadOnlyArray, ShrinksDictInLoop])
 def test_late_error_is_the_error_of_python(cls):
     messages = []
     for compiled in (True, False):
@@ -303,3 +331,75 @@ def test_job_of_verify_plays_in_python():
         SimulationJob(cells[0]).without_fast_paths().rows(0, 2)
 
     assert caught == []
+
+
+class ManyObstacles(Rotation):
+    def select_arm(self):
+        arms = set(range(4))
+        label = f"arm {self.arm}"
+        return min(arms) + len(label)
+
+    def update(self, arm, reward):
+        try:
+            self.arm = arm
+        finally:
+            self.stride = isinstance(reward, float)
+
+
+@slow
+def test_one_note_lists_each_obstacle_once_with_its_line():
+    _, first = inspect.getsourcelines(ManyObstacles)
+
+    (note,) = compare_with_python(lambda register: (environment("bernoulli", means=[0.5] * 9), register(ManyObstacles)))
+
+    assert re.findall(r"(set|f'arm|try)\b[^;]*? line (\d+)", note) == [
+        ("set", str(first + 2)),
+        ("f'arm", str(first + 3)),
+        ("try", str(first + 7)),
+    ]
+    assert note.count("is not compiled") == 3
+
+
+@slow
+def test_error_state_that_raises_leaves_the_class_in_python():
+    with np.errstate(divide="raise"):
+        (note,) = compare_with_python(lambda register: (COINS, register(Rotation)), horizon=20)
+
+    assert "np.seterr" in note
+
+
+@slow
+@pytest.mark.parametrize(("seconds", "n_notes"), [((1.0, 2.0), 0), ((1.05, 1.0), 0), ((3.0, 2.0), 1)])
+def test_cell_that_is_slower_when_compiled_plays_in_python(seconds, n_notes, monkeypatch):
+    timings = itertools.cycle(seconds)
+    monkeypatch.setattr(cell_player, "_time_rounds", lambda *given: next(timings))
+    monkeypatch.setattr(cell_player, "_MIN_TIMED_RUN", 900)
+
+    notes = compare_with_python(lambda register: (COINS, register(Rotation)))
+
+    assert ["takes 1.5 times as long" in note for note in notes] == [True] * n_notes
+
+
+class Miscompiled(Rotation):
+    def select_arm(self, t):
+        return min(abs(LATE - t), 3) % 4
+
+
+@pytest.fixture
+def fault_after_the_pilot(monkeypatch):
+    """Compile ``abs`` as a function that does nothing, and let every replay count as cheap."""
+    monkeypatch.setitem(OPERATIONS, abs, OPERATIONS[operator.pos])
+    monkeypatch.setattr(cell_player, "_REPLAY_SHARE", 1e9)
+
+
+@slow
+def test_replay_of_a_whole_replication_finds_a_fault_of_the_compiler(fault_after_the_pilot):
+    (note,) = compare_with_python(lambda register: (COINS, register(Miscompiled)))
+
+    assert "replication 0 differs" in note
+
+
+@slow
+def test_fault_that_other_batches_may_have_is_an_error(fault_after_the_pilot):
+    with pytest.raises(PlayError, match=r"replication 0 differs.*without compiled=True"):
+        play(lambda register: (COINS, register(Miscompiled)), True, replications=1100)

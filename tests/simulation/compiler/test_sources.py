@@ -31,7 +31,13 @@ def pick_last():
 def select_second(self):
     return 1
 
+def select_by_width(self):
+    return int(self.width)
+
 class Fixed:
+    def __init__(self):
+        self.width = ARM
+
     def select_arm(self):
         return pick()
 
@@ -70,6 +76,17 @@ def test_edited_global_helper_and_method_are_compiled_anew(module):
     played.append(find_played_arm())
 
     assert played == [0, 1, 2, 3, 1]
+
+
+@slow
+def test_global_that_the_constructor_reads_may_change_its_type(module):
+    module.Fixed.select_arm = module.select_by_width
+    played = [find_played_arm()]
+
+    module.ARM = 2.5
+    played.append(find_played_arm())
+
+    assert played == [0, 2]
 
 
 def test_file_that_changed_after_its_import_is_not_compiled(module, tmp_path):

@@ -19,14 +19,16 @@ from ....numerics.capture import ROUND, interpret_if
 from ....numerics.global_generators import GeneratorSwitch
 from ....numerics.kernels import kernel
 from ....protocol import Feedback, Problem
+from ...captured_round import has_built_in_kernels
 from ...plain.agent import PlainAgent
 from ...plain.calls import Method
 from ...plain.environment import PlainEnvironment
 from ...plain.learner import PlainLearners
 from ..class_compiler import ClassCompiler
-from ..kinds import FEEDBACK_FIELDS, NONE
+from ..kinds import FEEDBACK_FIELDS, NONE, Kind, get_family, list_members, strip_none
 from ..refusal import NotCompilable
 from .compiled_objects import LEARNER, CompiledObjects, Interruption
+from .handover import Handover
 from .lane_loop import Inputs, LaneLoop, split_result
 from .mail import CompiledMail, compile_routes
 
@@ -41,6 +43,8 @@ _with_idle_learners: WeakSet[ClassCompiler] = WeakSet()
 class CompiledAgent(PlainAgent):
     """Plays the compiled objects of a plain agent."""
 
+    _source: CompiledEnvironment | None = None  # of a handover
+
     def list_entries(self, compiler: ClassCompiler) -> Entries:
         """Choose the loops, and return the functions that compile their methods."""
         self._compiler = compiler
@@ -48,8 +52,20 @@ class CompiledAgent(PlainAgent):
         self._loops = _find_loops(self._class, {"act": self._select, "update": self._learn}, self._problem)
         return _list_entries(compiler, self._loops)
 
+    def take_over_from(self, environment: CompiledEnvironment) -> Handover | None:
+        """Let ``update`` take its values of the feedback from a compiled ``step``, if it can. Return the handover."""
+        handover = environment.offer_handover(self._learn.returned)
+        loop = handover and LaneLoop.of(self._class, self._learn, self._problem, handover)
+        if loop is None:
+            return None
+        self._loops["update"] = loop
+        self._source = environment
+        self._compiler.add_entries(_list_entries(self._compiler, self._loops))
+        return handover
+
     def move_objects(self, compiled: CompiledObjects) -> None:
         """Replace the objects by compiled objects."""
+        self._compiled = compiled
         self._table = compiled.add_objects(self._policies, self._switch)
         self._policies = compiled.make_stand_ins(
             self._class, self._table, [self._select.name, self._learn.name, *self._hooks]
@@ -67,7 +83,7 @@ class CompiledAgent(PlainAgent):
 
         self.context = context
         table = self._table if t is ROUND else self._table[self._lanes_to_ask(t, context)]
-        loop.launch(self._compiler, t, table, loop.gather(self._problem, t, context, self._arms), self._arms)
+        loop.launch(self._compiled, t, table, loop.gather(self._problem, t, context, self._arms), self._arms)
         return self._arms if t is ROUND else self._arms.copy()
 
     def update_some(self, t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
@@ -76,17 +92,31 @@ class CompiledAgent(PlainAgent):
             super().update_some(t, action, feedback, seen)
             return
         inputs = loop.gather(self._problem, t, self.context, action, feedback)
-        loop.launch(self._compiler, t, self._table[seen[: self._used]], inputs)
+        if self._source is not None:
+            inputs = inputs._replace(slots=self._source.slots)
+        loop.launch(self._compiled, t, self._table[seen[: self._used]], inputs)
 
 
 class CompiledEnvironment(PlainEnvironment):
-    """Plays the compiled objects of a plain environment."""
+    """Plays the compiled objects of a plain environment.
+
+    Attributes:
+        slots: The address of the slots of a `Handover`, if there is one.
+    """
+
+    slots: int | None = None
+    _passes_only_declared_fields = False  # whether no code takes any other part of a `Feedback` from Python
 
     def list_entries(self, compiler: ClassCompiler) -> Entries:
         """Choose the loops, and return the functions that compile their methods."""
         problem = self.problem
-        if problem.absent or problem.graph_at or any(map(callable, (problem.info or {}).values())):
+        if problem.absent or problem.graph_at:
             raise NotCompilable("a function in its Problem is not compiled: pass values in the context or the Feedback")
+        if varying := [name for name, value in (problem.info or {}).items() if callable(value)]:
+            raise NotCompilable(
+                f"info['{varying[0]}'] is a function or differs between replications, which is not compiled: pass the "
+                "value in the context or the Feedback"
+            )
 
         self._compiler = compiler
         self._class = type(self._objects[0])
@@ -95,8 +125,21 @@ class CompiledEnvironment(PlainEnvironment):
         self._loops = _find_loops(self._class, methods, problem)
         return _list_entries(compiler, self._loops)
 
+    def offer_handover(self, defaults: Mapping[str, Any]) -> Handover | None:
+        """Return the handover for an ``update`` with these roles and defaults; None if Python must pass the values."""
+        if "step" not in self._loops or not self._returns_declared_fields(allows_more=True):
+            return None
+        return Handover.of(self._loops["step"].compile(self._compiler).kind, defaults, self._list_shapes())
+
+    def bypass_python(self, handover: Handover | None) -> None:
+        """Pass no undeclared part of a `Feedback` to Python: the agent takes them from a handover, or takes none."""
+        self._passes_only_declared_fields = True
+        if handover is not None and handover.values:
+            self._loops["step"] = self._loops["step"]._replace(handover=handover)
+
     def move_objects(self, compiled: CompiledObjects) -> None:
         """Replace the objects by compiled objects."""
+        self._compiled = compiled
         self._table = compiled.add_objects(self._objects, self._switch)
         for instance in self._objects:
             info = getattr(getattr(instance, "problem", None), "info", None) or {}
@@ -105,14 +148,26 @@ class CompiledEnvironment(PlainEnvironment):
 
         self._objects = compiled.make_stand_ins(self._class, self._table, self._calls)
         self._switch = _NO_SWITCH
-        if "step" in self._loops and not self._returns_declared_fields():
+        if "step" not in self._loops:
+            return
+        if not self._returns_declared_fields(allows_more=self._passes_only_declared_fields):
             del self._loops["step"]
+        elif (handover := self._loops["step"].handover) is not None:
+            self.slots = compiled.heap.allocate(handover.feedback, len(self._table))
 
-    def _returns_declared_fields(self) -> bool:
+    def _returns_declared_fields(self, allows_more: bool) -> bool:
         """Return whether the result of ``step`` is, part by part, the first fields of a batch's `Feedback`."""
         shapes = self._list_shapes()
         parts = zip(FEEDBACK_FIELDS, split_result(self._loops["step"].compile(self._compiler), 2), strict=False)
-        axes = {name: part.ndim for name, part in parts if part.kind != NONE}
+        kinds = {name: part.kind for name, part in parts if part.kind != NONE and (name in shapes or not allows_more)}
+        if any(
+            get_family(member) not in ("number", "ndarray")
+            for kind in kinds.values()
+            for member in list_members(strip_none(kind))
+        ):
+            return False
+
+        axes = {name: _count_axes(kind) for name, kind in kinds.items()}
         axes.setdefault("regret", len(shapes["regret"]))
         has_same_axes = axes == {name: len(shape) for name, shape in shapes.items()}
         return has_same_axes and tuple(shapes) == FEEDBACK_FIELDS[: len(shapes)] and self._own_graphs is None
@@ -127,7 +182,7 @@ class CompiledEnvironment(PlainEnvironment):
         return partial(self._launch_step) if self.is_capturable() and has_plain_rounds else None
 
     def _launch_step(self, t: int, action: IntArray, reward: FloatArray, regret: FloatArray) -> None:
-        self._loops["step"].launch(self._compiler, t, self._table, Inputs(action), reward, regret)
+        self._loops["step"].launch(self._compiled, t, self._table, Inputs(action), reward, regret)
 
     def observe(self, t: int) -> FloatArray | None:
         """Return the contexts of a round."""
@@ -137,16 +192,16 @@ class CompiledEnvironment(PlainEnvironment):
         self._outcomes.clear()
         problem = self.problem
         if problem.context is None:
-            loop.launch(self._compiler, t, self._table, Inputs())
+            loop.launch(self._compiled, t, self._table, Inputs())
             return None
 
         shape = (problem.context.n_features, problem.n_arms)[: 1 + problem.context.per_arm]
         if problem.context_per_learner:
             contexts = np.empty((*shape, problem.n_learners or 1, len(self._table)))
-            loop.launch(self._compiler, t, self._table, Inputs(), np.moveaxis(contexts, -2, 0))
+            loop.launch(self._compiled, t, self._table, Inputs(), np.moveaxis(contexts, -2, 0))
         else:
             contexts = np.empty((*shape, len(self._table)))
-            loop.launch(self._compiler, t, self._table, Inputs(), contexts)
+            loop.launch(self._compiled, t, self._table, Inputs(), contexts)
         return contexts
 
     def step(self, t: int, action: IntArray) -> Feedback:
@@ -159,7 +214,7 @@ class CompiledEnvironment(PlainEnvironment):
         feedback = [np.zeros((*shape, len(self._table))) for shape in self._list_shapes().values()]
         if self.regret_unknown:
             feedback[1][(action >= 0) | (action.ndim > 1)] = np.nan
-        loop.launch(self._compiler, t, self._table, Inputs(action, reward), *feedback)
+        loop.launch(self._compiled, t, self._table, Inputs(action, reward, slots=self.slots), *feedback)
         return Feedback(*feedback)
 
     def _draw_outcomes(self, t: int) -> FloatArray:
@@ -167,7 +222,7 @@ class CompiledEnvironment(PlainEnvironment):
             return super()._draw_outcomes(t)
 
         outcomes = np.empty((2, self.problem.n_arms, len(self._table)))
-        loop.launch(self._compiler, t, self._table, Inputs(), *outcomes)
+        loop.launch(self._compiled, t, self._table, Inputs(), *outcomes)
         return outcomes
 
 
@@ -191,6 +246,7 @@ class CompiledPopulation(PlainLearners):
 
     def move_objects(self, compiled: CompiledObjects) -> None:
         """Replace the objects by compiled objects."""
+        self._compiled = compiled
         learners = self._table = compiled.add_objects(list(self._learners.values()), _NO_SWITCH, self._n_learners)
         names = ["act", "update", *self._hooks, *["send"] * self._sends]
         self._learners = dict(zip(self._learners, compiled.make_stand_ins(self._class, learners, names), strict=True))
@@ -217,7 +273,7 @@ class CompiledPopulation(PlainLearners):
 
         self._begin_round(t, context)
         inputs = loop.gather(self._problem, t, context, self._action)
-        loop.launch(self._compiler, t, self._select_players(t), inputs, self._action, by_learner=True)
+        loop.launch(self._compiled, t, self._select_players(t), inputs, self._action, by_learner=True)
         if t is ROUND:
             interpret_if(partial(_has_idle_learner, self._action), self._restart_in_python_loop)
         return self._action
@@ -234,7 +290,7 @@ class CompiledPopulation(PlainLearners):
             return
 
         inputs = loop.gather(self._problem, t, self._context, action, feedback)
-        loop.launch(self._compiler, t, self._select_players(t), inputs, by_learner=True)
+        loop.launch(self._compiled, t, self._select_players(t), inputs, by_learner=True)
         if self._sends:
             self._exchange_messages(t)
 
@@ -249,6 +305,16 @@ class CompiledPopulation(PlainLearners):
             super()._exchange_messages(t)
         for mail in self._mails:
             mail.exchange(t)
+
+
+def connect_adapters(environment: object, agent: object) -> None:
+    """Let the values of a compiled ``step`` bypass Python, if the agent allows that and no layer stands between."""
+    if not isinstance(environment, CompiledEnvironment):
+        return
+    if has_built_in_kernels(agent):  # these learn from the declared fields alone
+        environment.bypass_python(None)
+    elif isinstance(agent, CompiledAgent) and (handover := agent.take_over_from(environment)) is not None:
+        environment.bypass_python(handover)
 
 
 def list_objects(adapter: Adapter) -> list[object]:
@@ -272,6 +338,10 @@ def convert_adapter(adapter: Any) -> CompiledAgent | CompiledEnvironment | Compi
 @kernel
 def _has_idle_learner(action: IntArray) -> bool:
     return bool(action.min() < 0)
+
+
+def _count_axes(kind: Kind) -> int:
+    return int(getattr(list_members(strip_none(kind))[-1], "ndim", 0))
 
 
 def _find_loops(cls: type, methods: Mapping[str, Method], problem: Problem) -> dict[str, LaneLoop]:

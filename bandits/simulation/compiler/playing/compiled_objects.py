@@ -16,17 +16,34 @@ from ....numerics.global_generators import GeneratorSwitch
 from ....numerics.kernels import kernel
 from ....protocol import Feedback
 from ..class_compiler import NUMPY_GENERATOR, PYTHON_GENERATOR, ClassCompiler, Scope
-from ..heap import Heap, make_reader
-from ..kinds import BOOL, FEEDBACK, OBJECT, Kind, list_parts
+from ..comparison import Comparison
+from ..heap import Heap
+from ..kinds import FEEDBACK, OBJECT, Kind
 from ..memory import load, store
 from ..records import SIMPLE_KINDS
 from ..refusal import NotCompilable, locate_refusals
 from ..rules.samplers import take_spare
 from ..subset import listed
-from ..terms import NOTHING, ZERO, Term, as_term, call, in_order, make_intrinsic, make_placeholder, split, tag, untag
+from ..terms import (
+    NOTHING,
+    ZERO,
+    Term,
+    as_term,
+    call,
+    in_order,
+    make_intrinsic,
+    make_placeholder,
+    mark_new,
+    split,
+    tag,
+    untag,
+)
+from ..transfer import make_reader
 
 # A table of objects has a row for each object, with these columns: two addresses, and the object's position.
 SCOPE, RECORD, LEARNER, LANE = range(4)
+
+_OUTSIDE_CHANGE = "a value that other code changes during a run is not compiled: share it in an array"
 
 
 class Interruption(BaseException):
@@ -47,6 +64,7 @@ class Callee(NamedTuple):
         """Return the engine's call of the method, from the addresses of a scope and of an object's record."""
         scope = tag(scope, OBJECT, compiler.scope_kind.detail)
         owner = tag(record, OBJECT, compiler.records.find_object_kind(self.cls).detail)
+        arguments = tuple(map(mark_new, arguments))  # the engine passes copies, which the compiler may widen
         n_positional = len(arguments) - len(self.keywords)
         named = dict(zip(self.keywords, arguments[n_positional:], strict=True))
         with locate_refusals(getattr(self.cls, self.name, None)):
@@ -66,13 +84,15 @@ class CompiledObjects:
 
     Args:
         compiler: The class's compiler, with the methods that are known to be needed.
+        earlier_objects: Objects of an earlier batch. All that these and the globals refer to is lasting: see `heap`.
     """
 
-    def __init__(self, compiler: ClassCompiler) -> None:
+    def __init__(self, compiler: ClassCompiler, earlier_objects: Iterable[object] = ()) -> None:
         self.compiler = compiler
-        self.heap = Heap(compiler.records)
+        self.heap = Heap(
+            compiler.records, compiler.records.list_reachable([*earlier_objects, *compiler.shared.values()])
+        )
         self._records: list[int] = []
-        self._scope: tuple[int, Scope] | None = None
         self._frames: dict[Hashable, _Frame] = {}
 
     def add_objects(self, objects: Sequence[object], switch: GeneratorSwitch, n_learners: int = 1) -> IntArray:
@@ -85,7 +105,6 @@ class CompiledObjects:
         with locate_refusals(type(objects[0]).__init__):
             table = np.column_stack([self.heap.add_objects(scopes), self.heap.move_objects(objects), learners, lanes])
         self._records += table[:, RECORD].tolist()
-        self._scope = int(table[0, SCOPE]), scopes[0]
         return table
 
     def _make_scopes(self, count: int, switch: GeneratorSwitch) -> list[Scope]:
@@ -104,6 +123,7 @@ class CompiledObjects:
 
     def _call_one(self, scope: int, record: int, callee: Callee, arguments: Sequence[object]) -> object:
         try:
+            self.check_lasting_values()
             key = (callee, *map(self._sketch, arguments))
             if (frame := self._frames.get(key)) is None:
                 frame = self._frames[key] = self._make_frame(callee, arguments)
@@ -130,7 +150,7 @@ class CompiledObjects:
         compiler = self.compiler
         kinds = tuple(compiler.records.find_kind([argument]) for argument in arguments)
         if compiler.add_entries({(callee, kinds): partial(callee.compile, compiler, *kinds)}):
-            raise Interruption  # the records of this batch lack a field
+            raise Interruption  # the records or kernels of this batch are outdated
 
         result_kind = callee.compile(compiler, *kinds).kind
         addresses = tuple(self.heap.allocate(kind, 1) for kind in (*kinds, result_kind))
@@ -138,16 +158,23 @@ class CompiledObjects:
         enter = compiler.build_once(_build_single_call, callee, kinds)
         return _Frame(enter, addresses, writers, make_reader(addresses[-1], result_kind))
 
-    def check_shared_state(self) -> None:
-        """Refuse a play in which compiled code and Python have worked on two copies of a list, dict or object."""
-        if self._scope is not None and (name := self.heap.find_difference(*self._scope)):
-            raise NotCompilable(f"changing the global {name.split()[0]} is not compiled: keep it in self")
+    def check_lasting_values(self) -> None:
+        """Refuse to go on if Python's code has changed a global, or another lasting value, of which there is a copy.
+
+        Such a value may change back, so the check is due whenever Python's code has run.
+        """
+        if self.heap.has_outside_change(only_lasting=True) or not self.compiler.has_same_data():
+            raise Interruption(self.compiler) from NotCompilable(_OUTSIDE_CHANGE)
+
+    def check_originals(self) -> None:
+        """Refuse a finished play in which Python's code has changed any value or function that was copied."""
         if self.heap.has_outside_change() or not self.compiler.is_current():
-            raise NotCompilable("a value that other code changes during a run is not compiled: share it in an array")
+            raise NotCompilable(_OUTSIDE_CHANGE)
 
     def find_difference(self, objects: Sequence[object]) -> str | None:
         """Return the name of an attribute in which the compiled objects differ from objects that Python has played."""
-        return next(filter(None, map(self.heap.find_difference, self._records, objects)), None)
+        comparison = Comparison(self.compiler.records)
+        return next(filter(None, map(comparison.find_difference, self._records, objects)), None)
 
 
 class _Frame(NamedTuple):
@@ -184,7 +211,7 @@ def _build_single_call(compiler: ClassCompiler, callee: Callee, kinds: tuple[Kin
     def call_method(scope: Term, record: Term, addresses: Term) -> Term:
         *sources, target = split(addresses)
         result = callee.call(compiler, scope, record, *map(partial(call, load), sources, kinds))
-        return in_order(call(store, target, result.kind, result), compiler.leave())
+        return in_order(call(store, target, result.kind, result), compiler.operations.leave())
 
     def call_one_object(scope: int, record: int, addresses: tuple[int, ...]) -> None:
         call_method((scope, record, addresses))
@@ -199,14 +226,8 @@ def _copy_global_generators() -> dict[str, object]:
     return {NUMPY_GENERATOR: np.random.RandomState(get_bit_generator()), PYTHON_GENERATOR: in_python}
 
 
-@listed(Feedback)
+@listed(Feedback, keeps_unions=True)
 def _build_feedback(
     reward: Term, regret: Term, observations: Term = NOTHING, costs: Term = NOTHING, *, extras: Term = NOTHING
 ) -> Term:
-    if _has_single_bool(as_term((observations, costs, extras)).kind):
-        raise NotCompilable("a bool in a Feedback may be Python's or NumPy's, so it is not compiled: use int(flag)")
     return tag(as_term((reward, regret, observations, costs, extras)), FEEDBACK)
-
-
-def _has_single_bool(kind: Kind) -> bool:
-    return kind == BOOL or any(map(_has_single_bool, list_parts(kind)))

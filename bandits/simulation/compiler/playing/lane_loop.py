@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
 from typing import Any, NamedTuple
 
 import numpy as np
 from numba import types
-from numba.typed import Dict
 
 from ....numerics.arrays import FloatArray, IntArray
 from ....numerics.capture import launch
@@ -17,15 +18,32 @@ from ....protocol import Feedback, Problem
 from ...lanes import list_extras
 from ...plain.calls import Method
 from ...plain.offers import CONTEXT_ROLES, is_returned
+from ..cases import by_cases
 from ..class_compiler import ClassCompiler
-from ..kinds import FEEDBACK, FLOAT, INT, NONE, Kind, describe, make_array_kind
+from ..kinds import DICT, FEEDBACK, FLOAT, INT, NONE, UNKNOWN, Kind, describe, make_array_kind, make_dict_kind
 from ..memory import get_shape
+from ..origins import PYTHON, Origin
 from ..refusal import NotCompilable, locate_refusals
-from ..rules.arrays import as_numeric, assign, copy_in_c_order, transpose
+from ..rules import dict_kernels
+from ..rules.arrays import as_numeric, assign, convert_mixed_numbers, copy_in_c_order, has_mixed_numbers, transpose
 from ..rules.indexing import wrap_index
 from ..subset import apply, unwrap
-from ..terms import NOTHING, Term, call, convert, in_order, make_intrinsic, require_equal, split, untag
-from .compiled_objects import LANE, LEARNER, RECORD, SCOPE, Callee
+from ..terms import (
+    NOTHING,
+    ZERO,
+    Term,
+    call,
+    convert,
+    in_order,
+    make_intrinsic,
+    make_placeholder,
+    require_equal,
+    split,
+    tag,
+    untag,
+)
+from .compiled_objects import LANE, LEARNER, RECORD, SCOPE, Callee, CompiledObjects
+from .handover import Handover
 
 
 class Inputs(NamedTuple):
@@ -36,6 +54,8 @@ class Inputs(NamedTuple):
     context: Any = None
     absent: Any = None
     revealed: Any = None  # count, arms and values
+    costs: Any = None
+    slots: Any = None  # the address of the slots of a `Handover`
 
 
 class LaneLoop(NamedTuple):
@@ -46,38 +66,57 @@ class LaneLoop(NamedTuple):
         roles: The role of each argument.
         context_axes: The number of axes of one object's context.
         unfilled: The roles, such as costs, that the environment does not return, and whose default is None.
+        has_costs: Whether the method takes the costs of a problem with budgets.
+        handover: The values that ``step`` leaves for ``update``, if the method is one of these two.
     """
 
     callee: Callee
     roles: tuple[str, ...]
     context_axes: int
     unfilled: tuple[str, ...]
+    has_costs: bool = False
+    handover: Handover | None = None
 
     @staticmethod
-    def of(cls: type, method: Method, problem: Problem) -> LaneLoop | None:
+    def of(cls: type, method: Method, problem: Problem, handover: Handover | None = None) -> LaneLoop | None:
         """Return the loop of a method; None if the method takes a value that only Python's adapter can cut."""
         roles = (*method.call.positional, *method.call.keywords.values())
         context = problem.context
         context_axes = 0 if context is None or context.sparse else 1 + context.per_arm
+        has_costs = "costs" in method.returned and problem.budgets is not None and problem.n_learners is None
+        handed = () if handover is None else handover.list_roles()
         optional = [role for role in ("costs", "observations") if method.returned.get(role, role) is None]
-        unfilled = tuple(role for role in optional if not is_returned(role, problem))
-        loop = LaneLoop(Callee(cls, method.name, tuple(method.call.keywords)), roles, context_axes, unfilled)
+        unfilled = tuple(role for role in optional if not is_returned(role, problem) and role not in handed)
+        callee = Callee(cls, method.name, tuple(method.call.keywords))
+        loop = LaneLoop(callee, roles, context_axes, unfilled, has_costs, handover)
 
         plays_one_arm = problem.box is None and problem.n_places is None
-        has_known_roles = len(unfilled) == len(method.returned) and loop._list_kinds().keys() >= set(roles)
-        return loop if plays_one_arm and has_known_roles else None
+        fills_returned = method.returned.keys() <= {*unfilled, *handed, *["costs"] * has_costs}
+        return loop if plays_one_arm and fills_returned and loop._list_kinds().keys() >= set(roles) else None
 
     def _list_kinds(self) -> dict[str, Kind]:
-        kinds = {"t": INT, "arm": INT, "reward": FLOAT, "observations": types.DictType(INT, FLOAT)}
+        kinds = {"t": INT, "arm": INT, "reward": FLOAT, "observations": make_dict_kind(INT, FLOAT)}
         kinds |= {"arms": make_array_kind(INT, 1), "available": types.List(INT), "absent": types.List(INT)}
         if self.context_axes:
             kinds |= dict.fromkeys(CONTEXT_ROLES, make_array_kind(FLOAT, self.context_axes))
             kinds["chosen_features"] = make_array_kind(FLOAT, 1)
+        if self.has_costs:
+            kinds["costs"] = make_array_kind(FLOAT, 1)
+        if self.handover is not None:
+            kinds |= {role: value.kind for role, value in self.handover.take(ZERO, ZERO).items()}
         return kinds | dict.fromkeys(self.unfilled, NONE)
 
     def compile(self, compiler: ClassCompiler) -> Term:
         """Compile the method, and return a term with the kind of its result."""
-        return self.callee.compile(compiler, *map(self._list_kinds().get, self.roles))
+        arguments = {role: make_placeholder(kind) for role, kind in self._list_kinds().items()}
+        return self.call(compiler, ZERO, ZERO, arguments)
+
+    def call(self, compiler: ClassCompiler, scope: Term, record: Term, arguments: dict[str, Term]) -> Term:
+        """Return the call of the method with the arguments that it takes. The round is a number of Python."""
+        arguments = arguments | {
+            "t": replace(in_order(arguments["t"]), origin=Origin(compiler.flows, frozenset([PYTHON])))
+        }
+        return self.callee.call(compiler, scope, record, *(arguments[role] for role in self.roles))
 
     def gather(
         self, problem: Problem, t: int, context: Any, action: IntArray, feedback: Feedback | None = None
@@ -92,39 +131,50 @@ class LaneLoop(NamedTuple):
         if feedback is None:
             return Inputs(context=context, absent=absent)
 
-        for role in self.unfilled:
-            if role in list_extras(feedback, problem):
-                raise NotCompilable(
-                    f"{role} that come only in some rounds are not compiled: return them in every round"
-                )
+        extras = list_extras(feedback, problem) if self.unfilled or self.has_costs else {}
+        costs = extras.get("costs") if self.has_costs else None
+        irregular = [role for role in self.unfilled if role in extras] + ["costs"] * (self.has_costs and costs is None)
+        if irregular:
+            raise NotCompilable(
+                f"{irregular[0]} that come only in some rounds are not compiled: return them in every round"
+            )
+        if costs is not None and (getattr(costs, "dtype", None), costs.shape[1:]) != (np.float64, action.shape):
+            raise NotCompilable("these costs are not compiled: return float64, with a row for each resource")
 
         has_graph = "observations" in self.roles and problem.has_side_observations
         revealed = feedback.revealed(problem, action)[:3] if has_graph else None
-        return Inputs(action, feedback.reward, context, absent, revealed)
+        return Inputs(action, feedback.reward, context, absent, revealed, costs)
 
     def launch(
-        self, compiler: ClassCompiler, t: int, table: IntArray, inputs: Inputs, *outputs: Any, by_learner: bool = False
+        self,
+        compiled: CompiledObjects,
+        t: int,
+        table: IntArray,
+        inputs: Inputs,
+        *outputs: Any,
+        by_learner: bool = False,
     ) -> None:
         """Call the method of the objects in a table, except for those whose single arm is -1.
 
         Args:
-            compiler: The compiler of the objects.
+            compiled: The objects of the batch.
             t: The round.
             table: The objects: see `CompiledObjects.add_objects`.
             inputs: The arrays of the round.
             outputs: An array for each part of the method's result.
             by_learner: Whether the objects are learners, whose outputs are (N, B).
         """
-        launch(compiler.build_once(_build_kernel, self, by_learner), t, table, tuple(inputs), outputs)
+        compiled.check_lasting_values()
+        launch(compiled.compiler.build_once(_build_kernel, self, by_learner), t, table, tuple(inputs), outputs)
 
 
 def split_result(result: Term, n_outputs: int) -> list[Term]:
     """Return the parts of a method's result: one value, a pair, or the fields of a `Feedback`."""
     result = unwrap(result)
     if result.family == FEEDBACK:
-        return [unwrap(part) for part in split(untag(result))]
+        return split(untag(result))
     if result.family == "tuple" and n_outputs > 1:
-        return [unwrap(part) for part in split(result)]
+        return split(result)
     return [result]
 
 
@@ -139,12 +189,14 @@ def _build_kernel(compiler: ClassCompiler, loop: LaneLoop, by_learner: bool) -> 
     @locate_refusals(getattr(loop.callee.cls, loop.callee.name))
     def call_method(scope: Term, record: Term, learner: Term, lane: Term, t: Term, inputs: Term, outputs: Term) -> Term:
         position = _Position(learner, lane)
-        arguments = position.cut_arguments(loop, t, Inputs(*split(inputs)))
-        result = loop.callee.call(compiler, scope, record, *arguments)
+        arrays = Inputs(*split(inputs))
+        result = loop.call(compiler, scope, record, position.cut_arguments(loop, t, arrays))
         targets = split(outputs)
         parts = zip(targets, split_result(result, len(targets)), strict=False)
         writes = [position.put(target, part, target.ndim - 1 - by_learner) for target, part in parts]
-        return in_order(result, *writes, compiler.leave())
+        if loop.handover is not None and targets:  # ``update`` has no outputs
+            writes.append(loop.handover.leave(arrays.slots, lane, result))
+        return in_order(result, *writes, compiler.operations.leave())
 
     def call_all_objects(t: int, table: IntArray, inputs: tuple[Any, ...], outputs: tuple[Any, ...]) -> None:
         for i in range(len(table)):
@@ -161,7 +213,8 @@ class _Position(NamedTuple):
     learner: Term
     lane: Term
 
-    def _index(self, array: Term, own_axes: int) -> tuple[Term, ...]:
+    def locate(self, array: Term, own_axes: int) -> tuple[Term, ...]:
+        """Return the index of the object's part of an array."""
         lengths = split(get_shape(array))[own_axes:]
         indices = [
             call(wrap_index, index, length) for index, length in zip(self[-len(lengths) :], lengths, strict=True)
@@ -170,22 +223,14 @@ class _Position(NamedTuple):
 
     def take(self, array: Term, own_axes: int) -> Term:
         """Return a view of the object's part of an array."""
-        return call(operator.getitem, array, self._index(array, own_axes))
+        return call(operator.getitem, array, self.locate(array, own_axes))
 
     def put(self, array: Term, value: Term, own_axes: int) -> Term:
         """Write the object's part of an array."""
-        value = as_numeric(value)
-        if value.ndim != own_axes or (array.dtype == INT and value.dtype == FLOAT):
-            expected = describe(self.take(array, own_axes).kind)
-            raise NotCompilable(f"a result that may be {describe(value.kind)} is not compiled: return {expected}")
-        if not own_axes:
-            return call(operator.setitem, array, self._index(array, 0), convert(value, array.dtype))
+        return by_cases(partial(_put_case, own_axes), unwrap(value), array, *self)
 
-        target = self.take(array, own_axes)
-        return in_order(require_equal(get_shape(target), get_shape(value), "another shape"), assign(target, value))
-
-    def cut_arguments(self, loop: LaneLoop, t: Term, inputs: Inputs) -> list[Term]:
-        """Return the arguments of a method. No code is written for the terms that the method does not take."""
+    def cut_arguments(self, loop: LaneLoop, t: Term, inputs: Inputs) -> dict[str, Term]:
+        """Return the arguments of a method by role. No code is written for those that the method does not take."""
         values = {"t": t} | dict.fromkeys(loop.unfilled, NOTHING)
         if "arms" in loop.roles:
             values["arms"] = copy_in_c_order(self.take(inputs.action, 1))
@@ -206,8 +251,30 @@ class _Position(NamedTuple):
             values["absent"] = call(_list_arms, self.take(inputs.absent, 1), True)
             values["available"] = call(_list_arms, self.take(inputs.absent, 1), False)
         if inputs.revealed.kind != NONE:
-            values["observations"] = call(_collect_observations, *map(self.take, split(inputs.revealed), (0, 1, 1)))
-        return [values[role] for role in loop.roles]
+            values["observations"] = tag(
+                call(_collect_observations, *map(self.take, split(inputs.revealed), (0, 1, 1))), DICT
+            )
+        if inputs.costs.kind != NONE:
+            values["costs"] = copy_in_c_order(self.take(inputs.costs, 1))
+        if loop.handover is not None:
+            values |= loop.handover.take(inputs.slots, self.lane)
+        return values
+
+
+def _put_case(own_axes: int, value: Term, array: Term, learner: Term, lane: Term) -> Term:
+    position = _Position(learner, lane)
+    if value.kind == UNKNOWN:  # the method has stopped
+        return NOTHING
+    if has_mixed_numbers(value):
+        return position.put(array, convert_mixed_numbers(value), own_axes)
+
+    value = as_numeric(value)
+    target = position.take(array, own_axes)
+    if value.ndim != own_axes or (array.dtype == INT and value.dtype == FLOAT):
+        raise NotCompilable(f"a result that is {describe(value.kind)} is not compiled: return {describe(target.kind)}")
+    if not own_axes:
+        return call(operator.setitem, array, position.locate(array, 0), convert(value, array.dtype))
+    return in_order(require_equal(get_shape(target), get_shape(value), "another shape"), assign(target, value))
 
 
 @kernel
@@ -217,7 +284,7 @@ def _list_arms(is_absent: Any, wanted: bool) -> list[int]:
 
 @kernel
 def _collect_observations(count: int, arms: IntArray, values: FloatArray) -> Any:
-    observations = Dict.empty(INT, FLOAT, n_keys=count)
+    observations = dict_kernels.make_dict(INT, FLOAT)
     for i in range(count):
-        observations[arms[i]] = values[i]
+        dict_kernels.put_value(observations, arms[i], values[i])
     return observations

@@ -15,11 +15,14 @@ from ....numerics.capture import interpret_if
 from ....numerics.kernels import kernel
 from ...plain.learner import LocalView
 from ...plain.mail import Mail
+from ..cases import by_cases
 from ..class_compiler import ClassCompiler
-from ..kinds import ARM, BOOL, INT, NONE, UNKNOWN, Kind, describe, join, strip_none
+from ..kinds import ARM, BOOL, DICT, INT, NONE, UNION, UNKNOWN, Kind, describe, get_family, join, list_parts, strip_none
 from ..memory import load, measure, store
 from ..refusal import NotCompilable, locate_refusals
 from ..rules.arrays import copy_in_c_order, count_items
+from ..rules.dict_kernels import SIZE, Table, find_key
+from ..rules.iteration import erase_keys
 from ..subset import listed
 from ..terms import (
     Term,
@@ -120,12 +123,16 @@ def _build_kernels(compiler: ClassCompiler, route: Route) -> tuple[Callable[...,
     @make_intrinsic
     def send(scope: Term, record: Term, t: Term) -> Term:
         outgoing = Callee(route.sender, "send").call(compiler, scope, record, t)
-        return in_order(outgoing, compiler.leave(), convert(outgoing, join([outgoing.kind, types.Optional(UNKNOWN)])))
+        return in_order(
+            outgoing, compiler.operations.leave(), convert(outgoing, join([outgoing.kind, types.Optional(UNKNOWN)]))
+        )
 
     @make_intrinsic
     def address(outgoing: Term, *neighbours: Term) -> Term:
         outgoing = convert(outgoing, strip_none(outgoing.kind))
-        return call(_address_by_dict if outgoing.family == "dict" else _address_to_all, outgoing, *neighbours)
+        if outgoing.family == DICT:
+            return call(_address_by_dict, erase_keys(outgoing), *neighbours)
+        return call(_address_to_all, outgoing, *neighbours)
 
     @make_intrinsic
     def enqueue(slot: Term, row: Term, lane: Term, message: Term, arm_bits: Term) -> Term:
@@ -136,7 +143,7 @@ def _build_kernels(compiler: ClassCompiler, route: Route) -> tuple[Callable[...,
 
     @make_intrinsic
     def receive(*arguments: Term) -> Term:
-        return in_order(Callee(route.receiver, "receive").call(compiler, *arguments), compiler.leave())
+        return in_order(Callee(route.receiver, "receive").call(compiler, *arguments), compiler.operations.leave())
 
     def send_all(
         t: int, arm_bits: int, senders: IntArray, links: IntArray, starts: IntArray, queues: IntArray, sizes: IntArray,
@@ -170,31 +177,41 @@ def _make_queue_kind(route: Route) -> Kind:
 
 def _find_message_kind(outgoing: Kind) -> Kind:
     outgoing = UNKNOWN if outgoing == NONE else strip_none(outgoing)
-    return outgoing.value_type if isinstance(outgoing, types.DictType) else outgoing
+    if get_family(outgoing) != DICT:
+        return outgoing
+    if list_parts(outgoing)[0] not in (INT, UNKNOWN):
+        raise NotCompilable("this dict from send is not compiled: use the numbers of learners as its keys")
+    return list_parts(outgoing)[1]
 
 
 def _contains(message: Kind, wanted: Kind) -> bool:
-    return message == wanted or (isinstance(message, types.BaseTuple) and any(_contains(x, wanted) for x in message))
+    if get_family(message) in ("tuple", UNION):
+        return any(_contains(part, wanted) for part in list_parts(message))
+    return bool(message == wanted)
 
 
 def _copy_message(message: Term, keeps_arms: bool) -> Term:
     message = convert(message, strip_none(message.kind))
+    if message.family == UNION:
+        return by_cases(lambda case: _copy_message(case, keeps_arms), message)
     if message.family == "tuple":
         return as_term(tuple(_copy_message(part, keeps_arms) for part in split(message)))
     if message.family == "ndarray":
         return copy_in_c_order(message)
     if message.kind == ARM:
         return message if keeps_arms else untag(message)
-    if message.family != "number":
+    if message.family != "number" and message.kind != UNKNOWN:
         raise NotCompilable(f"a {describe(message.kind)} from send is not compiled: send numbers, arrays or tuples")
     return message
 
 
 def _count_bits(message: Term, arm_bits: Term) -> Term:
     message = convert(message, strip_none(message.kind))
+    if message.family == UNION:
+        return by_cases(_count_bits, message, arm_bits)
     if message.family == "tuple":
         return reduce(partial(call, operator.add), [_count_bits(part, arm_bits) for part in split(message)], as_term(0))
-    if message.kind == ARM:
+    if message.kind in (ARM, UNKNOWN):
         return arm_bits
     width = 1 if message.dtype == BOOL else message.dtype.bitwidth
     return call(operator.mul, width, count_items(message) if message.ndim else 1)
@@ -223,10 +240,10 @@ def _address_to_all(message: object, links: IntArray, start: int, end: int) -> l
 
 
 @kernel
-def _address_by_dict(messages: dict[int, object], links: IntArray, start: int, end: int) -> list[tuple[int, object]]:
-    addressed = [
-        (row, messages[links[row, _RECEIVER]]) for row in range(start, end) if links[row, _RECEIVER] in messages
-    ]
-    if len(addressed) < len(messages):
+def _address_by_dict(messages: Table[int, object], links: IntArray, start: int, end: int) -> list[tuple[int, object]]:
+    receivers, values, index = messages
+    positions = [(row, find_key(receivers, index, links[row, _RECEIVER])) for row in range(start, end)]
+    addressed = [(row, values[position]) for row, position in positions if position >= 0]
+    if len(addressed) < index[SIZE]:
         raise ValueError("a message to a learner that is no neighbour")
     return addressed

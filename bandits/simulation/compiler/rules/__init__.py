@@ -1,3 +1,13 @@
 """The rules of the listed subset. Importing this package fills the table in `subset`."""
 
-from . import arrays, containers, draws, indexing, linear_algebra, numbers, ufuncs  # noqa: F401 - they register
+from . import (  # noqa: F401 - they register
+    arrays,
+    containers,
+    dicts,
+    draws,
+    indexing,
+    iterables,
+    linear_algebra,
+    numbers,
+    ufuncs,
+)

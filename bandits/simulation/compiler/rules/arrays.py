@@ -11,13 +11,32 @@ import numpy as np
 from numba import types
 
 from ....numerics.kernels import kernel
-from ..kinds import BOOL, FLOAT, INT, MAX_AXES, MAX_WHOLE, NONE, NUMBERS, ROW, Kind, describe, make_array_kind
-from ..memory import arrange, get_shape, make_view, pad_axes, trim_axes
+from ..cases import branch
+from ..kinds import (
+    BOOL,
+    DEQUE,
+    FLOAT,
+    INT,
+    MAX_AXES,
+    MAX_WHOLE,
+    NO_AXES,
+    NONE,
+    NUMBERS,
+    ROW,
+    UNION,
+    Kind,
+    describe,
+    get_family,
+    is_number,
+    join,
+    list_members,
+    make_array_kind,
+)
+from ..memory import arrange, check_writeable, get_shape, make_view, pad_axes, trim_axes
 from ..refusal import NotCompilable
 from ..subset import apply, listed, unwrap
 from ..terms import (
     NOTHING,
-    ZERO,
     Term,
     as_term,
     call,
@@ -28,11 +47,17 @@ from ..terms import (
     require,
     require_equal,
     split,
+    untag,
 )
+from ..unions import has_kind, read_number
 from . import strided
 from .strided import Array, Shape
 
-SEQUENCES = ("list", "tuple", "range", ROW)
+SEQUENCES = ("list", "tuple", "range", ROW, DEQUE)
+
+
+class MixedNumbers(NotCompilable):
+    """A list of numbers of several types stands for an array, whose type is then known only when the code runs."""
 
 
 def as_numeric(x: Term, may_be_empty: bool = False) -> Term:
@@ -41,10 +66,17 @@ def as_numeric(x: Term, may_be_empty: bool = False) -> Term:
     Args:
         x: The operand of a function of NumPy.
         may_be_empty: Whether the result does not depend on NumPy's reading of an empty list as floats.
+
+    Raises:
+        MixedNumbers: The caller must apply its operation to each case of `convert_mixed_numbers`.
     """
     x = unwrap(x)
     if x.family in ("number", "ndarray"):
         return x
+    if x.family == NO_AXES and x.kind.content.dtype in NUMBERS:
+        return arrange(untag(x), [])
+    if x.family == "tuple" and len(x.kind) and set(x.kind) <= set(NUMBERS):
+        x = as_term(tuple(promote_items(*split(x))))
 
     items = apply(list, x) if x.family in SEQUENCES and x.family != "list" else x
     if items.family == "list" and items.dtype in NUMBERS:
@@ -54,7 +86,27 @@ def as_numeric(x: Term, may_be_empty: bool = False) -> Term:
         return in_order(require(call(len, items), "an array from an empty list (give it a dtype)"), array)
     if items.family == "list" and isinstance(items.dtype, types.Array):
         return call(_stack, items, make_array_kind(items.dtype.dtype, items.dtype.ndim + 1).dtype)
-    raise NotCompilable(f"{describe(x.kind)} in place of an array is not compiled: pass an array, or a list of numbers")
+
+    refusal = MixedNumbers if has_mixed_numbers(x) else NotCompilable
+    raise refusal(f"{describe(x.kind)} in place of an array is not compiled: pass an array, or a list of numbers")
+
+
+def has_mixed_numbers(x: Term) -> bool:
+    """Return whether an operand is a sequence of numbers of several types."""
+    x = unwrap(x)
+    if x.family not in SEQUENCES or (x.family == "tuple" and not all(map(is_number, x.kind))):
+        return False
+    item = join(x.kind) if x.family == "tuple" else apply(list, x).dtype
+    return get_family(item) == UNION and is_number(item)
+
+
+def convert_mixed_numbers(x: Term) -> Term:
+    """Return a sequence of numbers of several types as a union of arrays, with the type that NumPy chooses."""
+    items = apply(list, x)
+    values, has_float, has_int = split(call(_convert_mixed_list, items))
+    dtypes = [dtype for dtype in (FLOAT, INT, BOOL) if dtype == FLOAT or dtype in list_members(items.dtype)]
+    cases = [partial(cast_items, dtype=dtype) for dtype in dtypes]
+    return branch([has_float, has_int][: len(cases) - 1], cases, [values])
 
 
 def as_array(x: Term) -> Term:
@@ -138,13 +190,13 @@ listed(np.zeros, np.empty)(lambda shape, dtype=NOTHING: _make_full(shape, as_ter
 listed(np.ones)(lambda shape, dtype=NOTHING: _make_full(shape, as_term(1.0), dtype))
 listed(np.zeros_like, np.empty_like)(lambda a, dtype=NOTHING: _make_full_like(a, as_term(0.0), dtype))
 listed(np.ones_like)(lambda a, dtype=NOTHING: _make_full_like(a, as_term(1.0), dtype))
-listed("ndarray.fill()")(lambda a, value: assign(a, value) if value.family == "number" else None)
+listed("ndarray.fill()")(lambda a, value: assign(check_writeable(a), value) if value.family == "number" else None)
 
 
 @listed(np.eye, np.identity)
 def _make_identity(n: Term, /) -> Term:
     matrix = apply(np.zeros, (n, n))
-    return in_order(assign(call(_view_diagonal, matrix), as_term(1.0)), matrix)
+    return in_order(assign(call(view_diagonal, matrix), as_term(1.0)), matrix)
 
 
 @listed(np.arange)
@@ -213,16 +265,6 @@ def _reshape(a: Term, *shape: Term) -> Term:
     return trim_axes(call(_view_in_shape, a, (*[1] * (MAX_AXES - len(lengths)), *lengths)), len(lengths))
 
 
-@listed("ndarray.diagonal()", np.diag, on="ndarray")
-def _take_diagonal(a: Term, /) -> Term | None:
-    return call(_view_diagonal, a) if a.ndim == 2 else None
-
-
-@listed(np.diag, on="ndarray")
-def _make_diagonal(v: Term, /) -> Term | None:
-    return call_numba(np.diag, v) if v.ndim == 1 else None
-
-
 def _join_vectors(parts: Sequence[Term]) -> Term | None:
     if any(part.ndim != 1 for part in parts):
         return None
@@ -237,12 +279,6 @@ def _concatenate_vectors(parts: Term, /) -> Term | None:
 @listed(np.append)
 def _append(arr: Term, values: Term) -> Term | None:
     return _join_vectors([as_vector(arr), arrange(values, [None]) if values.family == "number" else as_vector(values)])
-
-
-@listed(np.repeat)
-def _repeat(a: Term, repeats: Term) -> Term | None:
-    repeats = as_numeric(repeats)
-    return call_numba(np.repeat, as_vector(a), repeats) if repeats.dtype == INT and repeats.ndim <= 1 else None
 
 
 @listed(np.where)
@@ -277,41 +313,22 @@ listed(np.argmax, "ndarray.argmax()")(partial(_find_extreme, np.argmax))
 listed(np.argmin, "ndarray.argmin()")(partial(_find_extreme, np.argmin))
 
 
-@listed(np.argsort, "ndarray.argsort()")
-def _find_order(a: Term, *, kind: Term = NOTHING) -> Term | None:
-    if kind.constant != "stable":
-        raise NotCompilable('the order of ties in argsort depends on the processor: pass kind="stable"')
-    return call(_sort_stably, as_array(a)) if as_array(a).ndim == 1 else None
-
-
-@listed(np.sort)
-def _sort(a: Term) -> Term:
-    return apply(operator.getitem, as_array(a), apply(np.argsort, a, kind="stable"))
-
-
-@listed(np.searchsorted, "ndarray.searchsorted()")
-def _search_sorted(a: Term, v: Term, side: Term = NOTHING) -> Term | None:
-    a = as_array(a)
-    if a.ndim != 1 or v.family != "number" or get_constant(side, "side") not in (None, "left", "right"):
-        return None
-    return call(_count_smaller, *promote_items(a, v), side.constant == "right")
-
-
-@listed(np.bincount)
-def _count_occurrences(x: Term, /, *, minlength: Term = ZERO) -> Term | None:
-    x = as_array(x)
-    return call(_count_values, x, minlength) if x.ndim == 1 and x.dtype == minlength.kind == INT else None
-
-
-@listed(np.cumsum, "ndarray.cumsum()")
-def _accumulate(a: Term) -> Term | None:
-    vector = as_vector(a)
-    return call_numba(np.cumsum, vector) if vector.dtype in NUMBERS else None
-
-
 @kernel
 def _convert_list(numbers: list[float]) -> Array:
     return np.array(numbers)
+
+
+@kernel
+def _convert_mixed_list(numbers: list[float]) -> tuple[Array, bool, bool]:
+    """Return numbers of several types as floats, whether NumPy would make floats of them, and else whether ints."""
+    values = np.empty(len(numbers))
+    has_float = len(numbers) == 0
+    has_int = False
+    for i, number in enumerate(numbers):
+        values[i] = read_number(number)
+        has_float |= has_kind(number, FLOAT)
+        has_int |= has_kind(number, INT)
+    return values, has_float, has_int
 
 
 @kernel
@@ -356,7 +373,8 @@ def _view_in_shape(a: Array, shape: Shape) -> Array:
 
 
 @kernel
-def _view_diagonal(a: Array) -> Array:
+def view_diagonal(a: Array) -> Array:
+    """Return a view of a matrix's diagonal. NumPy's view is read-only, so a user's code must not get this one."""
     return make_view(a, 0, (min(a.shape),), (a.strides[0] + a.strides[1],))
 
 
@@ -373,32 +391,3 @@ def _find_row_extremes(a: Array, is_maximum: bool) -> Array:
     if not a.shape[1]:
         raise ValueError("the extreme of an empty array")
     return np.array([row.argmax() if is_maximum else row.argmin() for row in a])
-
-
-@kernel
-def _count_values(values: Array, min_length: int) -> Array:
-    if min_length < 0 or (len(values) and not 0 <= values.min() <= values.max() < MAX_WHOLE):
-        raise ValueError("a count of negative or huge numbers")
-    counts = np.zeros(max(min_length, values.max() + 1 if len(values) else 0), np.int64)
-    for value in values:
-        counts[value] += 1
-    return counts
-
-
-@kernel
-def _sort_stably(a: Array) -> Array:
-    for value in a:
-        if value != value:
-            raise ValueError("NaN among numbers to sort")
-    return np.argsort(a, kind="mergesort")
-
-
-@kernel
-def _count_smaller(a: Array, value: float, counts_equal: bool) -> int:
-    """Search linearly: for an array that is not sorted, the result would depend on NumPy's way to bisect."""
-    count = 0
-    for i in range(len(a)):
-        if value != value or not a[max(i - 1, 0)] <= a[i]:
-            raise ValueError("a search in an array that is not sorted, or for NaN")
-        count += a[i] < value or (counts_equal and a[i] == value)
-    return count

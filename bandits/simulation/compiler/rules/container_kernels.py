@@ -1,4 +1,4 @@
-"""Kernels behind the rules for lists and dicts."""
+"""Kernels behind the rules for lists and other iterables."""
 
 from __future__ import annotations
 
@@ -6,14 +6,14 @@ from collections.abc import Iterable
 from typing import TypeVar
 
 import numpy as np
-from numba.typed import Dict
 
 from ....numerics.kernels import kernel
-from ..kinds import INT, Kind
-from ..memory import make_null
+from ..kinds import FLOAT, Kind
+from ..memory import make_null, require_kind
+from ..unions import has_kind, read_number
 from .indexing import wrap_index
 from .numbers import check_whole
-from .strided import Array, Shape, is_c_contiguous
+from .strided import Array, is_c_contiguous
 
 T = TypeVar("T")
 
@@ -52,11 +52,9 @@ def append_all(items: list[T], more: list[T]) -> None:
 
 
 @kernel
-def pop_item(items: list[T], index: int) -> T:
-    """Remove and return an item."""
-    for i in range(wrap_index(index, len(items)), len(items) - 1):
-        items[i], items[i + 1] = items[i + 1], items[i]
-    return items.pop()
+def raise_version(counts: list[int]) -> None:
+    """Count a change of a deque."""
+    counts[0] += 1
 
 
 @kernel
@@ -85,9 +83,9 @@ def unzip(pairs: list[tuple[float, T]]) -> tuple[list[float], list[T]]:
 
 
 @kernel
-def require_items(numbers: list[float], dtype: Kind) -> list[float]:
-    """Return a list of optional numbers as a list of numbers; stop at None."""
-    return [number * dtype(1) for number in numbers]
+def read_numbers(numbers: list[float], kind: Kind) -> list[float]:
+    """Return a list of numbers of a kind, for comparisons; stop at None."""
+    return [read_number(require_kind(number, kind)) for number in numbers]
 
 
 @kernel
@@ -99,10 +97,11 @@ def read_range(numbers: range, index: int) -> int:
 @kernel
 def find_first(items: Iterable[float], value: float) -> int:
     """Return the first position of a value, or -1. Python finds NaN by its identity, which a float here lacks."""
-    if value != value:
+    number = read_number(value)
+    if number != number:
         raise ValueError("a search for NaN")
     for position, item in enumerate(items):
-        if item == value:
+        if read_number(item) == number:
             return position
     return -1
 
@@ -113,7 +112,7 @@ def find_best(items: Iterable[float], is_maximum: bool) -> float:
     rest = iter(items)
     best = next(rest)
     for item in rest:
-        if item > best if is_maximum else item < best:
+        if read_number(item) > read_number(best) if is_maximum else read_number(item) < read_number(best):
             best = item
     return best
 
@@ -122,7 +121,7 @@ def find_best(items: Iterable[float], is_maximum: bool) -> float:
 def test_truths(items: Iterable[float], wanted: bool) -> bool:
     """Return ``any(items)`` if true items are wanted, and else ``all(items)``."""
     for item in items:
-        if bool(item) == wanted:
+        if bool(read_number(item)) == wanted:
             return wanted
     return not wanted
 
@@ -137,9 +136,22 @@ def sum_whole_numbers(items: Iterable[int]) -> float:
 
 
 @kernel
-def sum_arrays(arrays: list[Array], empty_shape: Shape, dtype: Kind) -> Array:
-    """Return ``sum(arrays)``; for no arrays, zeros of a shape that broadcasts."""
-    total = np.zeros(arrays[0].shape if len(arrays) else empty_shape, dtype)
+def sum_numbers(items: Iterable[float]) -> tuple[float, bool]:
+    """Return ``sum(items)`` as a float, and whether the sum is a float in Python, too."""
+    total = 0.0
+    has_float = False
+    for item in items:
+        total += read_number(item)
+        has_float |= has_kind(item, FLOAT)
+        if not has_float:
+            check_whole(total)
+    return total, has_float
+
+
+@kernel
+def sum_arrays(arrays: list[Array], dtype: Kind) -> Array:
+    """Return ``sum(arrays)`` of at least one array."""
+    total = np.zeros(arrays[0].shape, dtype)
     for array in arrays:
         if array.shape != total.shape or (array.ndim > 1 and not is_c_contiguous(array)):
             raise ValueError("sum() of arrays that differ in shape, or are not in C order")
@@ -149,59 +161,10 @@ def sum_arrays(arrays: list[Array], empty_shape: Shape, dtype: Kind) -> Array:
 
 
 @kernel
-def make_dict(value: Kind) -> dict[int, object]:
-    """Return an empty dict for values of a kind."""
-    return Dict.empty(INT, value)
-
-
-@kernel
-def collect_dict(pairs: Iterable[tuple[int, object]], value: Kind) -> dict[int, object]:
-    """Return ``dict(pairs)``, with values of a kind."""
-    table = Dict.empty(INT, value)
-    for key, item in pairs:
-        table[key] = item
-    return table
-
-
-@kernel
-def put_value(table: dict[int, T], key: int, value: T) -> None:
-    """Set the value of a key."""
-    table[key] = value
-
-
-@kernel
-def get_value(table: dict[int, T], key: int, default: T) -> T:
-    """Return ``table.get(key, default)``."""
-    if key in table:
-        return table[key]
-    return default
-
-
-@kernel
-def discard_key(table: dict[int, T], key: int) -> None:
-    """Remove a key, if it is there."""
-    table.pop(key, None)
-
-
-@kernel
-def clear_dict(table: dict[int, T]) -> None:
-    """Remove all keys."""
-    table.clear()
-
-
-@kernel
-def view_keys(table: dict[int, T]) -> Iterable[int]:
-    """Return ``table.keys()``."""
-    return table.keys()
-
-
-@kernel
-def view_values(table: dict[int, T]) -> Iterable[T]:
-    """Return ``table.values()``."""
-    return table.values()
-
-
-@kernel
-def view_items(table: dict[int, T]) -> Iterable[tuple[int, T]]:
-    """Return ``table.items()``."""
-    return table.items()
+def sort_stably(numbers: list[float], reverse: bool) -> Array:
+    """Return the order in which ``sorted`` lists some numbers."""
+    values = np.array(numbers) * (-1 if reverse else 1)
+    for value in values:
+        if value != value:
+            raise ValueError("NaN among numbers to sort")
+    return np.argsort(values, kind="mergesort")

@@ -1,58 +1,116 @@
-"""Rules for lists, tuples, dicts and ranges, and for Python's functions of iterables."""
+"""Rules for lists, tuples and deques, and the widening of all containers.
+
+Terms:
+
+- A *container* is a list, a dict or a deque. Its kind fixes the kind of its items, and several names can share it.
+- To *widen* a container is to give it a kind of items that holds more, as when ``[0, 0]`` gets a float. That takes a
+  copy, which the other names would not see. So `fit` widens only a container that is *new*, such as the value of
+  ``[0] * n``. For any other, a rule raises `NeedsWiderKind`, and the compiler starts again with the wider kind at the
+  place where the container is created.
+- A *row* (`ROW`) is a tuple that is stored as a list, because it is long or its length varies.
+
+A rule gets the terms of its operands: see `terms`. It returns None for operands that it does not cover. ``untag`` gives
+the stored value of a `Tagged` kind, and ``split`` the items of a tuple. `kinds` says how each family is stored.
+"""
 
 from __future__ import annotations
 
 import operator
-import sys
-from functools import partial, reduce
 
-import numpy as np
 from numba import types
 
+from ..cases import branch, can_cast
 from ..kinds import (
     BOOL,
-    FLOAT,
+    DEQUE,
+    DICT,
     INT,
     NAMED,
-    NUMBERS,
     ROW,
     UNKNOWN,
     Kind,
     describe,
+    find_member,
+    get_family,
+    is_number,
     join,
     list_parts,
-    make_dict_kind,
+    map_parts,
     strip_none,
 )
-from ..memory import make_null
-from ..refusal import NotCompilable
-from ..subset import NeedsWiderKind, apply, listed, unwrap
+from ..memory import check_writeable, remove_item
+from ..refusal import NeedsWiderKind, NotCompilable
+from ..subset import apply, listed, unwrap
 from ..terms import (
     NOTHING,
     VARIABLE,
-    ZERO,
     Code,
     Term,
     as_term,
     call,
     call_numba,
     convert,
-    get_constant,
     in_order,
     mark_new,
     require,
-    require_equal,
-    select,
     split,
     tag,
     untag,
 )
 from . import container_kernels as kernels
-from .arrays import as_numeric
 from .indexing import wrap_index
-from .ufuncs import TOTAL
+from .iteration import get_item_kind, iterate
 
 _LAST = as_term(-1)
+
+
+# Widening
+
+
+def fit(value: Term, kind: Kind) -> Term:
+    """Convert a value to a kind that holds it.
+
+    Raises:
+        NeedsWiderKind: The value has a container that must be widened, and is not new.
+    """
+    if can_cast(value.kind, kind):
+        return convert(value, kind)
+
+    source = strip_none(value.kind)
+    target = find_member(strip_none(kind), source)
+    if value.is_new and value.family == NAMED and get_family(target) == DICT:
+        return fit(mark_new(apply(dict, value)), kind)
+    if value.is_new and value.family == "list" and value.dtype == UNKNOWN:
+        return convert(call(kernels.make_list, target.dtype), kind)
+    if value.is_new and value.family == "list" and can_cast(value.dtype, target.dtype):
+        return convert(call(kernels.widen_list, value, target.dtype), kind)
+    if value.is_new and value.family == DICT:
+        *columns, index = split(untag(value))
+        widened = map(fit, map(mark_new, columns), target.content)
+        return convert(tag(as_term((*widened, index)), DICT, target.detail), kind)
+    raise request_widening(source, target)
+
+
+def request_widening(old: Kind, new: Kind) -> NeedsWiderKind:
+    """Return the exception that makes the compiler create a container with a wider kind."""
+    reason = f"a {describe(old)} that becomes a {describe(new)} here is not compiled: create it with such items"
+    return NeedsWiderKind(reason, old, new)
+
+
+def check_room(container: Term, *items: Kind) -> list[Kind]:
+    """Return the kinds of a container's items, or of its keys and values, if they hold new items of these kinds."""
+    new_items = iter(items)
+    wider = map_parts(container.kind, lambda held: join([held, next(new_items)]))
+    if wider != container.kind:
+        raise request_widening(container.kind, wider)
+    return list_parts(wider)
+
+
+def _fit_item(container: Term, item: Term) -> Term:
+    return fit(item, *check_room(container, item.kind))
+
+
+# New lists
 
 
 def build_list(*items: Term) -> Term:
@@ -62,192 +120,32 @@ def build_list(*items: Term) -> Term:
     def emit(context: Code, builder: Code, *values: Code) -> Code:
         return context.build_list(builder, kind, values)
 
-    return Term(kind, emit, [fit(item, kind.dtype) for item in items], is_owned=True)
-
-
-def fit(value: Term, kind: Kind) -> Term:
-    """Convert a value to a wider kind. That copies a list or dict, which therefore must be new."""
-    target = strip_none(kind)
-    if value.kind == UNKNOWN:
-        return call(make_null, kind)
-    if _list_containers(value.kind) in ([], _list_containers(kind)):
-        return convert(value, kind)
-
-    if value.is_new and value.family == "list" and value.dtype == UNKNOWN:
-        return convert(call(kernels.make_list, target.dtype), kind)
-    if value.is_new and value.family == "list" and not _list_containers(value.dtype):
-        return convert(call(kernels.widen_list, value, target.dtype), kind)
-    if value.is_new and value.family == "dict" and value.kind.value_type == UNKNOWN:
-        return convert(call(kernels.make_dict, target.value_type), kind)
-    if value.is_new and value.family == "dict" and value.kind.value_type == INT:
-        return convert(
-            call(kernels.collect_dict, _collect_list(call(kernels.view_items, value)), target.value_type), kind
-        )
-    raise NeedsWiderKind(strip_none(value.kind), target)
-
-
-def _list_containers(kind: Kind) -> list[Kind]:
-    if isinstance(kind, types.List | types.DictType):
-        return [kind]
-    return [container for part in list_parts(kind) for container in _list_containers(part)]
-
-
-def _check_room(container: Term, item: Kind) -> Kind:
-    """Return the kind of a container's items, if that kind can hold a new item."""
-    held = list_parts(container.kind)[-1]
-    wider = join([held, item])
-    if wider != held:
-        raise NeedsWiderKind(
-            container.kind, types.List(wider) if container.family == "list" else make_dict_kind(INT, wider)
-        )
-    return held
-
-
-def _fit_item(container: Term, item: Term) -> Term:
-    return fit(item, _check_room(container, item.kind))
-
-
-# Iteration
-
-
-def iterate(x: Term) -> Term:
-    """Return what a loop runs over."""
-    x = unwrap(x)
-    if x.family == ROW:
-        return untag(x)
-    if x.family == "tuple" and not isinstance(x.kind, types.UniTuple):
-        return build_list(*split(x))
-    if isinstance(x.kind, types.IterableType) and (x.ndim != 1 or x.dtype in NUMBERS):
-        return x
-    raise NotCompilable(f"a loop over {describe(x.kind)} is not compiled: use a list, or an array of int or float")
-
-
-def _get_item_kind(items: Term) -> Kind:
-    return items.kind.iterator_type.yield_type
-
-
-@listed(range)
-def _make_range(*bounds: Term) -> Term | None:
-    if not 1 <= len(bounds) <= 3 or any(bound.kind != INT for bound in bounds):
-        return None
-    return in_order(*(require(step, "a range with step 0") for step in bounds[2:]), call(range, *bounds))
-
-
-@listed(enumerate)
-def _enumerate(iterable: Term, start: Term = ZERO) -> Term | None:
-    return call(enumerate, iterate(iterable), start) if start.kind == INT else None
-
-
-@listed(zip)
-def _zip(first: Term, *others: Term, strict: Term = ZERO) -> Term:
-    checks = []
-    if get_constant(strict, "strict"):
-        checks = [require_equal(apply(len, first), apply(len, other), "lengths that differ") for other in others]
-    return in_order(*checks, call(zip, *map(iterate, (first, *others))))
-
-
-@listed(reversed, on="range")
-def _reverse(numbers: Term, /) -> Term:
-    return apply(operator.getitem, _collect_list(numbers), call(slice, None, None, -1))
-
-
-@listed(len)
-def _count(x: Term, /) -> Term | None:
-    if x.family in (ROW, NAMED):
-        x = untag(x)
-    if x.family in ("dict", "range"):
-        return call_numba(len, x)
-    return call(len, x) if x.family in ("list", "tuple", "ndarray") else None
+    return Term(kind, emit, [fit(item, kind.dtype) for item in items], is_owned=True, is_new=True)
 
 
 @listed(list, "list.copy()")
-def _collect_list(iterable: Term | None = None, /) -> Term:
-    return build_list() if iterable is None else mark_new(call(kernels.list_items, iterate(iterable)))
+def collect_list(iterable: Term | None = None, /) -> Term:
+    """Return ``list(iterable)``."""
+    if iterable is None:
+        return build_list()
+    if iterable.family == "tuple":
+        return build_list(*split(iterable))
+    return mark_new(call(kernels.list_items, iterate(iterable)))
 
 
-@listed(sum)
-def _sum(iterable: Term, /) -> Term | None:
-    items = iterate(iterable)
-    item = _get_item_kind(items)
-    if item in (BOOL, INT):
-        return call(kernels.sum_whole_numbers, items)
-    if item == FLOAT and items.family != "ndarray" and sys.version_info >= (3, 12):
-        raise NotCompilable("since Python 3.12, sum() rounds Python's floats otherwise than NumPy's: use np.sum")
-    if item == FLOAT:
-        return call_numba(sum, items, 0.0)
-    if isinstance(item, types.Array) and item.dtype != BOOL:
-        return tag(call(kernels.sum_arrays, _collect_list(items), (1,) * item.ndim, item.dtype), TOTAL)
-    return None
+@listed(operator.add, on="list")
+def _concatenate(a: Term, b: Term) -> Term | None:
+    if b.family != "list":
+        return None
+    return apply(operator.iadd, fit(collect_list(a), join([a.kind, b.kind])), b)
 
 
-def _find_extreme(is_maximum: bool, first: Term, /, *others: Term) -> Term | None:
-    def keep_better(best: Term, other: Term) -> Term:
-        return select(call(operator.gt if is_maximum else operator.lt, other, best), other, best)
-
-    if not others:
-        items = iterate(first)
-        return call(kernels.find_best, items, is_maximum) if _get_item_kind(items) in NUMBERS else None
-    kind = join(convert(x, strip_none(x.kind)).kind for x in (first, *others))
-    return reduce(keep_better, [convert(x, kind) for x in (first, *others)]) if kind in NUMBERS else None
+@listed(operator.mul, on="list")
+def _repeat(items: Term, count: Term) -> Term | None:
+    return call(kernels.repeat, items, count) if count.kind == INT else None
 
 
-def pick_by_key(function: object, pairs: Term, reverse: Term = ZERO) -> Term:
-    """Return ``max``, ``min`` or ``sorted`` with a key, from the list of all pairs (key, item)."""
-    keys, items = split(call(kernels.unzip, pairs))
-    if isinstance(keys.dtype, types.Optional):  # as from dict.get
-        keys = call(kernels.require_items, keys, keys.dtype.type)
-    if keys.dtype not in NUMBERS:
-        raise NotCompilable(f"a key of type {describe(keys.dtype)} is not compiled: return one number")
-    if function is sorted:
-        return _sort_by(keys, items, reverse)
-    return apply(operator.getitem, items, _find_position(keys, apply(function, keys)))
-
-
-@listed(sorted)
-def _sort(iterable: Term, /, *, reverse: Term = ZERO) -> Term | None:
-    items = _collect_list(iterable)
-    return _sort_by(items, items, reverse) if items.dtype in NUMBERS else None
-
-
-def _sort_by(keys: Term, items: Term, reverse: Term) -> Term:
-    sign = select(apply(bool, reverse), as_term(-1), as_term(1))
-    return call(
-        kernels.reorder,
-        items,
-        apply(np.argsort, apply(np.multiply, as_numeric(keys, may_be_empty=True), sign), kind="stable"),
-    )
-
-
-def _test_items(wanted: bool, iterable: Term, /) -> Term | None:
-    items = iterate(iterable)
-    return call(kernels.test_truths, items, wanted) if _get_item_kind(items) in NUMBERS else None
-
-
-listed(max, keeps_operands=True)(partial(_find_extreme, True))
-listed(min, keeps_operands=True)(partial(_find_extreme, False))
-listed(any)(partial(_test_items, True))
-listed(all)(partial(_test_items, False))
-
-
-def _search(iterable: Term, value: Term) -> Term:
-    items = iterate(iterable)
-    if _get_item_kind(items) not in NUMBERS or value.kind not in NUMBERS:
-        raise NotCompilable(f"a search in {describe(iterable.kind)} is not compiled: search for a number among numbers")
-    return call(kernels.find_first, items, value)
-
-
-@listed(operator.contains)
-def _test_membership(container: Term, value: Term) -> Term | None:
-    if container.family == "dict":
-        return call_numba(operator.contains, container, value) if value.kind == INT else None
-    if container.family == "tuple":
-        matches = [apply(bool, apply(operator.eq, item, value)) for item in split(container)]
-        is_comparable = require(apply(bool, apply(operator.eq, value, value)), "a search for NaN")
-        return in_order(is_comparable, reduce(partial(call, operator.or_), matches, as_term(False)))
-    return call(operator.ge, _search(container, value), 0)
-
-
-# Lists and tuples
+# Reading
 
 
 @listed(operator.getitem, on="list")
@@ -256,14 +154,7 @@ def _read_list(items: Term, index: Term) -> Term | None:
         return call_numba(operator.getitem, items, index)
     if index.kind not in (BOOL, INT):
         return None
-    return call(operator.getitem, items, call(wrap_index, convert(index, INT), call(len, items)))
-
-
-@listed(operator.setitem, on="list", keeps_operands=True)
-def _write_list(items: Term, index: Term, value: Term) -> Term | None:
-    if unwrap(index).kind != INT:
-        return None
-    return call(operator.setitem, items, call(wrap_index, unwrap(index), call(len, items)), _fit_item(items, value))
+    return call(operator.getitem, items, _locate(items, index))
 
 
 @listed(operator.getitem, on="tuple")
@@ -272,96 +163,110 @@ def _read_tuple(items: Term, index: Term) -> Term | None:
         return None
     if index.constant is not VARIABLE and -len(items.kind) <= index.constant < len(items.kind):
         return split(items)[int(index.constant)]
-    return _read_list(build_list(*split(items)), index)
+    return _read_list(collect_list(items), index)
 
 
-listed(operator.getitem, on=ROW)(lambda row, index: _read_list(untag(row), index) if index.kind == INT else None)
-listed(operator.getitem, on="range")(
-    lambda numbers, index: call(kernels.read_range, numbers, index) if index.kind == INT else None
-)
-listed("list.append()", on="list", keeps_operands=True)(
-    lambda items, x: call(kernels.append, items, _fit_item(items, x))
-)
-listed("list.clear()")(lambda items: call(kernels.clear_list, items))
-listed("list.remove()")(
-    lambda items, value: in_order(apply("list.pop()", items, apply("list.index()", items, value)), NOTHING)
-)
+@listed(operator.getitem, on=ROW)
+@listed(operator.getitem, on=DEQUE)
+def _read_item(items: Term, index: Term) -> Term | None:
+    return _read_list(iterate(items), index) if index.kind == INT else None
+
+
+@listed(operator.getitem, on="range")
+def _read_range(numbers: Term, index: Term) -> Term | None:
+    return call(kernels.read_range, numbers, index) if index.kind == INT else None
+
+
+def search(iterable: Term, value: Term) -> Term:
+    """Return the first position of a number among some items, or -1."""
+    items = iterate(iterable)
+    if get_item_kind(items) == UNKNOWN:
+        return _LAST
+    if not is_number(get_item_kind(items)) or not is_number(value.kind):
+        raise NotCompilable(f"a search in {describe(iterable.kind)} is not compiled: search for a number among numbers")
+    return call(kernels.find_first, items, value)
 
 
 @listed("list.index()")
-def _find_position(items: Term, value: Term, /) -> Term:
-    position = _search(items, value)
+def find_position(items: Term, value: Term, /) -> Term:
+    """Return ``items.index(value)``."""
+    position = search(items, value)
     return in_order(require(call(operator.ge, position, 0), "a value that is not in the list"), position)
 
 
-@listed("list.pop()", operator.delitem, on="list")
-def _pop_from_list(items: Term, index: Term = _LAST, /) -> Term | None:
-    return call(kernels.pop_item, items, index) if index.kind == INT else None
+def _locate(items: Term, index: Term) -> Term:
+    return call(wrap_index, convert(index, INT), call(len, items))
+
+
+# Changing a list
+
+
+@listed(operator.setitem, on="list", keeps_unions=True)
+def _write_list(items: Term, index: Term, value: Term) -> Term | None:
+    if unwrap(index).kind != INT:
+        return None
+    return call(operator.setitem, check_writeable(items), _locate(items, unwrap(index)), _fit_item(items, value))
+
+
+@listed("list.append()", on="list", keeps_unions=True)
+def _append(items: Term, item: Term, /) -> Term:
+    return call(kernels.append, check_writeable(items), _fit_item(items, item))
 
 
 @listed("list.extend()")
 def _extend(items: Term, iterable: Term, /) -> Term:
-    more = _collect_list(iterable)
-    _check_room(items, more.dtype)
-    return call(kernels.append_all, items, fit(more, items.kind))
+    more = collect_list(iterable)
+    check_room(items, more.dtype)
+    return call(kernels.append_all, check_writeable(items), fit(more, items.kind))
 
 
-listed(operator.iadd, on="list")(
-    lambda items, more: in_order(_extend(items, more), items) if more.family == "list" else None
-)
+@listed(operator.iadd, on="list")
+def _extend_in_place(items: Term, more: Term) -> Term | None:
+    return in_order(_extend(items, more), items) if more.family == "list" else None
 
 
-@listed(operator.add, on="list")
-def _concatenate(a: Term, b: Term) -> Term | None:
-    if b.family != "list":
-        return None
-    return apply(operator.iadd, fit(_collect_list(a), join([a.kind, b.kind])), b)
+@listed("list.pop()", operator.delitem, on="list")
+def _pop(items: Term, index: Term = _LAST, /) -> Term | None:
+    return call(remove_item, check_writeable(items), _locate(items, index)) if index.kind == INT else None
 
 
-listed(operator.mul, on="list")(lambda items, count: call(kernels.repeat, items, count) if count.kind == INT else None)
+@listed("list.remove()")
+def _remove(items: Term, value: Term, /) -> Term:
+    return in_order(apply("list.pop()", items, find_position(items, value)), NOTHING)
 
 
-# Dicts
+def replace_items(items: Term, new_items: Term) -> Term:
+    """Return ``items[:] = new_items``."""
+    return in_order(new_items, _clear(items), _extend(items, new_items))
 
 
-@listed(dict)
-def _build_dict(pairs: Term | None = None, /) -> Term | None:
-    if pairs is None:
-        return call(kernels.make_dict, UNKNOWN)
-    items = _collect_list(call(kernels.view_items, pairs) if pairs.family == "dict" else pairs)
-    if not isinstance(items.dtype, types.BaseTuple) or len(items.dtype) != 2:
-        return None
-    return call(kernels.collect_dict, items, make_dict_kind(*items.dtype).value_type)
+@listed("list.clear()")
+def _clear(items: Term) -> Term:
+    return call(kernels.clear_list, check_writeable(items))
 
 
-@listed(operator.getitem, on=NAMED)
-def _read_by_name(values: Term, key: Term) -> Term | None:
-    return dict(zip(values.kind.detail, split(untag(values)), strict=True)).get(get_constant(key, "the key"))
+# Changing a deque, which is stored as the list of its items and the list [version, maximal length]
 
 
-@listed(operator.setitem, on="dict", keeps_operands=True)
-def _write_dict(table: Term, key: Term, value: Term) -> Term:
-    return call(kernels.put_value, table, _check_key(key), _fit_item(table, value))
+def _change_deque(queue: Term) -> Term:
+    """Return the list of a deque's items, after raising the version that a loop over the deque watches."""
+    items, counts = split(untag(queue))
+    return in_order(call(kernels.raise_version, counts), items)
 
 
-@listed("dict.get()", on="dict", keeps_operands=True)
-def _look_up(table: Term, key: Term, default: Term = NOTHING, /) -> Term:
-    return call(kernels.get_value, table, _check_key(key), fit(default, join([table.kind.value_type, default.kind])))
+@listed("deque.append()", on=DEQUE, keeps_unions=True)
+def _append_to_deque(queue: Term, item: Term, /) -> Term:
+    items = _change_deque(queue)
+    appended = _append(items, _fit_item(queue, item))
+    max_length = call(operator.getitem, split(untag(queue))[1], 1)
+    is_over = in_order(appended, call(operator.gt, call(len, items), max_length))
+    return branch([is_over], [lambda items: in_order(_pop_first(items), NOTHING), lambda items: NOTHING], [items])
 
 
-@listed("dict.pop()", operator.delitem, on="dict", keeps_operands=True)
-def _pop_from_dict(table: Term, key: Term, default: Term | None = None, /) -> Term:
-    value = apply(operator.getitem, table, key) if default is None else _look_up(table, key, default)
-    return in_order(value, call(kernels.discard_key, table, _check_key(key)), value)
+def _pop_first(items: Term) -> Term:
+    return apply("list.pop()", items, 0)
 
 
-def _check_key(key: Term) -> Term:
-    make_dict_kind(strip_none(key.kind), UNKNOWN)
-    return unwrap(key)
-
-
-listed(operator.getitem, on="dict")(lambda table, key: call_numba(operator.getitem, table, _check_key(key)))
-listed("dict.keys()")(lambda table: call(kernels.view_keys, table))
-listed("dict.values()")(lambda table: call(kernels.view_values, table))
-listed("dict.items()")(lambda table: call(kernels.view_items, table))
-listed("dict.clear()")(lambda table: call(kernels.clear_dict, table))
+listed("deque.popleft()")(lambda queue: _pop_first(_change_deque(queue)))
+listed("deque.pop()")(lambda queue: _pop(_change_deque(queue)))
+listed("deque.clear()")(lambda queue: _clear(_change_deque(queue)))

@@ -10,7 +10,7 @@ import numpy as np
 
 from ....numerics.kernels import kernel
 from ..kinds import FLOAT, INT, NONE
-from ..memory import get_shape, pad_axes, trim_axes
+from ..memory import check_writeable, get_shape, pad_axes, trim_axes
 from ..subset import apply, listed
 from ..terms import NOTHING, ONE, ZERO, Term, as_term, call, in_order, untag
 from . import samplers, strided
@@ -76,7 +76,8 @@ def _draw_exponential(gamma: Sampler, rng: Term, scale: Term = ONE, size: Term =
 
 
 def _draw_binomial(sampler: Sampler, rng: Term, n: Term, p: Term, size: Term = NOTHING) -> Term | None:
-    return _draw(sampler, rng, n, p, size)
+    is_covered = sampler is samplers.draw_binomial or n.constant == 1
+    return _draw(sampler, rng, n, p, size) if is_covered else None
 
 
 def _draw_integers(sampler: Sampler, rng: Term, low: Term, high: Term = NOTHING, size: Term = NOTHING) -> Term | None:
@@ -104,14 +105,9 @@ def _draw_uniform(rng: Term, low: Term = ZERO, high: Term = ONE, size: Term = NO
     return _draw(samplers.draw_uniform, rng, low, high, size)
 
 
-@listed("Generator.poisson()", "RandomState.poisson()")
-def _draw_poisson(rng: Term, lam: Term = ONE, size: Term = NOTHING) -> Term | None:
-    return _draw(samplers.draw_poisson, rng, lam, ZERO, size)
-
-
 @listed("Generator.shuffle()", "RandomState.shuffle()")
 def _shuffle(rng: Term, x: Term) -> Term | None:
-    return call(samplers.shuffle, untag(rng), x) if x.family == "list" or x.ndim == 1 else None
+    return call(samplers.shuffle, untag(rng), check_writeable(x)) if x.family == "list" or x.ndim == 1 else None
 
 
 @listed("Generator.permutation()", "RandomState.permutation()")
@@ -128,8 +124,6 @@ _METHODS: dict[str, tuple[Callable[..., Term | None], Sampler | None, Sampler | 
     "normal": (_draw_located, samplers.draw_normal, samplers.draw_legacy_normal),
     "standard_normal": (_draw_standard, samplers.draw_normal, samplers.draw_legacy_normal),
     "randn": (_draw_by_lengths, None, samplers.draw_legacy_normal),
-    "laplace": (_draw_located, samplers.draw_laplace, samplers.draw_laplace),
-    "gumbel": (_draw_located, samplers.draw_gumbel, samplers.draw_gumbel),
     "beta": (_draw, samplers.draw_beta, samplers.draw_legacy_beta),
     "gamma": (_draw_gamma, samplers.draw_gamma, samplers.draw_legacy_gamma),
     "exponential": (_draw_exponential, samplers.draw_gamma, samplers.draw_legacy_gamma),

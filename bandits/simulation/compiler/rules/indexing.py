@@ -9,7 +9,7 @@ from numba import types
 
 from ....numerics.kernels import inline, kernel
 from ..kinds import BOOL, INT, MAX_AXES, NONE, NUMBERS, Kind, describe
-from ..memory import arrange, get_shape
+from ..memory import arrange, check_writeable, get_shape
 from ..refusal import NotCompilable
 from ..subset import listed, unwrap
 from ..terms import NOTHING, Term, as_term, call, in_order, require_equal, split, tag
@@ -51,6 +51,7 @@ def _read_items(a: Term, index: Term) -> Term:
 
 @listed(operator.setitem, on="ndarray")
 def _write_items(a: Term, index: Term, value: Term) -> Term | None:
+    a = check_writeable(a)
     selection = _read_index(a, index)
     view = _take_view(a, selection)
     if not view.ndim:

@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import operator
+from collections.abc import Callable
 from functools import partial
 
 import numpy as np
 
 from ....numerics.kernels import kernel
-from ..kinds import FLOAT, NONE
+from ..kinds import FLOAT
 from ..memory import arrange, get_address, pad_axes, trim_axes
 from ..numpy_c import Loop, find_linalg_loop, find_loop, run_loop
 from ..subset import apply, listed
-from ..terms import NOTHING, ZERO, Term, as_term, call, split
+from ..terms import Term, as_term, call, split
 from . import strided
-from .arrays import as_array, as_vector, cast_items, ravel
+from .arrays import as_array, as_vector, cast_items
 from .strided import Array
 
 
@@ -31,14 +32,18 @@ def _as_float_factors(a: Term, b: Term) -> tuple[Term, Term] | None:
     return cast_items(a, FLOAT), cast_items(b, FLOAT)
 
 
-@listed(operator.matmul, np.matmul)
-def _multiply_matrices(a: Term, b: Term, /) -> Term | None:
+def _multiply_matrices(run: Callable[..., Array], a: Term, b: Term, /) -> Term | None:
     if (factors := _as_float_factors(a, b)) is None:
         return None
     a, b = factors
-    product = call(_run_matmul, find_loop(np.matmul, [FLOAT] * 3), pad_axes(a), _as_columns(b))
+    product = call(run, find_loop(np.matmul, [FLOAT] * 3), pad_axes(a), _as_columns(b))
     has_axis = (3 in (a.ndim, b.ndim), a.ndim > 1, b.ndim > 1)
     return arrange(product, [axis for axis in range(3) if has_axis[axis]])
+
+
+@listed(operator.matmul, np.matmul)
+def _take_matrix_product(a: Term, b: Term, /) -> Term | None:
+    return _multiply_matrices(_run_matmul, a, b)
 
 
 @listed(np.dot, "ndarray.dot()")
@@ -46,23 +51,12 @@ def _take_dot_product(a: Term, b: Term) -> Term | None:
     factors = _as_float_factors(a, b)
     if factors is None or any(factor.ndim > 2 for factor in factors):
         return None
-    return _multiply_matrices(*(call(_check_dot_factor, factor) for factor in factors))
+    return _multiply_matrices(_run_dot, *(call(_check_dot_factor, factor) for factor in factors))
 
 
 @listed(np.outer)
 def _take_outer_product(a: Term, b: Term) -> Term:
     return apply(np.multiply, arrange(as_vector(a), [0, None]), as_vector(b))
-
-
-@listed(np.linalg.norm)
-def _compute_norm(x: Term, *, axis: Term = NOTHING, keepdims: Term = ZERO) -> Term | None:
-    x = cast_items(as_array(x), FLOAT)
-    if axis.kind != NONE:
-        return apply(np.sqrt, apply(np.sum, apply(np.square, x), axis, keepdims=keepdims))
-    if x.ndim > 1 or keepdims is not ZERO:
-        return None
-    vector = ravel(x)
-    return apply(np.sqrt, apply(np.matmul, vector, vector))
 
 
 def _as_square(a: Term) -> Term:
@@ -107,6 +101,19 @@ def _run_matmul(loop: Loop, a: Array, b: Array) -> Array:
     outer_steps = (strided.get_steps(a)[0], strided.get_steps(b)[0], out.strides[0])
     addresses = (get_address(a), get_address(b), get_address(out))
     run_loop(loop, addresses, sizes, outer_steps + a.strides[1:] + b.strides[1:] + out.strides[1:])
+    return out
+
+
+@kernel
+def _run_dot(loop: Loop, a: Array, b: Array) -> Array:
+    """Return ``np.dot``, which differs from ``@`` where each item is a single product: in its zeros and its NaN."""
+    out = _run_matmul(loop, a, b)
+    if a.size == b.size == 1:
+        out[0, 0, 0] = a[0, 0, 0] * b[0, 0, 0]
+    elif a.shape[2] == 1:
+        for _, i, j in np.ndindex(out.shape):
+            if out[0, i, j] != out[0, i, j] or (out[0, i, j] == 0 and a[0, i, 0] != 0 and b[0, 0, j] != 0):
+                raise ValueError("dot of a column and a row, with NaN or an underflow (write a @ b)")
     return out
 
 

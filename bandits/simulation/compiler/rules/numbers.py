@@ -1,7 +1,7 @@
 """Rules for single numbers: operators, conversions and the module ``math``.
 
-Compiled code does not know whether a number is Python's or NumPy's. Where the two differ, as in a division by zero or
-an overflow, the code stops, and Python plays the batch.
+Compiled code mostly does not know whether a number is Python's or NumPy's: see `origins`. Where the two differ, as in a
+division by zero or an overflow, the code stops, and Python plays the batch.
 """
 
 from __future__ import annotations
@@ -14,18 +14,22 @@ from typing import Any
 
 import numpy as np
 from llvmlite import ir
-from numba import types
 from numba.core import cgutils
 
 from ....numerics.kernels import inline
-from ..kinds import BOOL, FLOAT, INT, MAX_WHOLE, NONE, NUMBERS, TEXT, strip_none
+from ..cases import branch, by_cases
+from ..kinds import BOOL, FLOAT, INT, MAX_WHOLE, NONE, NUMBERS, TEXT, UNKNOWN
+from ..numpy_c import is_power_a_ufunc
+from ..origins import NUMPY, PYTHON
 from ..refusal import NotCompilable
 from ..subset import apply, listed, unwrap
-from ..terms import VARIABLE, Code, Term, as_term, call, convert, in_order, require, untag
+from ..terms import VARIABLE, Code, Term, as_term, call, convert, in_order, is_none, require, require_equal, stop, untag
 
 Operator = Callable[..., Any]
 
 _TOO_LARGE = "a whole number that reaches 2**53: compute with a float constant, as in 2.0 ** n"
+_NEGATIVE_POWER = "a negative power of a whole number that may be NumPy's: write 2.0 ** n"
+_AMBIGUOUS_POWER = "a power whose last bit depends on whether a whole number is NumPy's: convert it with float()"
 _C_FUNCTIONS = ("exp", "expm1", "log", "log1p", "log2", "log10", "sin", "cos", "tanh", "erf", "erfc")
 
 
@@ -50,8 +54,8 @@ def _calculate(function: Operator, a: Term, b: Term) -> Term | None:
     if function is operator.pow:
         return _raise_to_power(a, b)
     if function in (operator.add, operator.sub, operator.mul):
-        as_float = _check_growth(a, b, call(function, convert(x, FLOAT), convert(y, FLOAT)))
-        return as_float if x.kind == FLOAT else in_order(as_float, call(function, x, y))
+        as_float = call(function, convert(x, FLOAT), convert(y, FLOAT))
+        return as_float if x.kind == FLOAT else in_order(call(check_whole, as_float), call(function, x, y))
 
     is_defined = require(y, "a division by zero: test the divisor, or use np.divide")
     if function is operator.truediv:
@@ -61,21 +65,42 @@ def _calculate(function: Operator, a: Term, b: Term) -> Term | None:
     return in_order(is_defined, apply(np.remainder if function is operator.mod else np.floor_divide, x, y))
 
 
-def _raise_to_power(base: Term, exponent: Term) -> Term:
-    as_float = _check_growth(base, exponent, _call_c("pow", base, exponent))
-    is_reciprocal = exponent.constant is not VARIABLE and exponent.constant < 0
-    if FLOAT in (base.kind, exponent.kind) or is_reciprocal:
-        return as_float
+def _raise_to_power(base: Term, exponent: Term) -> Term | None:
+    if FLOAT not in (base.kind, exponent.kind):
+        return _raise_to_whole_power(base, exponent)
 
-    is_whole = require(call(operator.ge, exponent, 0), "a negative power of a whole number: write 2.0 ** n")
-    return in_order(is_whole, as_float, call(_raise_whole, *_promote(base, exponent)))
+    real, other = (base, exponent) if base.kind == FLOAT else (exponent, base)
+    if other.kind == FLOAT or other.comes_from(PYTHON) or real.comes_from(NUMPY):
+        return _raise_floats(base, exponent)
+    if not is_power_a_ufunc():
+        return None
+
+    # For an int of NumPy and a float of Python, ** is the ufunc, whose last bit may differ from that of C's pow.
+    by_ufunc = apply(np.power, _to_float(base), _to_float(exponent))
+    if other.comes_from(NUMPY) and real.comes_from(PYTHON):
+        return by_ufunc
+    return in_order(require_equal(_raise_floats(base, exponent), by_ufunc, _AMBIGUOUS_POWER), by_ufunc)
 
 
-def _check_growth(a: Term, b: Term, result: Term) -> Term:
-    """Stop where whole operands give a result that a float rounds. Even a float may stand for an int of Python."""
-    if isinstance(a.constant, float) or isinstance(b.constant, float):
-        return result
-    return call(_check_exact, _to_float(a), _to_float(b), result)
+def _raise_to_whole_power(base: Term, exponent: Term) -> Term:
+    """Return a power of two whole numbers. For a negative exponent, Python gives a float, and NumPy raises."""
+    is_constant = exponent.constant is not VARIABLE
+    if is_constant and exponent.constant >= 0:
+        return _raise_whole_number(base, exponent)
+
+    are_python = base.comes_from(PYTHON) and exponent.comes_from(PYTHON)
+    if is_constant and are_python:
+        return _raise_floats(base, exponent)
+    if_negative = _raise_floats if are_python else lambda *operands: stop(_NEGATIVE_POWER)
+    return branch([call(operator.lt, exponent, 0)], [if_negative, _raise_whole_number], [base, exponent])
+
+
+def _raise_whole_number(base: Term, exponent: Term) -> Term:
+    return in_order(call(check_whole, _raise_floats(base, exponent)), call(_raise_whole, *_promote(base, exponent)))
+
+
+def _raise_floats(base: Term, exponent: Term) -> Term:
+    return _call_c("pow", base, exponent)
 
 
 def _compare(function: Operator, a: Term, b: Term) -> Term | None:
@@ -83,16 +108,18 @@ def _compare(function: Operator, a: Term, b: Term) -> Term | None:
 
 
 def _test_equality(function: Operator, a: Term, b: Term) -> Term | None:
-    """Compare two numbers or two texts, either of which may be None."""
-    kinds = {unwrap(term).kind for term in (a, b)} - {NONE}
-    if not kinds <= {TEXT} and not kinds <= set(NUMBERS):
-        return None
-    if NONE in (a.kind, b.kind):
-        return call(function, is_none(a), is_none(b))
+    """Compare two numbers or texts, either of which may be None."""
 
-    x, y = (unwrap(_replace_none(term)) for term in (a, b))
-    x, y = (untag(x), untag(y)) if TEXT in kinds else _promote(x, y)
-    return call(function, (is_none(a), x), (is_none(b), y))
+    def compare(a: Term, b: Term) -> Term:
+        a, b = unwrap(a), unwrap(b)
+        if _are_numbers(a, b):
+            return call(function, *_promote(a, b))
+        if a.kind == b.kind == TEXT:
+            return call(function, untag(a), untag(b))
+        return as_term(function(a.kind, b.kind))
+
+    is_simple = {unwrap(term).kind for term in (a, b)} <= {*NUMBERS, TEXT, NONE, UNKNOWN}
+    return by_cases(compare, a, b, splits_none=True) if is_simple else None
 
 
 def _combine_bits(function: Operator, a: Term, b: Term) -> Term | None:
@@ -103,36 +130,35 @@ def _change_sign(function: Operator, x: Term) -> Term | None:
     return call(function, x) if x.kind in (INT, FLOAT) else None
 
 
-def is_none(x: Term) -> Term:
-    """Return ``x is None``."""
-    return call(operator.is_, x, None) if isinstance(x.kind, types.Optional) else as_term(x.kind == NONE)
+@listed(operator.is_, keeps_unions=True)
+def _test_for_none(a: Term, b: Term) -> Term | None:
+    return is_none(a) if b.kind == NONE else None
 
 
-def _replace_none(x: Term) -> Term:
-    """Return an optional number or text, with zero in place of None."""
-    kind = strip_none(x.kind)
-
-    def emit(context: Code, builder: Code, value: Code) -> Code:
-        optional = context.make_helper(builder, x.kind, value)
-        return builder.select(optional.valid, optional.data, context.get_constant_null(kind))
-
-    return x if kind == x.kind else Term(kind, emit, [x])
-
-
-@listed(operator.is_, keeps_operands=True)
+@listed(operator.is_, keeps_none=True)
 def _test_identity(a: Term, b: Term) -> Term:
-    if b.kind != NONE:
-        raise NotCompilable("'is' is compiled only as 'is None': use ==")
-    return is_none(a)
+    def test_for_flag(a: Term) -> Term:
+        if a.kind != BOOL:
+            return as_term(False)
+        is_equal = call(operator.eq, a, b.constant)
+        if a.comes_from(PYTHON):
+            return is_equal
+        return in_order(require(call(operator.not_, is_equal), "'is' on a bool that may be NumPy's: use =="), is_equal)
+
+    if type(b.constant) is not bool:
+        raise NotCompilable("'is' is compiled only before None, True and False: use ==")
+    return by_cases(test_for_flag, a, splits_none=True)
 
 
-@listed(bool, keeps_operands=True)
+@listed(bool, keeps_none=True)
 def _test_truth(x: Term, /) -> Term | None:
-    if x.kind == NONE:
-        return as_term(False)
-    if _are_numbers(unwrap(x)):
-        return convert(unwrap(_replace_none(x)), BOOL)
-    return None if unwrap(x).family == "ndarray" else convert(apply(len, x), BOOL)
+    def test(x: Term) -> Term:
+        x = unwrap(x)
+        if x.kind in (NONE, UNKNOWN):
+            return as_term(False)
+        return convert(x if _are_numbers(x) else apply(len, x), BOOL)
+
+    return None if unwrap(x).family == "ndarray" else by_cases(test, x, splits_none=True)
 
 
 @listed(float, np.float64, on="number")
@@ -152,6 +178,8 @@ def _to_int(x: Term, /) -> Term:
 
 @listed("number.item()")
 def _keep_number(x: Term) -> Term:
+    if not x.comes_from(NUMPY):
+        raise NotCompilable("item() of a number that may be Python's is not compiled: use float() or int()")
     return x
 
 
@@ -175,8 +203,8 @@ def _take_logarithm_to_base(x: Term, base: Term, /) -> Term:
 
 
 @listed(math.pow)
-def _raise_floats(x: Term, y: Term, /) -> Term | None:
-    return _call_c("pow", x, y) if _are_numbers(x, y) else None
+def _call_pow(x: Term, y: Term, /) -> Term | None:
+    return _raise_floats(x, y) if _are_numbers(x, y) else None
 
 
 def _call_c_on_one(name: str, x: Term, /) -> Term:
@@ -211,7 +239,7 @@ _function: Operator
 for _function in (operator.lt, operator.le, operator.gt, operator.ge):
     listed(_function)(partial(_compare, _function))
 for _function in (operator.eq, operator.ne):
-    listed(_function, keeps_operands=True)(partial(_test_equality, _function))
+    listed(_function, keeps_none=True)(partial(_test_equality, _function))
 for _function in (operator.neg, operator.pos, abs):
     listed(_function)(partial(_change_sign, _function))
 for _function in (math.isnan, math.isinf, math.isfinite, math.fabs):
@@ -227,13 +255,6 @@ def check_whole(x: float) -> float:
     if not -MAX_WHOLE < x < MAX_WHOLE:
         raise OverflowError(_TOO_LARGE)
     return x
-
-
-@inline
-def _check_exact(a: float, b: float, result: float) -> float:
-    if abs(result) >= MAX_WHOLE and abs(a) < MAX_WHOLE and abs(b) < MAX_WHOLE and a == int(a) and b == int(b):
-        raise OverflowError(_TOO_LARGE)
-    return result
 
 
 @inline

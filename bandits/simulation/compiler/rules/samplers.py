@@ -1,14 +1,19 @@
 """Single draws from the three kinds of generators, with the numbers and the use of bits that the originals have.
 
-A *source* is the address of a generator's words: the address of its bit generator, a spare normal number or NaN, and
-room for the binomial sampler. ``Generator`` draws through NumPy's C functions. ``RandomState`` and ``random.Random``
-export none, so their algorithms are written out. Every sampler takes two parameters, so that one loop fills arrays.
+A *source* is the address of a generator's words: the address of its bit generator, a spare normal number or NaN, its
+*owner*, and room for the binomial sampler. The owner is a generator of Python on the same bits, for callbacks.
+
+``Generator`` draws through NumPy's C functions. ``RandomState`` and ``random.Random`` export none, so their algorithms
+are written out. Every sampler takes two parameters, so that one loop fills arrays.
 """
 
 from __future__ import annotations
 
+import ctypes
 import math
 import random
+from collections.abc import Callable
+from typing import Any, TypeVar
 
 import numpy as np
 
@@ -18,33 +23,68 @@ from .. import numpy_c as c
 from ..kinds import FLOAT, INT
 from ..memory import WORD, load, store
 
+T = TypeVar("T")
+
 GENERATORS = (np.random.Generator, np.random.RandomState, random.Random)
 
 _SPARE = WORD
-_BINOMIAL_STATE = 2 * WORD
-_MAX_POISSON_RATE = 1e15  # keeps the draws among the compiled whole numbers
+_OWNER = 2 * WORD
+_BINOMIAL_STATE = 3 * WORD
 
 
-def make_source(generator: object) -> tuple[IntArray, np.random.BitGenerator]:
-    """Return the words of a source that continues a generator, and the bit generator that must outlive them."""
+def make_source(generator: object) -> tuple[IntArray, object]:
+    """Return the words of a source that continues a generator, and the source's owner, which must outlive them."""
     bits: np.random.BitGenerator
     spare = None
     if isinstance(generator, random.Random):
         _, (*key, position), spare = generator.getstate()
         bits = np.random.MT19937(0)
         bits.state = {"bit_generator": "MT19937", "state": {"key": np.array(key, np.uint32), "pos": position}}
+        generator = _SharedRandom(bits)
     elif isinstance(generator, np.random.RandomState):
         bits = generator._bit_generator
         state = generator.get_state(legacy=False)
         spare = state["gauss"] if state["has_gauss"] else None
+        generator = np.random.RandomState(bits)  # has no spare number
     else:
         assert isinstance(generator, np.random.Generator)
         bits = generator.bit_generator
 
-    words = np.zeros(2 + c.BINOMIAL_WORDS, np.int64)
+    words = np.zeros(_BINOMIAL_STATE // WORD + c.BINOMIAL_WORDS, np.int64)
     words[0] = c.get_bits_address(bits)
-    words.view(np.float64)[1] = math.nan if spare is None else spare
-    return words, bits
+    words.view(np.float64)[_SPARE // WORD] = math.nan if spare is None else spare
+    words[_OWNER // WORD] = id(generator)
+    return words, generator
+
+
+def draw_in_python(draw: Callable[[Any], T], source: int) -> T:
+    """Return ``draw(owner)`` for the owner of a source. A ``RandomState`` borrows the spare normal number."""
+    owner = ctypes.py_object.from_address(source + _OWNER).value
+    if type(owner) is not np.random.RandomState:
+        return draw(owner)
+
+    spare = ctypes.c_double.from_address(source + _SPARE)
+    if not math.isnan(spare.value):
+        owner.set_state(owner.get_state(legacy=False) | {"has_gauss": 1, "gauss": spare.value})
+    result = draw(owner)
+    spare.value = owner.standard_normal() if owner.get_state(legacy=False)["has_gauss"] else math.nan
+    return result
+
+
+class _SharedRandom(random.Random):
+    """Python's generator on a bit generator of NumPy. All its methods but ``gauss`` draw only through these two."""
+
+    def __init__(self, bits: np.random.BitGenerator) -> None:
+        self._bits = bits
+        self._draw_unit = np.random.Generator(bits).random
+
+    def random(self) -> float:
+        return self._draw_unit()
+
+    def getrandbits(self, k: int, /) -> int:
+        if not 0 < k <= 32:
+            raise ValueError("a draw of more than one word")
+        return int(self._bits.random_raw()) >> (32 - k)
 
 
 @kernel
@@ -86,18 +126,6 @@ def draw_normal(source: int, loc: float, scale: float) -> float:
 
 
 @kernel
-def draw_laplace(source: int, loc: float, scale: float) -> float:
-    """Draw as ``laplace`` of NumPy."""
-    return c.random_laplace(_get_bits(source, _is_scale(scale)), loc, scale)
-
-
-@kernel
-def draw_gumbel(source: int, loc: float, scale: float) -> float:
-    """Draw as ``gumbel`` of NumPy."""
-    return c.random_gumbel(_get_bits(source, _is_scale(scale)), loc, scale)
-
-
-@kernel
 def draw_beta(source: int, a: float, b: float) -> float:
     """Draw as ``Generator.beta``."""
     return c.random_beta(_get_bits(source, a > 0 and b > 0), a, b)
@@ -107,12 +135,6 @@ def draw_beta(source: int, a: float, b: float) -> float:
 def draw_gamma(source: int, shape: float, scale: float) -> float:
     """Draw as ``Generator.gamma``."""
     return c.random_gamma(_get_bits(source, _is_scale(shape) and _is_scale(scale)), shape, scale)
-
-
-@kernel
-def draw_poisson(source: int, rate: float, unused: float) -> int:
-    """Draw as ``poisson`` of NumPy."""
-    return c.random_poisson(_get_bits(source, 0 <= rate < _MAX_POISSON_RATE), rate)
 
 
 @kernel
@@ -219,10 +241,8 @@ def draw_legacy_beta(source: int, a: float, b: float) -> float:
 
 
 @kernel
-def draw_legacy_binomial(source: int, n: int, p: float) -> int:
+def draw_legacy_binomial(source: int, one: int, p: float) -> int:
     """Draw as ``RandomState.binomial`` for one trial, by inversion."""
-    if n != 1:
-        raise ValueError("np.random.binomial with n other than 1 (use rng.binomial)")
     bits = _get_bits(source, 0 <= p <= 1)
     rare = min(p, 1.0 - p)
     of_none = math.exp(math.log(1.0 - rare))

@@ -18,6 +18,7 @@ from ..numpy_c import Loop, run_loop
 Array = NDArray[Any]
 Shape = tuple[int, ...]
 
+BOTH_SIGNS = 3  # of `list_signs_of_zeros`
 _UNUSUAL_ORDER = "an array whose axes are reversed or lie in an unusual order (use a .copy())"
 _MISMATCH = "shapes that do not match"
 _BUFFER_ITEMS = 8192  # some versions of NumPy split a longer sum
@@ -132,6 +133,16 @@ def check_range(a: Array, low: float, high: float) -> None:
     for value in a.flat:
         if not low <= value <= high:
             raise OverflowError("a number that an array of whole numbers cannot hold")
+
+
+@kernel
+def list_signs_of_zeros(a: Array) -> int:
+    """Return a mask with bit 0 if an array has 0.0, and bit 1 if it has -0.0."""
+    signs = 0
+    for value in a.flat:
+        if value == 0:
+            signs |= 1 + np.signbit(value * 1.0)
+    return signs
 
 
 @inline

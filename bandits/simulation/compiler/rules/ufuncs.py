@@ -4,20 +4,18 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Sequence
-from functools import partial
+from functools import partial, reduce
 
 import numpy as np
 
 from ..kinds import BOOL, FLOAT, INT, NONE, NUMBERS, Kind, make_array_kind
-from ..memory import arrange, get_shape, pad_axes, trim_axes
+from ..memory import arrange, check_writeable, get_shape, pad_axes, trim_axes
 from ..numpy_c import find_loop, is_power_a_ufunc
 from ..refusal import NotCompilable
 from ..subset import apply, listed
-from ..terms import NOTHING, ZERO, Term, as_term, call, convert, get_constant, in_order, require, split, untag
+from ..terms import NOTHING, ZERO, Term, as_term, call, convert, get_constant, in_order, require, split
 from . import strided
-from .arrays import as_array, as_numeric, assign, cast_items, count_items, read_axis
-
-TOTAL = "sum of arrays"  # the family of Python's sum() over arrays, which is the number 0 if there are none
+from .arrays import as_array, as_numeric, assign, cast_items, count_items, read_axis, view_diagonal
 
 _OPERATORS = {
     "add": np.add, "sub": np.subtract, "mul": np.multiply, "truediv": np.divide, "floordiv": np.floor_divide,
@@ -84,14 +82,12 @@ def _apply_operator(ufunc: np.ufunc, is_in_place: bool, *operands: Term) -> Term
     if not arrays or (is_in_place and operands[0].family not in ("number", "ndarray")):
         return None
 
-    # Beside an array of the same kind, an array of one zero does what the number 0 does.
-    is_total = [operand.family == TOTAL and operand.kind.content == arrays[0].kind for operand in operands]
-    inputs = [untag(x) if total else as_numeric(x) for x, total in zip(operands, is_total, strict=True)]
+    inputs = [as_numeric(operand) for operand in operands]
     if ufunc is np.power and type(inputs[1].constant) is int and inputs[1].constant == 2 and inputs[0].dtype != BOOL:
         ufunc, inputs = np.square, inputs[:1]
     elif ufunc is np.power and not inputs[1].ndim and not is_power_a_ufunc():
         raise NotCompilable(f"array ** number is not compiled with NumPy {np.__version__}: use np.power or np.sqrt")
-    return _run_ufunc(ufunc, inputs, inputs[0] if is_in_place and inputs[0].ndim else None)
+    return _run_ufunc(ufunc, inputs, check_writeable(inputs[0]) if is_in_place and inputs[0].ndim else None)
 
 
 for _ufunc in _FUNCTIONS:
@@ -107,9 +103,17 @@ listed(abs, on="ndarray")(partial(_call_ufunc, np.absolute))
 def _clip(a: Term, a_min: Term, a_max: Term) -> Term | None:
     if {a_min.family, a_max.family} not in ({"number"}, {"number", "None"}):
         return None
+    a = _check_zeros(as_numeric(a), *(bound for bound in (a_min, a_max) if bound.kind != NONE))
     if a_min.kind != NONE:
         a = apply(np.maximum, a, a_min)
     return a if a_max.kind == NONE else apply(np.minimum, a, a_max)
+
+
+def _check_zeros(a: Term, *bounds: Term) -> Term:
+    """Return an operand; stop if 0.0 and -0.0 may be compared, where the winner depends on NumPy's order."""
+    signs = [call(strided.list_signs_of_zeros, pad_axes(x)) for x in (a, *bounds)]
+    has_one_sign = call(operator.ne, reduce(partial(call, operator.or_), signs), strided.BOTH_SIGNS)
+    return in_order(require(has_one_sign, "a comparison of 0.0 and -0.0: add 0.0 to the numbers"), a)
 
 
 def _reduce(ufunc: np.ufunc, a: Term, axis: Term = NOTHING, *, keepdims: Term = ZERO) -> Term:
@@ -117,6 +121,8 @@ def _reduce(ufunc: np.ufunc, a: Term, axis: Term = NOTHING, *, keepdims: Term = 
     dtype = make_array_kind(ufunc.reduce(np.ones(1, str(a.dtype))).dtype, 1).dtype
     is_rounded = dtype == FLOAT and ufunc.identity is not None
     a = cast_items(a, dtype)
+    if dtype == FLOAT and ufunc.identity is None and a.ndim > 1:
+        a = _check_zeros(a)
 
     position = 0 if axis.kind == NONE else read_axis(axis, a.ndim)
     keeps_axis = get_constant(keepdims, "keepdims")
@@ -152,7 +158,7 @@ listed(np.min, np.amin, "ndarray.min()")(partial(_reduce, np.minimum))
 listed(np.any, "ndarray.any()")(partial(_reduce, np.logical_or))
 listed(np.all, "ndarray.all()")(partial(_reduce, np.logical_and))
 listed(np.count_nonzero)(lambda a: _reduce(np.add, cast_items(as_array(a), BOOL)))
-listed(np.trace, on="ndarray")(lambda a: _reduce(np.add, apply("ndarray.diagonal()", a)))
+listed(np.trace, on="ndarray")(lambda a: _reduce(np.add, call(view_diagonal, a)) if a.ndim == 2 else None)
 
 
 @listed(np.mean, "ndarray.mean()")

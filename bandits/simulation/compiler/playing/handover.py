@@ -1,0 +1,132 @@
+"""The values of a `Feedback` that pass from a compiled ``step`` to a compiled ``update`` without Python.
+
+Python's adapters stack the observations, costs and extras of all lanes, and cut them apart again. Here ``step`` leaves
+its `Feedback` in a *slot* for its lane, and ``update`` takes a deep copy of the values that it names.
+"""
+
+from __future__ import annotations
+
+import operator
+from collections.abc import Collection, Mapping
+from typing import Any, NamedTuple
+
+from numba import types
+
+from ...plain.offers import EXTRA
+from ..cases import by_cases
+from ..kinds import (
+    DICT,
+    FEEDBACK,
+    FEEDBACK_FIELDS,
+    NAMED,
+    NONE,
+    NUMBERS,
+    TEXT,
+    UNION,
+    UNKNOWN,
+    Kind,
+    describe,
+    get_family,
+    list_members,
+    list_parts,
+    strip_none,
+    walk_kinds,
+)
+from ..memory import load, measure, store
+from ..refusal import NotCompilable
+from ..rules.arrays import copy_in_c_order
+from ..subset import apply
+from ..terms import NOTHING, ZERO, Term, as_term, call, is_constant, split, tag, untag
+
+
+class Handover(NamedTuple):
+    """The values that one ``update`` takes from one ``step``.
+
+    Attributes:
+        feedback: The kind of the result of ``step``.
+        values: For each value, its role in ``update``, its name in the feedback, and the default that replaces None.
+    """
+
+    feedback: Kind
+    values: tuple[tuple[str, str, Any], ...] = ()
+
+    @staticmethod
+    def of(feedback: Kind, defaults: Mapping[str, Any], declared: Collection[str]) -> Handover | None:
+        """Return the handover of some values; None if only Python's adapters can pass them.
+
+        Args:
+            feedback: The kind of the result of ``step``.
+            defaults: The default of each role of ``update`` that comes from the feedback.
+            declared: The fields that the problem declares, and that pass as arrays of the batch.
+        """
+        if get_family(feedback) != FEEDBACK or not all(map(is_constant, defaults.values())):
+            return None
+        for extras in list_members(strip_none(feedback.content[-1])):
+            if extras not in (NONE, UNKNOWN) and (get_family(extras) != NAMED or set(extras.detail) & set(declared)):
+                return None
+
+        roles = [role for role in defaults if role not in declared]
+        handover = Handover(feedback, tuple((role, role.removeprefix(EXTRA), defaults[role]) for role in roles))
+        try:
+            handover.take(ZERO, ZERO)
+        except NotCompilable:
+            return None
+        return handover
+
+    def list_roles(self) -> list[str]:
+        """Return the roles of ``update`` that the handover fills."""
+        return [role for role, _, _ in self.values]
+
+    def leave(self, slots: Term, lane: Term, feedback: Term) -> Term:
+        """Store the feedback of a lane."""
+        return call(store, self._locate(slots, lane), self.feedback, feedback)
+
+    def take(self, slots: Term, lane: Term) -> dict[str, Term]:
+        """Return the arguments of a lane's ``update``, by role."""
+        if not self.values:
+            return {}
+        feedback = call(load, self._locate(slots, lane), self.feedback)
+        return {role: _take_value(feedback, name, as_term(default)) for role, name, default in self.values}
+
+    def _locate(self, slots: Term, lane: Term) -> Term:
+        return call(operator.add, slots, call(operator.mul, lane, measure(self.feedback)))
+
+
+def _take_value(feedback: Term, name: str, default: Term) -> Term:
+    def look_up(extras: Term, field: Term) -> Term:
+        has_name = extras.family == NAMED and name in extras.kind.detail
+        return apply(operator.getitem, extras, name) if has_name else field
+
+    def copy_or_default(value: Term, default: Term) -> Term:
+        return default if value.kind in (NONE, UNKNOWN) else _copy_deeply(value)
+
+    fields = dict(zip(FEEDBACK_FIELDS, split(untag(feedback)), strict=True))
+    field = fields[name] if name in ("observations", "costs") else NOTHING
+    value = by_cases(look_up, fields["extras"], field, n_split=1, splits_none=True)
+    return by_cases(copy_or_default, value, default, n_split=1, splits_none=True)
+
+
+def _copy_deeply(value: Term) -> Term:
+    if _is_immutable(value.kind):
+        return value
+    if value.family == "ndarray":
+        return copy_in_c_order(value)
+    if value.family == "tuple":
+        return as_term(tuple(by_cases(_copy_deeply, part, splits_none=True) for part in split(value)))
+    if value.family == NAMED:
+        return tag(_copy_deeply(untag(value)), NAMED, value.kind.detail)
+    if value.family in ("list", DICT) and all(map(_is_immutable, list_parts(value.kind))):
+        if value.family == "list":
+            return apply(list, value)
+        if value.kind.detail is None:  # no defaultdict
+            return apply(dict, value)
+    raise NotCompilable(f"a copy of a {describe(value.kind)} is not compiled: pass numbers, arrays, lists or dicts")
+
+
+def _is_immutable(kind: Kind) -> bool:
+    return all(
+        part in (*NUMBERS, NONE, TEXT, UNKNOWN)
+        or get_family(part) in ("tuple", UNION)
+        or isinstance(part, types.Optional)
+        for part in walk_kinds(kind)
+    )
