@@ -9,13 +9,13 @@ from typing import Any, NamedTuple, Protocol
 
 from ..fast_paths import is_built_in, stands_for
 from ..feedback_graph import Revealed
-from ..interfaces import SupportsRoundKernel, SupportsRoundKernels, supports
+from ..interfaces import SupportsRoundKernels, supports
 from ..numerics.arrays import FloatArray, IntArray, empty
 from ..numerics.capture import ROUND, launch
 from ..numerics.compiled import Compiled
 from ..numerics.kernels import kernel
 from ..problem import SparseFeedback
-from ..protocol import Agent, Environment, Feedback, RoundKernels
+from ..protocol import Feedback, RoundKernels
 from .delays.agent import DelayedAgent
 
 
@@ -79,70 +79,86 @@ def has_built_in_kernels(agent: object) -> bool:
     return is_built_in(agent.round_kernels) and stands_for(agent, "round_kernels")
 
 
-class MethodRound:
-    """The round of an agent and an environment whose own methods can be captured.
-
-    Args:
-        environment: The environment.
-        agent: The agent, or the wrapper that delays its feedback.
-    """
-
-    def __init__(self, environment: Environment, agent: Agent) -> None:
-        self._environment = environment
-        self._agent = agent
-        self._unwrapped = agent.agent if isinstance(agent, DelayedAgent) else agent
-
-    def find_calls(self, last: int) -> RoundCalls | None:
-        """Return the calls of the next rounds; None while the agent cannot be captured."""
-        if not is_capturable(self._unwrapped):
-            return None
-        return RoundCalls(self._act, partial(self._environment.step, ROUND), partial(self._agent.update, ROUND), True)
-
-    def _act(self) -> IntArray:
-        return self._agent.act(ROUND, self._environment.observe(ROUND))
-
-
-class KernelRound:
-    """The round of an agent with ``round_kernels`` and an environment with ``round_kernel``.
+class CapturedRound:
+    """The round of an agent and an environment, each of which enters by its own methods or by its round kernels.
 
     Args:
         environment: The environment.
         agent: The agent.
         delayed: The wrapper that delays a built-in agent's feedback. Its ``update`` replaces the kernel ``learn``,
             which may count on a reward of the arm just chosen, as KL-UCB's kernel does.
+        agent_methods: Whether to capture the agent's methods, in place of its ``round_kernels``.
+        environment_methods: Whether to capture the environment's methods, in place of its ``round_kernel``.
+
+    Attributes:
+        has_methods: Whether some methods are captured. Such a round may take milliseconds.
     """
 
     def __init__(
-        self, environment: SupportsRoundKernel, agent: SupportsRoundKernels, delayed: DelayedAgent | None = None
+        self,
+        environment: Any,
+        agent: Any,
+        delayed: DelayedAgent | None = None,
+        agent_methods: bool = False,
+        environment_methods: bool = False,
     ) -> None:
+        self.has_methods = agent_methods or environment_methods
         self._environment = environment
         self._agent = agent
         self._delayed = delayed
+        self._agent_methods = agent_methods
+        self._environment_methods = environment_methods
         self._has_no_step = False
 
     def find_calls(self, last: int) -> RoundCalls | None:
-        """Return the calls of the rounds up to ``last``; None while the agent or the environment has no kernel."""
-        if self._has_no_step or (kernels := self._agent.round_kernels(last)) is None:
+        """Return the calls of the rounds up to ``last``; None while the agent or the environment needs Python."""
+        if self._has_no_step or (agent := self._find_agent_calls(last)) is None:
             return None
-        step = self._find_step_kernel(kernels.revealed)
+        step = self._find_step(agent.revealed)
         if step is None:
             self._has_no_step = True  # asking the agent again in every round would cost more than the round
             return None
 
-        update = partial(_launch_learn, kernels)
-        if self._delayed is not None:
-            update = partial(self._delayed.update, ROUND)
-        agent_is_lasting = self._delayed is not None or isinstance(kernels, LastingKernels)
-        is_lasting = agent_is_lasting and is_built_in(self._environment.round_kernel)
-        return RoundCalls(partial(launch_act, kernels), partial(_launch_step, step, kernels), update, is_lasting)
+        def observe_and_act() -> IntArray:
+            return agent.act(self._environment.observe(ROUND) if self._environment_methods else None)
 
-    def _find_step_kernel(self, revealed: Revealed | None) -> partial[Any] | None:
-        """Return the environment's kernel, with side observations if the agent reads them."""
+        step_is_lasting = self._environment_methods or is_built_in(self._environment.round_kernel)
+        return RoundCalls(observe_and_act, step, agent.update, agent.is_lasting and step_is_lasting)
+
+    def _find_agent_calls(self, last: int) -> _AgentCalls | None:
+        outer = self._delayed or self._agent
+        if self._agent_methods:
+            calls = _AgentCalls(partial(outer.act, ROUND), partial(outer.update, ROUND), None, True)
+            return calls if is_capturable(self._agent) else None
+
+        kernels = self._agent.round_kernels(last)
+        if kernels is None:
+            return None
+        update = partial(_launch_learn, kernels) if self._delayed is None else partial(outer.update, ROUND)
+        is_lasting = self._delayed is not None or isinstance(kernels, LastingKernels)
+        return _AgentCalls(lambda context: launch_act(kernels), update, kernels.revealed, is_lasting)
+
+    def _find_step(self, revealed: Revealed | None) -> Callable[[IntArray], Feedback] | None:
+        """Return the environment's step, which fills the lists of side observations if the agent's kernels have any."""
+        environment = self._environment
+        if self._environment_methods:
+            return partial(environment.step, ROUND) if revealed is None else None
+
+        step = None
         if revealed is None:
-            return self._environment.round_kernel()
-        if supports(self._environment, SupportsRevealingKernel) and stands_for(self._environment, "revealing_kernel"):
-            return self._environment.revealing_kernel(revealed)
-        return None
+            step = environment.round_kernel()
+        elif supports(environment, SupportsRevealingKernel) and stands_for(environment, "revealing_kernel"):
+            step = environment.revealing_kernel(revealed)
+        return None if step is None else partial(_launch_step, step, revealed)
+
+
+class _AgentCalls(NamedTuple):
+    """An agent's half of `RoundCalls`. ``act`` takes the context, and ``revealed`` is that of `RoundKernels`."""
+
+    act: Callable[[Any], IntArray]
+    update: Callable[[IntArray, Feedback], None]
+    revealed: Revealed | None
+    is_lasting: bool
 
 
 def launch_act(kernels: RoundKernels) -> IntArray:
@@ -151,8 +167,8 @@ def launch_act(kernels: RoundKernels) -> IntArray:
     return kernels.action
 
 
-def _launch_step(step: partial[Any], kernels: RoundKernels, played: IntArray) -> Feedback:
-    feedback = SparseFeedback(empty(played.size), empty(played.size), lists=kernels.revealed)
+def _launch_step(step: partial[Any], revealed: Revealed | None, played: IntArray) -> Feedback:
+    feedback = SparseFeedback(empty(played.size), empty(played.size), lists=revealed)
     _launch_partial(step, played, feedback.reward, feedback.regret)
     return feedback
 

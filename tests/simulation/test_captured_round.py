@@ -59,6 +59,8 @@ PAIRS = {
     "lin_ts": (agent("lin_ts"), PER_ARM),
     "epsilon": (agent("epsilon_greedy_linear"), TABLE),
     "uniform": (agent("uniform"), TABLE),
+    "round kernels on captured methods": (agent("ucb1"), PER_ARM),
+    "captured methods on a round kernel": (agent("uniform"), environment("bernoulli", means=[0.2, 0.7, 0.4])),
     "wheel": (agent("linucb_auto"), WHEEL),
     "misspecified": (agent("linucb"), MISSPECIFIED),
     "a hash table that grows": (agent("hashed_ucb", epsilon=0.1), WIDE),
@@ -134,7 +136,6 @@ def test_final_agent_state_is_equal_in_both_loops(player, world):
         (agent("lin_ts"), SALES),  # it learns the noise level
         (agent("oful"), PER_ARM),
         (agent("d_linucb"), PER_ARM),
-        (agent("ucb1"), PER_ARM),
         (agent("linucb"), PER_ARM.late(delay=[2, 3])),
         (agent("linucb"), environment("changing_linear", n_arms=3, n_features=2, starts=[1, 10])),
         (agent("uniform"), TABLE.with_parameters(replacement=False)),

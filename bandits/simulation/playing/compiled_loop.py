@@ -18,14 +18,14 @@ from time import perf_counter
 import numpy as np
 
 from ...errors import PlayError, with_location
-from ...fast_paths import stands_for
+from ...fast_paths import is_built_in, stands_for
 from ...interfaces import SupportsRecommendation, SupportsRejection, SupportsRoundKernel, SupportsRoundKernels, supports
 from ...numerics.arrays import FloatArray, IntArray, empty
 from ...numerics.capture import Capture, interpret_if, launch
 from ...numerics.kernels import lean_kernel, unsigned
 from ...numerics.program import FINISHED, Program, can_run_programs, run_rows
 from ...protocol import Agent, Environment
-from ..captured_round import KernelRound, MethodRound, RoundCalls, has_built_in_kernels, has_capture, is_capturable
+from ..captured_round import CapturedRound, RoundCalls, has_built_in_kernels, has_capture, is_capturable
 from ..checking.validation import RoundValidator
 from ..delays.agent import DelayedAgent
 from ..recording.record import Record, Rows
@@ -53,7 +53,7 @@ class CompiledLoop:
 
     def __init__(
         self,
-        environment: SupportsRoundKernel | KernelRound | MethodRound,
+        environment: SupportsRoundKernel | CapturedRound,
         agent: SupportsRoundKernels | None,
         n_arms: int,
         size: int,
@@ -61,11 +61,11 @@ class CompiledLoop:
         validator: RoundValidator,
         order: IntArray | None = None,
     ) -> None:
-        if isinstance(environment, KernelRound | MethodRound):
+        if isinstance(environment, CapturedRound):
             self._round = environment
         else:
             assert agent is not None
-            self._round = KernelRound(environment, agent)
+            self._round = CapturedRound(environment, agent)
         self._n_arms = n_arms
         self._validator = validator
         self._record = record
@@ -73,7 +73,7 @@ class CompiledLoop:
 
         self._lasting_program: Program | None = None
         self._rounds_per_call = max(1, _WORK_PER_CALL // (n_arms * size))
-        if isinstance(self._round, MethodRound):
+        if self._round.has_methods:
             self._rounds_per_call = min(self._rounds_per_call, _FIRST_METHOD_ROUNDS)
 
     @staticmethod
@@ -110,7 +110,7 @@ class CompiledLoop:
         passed_checkpoints = np.array(recorded[bisect_right(recorded, t) : bisect_left(recorded, last)], dtype=np.int64)
         start = perf_counter()
         last_played = self._run(program, t + 1, last, passed_checkpoints)
-        if isinstance(self._round, MethodRound):
+        if self._round.has_methods:
             rounds_per_second = (last_played - t) / max(perf_counter() - start, 1e-6)
             self._rounds_per_call = max(1, int(rounds_per_second * _SECONDS_PER_CALL))
         return last_played
@@ -167,7 +167,7 @@ def is_worth_compiling(horizon: int, replications: int, size: int) -> bool:
     return horizon * batches >= 10_000 or is_wide
 
 
-def find_kernels(environment: Environment, agent: Agent) -> KernelRound | MethodRound | None:
+def find_kernels(environment: Environment, agent: Agent) -> CapturedRound | None:
     """Return the source of a round's launches; None unless both agent and environment have valid kernels."""
     problem = environment.problem
     if problem.absent or problem.n_places:
@@ -184,18 +184,34 @@ def find_kernels(environment: Environment, agent: Agent) -> KernelRound | Method
         delayed = agent
         agent = delayed.agent
 
-    if has_capture(agent) and has_capture(environment) and is_capturable(environment) and can_run_programs():
-        return MethodRound(environment, delayed or agent)
+    route = _choose_route(environment, agent, is_delayed=delayed is not None)
+    if route is None or not can_run_programs():
+        return None
+    return CapturedRound(environment, agent, delayed, *route)
 
-    if problem.context or problem.n_learners:  # round kernels are for one learner, and never call `observe`
+
+def _choose_route(environment: Environment, agent: Agent, is_delayed: bool) -> tuple[bool, bool] | None:
+    """Return whether the agent, and whether the environment, enters by its methods; if not, by its round kernels."""
+    problem = environment.problem
+    agent_methods = has_capture(agent)
+    environment_methods = has_capture(environment) and is_capturable(environment)
+    if agent_methods and environment_methods:
+        return True, True
+    if problem.n_learners:  # round kernels are for one learner
         return None
-    if not supports(environment, SupportsRoundKernel) or not stands_for(environment, "round_kernel"):
+
+    step_kernel = None
+    if supports(environment, SupportsRoundKernel) and stands_for(environment, "round_kernel") and not problem.context:
+        step_kernel = environment.round_kernel
+    if has_built_in_kernels(agent):  # these read no context
+        return (False, step_kernel is None) if step_kernel or environment_methods else None
+    if step_kernel is None:
         return None
-    if not supports(agent, SupportsRoundKernels) or not stands_for(agent, "round_kernels"):
-        return None
-    if delayed is not None and not has_built_in_kernels(agent):  # a user's `update` cannot be captured
-        return None
-    return KernelRound(environment, agent, delayed) if can_run_programs() else None
+
+    if supports(agent, SupportsRoundKernels) and stands_for(agent, "round_kernels"):
+        return None if is_delayed else (False, False)  # a user's `update` cannot be captured
+    gives_only_rewards = is_built_in(step_kernel) and not problem.has_side_observations and problem.budgets is None
+    return (True, False) if agent_methods and gives_only_rewards else None
 
 
 @lean_kernel
