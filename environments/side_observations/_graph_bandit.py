@@ -10,7 +10,7 @@ import numpy as np
 from bandits import checks
 from bandits.feedback_graph import FeedbackGraph, Revealed
 from bandits.numerics.arrays import empty
-from bandits.numerics.capture import ROUND, launch
+from bandits.numerics.capture import launch
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.theory.structured.instance import ObservedArms
@@ -21,10 +21,8 @@ from ._feedback_graph import Instance
 from ._kernels import DenseRound, Law, draw_along_edges, draw_reward, pick_played, play_round, reveal
 from ._on_graph import OnGraph
 
-# From this edge density on, the Python loop gives agents a table of all arms, which NumPy reads faster than lists.
-_DENSE_SHARE = 1 / 8
-# The same for the compiled loop, where an observation in a list costs about as much as three entries of a table.
-_COMPILED_DENSE_SHARE = 1 / 3
+# From this edge density on, agents get a table of all arms: an observation in a list costs as much as three entries.
+_DENSE_SHARE = 1 / 3
 # Up to this many observations per round and batch, the compiled loop's sparse lists are faster even on a dense graph.
 _MAX_COMPILED_OBSERVATIONS = 512
 
@@ -77,7 +75,6 @@ class GraphBandit(OnGraph):
 
         is_dense = self._union.seen.size >= _DENSE_SHARE * n_arms**2
         self.draws_all_arms = is_dense and self.problem.why_graph_is_uncertain is None and not self._is_drawn
-        self._compiles_table = self.draws_all_arms and self._union.seen.size >= _COMPILED_DENSE_SHARE * n_arms**2
         if self.draws_all_arms:
             self._prepare_dense_round(streams.size)
 
@@ -91,7 +88,7 @@ class GraphBandit(OnGraph):
             self._dense = DenseRound(self.means, self._law.gaps.ravel(), levels, empty((2, size)), observations)
 
     def step(self, t: int, action: IntArray) -> Feedback:
-        if self.draws_all_arms and (t is not ROUND or self._compiles_table):
+        if self.draws_all_arms:
             return self._draw_all_arms(t, action)
 
         out = self._sparse
@@ -126,7 +123,7 @@ class GraphBandit(OnGraph):
     def revealing_kernel(self, revealed: Revealed) -> partial[None] | None:
         """Return a round as a kernel that fills an agent's lists; None if the graph varies, or `step` is faster."""
         observations = self._lanes.size * self.graphs[0].seen.size / self.problem.n_arms
-        if len(self.graphs) > 1 or (self._compiles_table and observations > _MAX_COMPILED_OBSERVATIONS):
+        if len(self.graphs) > 1 or (self.draws_all_arms and observations > _MAX_COMPILED_OBSERVATIONS):
             return None
         return partial(draw_along_edges, self._key, self._law, self._edges[0], self._draws, revealed)
 
