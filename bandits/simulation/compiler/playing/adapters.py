@@ -25,7 +25,7 @@ from ...plain.calls import Method
 from ...plain.environment import PlainEnvironment
 from ...plain.learner import PlainLearners
 from ..class_compiler import ClassCompiler
-from ..kinds import FEEDBACK_FIELDS, NONE, Kind, get_family, list_members, strip_none
+from ..kinds import FEEDBACK_FIELDS, NO_AXES, NONE, Kind, get_family, list_members, strip_none
 from ..refusal import NotCompilable
 from .compiled_objects import LEARNER, CompiledObjects, Interruption
 from .handover import Handover
@@ -156,29 +156,26 @@ class CompiledEnvironment(PlainEnvironment):
             self.slots = compiled.heap.allocate(handover.feedback, len(self._table))
 
     def _returns_declared_fields(self, allows_more: bool) -> bool:
-        """Return whether the result of ``step`` is, part by part, the first fields of a batch's `Feedback`."""
+        """Return whether the result of ``step`` has the numbers and arrays that the problem declares.
+
+        Args:
+            allows_more: Whether the result may have other parts, too.
+        """
         shapes = self._list_shapes()
         parts = zip(FEEDBACK_FIELDS, split_result(self._loops["step"].compile(self._compiler), 2), strict=False)
         kinds = {name: part.kind for name, part in parts if part.kind != NONE and (name in shapes or not allows_more)}
-        if any(
-            get_family(member) not in ("number", "ndarray")
-            for kind in kinds.values()
-            for member in list_members(strip_none(kind))
-        ):
-            return False
-
         axes = {name: _count_axes(kind) for name, kind in kinds.items()}
         axes.setdefault("regret", len(shapes["regret"]))
-        has_same_axes = axes == {name: len(shape) for name, shape in shapes.items()}
-        return has_same_axes and tuple(shapes) == FEEDBACK_FIELDS[: len(shapes)] and self._own_graphs is None
+        return axes == {name: len(shape) for name, shape in shapes.items()} and self._own_graphs is None
 
     def is_capturable(self) -> bool:
         """Return whether a round needs no Python."""
-        return "step" in self._loops and not self.problem.has_side_observations and "outcomes" not in self._loops
+        has_only_rewards = not self.problem.has_side_observations and self.problem.budgets is None
+        return "step" in self._loops and has_only_rewards and "outcomes" not in self._loops
 
     def round_kernel(self) -> partial[None] | None:
         """Return ``step`` for an agent with round kernels, such as a formula, whose loop never calls ``observe``."""
-        has_plain_rounds = "observe" not in self._calls and self.problem.budgets is None and not self.regret_unknown
+        has_plain_rounds = "observe" not in self._calls and not self.regret_unknown
         return partial(self._launch_step) if self.is_capturable() and has_plain_rounds else None
 
     def _launch_step(self, t: int, action: IntArray, reward: FloatArray, regret: FloatArray) -> None:
@@ -211,11 +208,15 @@ class CompiledEnvironment(PlainEnvironment):
 
         action = self._mask_idle(action)
         reward = None if self.step_may_draw else self._collect_outcomes(t)[1][action, np.arange(action.size)]
-        feedback = [np.zeros((*shape, len(self._table))) for shape in self._list_shapes().values()]
+        fields: dict[str, Any] = {
+            name: np.zeros((*shape, len(self._table))) for name, shape in self._list_shapes().items()
+        }
         if self.regret_unknown:
-            feedback[1][(action >= 0) | (action.ndim > 1)] = np.nan
-        loop.launch(self._compiled, t, self._table, Inputs(action, reward, slots=self.slots), *feedback)
-        return Feedback(*feedback)
+            fields["regret"][(action >= 0) | (action.ndim > 1)] = np.nan
+        loop.launch(
+            self._compiled, t, self._table, Inputs(action, reward, slots=self.slots), *map(fields.get, FEEDBACK_FIELDS)
+        )
+        return Feedback(**fields)
 
     def _draw_outcomes(self, t: int) -> FloatArray:
         if (loop := self._loops.get("outcomes")) is None:
@@ -340,8 +341,12 @@ def _has_idle_learner(action: IntArray) -> bool:
     return bool(action.min() < 0)
 
 
-def _count_axes(kind: Kind) -> int:
-    return int(getattr(list_members(strip_none(kind))[-1], "ndim", 0))
+def _count_axes(kind: Kind) -> int | None:
+    """Return the number of axes of a number or an array; None for any other value."""
+    members = list_members(strip_none(kind))
+    if any(get_family(member) not in ("number", "ndarray", NO_AXES) for member in members):
+        return None
+    return int(getattr(members[-1], "ndim", 0))
 
 
 def _find_loops(cls: type, methods: Mapping[str, Method], problem: Problem) -> dict[str, LaneLoop]:

@@ -161,7 +161,7 @@ class LaneLoop(NamedTuple):
             t: The round.
             table: The objects: see `CompiledObjects.add_objects`.
             inputs: The arrays of the round.
-            outputs: An array for each part of the method's result.
+            outputs: An array for each part of the method's result; None for a part that is not needed.
             by_learner: Whether the objects are learners, whose outputs are (N, B).
         """
         compiled.check_lasting_values()
@@ -192,7 +192,8 @@ def _build_kernel(compiler: ClassCompiler, loop: LaneLoop, by_learner: bool) -> 
         arrays = Inputs(*split(inputs))
         result = loop.call(compiler, scope, record, position.cut_arguments(loop, t, arrays))
         targets = split(outputs)
-        parts = zip(targets, split_result(result, len(targets)), strict=False)
+        pairs = zip(targets, split_result(result, len(targets)), strict=False)
+        parts = [(target, part) for target, part in pairs if target.kind != NONE]
         writes = [position.put(target, part, target.ndim - 1 - by_learner) for target, part in parts]
         if loop.handover is not None and targets:  # ``update`` has no outputs
             writes.append(loop.handover.leave(arrays.slots, lane, result))
