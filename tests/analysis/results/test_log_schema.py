@@ -138,7 +138,7 @@ def make_runs(bandits, plugin):
     mine = plugin(FAILING_PLUGIN)
     study = plugin(
         "from bandits import Experiment, agent, environment\n"
-        "easy = environment('gaussian', means=[1, 0]).named('easy').in_group('a')\n"
+        "easy = environment('gaussian', means={'a': 1, 'b': 0}).named('easy').in_group('a')\n"
         "E = Experiment(name='titled', environments=[easy],\n"
         "    agents=[agent('ucb1').named('ours'), agent('moss').in_group('a')], horizon=30, replications=200)\n",
         "titled.py",
@@ -172,6 +172,7 @@ def test_documented_files_match_the_run_folders(full_runs):
         assert any(pattern.fullmatch(file) for pattern in patterns.values()), f"{file} is not documented"
 
 
+OPAQUE_KEYS = ("parameters", "defaults", "types", "labels", "tied[][]")
 JSON_TYPES = {str: "string", bool: "boolean", int: "integer", float: "number", dict: "object", type(None): "null"}
 
 
@@ -180,7 +181,7 @@ def list_json_leaves(value, key: str = ""):
     if isinstance(value, list):
         for item in value:
             yield from list_json_leaves(item, f"{key}[]")
-    elif isinstance(value, dict) and key.rpartition(".")[2] not in ("parameters", "defaults", "types", "tied[][]"):
+    elif isinstance(value, dict) and key.rpartition(".")[2] not in OPAQUE_KEYS:
         for name, item in value.items():
             name = {"timing": "<cell>", "versions": "<name>"}.get(key, name)
             yield from list_json_leaves(item, f"{key}.{name}" if key else name)
