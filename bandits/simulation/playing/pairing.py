@@ -125,7 +125,7 @@ def build_player(
     match_contexts(agent, environment)
     problem = make_agent_problem(agent, environment.problem, horizon)
     problem = problem.replace(**_collect_privileged_fields(abilities, environment))
-    if not agent.built_in:
+    if not agent.built_in or _is_plain(agent):
         problem = problem.replace(layers=_list_outer_layers(spec, shuffles))
     if _may_read_further_feedback(agent, spec, problem):
         problem = problem.replace(extra_names=FurtherFeedback(spec, problem, streams.seed, horizon))
@@ -186,9 +186,16 @@ def build_player(
 
 def _may_read_further_feedback(agent: Spec, spec: Spec, problem: Problem) -> bool:
     """Return whether an agent may read values by name, or values that the engine does not know in advance."""
+    if _is_plain(agent):
+        return True
     if agent.built_in:  # multi-player agents sense collisions
         return _read_abilities(agent).plays_population and problem.network is None and not spec.built_in
-    return not spec.built_in or any(entry.is_plain for entry in agent.entries)
+    return not spec.built_in
+
+
+def _is_plain(agent: Spec) -> bool:
+    """Return whether an agent, or one inside it, is a plain class. The package may have such classes, too."""
+    return any(entry.is_plain for entry in agent.entries)
 
 
 def _list_outer_layers(spec: Spec, shuffles: bool) -> tuple[Layer, ...]:
@@ -271,7 +278,7 @@ def _build_checked_agent(agent: Spec, problem: Problem, streams: Streams) -> Age
         problem = problem.add_layer(layer)
 
     player = build_batched_agent(agent, problem, streams.for_agent())
-    if not agent.entries[0].built_in:
+    if not agent.entries[0].built_in or agent.entries[0].is_plain:
         check_carried(agent.label, player, problem)
     return player
 
