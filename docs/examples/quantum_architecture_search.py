@@ -235,7 +235,7 @@ class DoubleDQN:
         self.masks = np.full((horizon + 1, n_arms), -np.inf, np.float32)  # 0 for an available gate
         self.transitions = np.zeros((horizon + 1, 3), np.float32)
 
-    def act(self, t, context, available):
+    def select_arm(self, t, context, available):
         self.states[t] = context
         self.masks[t, available] = 0.0
         if self.rng.random() < max(0.1, 1 - 2 * t / self.horizon):
