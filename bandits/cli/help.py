@@ -11,10 +11,11 @@ from ..errors import did_you_mean, find_nearest_name
 from .old_spellings import Command
 
 COMMAND_GROUPS = {
+    "Explore": "list",
     "Simulate": "run resume merge verify watch",
     "Analyse": "show compare plot report export bound",
     "Applications": "abtest clicks choose tune failures predict",
-    "Installation": "list doctor bench",
+    "Installation": "doctor bench",
 }
 OPTION_GROUPS = {  # in the order of the help
     "Search": "--budget --metric --goal --by --items",

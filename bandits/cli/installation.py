@@ -22,7 +22,8 @@ if TYPE_CHECKING:
 
 def list_(
     what: Annotated[
-        str | None, Argument(help="agents, environments, experiments, trials, recipes or all; default: an overview.")
+        str | None,
+        Argument(help="agents, environments, experiments, trials, recipes or all; or a name; default: an overview."),
     ] = None,
     name: Annotated[
         str | None,
@@ -44,9 +45,13 @@ def list_(
         return
 
     what = what or "all"
-    if what != "all" and what not in kinds:
-        search = f"To search them: bandits list all {shell_quote(what)}"
-        raise BadParameter(f"cannot list '{what}': expected {', '.join(kinds)} or all. {search}")
+    if what != "all" and what not in kinds:  # a name, as in: bandits list ucb1
+        groups_with_name = [group for group, kind in kinds.items() if name is None and find(kind, what)]
+        if not groups_with_name:
+            search = f"To search them: bandits list all {shell_quote(what)}"
+            raise BadParameter(f"cannot list '{what}': expected {', '.join(kinds)}, all or a name. {search}")
+        name = what
+        what = groups_with_name[0] if len(groups_with_name) == 1 else "all"
     if name is not None and what != "all" and (entry := find(kinds[what], name)):
         _explain_entry(entry, as_json)
         return

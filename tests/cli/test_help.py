@@ -22,7 +22,7 @@ def test_help_lists_every_command_once_with_a_full_summary(bandits):
     text = bandits("--help").out
 
     groups = parse_sections(text.partition("Start with")[0])
-    assert list(groups) == ["Options", "Simulate", "Analyse", "Applications", "Installation"]
+    assert list(groups) == ["Options", "Explore", "Simulate", "Analyse", "Applications", "Installation"]
     assert sorted(name for title in list(groups)[1:] for name in groups[title]) == sorted(COMMANDS)
     assert "..." not in text.partition("\n")[2]
     assert "?" not in text
@@ -71,3 +71,7 @@ def test_verbose_logs_on_stderr_while_the_command_runs(bandits, words):
 
 def test_quiet_run_logs_nothing(bandits):
     assert bandits(*SMALL, "--quiet").err == ""
+
+
+def test_list_explains_a_name_without_its_kind(bandits):
+    assert bandits("list", "ucb1").out == bandits("list", "agents", "ucb1").out != ""
