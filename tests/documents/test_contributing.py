@@ -32,6 +32,23 @@ def test_changed_file_selects_the_nearest_tests(changed, expected):
     assert find(Path(changed), TESTS) == list(map(Path, expected))
 
 
+@pytest.mark.parametrize("changed", ["agents/best_arm/_identify.py", "bandits/io/store/outline.py"])
+def test_module_without_tests_selects_those_of_its_importers(changed):
+    select = runpy.run_path(str(ROOT / ".ci/changed_tests.py"))["select_tests"]
+    tests = {Path("tests/agents/test_best_arm.py"): 'agent("sequential_halving") agent("kl_lucb")'}
+    tests[Path("tests/runs/test_merge.py")] = "from bandits.io.store.parts import Part"
+
+    expected = "tests/agents/test_best_arm.py" if changed.startswith("agents") else "tests/runs/test_merge.py"
+    assert select(Path(changed), tests) == [Path(expected)]
+
+
+def test_module_without_tests_selects_those_of_its_package():
+    select = runpy.run_path(str(ROOT / ".ci/changed_tests.py"))["select_tests"]
+    near = Path("tests/theory/test_structured_bound.py")
+
+    assert select(Path("bandits/theory/structured/cutting_planes.py"), TESTS | {near: ""}) == [near]
+
+
 def test_index_of_benchmarks_names_every_script():
     index = (ROOT / "benchmarks/README.md").read_text()
     scripts = [
