@@ -329,6 +329,22 @@ def test_each_label_in_a_cell_is_a_feature(name, roles, write, tmp_path):
     np.testing.assert_array_equal(world.observe(1)[:-1].T, expected[world.row])
 
 
+@pytest.mark.parametrize("separator", [",", ";", "\t"])
+@pytest.mark.parametrize("heading", ["z", "z, in euros"])
+@pytest.mark.parametrize("write", ["|".join, ",".join])
+def test_file_has_the_features_of_its_data_frame(separator, heading, write, tmp_path):
+    """The shortcut that spares the parsing of a file must agree with the full parse."""
+    table = make_genre_table([*map(write, GENRES)]).rename(columns={"z": heading})
+    table.to_csv(tmp_path / "films.csv", sep=separator, index=False)
+
+    sizes = [
+        environment("classification", data=data, label="y", features=["genres"]).build(Streams(0, 2)).problem.context
+        for data in (table, tmp_path / "films.csv")
+    ]
+
+    assert [context.n_features for context in sizes] == [3 + 1] * 2  # the labels, and the intercept
+
+
 @pytest.mark.parametrize(
     "cells",
     [["Graz, AT", "Linz, AT", "Bonn, DE"], ["(0, 5]", "(5, 9]", "(0, 9]"], [f"{a},{b}" for a in "ab" for b in "xyz"]],

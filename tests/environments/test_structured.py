@@ -55,6 +55,17 @@ def test_layer_without_facts_keeps_bound_and_rewards(inner):
     assert play(environment("structured", of=inner), player) == play(inner, player)
 
 
+@pytest.mark.parametrize("facts", [{}, {"unimodal": True}, {"low": 0.0, "high": 0.95}], ids=str)
+@pytest.mark.parametrize(
+    "graphs", [{"graph": "cycle"}, {"graphs": [[[0, 3]], [[1, 3], [3, 4]]]}], ids=["one graph", "two graphs"]
+)
+def test_gaps_times_allocation_equal_the_bound(graphs, facts):
+    bound = build(environment("graph_feedback", of=ARMS, **graphs), **facts).bound()
+
+    gaps = max(MEANS) - np.array(MEANS)
+    assert np.nansum(gaps * bound.allocation) == pytest.approx(bound.constants.item(), rel=1e-3)
+
+
 @pytest.mark.filterwarnings("error:The means of replication")  # the note names these violations already
 def test_drawn_means_have_bound_only_where_facts_hold():
     drawn = environment("gaussian", prior="normal", n_arms=3)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import product
+
 import cvxpy as cp
 import numpy as np
 import pytest
@@ -329,3 +331,14 @@ def test_features_hold_beside_a_non_affine_constraint():
     bound = structured_bound(features @ [1, 0.2], features=features, constraints=lambda means: [cp.norm(means) <= 9])
 
     assert bound.value == pytest.approx(0.8 * 8, rel=1e-3)
+
+
+@pytest.mark.parametrize("order", [{}, {"unimodal": True}, {"concave": True}], ids=str)
+@pytest.mark.parametrize(("low", "high"), [([0.6, 0, 0], [0.8, 0.4, 1]), ([0, 0.4, 0], [0.2, 0.6, 1])])
+def test_candidates_are_the_arms_that_are_best_for_some_allowed_means(order, low, high):
+    structure = Structure(3, low=low, high=high, **order)
+    grid = map(np.array, product(np.linspace(0, 1, 6), repeat=3))
+
+    allowed = [means for means in grid if structure.find_violation(means) is None]
+    best = {int(means.argmax()) for means in allowed if np.sum(means == means.max()) == 1}
+    assert set(list_candidates(structure)) == best
