@@ -30,7 +30,7 @@ SECTIONS = {  # the contents of each page; a page that is missing here is listed
         "agent-rules": "plain classes, learners, logged columns, subclasses and delayed feedback",
         "environment-rules": "optional methods and feedback graphs",
         "compiled-classes": "the subset of Python and NumPy for `compiled=True`",
-        "compiled-agents": "`ScalarAgent`, kernels and their speed",
+        "compiled-agents": "Numba kernels for a class on arrays, and their speed",
         "network": "messages, servers and changing links",
         "parameters": "the allowed values and their conversions",
     },
@@ -49,6 +49,7 @@ SECTIONS = {  # the contents of each page; a page that is missing here is listed
         "scaling": "many arms, learners, features and cells",
         "bench": "the columns and workloads of `bandits bench`",
         "architecture": "the layout of the code",
+        "compatibility": "the promises to users, what to do for each kind of change, and the steps of a release",
         "compiler-design": "the parts behind `compiled=True`",
     },
     "Neural experiments": {
