@@ -141,7 +141,9 @@ def vector(name: str, values: Sequence[float], entry_for: str = "arm") -> FloatA
         raise BadParameter(f"{name} is {values!r}, expected a list of numbers")
     if not numbers.size:
         raise BadParameter(f"{name} is empty: there must be at least one {entry_for}")
-    for i in np.flatnonzero(~np.isfinite(numbers)):
+    invalid = np.flatnonzero(~np.isfinite(numbers))
+    if invalid.size:
+        i = invalid[0]
         raise BadParameter(f"{name}[{i}] = {numbers[i]:g} is not a finite number")
     return numbers
 

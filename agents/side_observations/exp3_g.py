@@ -59,7 +59,9 @@ class Exp3G(GraphLossEstimator):
         graph = self._graph
         n_arms = problem.n_arms
         n_observers = np.bincount(graph.seen, minlength=n_arms)
-        for arm in np.flatnonzero(n_observers == 0):
+        unobserved = np.flatnonzero(n_observers == 0)
+        if unobserved.size:
+            arm = unobserved[0]
             raise UnsupportedProblem(f"needs an observable graph, but no arm observes arm {arm}: add an edge to it")
 
         weak = np.isinf(graph.own_sd) & (n_observers < n_arms - 1)

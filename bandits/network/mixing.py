@@ -42,7 +42,9 @@ def compute_metropolis_weights(links: Edges, has_own_weight: BoolArray) -> Edges
     offers = links._replace(weight=np.where(has_own_weight[asker], links.weight, links.weight * factor))
 
     reverse_offers = offers.look_up(links.partner, asker)
-    for i, j in zip(asker[reverse_offers == 0], links.partner[reverse_offers == 0], strict=True):
+    one_way = np.flatnonzero(reverse_offers == 0)
+    if one_way.size:
+        i, j = asker[one_way[0]], links.partner[one_way[0]]
         raise UnsupportedProblem(
             f"needs an undirected network to mix, but learner {i} hears learner {j}, who does not hear it: "
             "add the reverse edge"

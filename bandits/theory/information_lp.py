@@ -305,7 +305,9 @@ class WarmSimplex:
         interpret_if(some_unsolved, partial(self._rescue_failed, means, lanes, allocation))
 
     def _rescue_failed(self, means: FloatArray, lanes: IntArray, allocation: FloatArray) -> None:
-        for lane in lanes[self._status[: lanes.size] == simplex.INVALID][:1]:
+        invalid = lanes[self._status[: lanes.size] == simplex.INVALID]
+        if invalid.size:
+            lane = invalid[0]
             raise ValueError(f"the means of lane {lane} are not finite: {means[:, lane]}")
         for lane in self._collect_failures(lanes):
             self.rescued += 1
@@ -469,7 +471,9 @@ def _check_means(means: ArrayLike) -> FloatArray:
     mean = np.array(means, dtype=np.float64)
     if mean.ndim != 1 or not mean.size:
         raise ValueError(f"means has shape {mean.shape}, expected (K,) with K at least 1")
-    for i in np.flatnonzero(~np.isfinite(mean))[:1]:
+    invalid = np.flatnonzero(~np.isfinite(mean))
+    if invalid.size:
+        i = invalid[0]
         raise ValueError(f"means[{i}] = {mean[i]:g} is not a finite number")
     return mean
 
@@ -480,7 +484,9 @@ def _check_sigma(sigma: ArrayLike) -> FloatArray:
         raise ValueError(
             f"sigma has shape {sd.shape}, expected (K, K): one row per arm played, one column per arm seen"
         )
-    for i, j in np.argwhere(~(sd >= 0))[:1]:
+    invalid = np.argwhere(~(sd >= 0))
+    if invalid.size:
+        i, j = invalid[0]
         raise ValueError(
             f"sigma[{i}, {j}] = {sd[i, j]:g} is not a standard deviation: expected at least 0, or inf for unseen"
         )

@@ -89,7 +89,9 @@ def check_means(
     checks.implied("n_bandits", n_bandits, rows.shape[0], "means")
     checks.implied("n_arms", n_arms, rows.shape[1], "means")
     if rewards == "bernoulli":
-        for m, k in np.argwhere((rows < 0) | (rows > 1)):
+        outside = np.argwhere((rows < 0) | (rows > 1))
+        if outside.size:
+            m, k = outside[0]
             raise ValueError(f"means[{m}][{k}] = {rows[m, k]:g}: the mean of a Bernoulli arm lies in [0, 1]")
     return rows
 

@@ -290,9 +290,13 @@ def _check_stochastic(rows: Sequence[Sequence[float]], n: int) -> FloatArray:
         raise ValueError(f"network has {len(rows)} rows, expected {n}: one for each learner")
 
     matrix = np.array(rows, dtype=np.float64)
-    for i, j in np.argwhere(~(matrix >= 0) | np.isinf(matrix)):
+    invalid = np.argwhere(~(matrix >= 0) | np.isinf(matrix))
+    if invalid.size:
+        i, j = invalid[0]
         raise ValueError(f"network[{i}][{j}] = {matrix[i, j]:g} is not a probability: entries are at least 0")
-    for asker in np.flatnonzero(~_are_one_or_zero(matrix.sum(axis=1))):
+    unnormalised = np.flatnonzero(~_are_one_or_zero(matrix.sum(axis=1)))
+    if unnormalised.size:
+        asker = unnormalised[0]
         raise ValueError(
             f"row {asker} of network sums to {matrix[asker].sum():.10g}, expected 1 (or all zeros if it never asks). "
             "If the entries are weights, divide each row by its sum."

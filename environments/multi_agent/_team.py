@@ -357,7 +357,9 @@ def assign_learners(assignment: Sequence[int] | None, n_learners: int, n_bandits
     for i, m in enumerate(assignment):
         if not 0 <= m < n_bandits:
             raise ValueError(f"assignment[{i}] = {m}, expected a bandit 0..{n_bandits - 1}")
-    for m in sorted(set(range(n_bandits)) - set(assignment)):
+    unplayed = sorted(set(range(n_bandits)) - set(assignment))
+    if unplayed:
+        m = unplayed[0]
         raise ValueError(f"bandit {m} has no learner. Give it one in assignment, or remove the bandit.")
     return np.array(assignment, dtype=np.int64)
 

@@ -205,7 +205,9 @@ class _GraphBuilder:
         ]
 
         for turn, other in enumerate(built_graphs[1:], 1):
-            for arm in np.flatnonzero(other.own_sd != built_graphs[0].own_sd):
+            differing = np.flatnonzero(other.own_sd != built_graphs[0].own_sd)
+            if differing.size:
+                arm = differing[0]
                 raise ValueError(
                     f"arm {arm} observes itself in only one of graphs[0] and graphs[{turn}]. Give all graphs the same "
                     "self-loops, or remove self_loops=False."

@@ -344,7 +344,9 @@ def _check_weights(graph: Graph, weights: Any, meanings: Collection[str]) -> Non
     if weights not in (None, *meanings):
         raise ValueError(f"weights must be {allowed}, got {weights!r}")
     if weights is None:
-        for e in np.flatnonzero(graph.weights != 1.0):
+        weighted = np.flatnonzero(graph.weights != 1.0)
+        if weighted.size:
+            e = weighted[0]
             raise ValueError(
                 f"the edge {graph.edge_name(*graph.ends[e])} of the graph has the weight {graph.weights[e]:g}. Say "
                 f"what weights mean: weights={allowed}."

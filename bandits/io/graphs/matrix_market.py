@@ -109,6 +109,8 @@ def _parse_column(entries: list[NumberedLine], column: int) -> FloatArray:
 def _parse_nodes(entries: list[NumberedLine], column: int, n_nodes: int) -> IntArray:
     """Return the nodes in a column, numbered from 0."""
     values = _parse_column(entries, column)
-    for position in np.flatnonzero(~np.isin(values, np.arange(1, n_nodes + 1))):
+    outside = np.flatnonzero(~np.isin(values, np.arange(1, n_nodes + 1)))
+    if outside.size:
+        position = outside[0]
         raise ValueError(f"line {entries[position][0]} has the node {values[position]:g}, expected 1..{n_nodes}")
     return values.astype(np.int64) - 1

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from ...scheduler.settings import Settings
     from ...simulation.cell import Cell
 
-_PILOT_ROUNDS = 32
+_TIMED_ROUNDS = 32
 _GUESS_S = 1.0  # assumed seconds per replication, if the job is not timed
 
 _independent: set[object] = set()  # the agents and problems that have passed `check_independence` in this process
@@ -109,7 +109,7 @@ class TorchJob(SimulationJob):
         start = time.process_time()
         self.prepare()
         timed = replace(self, batch=min(self._batch, self.replications))
-        rounds = min(_PILOT_ROUNDS, self.cell.horizon)
+        rounds = min(_TIMED_ROUNDS, self.cell.horizon)
         halves = tuple(sorted({(rounds + 1) // 2, rounds}))
         with collected_warnings():
             seconds, _, _ = timed._cost_estimator.time_batch(timed._batch, halves, self.cell.horizon, time.perf_counter)

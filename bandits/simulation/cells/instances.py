@@ -75,7 +75,7 @@ def match_graphs(cell: Cell, environment: Environment, first: int, size: int, la
         cell: The cell.
         environment: The environment, as built for the batch.
         first: Replication of the first lane.
-        size: Number of replications. If the agent `needs_own_batch`, a size above 1 means a pilot run, for timing or
+        size: Number of replications. If the agent `needs_own_batch`, a size above 1 means a short play, for timing or
             for the probe. All such batches get the same graph, so that they can be compared.
         lanes: Number of lanes, including the lanes that only pad the batch.
     """

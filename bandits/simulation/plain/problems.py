@@ -123,7 +123,7 @@ class OwnGraphs:
     """The graphs that the objects of a plain environment declare, in ``problem.observation_sd``.
 
     Args:
-        reference: The problem of replication 0, whose graph is used in pilot runs.
+        reference: The problem of replication 0, whose graph is used in short plays for timing or checks.
         problems: The problem of each lane.
         first: Replication of the first lane.
 

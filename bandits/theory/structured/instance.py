@@ -62,7 +62,9 @@ class ObservedArms:
         best_arms = np.flatnonzero(self.gap == 0)
         if best_arms.size > 1:
             return f"arms {best_arms[0]} and {best_arms[1]} are both best, and the bound needs one best arm"
-        for arm in np.flatnonzero(~self.is_known & ~self.information.any(axis=0)):
+        unobserved = np.flatnonzero(~self.is_known & ~self.information.any(axis=0))
+        if unobserved.size:
+            arm = unobserved[0]
             return f"no arm observes arm {arm}, and the bound needs an observer for each arm"
         return None
 

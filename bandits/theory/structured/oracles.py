@@ -131,7 +131,9 @@ def ask_user_oracle(
     if arms.is_bernoulli and ((shifts != 0) & ((means <= 0) | (means >= 1))).any():
         raise BadParameter("the oracle must keep the means of Bernoulli arms strictly between 0 and 1")
     tolerance = _USER_TOLERANCE * np.abs(shifts).max(axis=1)
-    for _, arm in np.argwhere(arms.is_known & (np.abs(shifts) > tolerance[:, None])):
+    changed = np.argwhere(arms.is_known & (np.abs(shifts) > tolerance[:, None]))
+    if changed.size:
+        _, arm = changed[0]
         raise BadParameter(f"the oracle has changed the mean of arm {arm}, which is observed for free: keep that mean")
     if (means[:, arms.gap > 0].max(axis=1) < means[:, arms.best] - tolerance).any():
         raise BadParameter(f"arm {arms.best} is still best in the oracle's means: make another arm at least as good")
