@@ -18,10 +18,12 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ..io.plugins.import_watch import watch_imports
+from ..io.plugins.subprocesses import read_start_method
 
 State = dict[str, object]  # values by the name of the setting
 
 _VARIABLE = "$"  # prefix of an environment variable in a `State`; None stands for a variable that is not set
+_START_METHOD = "the start method of multiprocessing"
 _TORCH_FLAGS = (  # in torch.backends; a flag stands before the flags that it overwrites
     "cudnn.enabled",
     "cudnn.benchmark",
@@ -56,6 +58,8 @@ def global_state_kept() -> Iterator[None]:
     def keep_changes(module: str) -> Iterator[None]:
         with record_changes() as changes:
             yield
+        if read_start_method() is None:  # merely creating a lock fixes the default method
+            changes.pop(_START_METHOD, None)
         if changed := [name for name in changes if not name.startswith(_VARIABLE)]:
             warnings.warn(
                 f"importing {module} changes {changed[0]}, also for later trials of the process: import the module at "
@@ -141,7 +145,7 @@ def _list_settings() -> dict[str, _Setting]:
     settings = {
         "the working directory": _Setting(os.getcwd, os.chdir),
         "NumPy's error handling": _Setting(np.geterr, lambda modes: np.seterr(**modes)),
-        "the start method of multiprocessing": _Setting(  # "" while none is set, and `set_start_method` may be called
+        _START_METHOD: _Setting(  # "" while none is set, and `set_start_method` may be called
             lambda: multiprocessing.get_start_method(allow_none=True) or "",
             lambda method: multiprocessing.set_start_method(method or None, force=True),
         ),

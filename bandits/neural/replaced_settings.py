@@ -7,6 +7,7 @@ in a script.
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Iterator, Mapping
 
@@ -45,9 +46,11 @@ def read_torch_settings() -> TorchSettings:
     values = {name: read_torch_setting(name) for name in _DEFAULTS}
     changed = {name: str(value) for name, value in values.items() if str(value) not in ("None", _DEFAULTS[name])}
 
-    # A worker starts with one thread. Elsewhere both of torch's thread pools start with one thread for each core.
-    default_threads = 1 if get_recorder() else torch.get_num_interop_threads()
-    if torch.get_num_threads() not in (1, default_threads):
+    default_threads = {1}  # in a worker
+    if get_recorder() is None:  # torch takes the physical cores of the machine, or of the job
+        cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else 1
+        default_threads |= {torch.get_num_interop_threads(), cores, cores // 2}
+    if torch.get_num_threads() not in default_threads:
         changed[_THREADS] = str(torch.get_num_threads())
     return tuple(changed.items())
 

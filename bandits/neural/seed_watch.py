@@ -122,11 +122,12 @@ class _WatchedFunction:
         self._path = path
 
     def __call__(self, *arguments: object, **keywords: object) -> object:
-        if _watch is None:
+        watch = _watch
+        if watch is None:
             return self._function(*arguments, **keywords)
-        _watch.note_seeding()
+        watch.note_seeding()
         result = self._function(*arguments, **keywords)
-        _watch.note_seeding()
+        watch.note_seeding()
         return result
 
     def __getattr__(self, name: str) -> Any:

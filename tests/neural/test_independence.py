@@ -1,6 +1,7 @@
 """Replications of a user's trial are independent, of each other and of the trials that ran before."""
 
 import copy
+import multiprocessing
 import os
 import pickle
 import random
@@ -211,6 +212,19 @@ def test_setting_changed_by_import_stays_with_warning(tmp_path, monkeypatch):
 
     assert torch.backends.cudnn.benchmark
     assert torch.get_default_dtype() == torch.float32
+
+
+def test_import_that_creates_a_lock_leaves_the_start_method_open(tmp_path, monkeypatch):
+    (tmp_path / "with_lock.py").write_text("import multiprocessing\nLOCK = multiprocessing.Lock()")
+    monkeypatch.syspath_prepend(tmp_path)
+
+    with global_state_kept():
+        multiprocessing.set_start_method(None, force=True)
+        with global_state_kept():
+            import_module("with_lock")  # a warning would be an error
+        del sys.modules["with_lock"]
+
+        assert multiprocessing.get_start_method(allow_none=True) is None
 
 
 def test_search_evaluation_does_not_inherit_torch_settings():

@@ -43,12 +43,12 @@ def pickle_with_script_classes(value: object) -> bytes:
     """Pickle a value with cloudpickle, followed by the classes of ``__main__`` to which the value refers."""
     import cloudpickle
 
-    script = vars(sys.modules["__main__"])
+    named_in_script = set(map(id, vars(sys.modules["__main__"]).values()))
     classes: dict[str, type] = {}
 
     class Pickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no types
         def reducer_override(self, part: object) -> Any:
-            if isinstance(part, type) and part.__module__ == "__main__" and script.get(part.__qualname__) is part:
+            if isinstance(part, type) and part.__module__ == "__main__" and id(part) in named_in_script:
                 classes[part.__qualname__] = part
             return super().reducer_override(part)
 

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import IO
 
 from ...io.store.cache import cache_folder
-from ...io.store.locks import LockState, is_file_at, lock_file
+from ...io.store.locks import LockState, lock_file
 
 _CONTENTS = (".checkpoint", ".files", ".inputs")
 _STALE_S = 30 * 86_400.0  # age at which an abandoned checkpoint is removed
@@ -82,11 +82,11 @@ class CheckpointFiles:
             return
 
         with ExitStack() as cleanup:
-            if sys.platform == "win32":  # there an open file cannot be removed, so no other process loses its lock
+            if sys.platform == "win32":  # there the file can be removed only once it is closed
                 cleanup.callback(_remove_lock, path)
             cleanup.enter_context(file)
             state = cleanup.enter_context(lock_file(file))
-            is_free = state is LockState.UNSUPPORTED or (state is LockState.ACQUIRED and is_file_at(file, path))
+            is_free = state is not LockState.BUSY
             if is_free:
                 _locked_files.add(file)
                 cleanup.callback(_locked_files.discard, file)

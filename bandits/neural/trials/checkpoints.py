@@ -182,7 +182,7 @@ class Checkpoint:
                 "refers to an object that cannot be compared, such as an open file",
                 stacklevel=1,
             )
-        with suppress(FileNotFoundError, NotADirectoryError):
+        with suppress(OSError):  # the batch has not used its folder
             if not self._accept_inputs(json.loads(files.get_path(".inputs").read_bytes())):
                 files.remove()
         return files

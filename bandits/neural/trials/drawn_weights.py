@@ -19,7 +19,6 @@ import torch
 from torch import Tensor
 from torch.optim.optimizer import register_optimizer_step_pre_hook
 from torch.utils._python_dispatch import TorchDispatchMode
-from torch.utils._pytree import tree_leaves
 
 _SAMPLE_SIZE = 64  # entries by which a tensor, or a copy of the tensor, is recognised
 _OVERWRITING = frozenset({"copy_", "fill_", "zero_"})
@@ -34,7 +33,7 @@ class DrawTracker(TorchDispatchMode):
     supports_higher_order_operators = True
 
     def __init__(self) -> None:
-        super().__init__()
+        super().__init__()  # type: ignore[no-untyped-call]
         self._marked: weakref.WeakSet[torch.UntypedStorage] = weakref.WeakSet()
         self._other_generators = _read_other_generators()
 
@@ -47,24 +46,26 @@ class DrawTracker(TorchDispatchMode):
         result = func(*args, **(kwargs or {}))
 
         name = func.__name__.partition(".")[0]
-        inputs = _list_storages((args, kwargs))
-        if name in _OVERWRITING and inputs:
-            target, *sources = inputs
-            if any(source in self._marked for source in sources):
-                self._marked.add(target)
-            elif result.numel() * result.element_size() == target.nbytes():
-                self._marked.discard(target)
+        if name in _OVERWRITING:
+            self._note_overwrite(args[0], args[1:])
         elif name not in _TAKING_ONLY_THE_SHAPE:
             is_draw = torch.Tag.nondeterministic_seeded in getattr(func, "tags", ())
             if name == "lift_fresh" and result.is_floating_point() and result.dim():  # from an array or a list
                 is_draw = self._have_other_generators_moved()
-            if is_draw or any(storage in self._marked for storage in inputs):
+            if is_draw or self.is_drawn(args):
                 self._marked.update(_list_storages(result))
         return result
 
-    def is_drawn(self, tensor: Tensor) -> bool:
-        """Return whether a tensor holds random numbers, or values that were computed from random numbers."""
-        return any(storage in self._marked for storage in _list_storages(tensor))
+    def is_drawn(self, tensors: object) -> bool:
+        """Return whether a tensor, or one of nested tensors, holds random numbers or values computed from them."""
+        return any(storage in self._marked for storage in _list_storages(tensors))
+
+    def _note_overwrite(self, target: Tensor, sources: object) -> None:
+        storages = _list_storages(target)
+        if self.is_drawn(sources):
+            self._marked.update(storages)
+        elif storages and target.numel() * target.element_size() == storages[0].nbytes():
+            self._marked.discard(storages[0])
 
     def _have_other_generators_moved(self) -> bool:
         """Return whether NumPy or Python has drawn numbers since the last call."""
@@ -103,7 +104,7 @@ class DrawnWeights:
             if self.were_trained:
                 return
             for weight in (weight for group in optimiser.param_groups for weight in group["params"]):
-                if weight.requires_grad and id(weight) not in stepped:
+                if weight.grad is not None and id(weight) not in stepped:
                     stepped[id(weight)] = weight
                     self.were_trained |= self._has_drawn_values(weight)
 
@@ -137,14 +138,14 @@ def _take_sample(tensor: Tensor) -> Tensor:
     return tensor.detach().reshape(-1)[::step].to("cpu", copy=True)
 
 
-def _list_storages(values: object) -> list[torch.UntypedStorage]:
-    """Return the memory of the plain, dense tensors among nested values."""
-    storages = []
-    for value in tree_leaves(values):
-        if type(value) in (Tensor, torch.nn.Parameter) and not value.is_meta:
-            with suppress(RuntimeError):  # a sparse tensor
-                storages.append(value.untyped_storage())
-    return storages
+def _list_storages(values: Any) -> list[torch.UntypedStorage]:
+    """Return the memory of the plain, dense tensors in nested lists and tuples."""
+    if isinstance(values, list | tuple):
+        return [storage for value in values for storage in _list_storages(value)]
+    if type(values) in (Tensor, torch.nn.Parameter) and not values.is_meta:
+        with suppress(RuntimeError):  # a sparse tensor
+            return [values.untyped_storage()]
+    return []
 
 
 def _read_other_generators() -> object:
