@@ -10,6 +10,7 @@ import hashlib
 import os
 import pkgutil
 import random
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any, NamedTuple
@@ -90,8 +91,8 @@ class SeedWatch:
 
     def _read_generators(self) -> _Reading:
         torch_seeds = [torch.initial_seed()]
-        if self._device.type == "cuda":
-            torch_seeds.append(torch.cuda.initial_seed())
+        if self._device.type == "cuda":  # the state of a generator begins with its seed
+            torch_seeds.append(int.from_bytes(torch.cuda.get_rng_state(self._device)[:8].tolist(), sys.byteorder))
         numpy_state: Any = np.random.get_state()  # noqa: NPY002 - trials may draw from it
         return _Reading(tuple(torch_seeds), numpy_state[1], random.getstate()[1])
 

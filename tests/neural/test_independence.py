@@ -21,6 +21,7 @@ from bandits.analysis.results.caveats import list_caveats
 from bandits.errors import RunFolderError
 from bandits.io.store.run_folder import RunFolder
 from bandits.neural.global_state import global_state_kept
+from bandits.neural.randomness import randomness_kept
 from bandits.neural.seed_watch import SeedWatch
 from bandits.neural.trials.cells import TrialCell
 from bandits.runs import code_state, resume, start
@@ -270,6 +271,17 @@ def test_fixed_seed_is_reported_although_it_is_replaced_before_the_next_value(tm
     (warning,) = list_warnings(compute_loss, tmp_path)
 
     assert "Remove the fixed seed" in warning
+
+
+def test_fixed_seed_of_the_gpu_alone_is_recorded(gpu):
+    def list_seeds(seed):
+        watch = SeedWatch(gpu)
+        with randomness_kept(gpu, seed), watch.watching():
+            torch.cuda.manual_seed(42)
+            watch.note_logged_value()
+        return set(watch.list_seeds()["torch"])
+
+    assert len(list_seeds(1) & list_seeds(2)) == 1
 
 
 def test_seeds_in_a_loader_and_after_the_last_value_are_not_reported(tmp_path):

@@ -91,7 +91,6 @@ def _make_cuda_functions(cuda: Cuda) -> dict[str, Any]:
         "empty_cache": cuda.check,
         "manual_seed": lambda seed: get_generator().manual_seed((seed + _SEED_OFFSET) % 2**64),
         "manual_seed_all": seed_all,
-        "initial_seed": lambda: (get_generator().initial_seed() - _SEED_OFFSET) % 2**64,
         "get_rng_state": lambda device=None: get_generator(device).get_state(),
         "set_rng_state": lambda state, device=None: get_generator(device).set_state(state),
         "get_rng_state_all": lambda: [get_generator(i).get_state() for i in range(cuda.count())],
