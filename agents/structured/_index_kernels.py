@@ -141,8 +141,9 @@ def _decide(
         _insure(edges, rule, scratch.closest[leader], candidates[leader], t, scratch)
 
     while True:
-        arm = _find_largest_index(rule.a * t, scratch.closest[leader], candidates[leader], scratch)
-        rival = _find_stale_rival(arm, scratch)
+        horizon = _compute_horizon(rule.a * t, scratch)
+        arm = _find_largest_index(horizon, scratch.closest[leader], candidates[leader], scratch)
+        rival = _find_stale_rival(arm, horizon, scratch)
         if rival < 0:
             return arm
         if not _project_on_piece(pieces, rival, planes, warm_rows, work, scratch):
@@ -294,12 +295,16 @@ def _distrust(evidence: float, inflation: float) -> float:
 
 
 @inline
-def _find_largest_index(rounds: float, fit: FloatArray, leading_arm: int, scratch: Scratch) -> int:
+def _compute_horizon(rounds: float, scratch: Scratch) -> float:
+    """Return H for ``rounds = a t``."""
     overlap = 0.0
     for term in scratch.overlap:
         overlap += term
-    horizon = rounds / max(1.0, overlap)
+    return rounds / max(1.0, overlap)
 
+
+@inline
+def _find_largest_index(horizon: float, fit: FloatArray, leading_arm: int, scratch: Scratch) -> int:
     arm = leading_arm
     largest = fit[arm] + horizon * scratch.bonus[arm] + scratch.insurance[arm]
     for i in range(fit.size):
@@ -310,7 +315,7 @@ def _find_largest_index(rounds: float, fit: FloatArray, leading_arm: int, scratc
 
 
 @inline
-def _find_stale_rival(arm: int, scratch: Scratch) -> int:
+def _find_stale_rival(arm: int, horizon: float, scratch: Scratch) -> int:
     """Return the rival with the largest inexact part of an arm's bonus; -1 if enough of the bonus is exact."""
     rival, largest = -1, 0.0
     stale = 0.0
@@ -319,4 +324,5 @@ def _find_stale_rival(arm: int, scratch: Scratch) -> int:
             stale += scratch.worth[j, arm]
             if scratch.worth[j, arm] > largest:
                 rival, largest = j, scratch.worth[j, arm]
-    return rival if stale > _STALE_SHARE * scratch.bonus[arm] else -1
+    whole_bonus = scratch.bonus[arm] + scratch.insurance[arm] / horizon
+    return rival if stale > _STALE_SHARE * whole_bonus else -1

@@ -288,7 +288,7 @@ class LazyReference:
             bonus = sum(worth.values())
             arm = (closest[leader] + self.a * t * (bonus / max(1, overlap) + self.insurance)).argmax()
             stale_worth = {j: worth[j][arm] for j in stale}
-            if sum(stale_worth.values()) <= bonus[arm] / 2:
+            if sum(stale_worth.values()) <= (bonus[arm] + max(1, overlap) * self.insurance[arm]) / 2:
                 return arm, bonus
             renew(max(stale_worth, key=stale_worth.get))
 
