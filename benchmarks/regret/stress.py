@@ -5,8 +5,9 @@
 Every replication draws its own instance from the seed. A condition changes the reward law, the rates, the scale, the
 noise, the size or the ties, and is played with each kind of feedback. For each recommended agent the script prints the
 median and the worst ratio of its mean regret to that of the best control in the same cell, and a high quantile of the
-regret of single runs: first for controls with their defaults, then also for controls that are tuned for each cell on
-another seed. The recommended agents are never tuned. ``--all`` prints every cell. Twenty minutes on one core.
+regret of single runs. Each kind of control includes the kinds before it: controls with their defaults, controls that
+are tuned for each cell on another seed, and KL-UCB for the rounds that remain, with its default and tuned. The
+recommended agents are never tuned. ``--all`` prints every cell. Forty minutes on one core.
 """
 
 import argparse
@@ -23,6 +24,7 @@ from tuned_controls import (
     compare_means,
     find_best,
     measure_all,
+    tune_factor,
     tune_width,
 )
 
@@ -31,7 +33,7 @@ from bandits.numerics.kernels import inner_products
 from bandits.protocol import FloatArray
 from bandits.simulation.specs import Spec
 
-SEED = 6100  # had no part in the design of any agent
+SEED = 8200  # had no part in the design of any agent
 QUANTILE = 0.99
 SLOW_AGENTS = ("stacked_ucb",)  # play with immediate feedback only
 LATE_REWARDS = {"immediate": {}, "delay 100": {"delay": 100}, "batches of 200": {"batch_every": 200}}
@@ -51,10 +53,11 @@ class Setting(NamedTuple):
     conditions: dict[str, tuple[Spec, float]]
     feedback: dict[str, dict]
     sample: Sample
+    horizon_control: str | None = None
 
 
 class Cell(NamedTuple):
-    """The regrets of a recommended agent in one condition, and of the best control of a kind, "default" or "tuned"."""
+    """The regrets of a recommended agent in one condition, and of the best control of a kind."""
 
     agent: str
     kind: str
@@ -146,8 +149,9 @@ def build_side_information(seed):
         "rates near 1": (on_graph("bernoulli", prior="uniform:0.95,1"), 0.15),
     }
     controls = ("lp_thompson", "pooled_thompson", "thompson_gaussian", "thompson_beta")
-    recommended = (agent("information_index"), agent("information_index", exploration="light"))
-    return Setting(recommended, controls, SIDE_FAMILIES, conditions, LATE_REWARDS, Sample(4000, 48, seed))
+    recommended = (agent("horizon_index"), agent("information_index"), agent("information_index", exploration="light"))
+    sample = Sample(4000, 48, seed)
+    return Setting(recommended, controls, SIDE_FAMILIES, conditions, LATE_REWARDS, sample, "horizon_kl_ucb_n")
 
 
 def build_multi_agent(seed):
@@ -169,8 +173,9 @@ def build_multi_agent(seed):
         "ties": (environment("collaborative", n_learners=12, means=tied), 0.5),
     }
     controls = ("thompson_beta", "thompson_gaussian", "gossip", "consensus_thompson")
-    recommended = (agent("clustered_thompson"),)
-    return Setting(recommended, controls, MULTI_AGENT_FAMILIES, conditions, LATE_MESSAGES, Sample(2000, 16, seed))
+    recommended = (agent("sharing_ucb"), agent("clustered_thompson"))
+    sample = Sample(2000, 16, seed)
+    return Setting(recommended, controls, MULTI_AGENT_FAMILIES, conditions, LATE_MESSAGES, sample, "horizon_kl_ucb")
 
 
 def build_contextual(seed):
@@ -195,20 +200,29 @@ def build_contextual(seed):
 SETTINGS = {"side": build_side_information, "multi_agent": build_multi_agent, "contextual": build_contextual}
 
 
+def measure_controls(setting, instance, noise):
+    """Return the regrets of the controls of each kind. Each kind includes the kinds before it."""
+    sample = setting.sample
+    kinds = {"default": measure_all(instance, map(agent, setting.controls), sample)}
+    tuned = [tune_width(instance, family, noise, sample) for family in setting.families]
+    kinds["tuned"] = kinds["default"] | measure_all(instance, tuned, sample)
+    if setting.horizon_control:
+        players = [agent(setting.horizon_control), tune_factor(instance, setting.horizon_control, sample)]
+        kinds["horizon"] = kinds["tuned"] | measure_all(instance, players, sample)
+    return kinds
+
+
 def measure_cells(setting):
     """Yield a cell for each condition, kind of feedback, recommended agent and kind of control."""
     for condition, (immediate, noise) in setting.conditions.items():
         for feedback, parameters in setting.feedback.items():
             instance = immediate.with_parameters(**parameters)
-            defaults = measure_all(instance, map(agent, setting.controls), setting.sample)
-            tuned = [tune_width(instance, family, noise, setting.sample) for family in setting.families]
-            controls = defaults | measure_all(instance, tuned, setting.sample)
-
+            kinds = measure_controls(setting, instance, noise)
             players = [one for one in setting.recommended if feedback == "immediate" or one.name not in SLOW_AGENTS]
-            best = {"default": find_best(defaults), "tuned": find_best(controls)}
             for name, ours in measure_all(instance, players, setting.sample).items():
-                for kind, control in best.items():
-                    yield Cell(name, kind, f"{condition}, {feedback}", control, ours, controls[control])
+                for kind, controls in kinds.items():
+                    best = find_best(controls)
+                    yield Cell(name, kind, f"{condition}, {feedback}", best, ours, controls[best])
 
 
 def describe_cell(cell):

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable
 from functools import cache
 from typing import NamedTuple
 
+import horizon_controls  # noqa: F401  # registers its agents
 import numpy as np
 
 from bandits import Problem, Streams, agent, register_agent, simulate
@@ -115,6 +116,11 @@ def tune_width(instance: Spec, family: Family, noise: float, sample: Sample) -> 
     while measure_mean(neighbour := min(best - 1, best + 1, key=measure_mean)) < measure_mean(best):
         best = neighbour
     return build_agent(min(best, (best + neighbour) / 2, key=measure_mean))
+
+
+def tune_factor(instance: Spec, name: str, sample: Sample) -> Spec:
+    """Tune an agent of `horizon_controls` as `tune_width` does, starting from its default factor of 1."""
+    return tune_width(instance, lambda factor: agent(name, factor=factor), 2.0, sample)
 
 
 def measure_all(instance: Spec, players: Iterable[Spec], sample: Sample) -> dict[str, FloatArray]:

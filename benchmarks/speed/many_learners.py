@@ -17,6 +17,7 @@ MEANS = np.random.default_rng(3).uniform(0.1, 0.9, (4, 10))
 REPLICATIONS = 2
 WORKLOADS = [  # agent, network, numbers of learners, horizon
     ("gossip", "ring", (200, 10_000), 200),
+    ("sharing_ucb", "complete", (100, 1_000), 2_000),
     ("clustered_thompson", "complete", (100, 1_000), 2_000),
 ]
 

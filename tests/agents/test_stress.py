@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 from snippets import ROOT
 
-from bandits import agent
+from bandits import agent, environment
 
 SEED = 5
 WORST_RATIO = 2.0  # a stuck agent has many times the regret of its control
@@ -22,6 +22,7 @@ def load_benchmark(monkeypatch):
     monkeypatch.syspath_prepend(folder)
     yield lambda name: runpy.run_path(str(folder / f"{name}.py"))
     sys.modules.pop("tuned_controls", None)
+    sys.modules.pop("horizon_controls", None)
 
 
 @pytest.mark.slow
@@ -33,11 +34,25 @@ def test_recommended_agent_stays_near_the_best_default_control(load_benchmark, n
     stress = load_benchmark("stress")
     setting = stress["SETTINGS"][name](SEED)
     sample = setting.sample._replace(horizon=1000, replications=8)
-    small = setting._replace(conditions={condition: setting.conditions[condition]}, families=(), sample=sample)
+    conditions = {condition: setting.conditions[condition]}
+    small = setting._replace(conditions=conditions, families=(), horizon_control=None, sample=sample)
     cells = list(stress["measure_cells"](small))
 
     assert {cell.agent for cell in cells} == {player.label for player in setting.recommended}
     assert [cell for cell in cells if cell.ratio.value > WORST_RATIO] == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("family", ["gaussian", "bernoulli"])
+def test_horizon_controls_agree_without_side_observations(load_benchmark, family):
+    """On a graph with only self-loops, pooling changes nothing but the order of the first plays."""
+    stress = load_benchmark("stress")
+    arms = environment("graph_feedback", of=environment(family, means=[0.2, 0.7, 0.5]), graph="standard")
+    players = [agent(name, factor=0.8) for name in ("horizon_kl_ucb", "horizon_kl_ucb_n")]
+
+    alone, pooled = stress["measure_all"](arms, players, stress["Sample"](300, 400, SEED)).values()
+
+    assert pooled.mean() == pytest.approx(alone.mean(), rel=0.2)
 
 
 @pytest.mark.parametrize("best_width", [0.088, 0.5, 5.7])
