@@ -43,9 +43,9 @@ def split_names(table: Mapping[str, Any]) -> dict[str, Any]:
 
 BY_FOLDER: dict[str, Study] = split_names(
     {
-        "side_observations": Study("gaussian_side_observations", "information_index thompson_gaussian"),
+        "side_observations": Study("gaussian_side_observations", "horizon_index thompson_gaussian"),
         "structured": Study("structured", "structured_index kl_ucb"),
-        "multi_agent": Study("collaborative", "clustered_thompson isolated_ucb", replications=10),
+        "multi_agent": Study("collaborative", "sharing_ucb isolated_ucb", replications=10),
         "contextual": Study("linear", "linucb_auto uniform", 500, 10),
         "stochastic": Study("bernoulli", "thompson_beta ucb1"),
         "adversarial": Study("reward_sequence", "tsallis_inf uniform"),
@@ -63,7 +63,7 @@ BY_FOLDER: dict[str, Study] = split_names(
 BY_ENVIRONMENT = {
     study.environment: study
     for study in (
-        Study("bernoulli_side_observations", "information_index thompson_beta"),
+        Study("bernoulli_side_observations", "horizon_index thompson_beta"),
         Study("graph_feedback", "each_observation imed"),
         Study("channels", "mc_top_m sic_mmab", 5000, 10),
         Study("multi_agent", "dis_linucb linucb", 300, 10),

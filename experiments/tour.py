@@ -5,7 +5,7 @@ defaults. The other is the best built-in agent of ``benchmarks/regret/tour_contr
 instance on another seed. The recommended agents are not tuned. ``make quickstart`` runs this.
 
 The instances show where the recommended agents help, and resemble those on which these were designed. They do not help
-everywhere: Thompson sampling is enough on most small feedback graphs, clustering needs learners who share a bandit, and
+everywhere: Thompson sampling is enough on most small feedback graphs, sharing needs learners with the same bandit, and
 LinUCB with a tuned ``alpha`` beats the self-tuning one even here. On wheels with a narrower rim, the latter sometimes
 misses a large reward for thousands of rounds. docs/results/stress-test.md has results on random instances.
 """
@@ -13,9 +13,10 @@ misses a large reward for thousands of rounds. docs/results/stress-test.md has r
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from bandits import Experiment, agent, environment, register_experiment, run_as_script
+from bandits.simulation.declaring.releases import is_up_to
 from bandits.simulation.specs import Spec
 
 if TYPE_CHECKING:
@@ -26,11 +27,36 @@ if TYPE_CHECKING:
 ENVIRONMENTS: list[Spec] = []
 AGENTS: list[Spec] = []
 
+_LAST_WITH_FORMER_AGENTS = "0.7.0"
+_FORMER_AGENTS = {"horizon_index": "information_index", "sharing_ucb": "clustered_thompson"}
+
+
+class Tour(Experiment):
+    """An experiment that plays the recommended agents of the release that it is pinned to."""
+
+    def replace(self, **changes: Any) -> Experiment:
+        """Return a copy with some fields replaced."""
+        tour = super().replace(**changes)
+        if not changes.get("release") or not is_up_to(changes["release"], _LAST_WITH_FORMER_AGENTS):
+            return tour
+        return tour.replace(agents=[_find_former_agent(spec) for spec in tour.agents])
+
+
+def _find_former_agent(spec: Spec) -> Spec:
+    """Return the agent that was recommended in place of this one, or else the agent itself."""
+    if spec.name in _FORMER_AGENTS and spec.label.endswith("(recommended)"):
+        return _recommend(agent(_FORMER_AGENTS[spec.name]), spec.groups[0])
+    return spec
+
+
+def _recommend(player: Spec, title: str) -> Spec:
+    return player.named(f"{player.label} (recommended)").in_group(title)
+
 
 def _add_setting(title: str, instance: Spec, *, recommended: Spec, control: Spec, tuned: Spec) -> None:
     """Add an instance, and the three agents that play it and no other."""
     ENVIRONMENTS.append(instance.named(title).in_group(title))
-    AGENTS.append(recommended.named(f"{recommended.label} (recommended)").in_group(title))
+    AGENTS.append(_recommend(recommended, title))
     AGENTS.append(control.named(f"{control.label} (control)").in_group(title))
     AGENTS.append(tuned.named(f"{tuned.name} (tuned control)").in_group(title))
 
@@ -38,14 +64,14 @@ def _add_setting(title: str, instance: Spec, *, recommended: Spec, control: Spec
 _add_setting(
     "Side information: a poor arm reveals all 24 arms",
     environment("gaussian_side_observations", means=[0.5, 1.0] + [0.8] * 22, graph="revealing"),
-    recommended=agent("information_index"),
+    recommended=agent("horizon_index"),
     control=agent("pooled_thompson"),  # uses every observation, but never plays an arm for what it reveals
     tuned=agent("ucb_n", scale=0.35),
 )
 _add_setting(
     "Multi-agent: 12 learners on 2 bandits",
     environment("collaborative", n_learners=12, n_bandits=2, n_arms=24),
-    recommended=agent("clustered_thompson"),
+    recommended=agent("sharing_ucb"),
     control=agent("thompson_beta"),  # each learner on its own, without messages
     tuned=agent("moss", scale=0.35),
 )
@@ -85,7 +111,7 @@ def figures(log: Log) -> Iterator[tuple[str, Figure]]:
 
 
 EXPERIMENT = register_experiment(
-    Experiment(
+    Tour(
         name="tour",
         summary="The three core settings, each with the recommended agent, a default control and a tuned one.",
         environments=ENVIRONMENTS,

@@ -1,4 +1,4 @@
-"""Decentralised multi-agent bandits: clustered Thompson sampling and gossip over bandits, graphs, faults and attacks.
+"""Decentralised multi-agent bandits: sharing of statistics and gossip over bandits, graphs, faults and attacks.
 
 30 learners and 25 Bernoulli arms, whose means are drawn uniformly from (0.05, 0.95). No constant of any agent was
 chosen on these instances. Independent Thompson sampling is the control, and `centralised`, which knows who shares a
@@ -48,11 +48,12 @@ def _declare_environment(title: str) -> Spec:
 EXPERIMENT = register_experiment(
     Experiment(
         name="collaborative_robustness",
-        summary="Decentralised multi-agent bandits: clustered Thompson sampling and gossip, under faults and attacks.",
+        summary="Decentralised multi-agent bandits: sharing of statistics and gossip, under faults and attacks.",
         environments=[_declare_environment(title) for title in SETTINGS],
         agents=[
             agent("thompson_beta"),
             agent("gossip"),
+            agent("sharing_ucb"),
             agent("clustered_thompson"),
             agent("centralised", learner="thompson_beta"),
         ],
