@@ -256,6 +256,7 @@ CALLBACKS = [
     "np.where(p, x, y) + 1, np.squeeze(v[:1])",
     "np.unique(n, return_counts=True), np.unravel_index(k, (2, 2))",
     "np.median(mixed), np.sort(mixed)",
+    "np.array([[1, x], [0, k]]), v[0].round(1), np.sum(v).astype(bool)",
     "i << k, i >> 1, ~i, divmod(i, j)",
     "round(x, 2), math.gamma(x), math.comb(7, k)",
     "xs == np.max(xs), xs / np.sum(xs), xs == ks, k * ks",

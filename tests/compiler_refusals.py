@@ -86,7 +86,7 @@ SYNTAX = {
         "with np.printoptions(): pass; x",
         'with np.errstate(over="ignore", divide="raise"): pass; x',
     ],
-    "print is not": ["print(x)"],
+    "pass the values themselves": ['print(f"{x}")'],
 }
 OBJECTS = {
     "filling the global": ["EMPTY_LIST.append(x)", "EMPTY_DICT[i] = x; x"],
@@ -114,6 +114,7 @@ REFUSALS = {
     "self.huge": "a whole number from 2**53",
     "self.patched.get_value()": "replaces the method",
     "self.counts.append(x); len(self.same_counts)": "another attribute shares",
+    'self.totals["a"] = x; self.same_totals["a"]': "another attribute shares",
     "len(self.ring[0].ring)": "its own items refer",
 }
 
@@ -157,6 +158,8 @@ class Unusual:
     ring = make_ring()
     counts: ClassVar = [1, 2]
     same_counts = counts
+    totals: ClassVar = {"a": 0.5}
+    same_totals = totals
     huge = -(2**53)
     queue = GLOBALS["QUEUE"]
     forwarding = Forwarding()

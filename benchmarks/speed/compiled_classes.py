@@ -17,8 +17,8 @@ import numpy as np
 from bandits import Feedback, environment, register_agent, register_environment, simulate
 
 REPLICATIONS = 100
-HORIZON = 10_000
-PYTHON_HORIZON = 200  # of the engine without the option
+HORIZON = 2_000
+PYTHON_HORIZON = 100  # of the engine without the option
 GRAPH_MEANS = np.linspace(0.0, 1.0, 20)
 TEAM_MEANS = np.linspace(0.1, 0.9, 24).tolist()
 N_LEARNERS = 8
@@ -266,11 +266,12 @@ def measure_engine(cls: type, world: object, horizon: int, compiled: bool) -> tu
 
 
 if __name__ == "__main__":
-    print(f"{'class':10} {'bare loop':>10} {'in Python':>10} {'compiled':>10} {'/ bare':>7} {'first run':>10}")
+    print("class         bare loop  in Python   compiled  / bare  / Python  first run")
     for cls, world, loop in WORKLOADS:
         in_python, _ = measure_engine(cls, world, PYTHON_HORIZON, False)
         compiled, first = measure_engine(cls, world, HORIZON, True)
         bare = 1e6 * min(measure_seconds(partial(loop, np.random.default_rng(0)))) / HORIZON
         print(
-            f"{cls.__name__:10} {bare:10.1f} {in_python:10.1f} {compiled:10.2f} {compiled / bare:7.2f} {first:8.1f} s"
+            f"{cls.__name__:12} {bare:10.1f} {in_python:10.1f} {compiled:10.2f} {compiled / bare:7.2f} "
+            f"{compiled / in_python:9.2f} {first:8.1f} s"
         )

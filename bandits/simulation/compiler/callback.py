@@ -1,7 +1,7 @@
 """Callbacks: compiled code calls the real function where no rule covers an operation.
 
-The functions are those of `pure_functions`, and the operators. Arrays share their memory with the function, so views,
-``out=`` and functions that work in place have their usual effect. Lists are copied. An exception is a stop.
+The functions are those of `pure_functions`, the operators, and ``print``. Arrays share their memory with the function,
+so views, ``out=`` and functions that work in place have their usual effect. Lists are copied. An exception is a stop.
 
 The kind of the result is first guessed from a call on small samples. Each call checks that kind. At another kind, the
 call raises `NewResultKind`, and the class is compiled again for the kinds that this call has returned so far.
@@ -39,7 +39,7 @@ from .rules.samplers import draw_in_python, make_source
 from .subset import apply_by_cases, apply_rules, name_operation, unwrap
 from .terms import VARIABLE, Code, Term, as_term, extract, reinterpret, split, untag
 
-BUILT_INS = (abs, all, any, bool, divmod, float, int, max, min, pow, round, sum)
+BUILT_INS = (abs, all, any, bool, divmod, float, int, max, min, pow, print, round, sum)
 
 _GENERATORS: dict[str, Callable[[int], object]] = {
     "Generator": np.random.default_rng,
@@ -104,6 +104,8 @@ def _takes_arrays(function: object) -> bool:
 
 def _call_function_back(function: Any, arguments: Sequence[Term], keywords: Mapping[str, Term]) -> Term | None:
     name = name_operation(function)
+    if function is print:  # has an effect, so it gets no samples
+        return _Callback(name, function, arguments, keywords).build_term(NONE)
     if is_pure_function(function):
         return _Callback(name, function, arguments, keywords).build_term()
     is_operator = getattr(operator, name, None) is function and function is not operator.is_
@@ -122,11 +124,13 @@ def _call_function_back(function: Any, arguments: Sequence[Term], keywords: Mapp
 
 def _call_method_back(operation: str, arguments: Sequence[Term], keywords: Mapping[str, Term]) -> Term | None:
     family, _, name = operation.removesuffix("()").partition(".")
-    if not operation.endswith("()") or not is_pure_method("ndarray" if family == NO_AXES else family, name):
+    is_numpy_number = family == "number" and arguments[0].comes_from(NUMPY)
+    is_like_array = family == NO_AXES or (is_numpy_number and name not in _CHANGE_A_LIST)
+    if not operation.endswith("()") or not is_pure_method("ndarray" if is_like_array else family, name):
         return None
 
     def call_method(owner: object, /, *arguments: object, **keywords: object) -> object:
-        return getattr(owner, name)(*arguments, **keywords)
+        return getattr(np.asarray(owner)[()] if is_numpy_number else owner, name)(*arguments, **keywords)
 
     position = int(family in _GENERATORS)  # of the list that the method may change
     items = arguments[position] if position < len(arguments) else None
@@ -228,9 +232,9 @@ class _Callback:
         self._samplers.append(sampler)
         return f"x{len(self._operands) - 1}"
 
-    def build_term(self) -> Term:
+    def build_term(self, known_kind: Kind | None = None) -> Term:
         """Return the term of the call."""
-        kind = _returned.get(self._key) or self._guess_result_kind()
+        kind = known_kind or _returned.get(self._key) or self._guess_result_kind()
         encode = make_encoder(kind)
         run = self._run
 

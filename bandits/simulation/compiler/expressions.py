@@ -25,7 +25,7 @@ from .rules.dicts import build_display
 from .rules.indexing import ELLIPSIS
 from .rules.iterables import pick_by_key
 from .rules.iteration import iterate_in_loop
-from .subset import apply, describe_unlisted
+from .subset import apply
 from .terms import NOTHING, Term, as_term, convert, is_constant, mark_new
 
 OPERATORS: dict[type, str] = {
@@ -221,9 +221,6 @@ class ExpressionRewriter(Rewriter):
 
     def _rewrite_call(self, node: ast.Call) -> ast.expr:
         function = self.resolve(node.func)
-        if function is print:  # whatever its arguments are
-            raise NotCompilable(describe_unlisted("print"))
-
         original, node = node, self._drop_empty_arguments(node)
         named = {keyword.arg: keyword.value for keyword in node.keywords if keyword.arg}
         if len(named) < len(node.keywords):

@@ -253,25 +253,18 @@ class Heap:
         return value.reshape(1) if get_family(kind) == NO_AXES else value
 
     def _write_parts(self, address: int, kind: Kind, value: Any) -> None:
-        if isinstance(value, dict):
-            self._watch(value, partial(_list_items, value))
+        if isinstance(value, dict):  # a dict by name never changes, so each reference can have a copy
+            self._find_first_reference(address, kind, value)
             kind, value = kind.content, value.values()
         for offset, part_kind, part in zip(list_offsets(kind), kind, value, strict=True):
             self._write(address + offset, part_kind, part)
 
     def _write_container(self, address: int, kind: Kind, value: Any) -> None:
         """Write the items into columns of their own, from which a kernel builds the container."""
-        if id(value) in self._containers:
-            first_address, first_kind = self._containers[id(value)]
-            if id(value) in self._unfinished:
-                raise NotCompilable("a list or dict to which its own items refer is not compiled: refer to its owner")
-            if first_kind != kind:
-                raise NotCompilable("a list or dict that another attribute shares is not compiled here: copy it")
-            transfer.copy_value(address, kind, first_address)
+        first = address if isinstance(value, tuple | range) else self._find_first_reference(address, kind, value)
+        if first != address:
+            transfer.copy_value(address, kind, first)
             return
-        if not isinstance(value, tuple | range):
-            self._containers[id(value)] = address, kind
-            self._watch(value, partial(_list_items, value))
 
         self._unfinished.add(id(value))
         item_kinds = list_parts(kind.content if get_family(kind) == ROW else kind)
@@ -285,6 +278,19 @@ class Heap:
         max_length = getattr(value, "maxlen", None)
         limit = sys.maxsize if max_length is None else max_length
         transfer.build_container(address, kind, starts, len(value), limit, id(value) in self._lasting)
+
+    def _find_first_reference(self, address: int, kind: Kind, container: Any) -> int:
+        """Return the address of the first reference to a container, which may be this one."""
+        if id(container) in self._unfinished:
+            raise NotCompilable("a list or dict to which its own items refer is not compiled: refer to its owner")
+        if id(container) not in self._containers:
+            self._containers[id(container)] = address, kind
+            self._watch(container, partial(_list_items, container))
+
+        first_address, first_kind = self._containers[id(container)]
+        if first_kind != kind:
+            raise NotCompilable("a list or dict that another attribute shares is not compiled here: copy it")
+        return first_address
 
     # Originals
 

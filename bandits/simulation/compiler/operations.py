@@ -1,7 +1,7 @@
 """The operations in a class's code, by number: their lines, the one that runs, and those that are not compiled.
 
 An *obstacle* is an operation outside the subset. It becomes a stop, and the rest of its function is compiled. So a
-branch that never runs, such as ``if self.verbose: print(...)``, does no harm, and one compilation finds all obstacles.
+branch that never runs, such as ``if self.verbose: log(...)``, does no harm, and one compilation finds all obstacles.
 """
 
 from __future__ import annotations

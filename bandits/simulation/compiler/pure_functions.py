@@ -11,23 +11,25 @@ import sys
 import numpy as np
 
 _NUMPY = """
-    all allclose amax amin angle any append argmax argmin argpartition argsort argwhere around array array_equal
-    array_equiv arange asarray asanyarray ascontiguousarray asfortranarray atleast_1d atleast_2d atleast_3d average
-    bincount bool bool_ broadcast_arrays broadcast_to choose clip column_stack compress concat concatenate convolve copy
-    copyto corrcoef correlate count_nonzero cov cross cumprod cumsum delete diag diag_indices diag_indices_from diagflat
-    diagonal diff digitize dot dstack ediff1d einsum expand_dims extract eye fill_diagonal fix flatnonzero flip fliplr
-    flipud float64 full full_like geomspace gradient histogram hstack identity indices inner insert int64 interp
-    intersect1d isclose isin isneginf isposinf isscalar ix_ kron lexsort linspace logspace max mean median min moveaxis
-    nan_to_num nanargmax nanargmin nancumsum nanmax nanmean nanmedian nanmin nanpercentile nanprod nanquantile nanstd
-    nansum nanvar ndim nonzero ones ones_like outer pad partition percentile place polyfit polyval prod ptp put
-    put_along_axis putmask quantile ravel ravel_multi_index real repeat reshape resize roll rot90 round searchsorted
-    select setdiff1d setxor1d shape size sort squeeze stack std sum swapaxes take take_along_axis tensordot tile trace
-    transpose trapezoid tri tril tril_indices trim_zeros triu triu_indices union1d unique unravel_index vander var vdot
-    vstack where zeros zeros_like
+    all allclose amax amin angle any append arange argmax argmin argpartition argsort argwhere around array array_equal
+    array_equiv asanyarray asarray ascontiguousarray asfortranarray astype atleast_1d atleast_2d atleast_3d average
+    bincount block bool bool_ broadcast_arrays broadcast_to choose clip column_stack compress concat concatenate
+    convolve copy copyto corrcoef correlate count_nonzero cov cross cumprod cumsum cumulative_sum delete diag
+    diag_indices diag_indices_from diagflat diagonal diff digitize dot dstack ediff1d einsum empty empty_like
+    expand_dims extract eye fill_diagonal fix flatnonzero flip fliplr flipud float64 full full_like geomspace gradient
+    histogram hstack i0 identity imag indices inner insert int64 interp intersect1d isclose isin isneginf isposinf
+    isreal isscalar ix_ kron lexsort linspace logspace max mean median meshgrid min moveaxis nan_to_num nanargmax
+    nanargmin nancumprod nancumsum nanmax nanmean nanmedian nanmin nanpercentile nanprod nanquantile nanstd nansum
+    nanvar ndim nonzero ones ones_like outer pad partition percentile place polyfit polyval prod ptp put put_along_axis
+    putmask quantile ravel ravel_multi_index real real_if_close repeat reshape resize roll rot90 round searchsorted
+    select setdiff1d setxor1d shape sinc size sort squeeze stack std sum swapaxes take take_along_axis tensordot tile
+    trace transpose trapezoid tri tril tril_indices trim_zeros triu triu_indices union1d unique unravel_index vander
+    var vdot vstack where zeros zeros_like
 """
 _LINEAR_ALGEBRA = """
-    block_diag cho_factor cho_solve cholesky cond det eig eigh eigvals eigvalsh expm inv lstsq lu_factor lu_solve
-    matrix_power matrix_rank multi_dot norm pinv pinvh qr slogdet solve solve_triangular sqrtm svd svdvals
+    block_diag cho_factor cho_solve cholesky cond det eig eigh eigvals eigvalsh expm fractional_matrix_power inv logm
+    lstsq lu_factor lu_solve matmul matrix_norm matrix_power matrix_rank multi_dot norm null_space orth outer pinv
+    pinvh qr slogdet solve solve_triangular sqrtm svd svdvals toeplitz trace vector_norm
 """
 _FUNCTIONS = {
     "numpy": _NUMPY,

@@ -34,7 +34,7 @@ _REMEDIES: dict[type, str] = {
     **dict.fromkeys([ast.Try, ast.Match], "test the condition with if"),
     ast.GeneratorExp: "use a list comprehension",
     ast.NamedExpr: "assign in a statement of its own",
-    ast.JoinedStr: "leave texts to the constructor",
+    ast.JoinedStr: "pass the values themselves to print, or return them from log(t)",
     ast.Starred: "name each item",
 }
 _CONSTANT_OWNERS = (type, np.ufunc, np.finfo, type(sys.float_info))  # whose attributes are read while compiling

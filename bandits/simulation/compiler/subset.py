@@ -20,7 +20,6 @@ R = TypeVar("R", bound=Callable[..., Term | None])
 LISTED_ON = 'the page "Compiled classes" lists'
 UNEXPECTED_NONE = "None: give the variable a value of its type from the start"
 _REMEDIES = {
-    "print": "remove it, or return the value from log(t)",
     "isinstance": "decide this in the constructor",
     "hasattr": "set the attribute to None in the constructor, and test for None",
     "set": "use an array of bool",

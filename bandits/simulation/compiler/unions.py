@@ -106,6 +106,7 @@ def has_kind(_: object, value: Kind, wanted: Kind) -> Any:
 
 def _cast_to_tagged(context: Code, builder: Code, source: Kind, target: Tagged, value: Code) -> Code:
     if target.family != UNION:
+        assert get_family(source) == target.family, "a dict by name becomes a dict only by widening"
         content = context.cast(builder, builder.extract_value(value, 0), source.content, target.content)
         return cgutils.make_anonymous_struct(builder, [content])
 

@@ -111,7 +111,7 @@ class PrintsLate(Rotation):
         pytest.param(ChangesGlobal, "a change of a global", marks=slow),
         pytest.param(TakesRootOfCount, "convert it with float()", marks=slow),
         pytest.param(ChangesAliasOfGlobal, "a change of a global", marks=slow),
-        pytest.param(PrintsLate, "print is not compiled", marks=slow),
+        pytest.param(PrintsLate, "pass the values themselves to print", marks=slow),
     ],
 )
 def test_other_code_plays_in_python_with_one_note(cls, advice):
@@ -331,6 +331,22 @@ def test_job_of_verify_plays_in_python():
         SimulationJob(cells[0]).without_fast_paths().rows(0, 2)
 
     assert caught == []
+
+
+class Talks(Rotation):
+    def select_arm(self, t):
+        if t == LATE:
+            print("round", t, np.ones(2))
+        if t < 0:
+            print("never")
+        return self.arm
+
+
+@slow
+def test_print_happens_only_in_the_rounds_that_reach_it(capsys):
+    play(lambda register: (COINS, register(Talks)), True)
+
+    assert capsys.readouterr().out == f"round {LATE} [1. 1.]\n" * 3
 
 
 class ManyObstacles(Rotation):

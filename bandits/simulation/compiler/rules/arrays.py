@@ -27,10 +27,12 @@ from ..kinds import (
     Kind,
     describe,
     get_family,
+    is_container,
     is_number,
     join,
     list_members,
     make_array_kind,
+    walk_kinds,
 )
 from ..memory import arrange, check_writeable, get_shape, make_view, pad_axes, trim_axes
 from ..refusal import NotCompilable
@@ -78,7 +80,8 @@ def as_numeric(x: Term, may_be_empty: bool = False) -> Term:
     if x.family == "tuple" and len(x.kind) and set(x.kind) <= set(NUMBERS):
         x = as_term(tuple(promote_items(*split(x))))
 
-    items = apply(list, x) if x.family in SEQUENCES and x.family != "list" else x
+    has_lists = x.family == "tuple" and any(map(is_container, walk_kinds(x.kind)))
+    items = apply(list, x) if x.family in SEQUENCES and x.family != "list" and not has_lists else x
     if items.family == "list" and items.dtype in NUMBERS:
         array = call(_convert_list, items)
         if items.dtype == FLOAT or may_be_empty:
