@@ -25,6 +25,7 @@ from collections import defaultdict, deque
 from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import closing
 from functools import partial
+from itertools import groupby
 from typing import Any
 
 import numpy as np
@@ -37,10 +38,12 @@ from .decoding import is_plain
 from .kinds import (
     DEQUE,
     DICT,
+    FLOAT,
     INT,
     MAX_WHOLE,
     NAMED,
     NO_AXES,
+    NUMBER_KINDS,
     OBJECT,
     ROW,
     TEXT,
@@ -271,13 +274,27 @@ class Heap:
         columns = (value, value.values()) if isinstance(value, dict) else (value,)
         starts = [self.allocate(item_kind, len(value)) for item_kind in item_kinds]
         for start, item_kind, items in zip(starts, item_kinds, columns, strict=True):
-            for i, item in enumerate(items):
-                self._write(start + i * measure(item_kind), item_kind, item)
+            self._write_column(start, item_kind, items)
 
         self._unfinished.discard(id(value))
         max_length = getattr(value, "maxlen", None)
         limit = sys.maxsize if max_length is None else max_length
         transfer.build_container(address, kind, starts, len(value), limit, id(value) in self._lasting)
+
+    def _write_column(self, address: int, kind: Kind, items: Collection[object]) -> None:
+        """Write consecutive values. Plain numbers, and repetitions of one value, are written at once."""
+        if kind in (INT, FLOAT) and all(NUMBER_KINDS.get(cls) == kind for cls in set(map(type, items))):
+            numbers: list[Any] = list(items)
+            if kind == FLOAT or max((abs(int(number)) for number in numbers), default=0) < MAX_WHOLE:
+                transfer.write_bytes(address, np.array(numbers, str(kind)).tobytes())
+                return
+
+        size = measure(kind)
+        for _, group in groupby(items, id):
+            first, *repetitions = group
+            self._write(address, kind, first)
+            transfer.repeat_value(address, kind, len(repetitions))
+            address += size * (1 + len(repetitions))
 
     def _find_first_reference(self, address: int, kind: Kind, container: Any) -> int:
         """Return the address of the first reference to a container, which may be this one."""

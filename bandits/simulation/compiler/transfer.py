@@ -38,6 +38,21 @@ def write_value(address: int, kind: Kind, value: object) -> None:
         _compile(_build_writer, kind)(address, value)
 
 
+def write_bytes(address: int, content: bytes) -> None:
+    """Write values that hold no references."""
+    ctypes.memmove(address, content, len(content))
+
+
+def repeat_value(address: int, kind: Kind, count: int) -> None:
+    """Write further references to a value into the memory behind it."""
+    size = measure(kind)
+    if has_references(kind):
+        for i in range(count):
+            copy_value(address + (i + 1) * size, kind, address)
+    elif count:
+        write_bytes(address + size, ctypes.string_at(address, size) * count)
+
+
 def set_flag(address: int) -> None:
     """Mark an optional value as not None."""
     ctypes.c_bool.from_address(address).value = True

@@ -62,7 +62,7 @@ def find_player(cell: Cell, n_arms: int, in_python: Play, compiled: Play) -> Cel
         in_python: Plays a batch in the Python loop, given its first replication, its size and its checkpoints.
         compiled: Does the same in the loop that the cell's batches take.
     """
-    key = (cell.key, cell.replications, *(entry.target for entry in (*cell.environment.entries, *cell.agent.entries)))
+    key = (cell.key, *(entry.target for entry in (*cell.environment.entries, *cell.agent.entries)))
     if key not in _players or not _players[key].is_current():
         _players[key] = CellPlayer(cell, n_arms, in_python, compiled)
         if len(_players) > _MAX_PLAYERS:
@@ -77,7 +77,6 @@ class CellPlayer:
     """
 
     def __init__(self, cell: Cell, n_arms: int, in_python: Play, compiled: Play) -> None:
-        self._cell = cell
         self._in_python = in_python
         self._compiled = compiled
         self._entries = {entry.target: entry for entry in list_compiled(cell)}
@@ -86,7 +85,7 @@ class CellPlayer:
         self._refusals: dict[type, str] = {}  # the reason of each class that plays in Python
         self._suspects: list[type] = []  # the classes to blame for an error
         self._fitted: set[type] = set()  # the classes whose compilers have seen the objects of the current batch
-        self._needs_timing = cell.horizon > _TIMED_ROUNDS and cell.horizon * cell.replications >= _MIN_TIMED_RUN
+        self._needs_timing = cell.horizon > _TIMED_ROUNDS
         self._needs_replay = cell.horizon > self._pilot_rounds
         self._play_pilot()
 
@@ -94,18 +93,18 @@ class CellPlayer:
         """Return whether the code and the globals are those of the pilot."""
         return all(compiler.is_current() for compiler in self._compilers.values())
 
-    def play(self, play: Play, first: int, size: int, is_trial: bool) -> Log:
+    def play(self, play: Play, cell: Cell, first: int, size: int, is_trial: bool) -> Log:
         """Play a batch. Say why a class has played in Python: in the first batch, or in the batch that finds out."""
         if is_trial:
             return self._play(play)
 
         known = set(self._refusals) if first else set()
-        if self._needs_timing:
+        if self._needs_timing and cell.horizon * cell.replications >= _MIN_TIMED_RUN:
             self._compare_speed(size)
         start = process_time()
         log = self._play(play)
         if first == 0 and self._needs_replay:
-            log = self._replay_first_replication(play, log, size, process_time() - start)
+            log = self._replay_first_replication(play, cell, log, size, process_time() - start)
 
         for cls, reason in self._refusals.items():
             if cls not in known:
@@ -165,13 +164,12 @@ class CellPlayer:
             "NumPy, or into values that pass through Python",
         )
 
-    def _replay_first_replication(self, play: Play, log: Log, size: int, seconds: float) -> Log:
+    def _replay_first_replication(self, play: Play, cell: Cell, log: Log, size: int, seconds: float) -> Log:
         """Compare replication 0 with Python over the whole horizon, if that is cheap. Return the log of the batch.
 
         Raises:
             PlayError: The replication differs, and other batches may have been played compiled.
         """
-        cell = self._cell
         is_cheap = self._seconds_per_round * cell.horizon <= _REPLAY_SHARE * seconds * cell.replications / size
         if not is_cheap or not self._list_compiled():
             return log
