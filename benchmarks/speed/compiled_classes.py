@@ -18,7 +18,7 @@ from bandits import Feedback, environment, register_agent, register_environment,
 
 REPLICATIONS = 100
 HORIZON = 2_000
-PYTHON_HORIZON = 100  # of the engine without the option
+PYTHON_HORIZON = 100  # of the engine without the option, and for a class that is as slow with it
 GRAPH_MEANS = np.linspace(0.0, 1.0, 20)
 TEAM_MEANS = np.linspace(0.1, 0.9, 24).tolist()
 N_LEARNERS = 8
@@ -269,7 +269,7 @@ if __name__ == "__main__":
     print("class         bare loop  in Python   compiled  / bare  / Python  first run")
     for cls, world, loop in WORKLOADS:
         in_python, _ = measure_engine(cls, world, PYTHON_HORIZON, False)
-        compiled, first = measure_engine(cls, world, HORIZON, True)
+        compiled, first = measure_engine(cls, world, PYTHON_HORIZON if cls is Sampling else HORIZON, True)
         bare = 1e6 * min(measure_seconds(partial(loop, np.random.default_rng(0)))) / HORIZON
         print(
             f"{cls.__name__:12} {bare:10.1f} {in_python:10.1f} {compiled:10.2f} {compiled / bare:7.2f} "
