@@ -381,8 +381,8 @@ class ClassCompiler:
             reason = "a variable or result whose type differs between branches is not compiled: give it one type"
             for old, new in merged:  # as for ``return []`` beside ``return [arm]``
                 self._widen([name_variable(code, DISPLAYS)], old, new)
-            refusal = NeedsWiderKind(reason, *merged[0]) if merged else NotCompilable(reason)
-            return refusal.locate(Location(code.co_filename, line, code.co_name))
+            failure = NeedsWiderKind(reason, *merged[0]) if merged else NotCompilable(reason)
+            return failure.locate(Location(code.co_filename, line, code.co_name))
         return dispatcher
 
 

@@ -7,6 +7,7 @@ effect is its result, a change of its array arguments, or a draw from the genera
 from __future__ import annotations
 
 import sys
+from typing import Any
 
 import numpy as np
 
@@ -87,14 +88,14 @@ def is_pure_method(family: str, name: str) -> bool:
     return name in _METHODS.get(family, "").split()
 
 
-def is_distribution(value: object) -> bool:
+def is_distribution(value: Any) -> bool:
     """Return whether a value is one of SciPy's own distributions of one variable, such as ``scipy.stats.beta``."""
     members = _get_members("scipy.stats")
     if "rv_continuous" not in members or not isinstance(value, (members["rv_continuous"], members["rv_discrete"])):
         return False
-    return members.get(value.name) is value  # type: ignore[attr-defined]  # of a distribution
+    return members.get(value.name) is value
 
 
-def _get_members(module: str) -> dict[str, type]:
+def _get_members(module: str) -> dict[str, Any]:
     """Return the names of a module; none if no code has imported the module."""
     return vars(sys.modules[module]) if module in sys.modules else {}

@@ -281,8 +281,8 @@ class CellPlayer:
             self._refuse(culprits, self._describe_obstacles(culprits[0], obstacle))
         elif location is not None:
             met = UNEXPECTED_NONE if isinstance(error, TypeError) else error  # numba raises a TypeError for None
-            stop = NotCompilable(f"its compiled code has stopped at {met}", location)
-            self._refuse(culprits, self._describe_obstacles(culprits[0], stop))
+            cause = NotCompilable(f"its compiled code has stopped at {met}", location)
+            self._refuse(culprits, self._describe_obstacles(culprits[0], cause))
         elif not isinstance(error, Interruption):
             self._refuse(culprits, f"compiling has failed with {in_one_line(error, 120)}: please report this")
 

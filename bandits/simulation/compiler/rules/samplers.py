@@ -59,7 +59,7 @@ def make_source(generator: object) -> tuple[IntArray, object]:
 
 def draw_in_python(draw: Callable[[Any], T], source: int) -> T:
     """Return ``draw(owner)`` for the owner of a source. A ``RandomState`` borrows the spare normal number."""
-    owner = ctypes.py_object.from_address(source + _OWNER).value
+    owner: Any = ctypes.py_object.from_address(source + _OWNER).value
     if type(owner) is not np.random.RandomState:
         return draw(owner)
 
