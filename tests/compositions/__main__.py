@@ -18,6 +18,10 @@ def main():
     options = parser.parse_args()
 
     counts = Counter()
+
+    def print_counts():
+        print(f"{counts.total()} cases: {', '.join(f'{n} {kind}' for kind, n in counts.most_common())}", flush=True)
+
     with tempfile.TemporaryDirectory() as folder:
         for case in draw_cases(options.seed, options.count, options.slow_share):
             verdict = judge(case, folder)
@@ -25,8 +29,11 @@ def main():
             if verdict.kind in FAILURES:
                 shown = case if options.no_shrink else shrink(case, verdict, folder)
                 print(f"{verdict.kind}: {', '.join(sorted(verdict.details))}\n    {shown}", flush=True)
+            if counts.total() % 100 == 0:
+                print_counts()
 
-    print(f"{counts.total()} cases: {', '.join(f'{n} {kind}' for kind, n in counts.most_common())}")
+    if counts.total() % 100:
+        print_counts()
     return int(any(counts[kind] for kind in FAILURES))
 
 

@@ -4,7 +4,7 @@ import numpy as np
 
 from bandits import Feedback
 
-from .spies import ADJACENCY, N_ARMS, AgentSpy, EnvironmentSpy
+from .spies import ADJACENCY, N_ARMS, AgentSpy, EnvironmentSpy, compute_means
 
 
 def stack(values):
@@ -48,8 +48,9 @@ class ArrayEnvironment:
         """Implement ``outcomes``, which gives the same numbers in every call of a round."""
         for spy in self.get_spies():
             if spy.now.outcomes is None:
-                spy.now.means, _ = spy.draw_outcomes({"t": t})
-        return stack([spy.now.means for spy in self.get_spies()]), stack([s.now.outcomes for s in self.get_spies()])
+                spy.draw_outcomes({"t": t})
+        means = [compute_means(self.case, spy.world, t) for spy in self.get_spies()]
+        return stack(means), stack([spy.now.outcomes for spy in self.get_spies()])
 
     def take_step(self, t, action, reward=None):
         """Implement ``step(t, action, reward=None)``."""

@@ -204,15 +204,10 @@ def check_agent(case, spy, turns, n_served, order):
     expected_choices = [
         call for turn, t in zip(turns, rounds, strict=True) for call in expect_choices(case, turn.play, t, order)
     ]
-    has_absent_arms = "absent" in list_offered(case)
+    may_keep_default = {"absent", "available"} - list_offered(case)  # where all arms are available
     for (given, _), expected in zip(list_choices(spy), expected_choices, strict=False):
-        # Where all arms are available, a default may stay.
-        given = {
-            name: value
-            for name, value in given.items()
-            if value is not None or has_absent_arms or name not in ("absent", "available")
-        }
-        yield from list_differences("select", given, expected)
+        filled = {name: value for name, value in given.items() if value is not None or name not in may_keep_default}
+        yield from list_differences("select", filled, expected)
 
     pending = [given["arm"] for given, _ in spy.calls["played"]]
     if case.counts_pending and not are_same(pending, [action for _, action in list_choices(spy)]):

@@ -33,7 +33,7 @@ class Round:
     absent: list[int]
     contexts: list[Any]  # one for each learner of a team
     info: dict[str, Any] | None
-    outcomes: np.ndarray | None = None
+    outcomes: np.ndarray | None = None  # the rewards of all arms, once they are drawn
     given: dict[str, dict] = field(default_factory=dict)  # the arguments of each method
     n_calls: Counter = field(default_factory=Counter)
 

@@ -37,7 +37,7 @@ from ...numerics.capture import ROUND
 from ...numerics.streams import Streams
 from ...problem import SparseFeedback
 from ...protocol import Abilities, Agent, Feedback, Problem
-from ..lanes import attach_extras, split_extras
+from ..lanes import attach_extras, list_extras, split_extras
 from .arm_reset import ArmReset
 from .delay_line import Play
 from .masked_update import MaskedUpdate
@@ -166,7 +166,8 @@ class DelayedAgent:
         if t == 1 and self._may_read_extras(feedback):
             self._extras = {}
         if self._extras is not None:  # extras may be any objects, so the queue holds only the number of their round
-            self._extras |= {(t, lane): row for lane, row in enumerate(split_extras(feedback, self._problem)) if row}
+            if self._has_extras(feedback):
+                self._extras |= {(t, lane): row for lane, row in enumerate(split_extras(feedback, self._problem))}
             notes.append(np.full_like(self._lane, t))
         if self._arm_reset is not None:
             notes.append(self._arm_reset.times[action, self._lane])
@@ -180,8 +181,12 @@ class DelayedAgent:
             return False
         if self._problem.extra_names is not None:  # a user's agent, and the first round need not have all extras
             return True
-        has_extras = feedback.costs is not None or bool(getattr(feedback, "extras", None))
-        return has_extras and not is_built_in(self.agent.update)
+        return self._has_extras(feedback) and not is_built_in(self.agent.update)
+
+    def _has_extras(self, feedback: Feedback) -> bool:
+        """Return whether a feedback has extras beside the field ``observations``, which the queue itself holds."""
+        names = list_extras(feedback, self._problem).keys()
+        return bool(names - {"observations"} or getattr(feedback, "extras", None))
 
     def _extract_observations(self, action: IntArray, feedback: Feedback) -> Sequence[NDArray[Any]]:
         """Return the arrays with the observations beside the reward, in the form that the agent reads."""
@@ -237,6 +242,7 @@ class DelayedAgent:
         rows = []
         if self._extras is not None:
             *notes, rounds = notes
+        if self._extras:
             lanes = self._lane if arrived is None else np.flatnonzero(arrived)
             by_lane = {lane: self._extras.pop((int(rounds[lane]), lane), {}) for lane in lanes.tolist()}
             filler = next(iter(by_lane.values()), {})  # for the lanes whose update is masked
