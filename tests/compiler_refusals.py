@@ -16,6 +16,7 @@ from compiler_cases import expand
 UNLISTED_FORM = "is not compiled: use a form that"  # all rules of the operation have returned None
 
 OPERANDS = {
+    "a uint64 from sum": ["small.sum()"],
     "item() of a number that may be": ["x.item()"],
     UNLISTED_FORM: [
         'float("1" if p else "2")',
@@ -50,7 +51,7 @@ OPERANDS = {
     "a narrow array and a number": ["small + i", "np.where(mask, small, i)"],
     "a bool that may be": ["A.sum(0, keepdims=p)"],
     "flat lists": ["A.tolist()"],
-    "use float64, int64 or bool": ["small.cumsum()", "v.astype(np.float32)", "np.sqrt(mask)", "small.sum()"],
+    "use float64, int64 or bool": ["small.cumsum()", "v.astype(np.float32)", "np.sqrt(mask)"],
     "arrays with 4 axes": ["np.zeros((1, 2, 3, 4))", "np.array([T, T])", "T[None]"],
     "a key of type float": ["x in d", "d[x]"],
     "a loop over": ["list(x)", "list(small)"],
