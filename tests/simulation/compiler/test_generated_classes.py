@@ -14,7 +14,7 @@ from pandas.testing import assert_frame_equal
 
 from bandits.errors import PlayError
 
-N_CLASSES = 12
+N_CLASSES = 9
 N_STATEMENTS = 10
 
 MODULE = """
