@@ -17,6 +17,7 @@ import pytest
 
 from bandits import Policy, agent, environment, load, simulate
 from bandits.registry import lookup
+from bandits.simulation.cell import Cell
 
 HERE = Path(__file__).parent
 CHANGED = {"ucbvi"}
@@ -139,3 +140,11 @@ def test_changelog_parameters_reproduce_the_former_glr_kl_ucb(unpack_archive):
     expected = regrets[f"glr_kl_ucb(restart=all, changes=2) on {world.label}"]
 
     assert simulate(world, former, horizon=1500, replications=4, seed=0).summary().regret[0] == pytest.approx(expected)
+
+
+def test_new_version_of_an_inner_layer_keeps_the_keys_that_it_does_not_affect():
+    graph = environment("graph_feedback", of=environment("bernoulli", means=[0.2, 0.5, 0.7]), graph="cycle")
+    team = environment("multi_agent", of=graph, n_learners=2)
+
+    assert Cell(team, agent("ucb1"), 0, (5,), 2).key == "cfbd329e77712183"  # as in release 0.7.0
+    assert Cell(team, agent("gossip", learner=agent("exp3_set")), 0, (5,), 2).key == "c8362ec0e6663a00"

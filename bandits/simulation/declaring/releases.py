@@ -10,7 +10,7 @@ from typing import Any
 
 from ...errors import BadParameter, warn_at_caller
 from ...io.tables.revisions import MULTI_HOT, REVISED
-from ...registry import Entry, Kind, entries
+from ...registry import Entry, Kind, entries, lookup
 from ...version import RELEASES, __version__, _find_equivalent_release
 from .classes import get_former_versions
 
@@ -20,6 +20,7 @@ _LAST_WITH_FORMER_READERS = "0.4.0"  # see bandits.io.tables.revisions
 _LAST_WITHOUT_MULTI_HOT = "0.5.0"
 _LAST_WITH_PLAIN_PARAMETERS = "0.5.0"
 _LAST_WITHOUT_PARENTS = "0.5.0"  # up to this release, the key of a subclass said nothing of its parent
+_LAST_WITH_ALL_NESTED_VERSIONS = "0.7.0"
 _LAST_WITHOUT_BINDINGS = "0.7.0"  # up to this release, the key of a plain class said nothing of its binding
 
 
@@ -131,6 +132,16 @@ def versions_differ(entry: Entry, parameters: Mapping[str, Any]) -> bool:
     """Return whether the version matters for these parameters. If not, every version counts as version 1."""
     differs = getattr(entry.target, "differs_between_versions", None)
     return differs is None or bool(differs(parameters))
+
+
+def find_nested_version(entry: Entry, parameters: Mapping[str, Any]) -> int:
+    """Return the version that a key has for a class inside another, such as a layer inside `multi_agent`.
+
+    A new version without an effect on these parameters changes no key. But keys up to 0.7.0 had every nested version.
+    """
+    if versions_differ(entry, parameters):
+        return entry.version
+    return min(entry.version, find_version(lookup(entry.kind, entry.name), _LAST_WITH_ALL_NESTED_VERSIONS))
 
 
 def list_versions(entry: Entry, parameters: Mapping[str, Any]) -> dict[str, int]:

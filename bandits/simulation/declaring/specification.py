@@ -253,7 +253,7 @@ class Spec:
     def identity(self) -> list[Any]:
         """The spec's part of a cell's key: name, parameters, versions and types."""
         identity: list[Any] = [self.name, self._drop_naming_parameters(self.declared)]
-        versions = [entry.version for entry in self.entries]
+        versions = [self._entry.version, *self._nested_versions]
         if not releases.versions_differ(self._entry, self.parameters) or self.version == versions[0] == 0:
             versions[0] = 1  # the version has no effect here, or a stored run has version 0 under this key
         if set(versions) != {1}:  # so that cells of the first version keep their keys
@@ -261,6 +261,14 @@ class Spec:
         if details := self._key_details:
             identity.append(details)
         return identity
+
+    @property
+    def _nested_versions(self) -> list[int]:
+        """The versions of the nested agents and environments for the key, in the order of `entries`."""
+        versions = []
+        for inner in self._inner.values():
+            versions += [releases.find_nested_version(inner._entry, inner.parameters), *inner._nested_versions]
+        return versions
 
     @property
     def _key_details(self) -> dict[str, Any]:
