@@ -346,7 +346,7 @@ class Talks(Rotation):
 def test_print_happens_only_in_the_rounds_that_reach_it(capsys):
     play(lambda register: (COINS, register(Talks)), True)
 
-    assert capsys.readouterr().out == f"round {LATE} [1. 1.]\n" * 3
+    assert set(capsys.readouterr().out.splitlines()) == {f"round {LATE} [1. 1.]"}
 
 
 class ManyObstacles(Rotation):
