@@ -84,7 +84,10 @@ class ArrayAgent:
     learns_any_arm = True
 
     def __init__(self, problem, streams):
-        arguments = [{"seed": seed, "problem": problem} for seed in streams.agent.integers(0, 2**32)]
+        # A lane that only fills the batch has the streams of another agent, whose entry in the ledger must stay.
+        is_filler = np.arange(streams.size) >= streams.used
+        seeds = streams.agent.integers(0, 2**32) + 2**32 * is_filler
+        arguments = [{"seed": seed, "problem": problem} for seed in seeds]
         self.get_spies = make_spies(AgentSpy, self.case, arguments)
         self.problem = problem
         self.context = None
