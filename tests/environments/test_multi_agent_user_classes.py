@@ -196,7 +196,7 @@ def test_learners_with_separate_bandits_get_no_note():
     assert make_team(OnArrays, n_bandits=4).build(Streams(0, 2)).note is None
 
 
-def test_context_parameter_with_the_name_from_act_gives_no_warning(recwarn):
+def test_context_parameter_with_the_name_from_act_gets_the_context_with_one_note(recwarn):
     class Shopper:
         def __init__(self, view):
             self.seen = []
@@ -210,7 +210,7 @@ def test_context_parameter_with_the_name_from_act_gives_no_warning(recwarn):
     (played,) = step_through(make_team(LINEAR), Shopper, horizon=1)
 
     assert (played.agent[2].seen[0] == played.context[..., 2]).all()
-    assert not [warning for warning in recwarn if "shelf" in str(warning.message)]
+    assert [str(warning.message).count("'shelf' as context") for warning in recwarn] == [1]
 
 
 class WithUsers(OnArrays):
