@@ -13,7 +13,7 @@ from bandits import (
     simulate,
 )
 
-LATE = 260  # a round after the pilot
+LATE = 260  # a round after the check run
 COINS = environment("bernoulli", means=[0.2, 0.55, 0.4, 0.5])
 _name_numbers = itertools.count()
 
@@ -61,7 +61,7 @@ class Rotation:
 
 
 class Drift:
-    """Bernoulli arms whose rates are reversed after the pilot."""
+    """Bernoulli arms whose rates are reversed after the check run."""
 
     n_arms = 4
     reward_range = (0, 1)

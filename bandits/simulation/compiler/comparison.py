@@ -1,4 +1,4 @@
-"""The comparison of compiled objects with objects that Python has played, for the pilot."""
+"""The comparison of compiled objects with objects that Python has played, for the check run."""
 
 from __future__ import annotations
 

@@ -130,7 +130,7 @@ class GlobalDraws(Rotation):
 
 
 class LateTypes(Rotation):
-    """An int becomes a float, an empty list gets arrays, and a new attribute appears, all after the pilot."""
+    """An int becomes a float, an empty list gets arrays, and a new attribute appears, all after the check run."""
 
     def __init__(self, n_arms):
         super().__init__(n_arms)
@@ -205,7 +205,7 @@ class Client(Gossip):
 
 
 class Rests:
-    """A learner that sits out rounds after the pilot."""
+    """A learner that sits out rounds after the check run."""
 
     def __init__(self, view):
         self.arm = view.number

@@ -233,7 +233,7 @@ def test_environment_that_shares_state_through_the_problem_plays_in_python(cls, 
 
 @slow
 @pytest.mark.parametrize("holder", ["list", "number"])
-def test_value_that_python_changes_and_restores_after_the_pilot_leaves_the_agent_in_python(holder):
+def test_value_that_python_changes_and_restores_after_the_check_run_leaves_the_agent_in_python(holder):
     hints = [0]
     offset = 0
 
@@ -402,20 +402,20 @@ class Miscompiled(Rotation):
 
 
 @pytest.fixture
-def fault_after_the_pilot(monkeypatch):
+def fault_after_the_check_run(monkeypatch):
     """Compile ``abs`` as a function that does nothing, and let every replay count as cheap."""
     monkeypatch.setitem(OPERATIONS, abs, OPERATIONS[operator.pos])
     monkeypatch.setattr(cell_player, "_REPLAY_SHARE", 1e9)
 
 
 @slow
-def test_replay_of_a_whole_replication_finds_a_fault_of_the_compiler(fault_after_the_pilot):
+def test_replay_of_a_whole_replication_finds_a_fault_of_the_compiler(fault_after_the_check_run):
     (note,) = compare_with_python(lambda register: (COINS, register(Miscompiled)))
 
     assert "replication 0 differs" in note
 
 
 @slow
-def test_fault_that_other_batches_may_have_is_an_error(fault_after_the_pilot):
+def test_fault_that_other_batches_may_have_is_an_error(fault_after_the_check_run):
     with pytest.raises(PlayError, match=r"replication 0 differs.*without compiled=True"):
         play(lambda register: (COINS, register(Miscompiled)), True, replications=1100)

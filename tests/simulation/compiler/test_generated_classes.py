@@ -1,4 +1,4 @@
-"""Seeded random agents whose methods change their state, and its types, after the pilot.
+"""Seeded random agents whose methods change their state, and its types, after the check run.
 
 The property: with ``compiled=True``, a run has the log of Python, or the error of Python.
 """

@@ -1,8 +1,8 @@
 """The choice between machine code and Python, for the batches of a cell.
 
-A class plays compiled only after a *pilot*: the cell's first rounds in Python and in machine code, with equal logs and
-attributes. If machine code stops later, the batch is played again with that class in Python, which either raises the
-user's own error or gives the result. A long run has two more checks: of the speed, and of one whole replication.
+A class plays compiled only after a *check run*: the cell's first rounds in Python and in machine code, with equal logs
+and attributes. If machine code stops later, the batch is played again with that class in Python, which either raises
+the user's own error or gives the result. A long run has two more checks: of the speed, and of one whole replication.
 """
 
 from __future__ import annotations
@@ -34,9 +34,9 @@ Log = dict[str, Any]
 Play = Callable[..., Log]
 """``play(on_built=...)`` constructs a batch, calls ``on_built(environment, agent)``, and plays the batch."""
 
-_PILOT_ROUNDS = 200
-_PILOT_CHECKPOINTS = 10
-_MAX_PLAYERS = 256  # the cells whose pilots a process remembers
+_CHECK_RUN_ROUNDS = 200
+_CHECK_RUN_CHECKPOINTS = 10
+_MAX_PLAYERS = 256  # the cells whose check runs a process remembers
 _MAX_RESTARTS = 30  # each follows a new kind of some argument or result
 _MAX_OBSTACLES = 8  # in one note
 
@@ -54,7 +54,7 @@ _much_faster: WeakSet[ClassCompiler] = WeakSet()  # the other cells of a sweep n
 
 
 def find_player(cell: Cell, n_arms: int, in_python: Play, compiled: Play) -> CellPlayer:
-    """Return the player of a cell; after a pilot, unless this process has played one with the same code.
+    """Return the player of a cell; after a check run, unless this process has played one with the same code.
 
     Args:
         cell: The cell.
@@ -71,7 +71,7 @@ def find_player(cell: Cell, n_arms: int, in_python: Play, compiled: Play) -> Cel
 
 
 class CellPlayer:
-    """Plays the batches of a cell with as many compiled classes as possible. The constructor plays the pilot.
+    """Plays the batches of a cell with as many compiled classes as possible. The constructor plays the check run.
 
     The arguments are those of `find_player`.
     """
@@ -80,17 +80,17 @@ class CellPlayer:
         self._in_python = in_python
         self._compiled = compiled
         self._entries = {entry.target: entry for entry in list_compiled(cell)}
-        self._pilot_rounds = min(cell.horizon, n_arms + _PILOT_ROUNDS)
+        self._check_run_rounds = min(cell.horizon, n_arms + _CHECK_RUN_ROUNDS)
         self._compilers: dict[type, ClassCompiler] = {}
         self._refusals: dict[type, str] = {}  # the reason of each class that plays in Python
         self._suspects: list[type] = []  # the classes to blame for an error
         self._fitted: set[type] = set()  # the classes whose compilers have seen the objects of the current batch
         self._needs_timing = cell.horizon > _TIMED_ROUNDS
-        self._needs_replay = cell.horizon > self._pilot_rounds
-        self._play_pilot()
+        self._needs_replay = cell.horizon > self._check_run_rounds
+        self._play_check_run()
 
     def is_current(self) -> bool:
-        """Return whether the code and the globals are those of the pilot."""
+        """Return whether the code and the globals are those of the check run."""
         return all(compiler.is_current() for compiler in self._compilers.values())
 
     def play(self, play: Play, cell: Cell, first: int, size: int, is_trial: bool) -> Log:
@@ -119,9 +119,9 @@ class CellPlayer:
 
     # The checks against Python
 
-    def _play_pilot(self) -> None:
-        rounds = self._pilot_rounds
-        pilot = (0, MIN_LANES, tuple(range(rounds, 0, -max(1, rounds // _PILOT_CHECKPOINTS)))[::-1])
+    def _play_check_run(self) -> None:
+        rounds = self._check_run_rounds
+        check_run = (0, MIN_LANES, tuple(range(rounds, 0, -max(1, rounds // _CHECK_RUN_CHECKPOINTS)))[::-1])
         at_start: list[Any] = []
         starts: list[float] = []
 
@@ -130,24 +130,24 @@ class CellPlayer:
             starts.append(process_time())
 
         with collect_adapters() as adapters:
-            expected = self._in_python(*pilot, on_built=note_start)
+            expected = self._in_python(*check_run, on_built=note_start)
         self._seconds_per_round = (process_time() - starts[0]) / rounds
         self._played = {cls: _list_objects_of(cls, at_start) for cls in self._entries}
         late_classes = self._entries.keys() & map(type, adapters[len(at_start) :])
         self._refuse(late_classes, "objects that are constructed during a run are not compiled")
 
-        actual = self._play(partial(self._compiled, *pilot), is_pilot=True)
+        actual = self._play(partial(self._compiled, *check_run), is_check_run=True)
         if not _are_equal(expected, actual):
             self._refuse(self._list_compiled(), _describe_difference("the log"))
 
     def _compare_speed(self, size: int) -> None:
-        """Leave the cell to Python if its last rounds of the pilot take longer when they are compiled."""
+        """Leave the cell to Python if its last rounds of the check run take longer when they are compiled."""
         self._needs_timing = False
         compilers = [self._compilers[cls] for cls in self._list_compiled()]
         if all(compiler in _much_faster for compiler in compilers):
             return
 
-        last = self._pilot_rounds
+        last = self._check_run_rounds
         rounds = (last - _TIMED_ROUNDS, last)
         lanes = min(size, _TIMED_LANES)
         in_python = compiled = np.inf
@@ -197,7 +197,7 @@ class CellPlayer:
     def _play_compiled(self, *batch: object, **options: object) -> Log:
         return self._play(partial(self._compiled, *batch, **options))
 
-    def _play(self, play: Play, is_pilot: bool = False) -> Log:
+    def _play(self, play: Play, is_check_run: bool = False) -> Log:
         """Play a batch until it succeeds."""
         earlier_refusals = self._refusals.copy()
         self._fitted.clear()
@@ -206,7 +206,7 @@ class CellPlayer:
             if not self._suspects:
                 break
             try:
-                return self._try_to_play(play, is_pilot)
+                return self._try_to_play(play, is_check_run)
             except (Exception, Interruption) as error:
                 self._blame(error)
         self._refuse(self._list_compiled(), "the types of its values do not settle: give each value one type")
@@ -216,7 +216,7 @@ class CellPlayer:
         self._refusals = refusals
         return log
 
-    def _try_to_play(self, play: Play, is_pilot: bool) -> Log:
+    def _try_to_play(self, play: Play, is_check_run: bool) -> Log:
         classes = self._list_compiled()
         compiled_objects: dict[type, CompiledObjects] = {}
 
@@ -237,7 +237,7 @@ class CellPlayer:
             for cls, objects in compiled_objects.items():
                 self._suspects = [cls]
                 objects.check_originals()
-                if is_pilot and (name := objects.find_difference(self._played[cls])):
+                if is_check_run and (name := objects.find_difference(self._played[cls])):
                     raise NotCompilable(_describe_difference(f"self.{name}"))
         return log
 
