@@ -87,7 +87,7 @@ def clock(monkeypatch):
     """The time of jobs, which passes only where a test adds to ``now``; agents of the test play in this process."""
     clock = SimpleNamespace(now=0.0)
     clock.process_time = clock.perf_counter = lambda: clock.now
-    monkeypatch.setattr(job, "time", clock)
+    monkeypatch.setattr("bandits.simulation.cells.costs.time", clock)
     monkeypatch.setattr("bandits.scheduler.isolated_call.user_code", lambda: None)
     return clock
 

@@ -26,6 +26,8 @@ ARRAY = np.arange(2)
 def recording_trial():
     @register_trial("t")
     class Recorder:
+        at_once = 64
+
         def __init__(self, *, v=None, f: list[float] = LIST, d=((1, 2), (3, np.inf)), p=PAIR, q=ARRAY):
             self.received = {"v": v, "f": f, "d": d, "p": p, "q": q}
 

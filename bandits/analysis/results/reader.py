@@ -130,6 +130,11 @@ class Reader:
         derivation = self._find_derivation(facts, column)
         return self._is_stored(facts, derivation.source if derivation else column)
 
+    def has_answers(self, facts: CellInfo) -> bool:
+        """Return whether a cell's log has the column ``answer``, without reading any rows."""
+        schemas = (self._read_schema(instance) for instance in expand_instances([facts]))
+        return any(schema is not None and "answer" in schema.names for schema in schemas)
+
     def quantities(self, facts: CellInfo) -> dict[str, int | None]:
         """Map each column that a cell's agent logs to its number of arms, or to None for a scalar column."""
         for instance in expand_instances([facts]):

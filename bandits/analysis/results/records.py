@@ -152,6 +152,9 @@ class Records:
         """Return whether the log of a cell has a column; always true for a cell without replications."""
         return self._reader.has(facts, column)
 
+    def _has_answers(self, facts: CellInfo) -> bool:
+        return self._reader.has_answers(facts)
+
     def quantities(self, facts: CellInfo) -> dict[str, int | None]:
         """Map each column that a cell's agent logs to its number of arms, or to None for a scalar column."""
         return self._reader.quantities(facts)

@@ -22,7 +22,7 @@ from ..statistics.intervals import (
     pareto_mask,
 )
 from .cells import CellInfo, by_environment
-from .identification import compute_answered_share, select_best_arm_cells
+from .identification import compute_answered_share
 from .records import Records, fit_slopes
 
 if TYPE_CHECKING:
@@ -107,7 +107,7 @@ def summary_rows(
     has_learners = column == "regret" and any(cell.assignment for cell in log.cells)
     has_network = column not in SENT and any(cell.n_learners is not None for cell in log.cells)
     averaged = any(cell.instances for cell in log.cells)
-    has_answers = bool(select_best_arm_cells(log))
+    has_answers = any(log._has_answers(cell) for cell in log.cells)
 
     for cell in log.cells:
         t = cell.checkpoint(at)

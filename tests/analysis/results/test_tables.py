@@ -9,7 +9,7 @@ import sys
 import numpy as np
 import pytest
 
-from bandits import Experiment, Log, Streams, agent, environment, register_environment, simulate
+from bandits import Experiment, Log, Streams, agent, environment, register_agent, register_environment, simulate
 from bandits.analysis.results import log as log_module
 from bandits.analysis.results.tables import summary_tables
 from bandits.environments.stochastic.bernoulli import Bernoulli
@@ -145,20 +145,42 @@ def test_column_of_an_environment_may_have_a_name_of_several_words():
 
 
 def test_column_missing_for_one_agent_is_nan_and_left_out_of_comparisons():
-    """An environment's extra columns are not logged for best-arm agents."""
     register_environment("costly")(Costly)
-    agents = [agent("ucb1"), agent("uniform"), agent("successive_elimination")]
+
+    @register_agent("counting")
+    class Counting:
+        def __init__(self, n_arms, *, arm=0):
+            self.arm = arm
+            self.rounds = 0
+
+        def select_arm(self):
+            return self.arm
+
+        def update(self, arm, reward):
+            self.rounds += 1
+
+        def log(self, t):
+            return {"rounds_seen": self.rounds}
+
+    agents = [agent("counting"), agent("counting", arm=1), agent("uniform")]
     log = simulate(environment("costly"), agents, horizon=20, replications=5)
 
-    summary = log.summary(column="side effects")
+    summary = log.summary(column="rounds_seen")
 
-    np.testing.assert_array_equal(summary["side effects"], [20.0, 20.0, np.nan])
+    np.testing.assert_array_equal(summary["rounds_seen"], [20.0, 20.0, np.nan])
     assert list(summary["replications"]) == [5, 5, 5]
-    assert len(log.compare(column="side effects")) == 1
-    assert log.curve(log.cells[2], "side effects").replications == 0
+    assert len(log.compare(column="rounds_seen")) == 1
+    assert log.curve(log.cells[2], "rounds_seen").replications == 0
 
-    with pytest.raises(NotLogged, match="no column 'side effects'"):
-        log.select(["successive_elimination"]).summary(column="side effects")
+    with pytest.raises(NotLogged, match="no column 'rounds_seen'"):
+        log.select(["uniform"]).summary(column="rounds_seen")
+
+
+def test_best_arm_agent_logs_the_columns_of_the_environment():
+    register_environment("costly")(Costly)
+    log = simulate(environment("costly"), agent("successive_elimination"), horizon=20, replications=5)
+
+    assert list(log.summary(column="side effects")["side effects"]) == [20.0]
 
 
 def test_column_of_several_values_has_no_mean():
