@@ -227,6 +227,9 @@ class Log(LogView):
         """
         from pyarrow import dataset, unify_schemas
 
+        if not self.folders:
+            raise RunFolderError("a log in memory has no files: use to_pandas(), or give run() a folder as out")
+
         cell_keys = {source.cell for cell in self.cells for source in cell.sources}
         datasets = [rows for folder in self.folders if (rows := folder.dataset(cell_keys)) is not None]
         if not datasets:

@@ -13,7 +13,7 @@ from bandits import Experiment, Log, Streams, agent, environment, register_agent
 from bandits.analysis.results import log as log_module
 from bandits.analysis.results.tables import summary_tables
 from bandits.environments.stochastic.bernoulli import Bernoulli
-from bandits.errors import BadParameter, NotLogged, PlayError
+from bandits.errors import BadParameter, NotLogged, PlayError, RunFolderError
 from bandits.numerics.arrays import FloatArray
 from bandits.runs import start
 from bandits.runs.in_process import play_here
@@ -277,3 +277,10 @@ def test_show_needs_no_pandas(study):
 
     assert "mean regret" in result.stdout
     assert not {"pandas", "numba", "matplotlib"} & set(result.stdout.splitlines()[-1].split())
+
+
+def test_log_in_memory_says_why_it_has_no_dataset():
+    log = simulate(environment("bernoulli", means=[0.9, 0.5]), agent("uniform"), horizon=5, replications=2)
+
+    with pytest.raises(RunFolderError, match="a log in memory has no files"):
+        log.dataset()
