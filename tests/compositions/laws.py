@@ -128,8 +128,19 @@ def compute_expected_gaps(case, turns, learner, play_round):
     return compute_gaps(own_share * means[learner] + (1 - own_share) * np.mean(means, axis=0), play_round.absent)
 
 
+def is_estimate_right(case, row, counts, totals):
+    """Compare with the spy's estimate. The agent `fixed_budget` has its own estimate: the sample means."""
+    estimate = getattr(row, "estimate", np.nan)
+    if case.wrapper != "fixed_budget":
+        return are_same(rescale(case, estimate), counts / 32)
+    if case.is_delayed:  # the agent has seen only some of the rewards
+        return True
+    return np.allclose(estimate, totals / np.where(counts > 0, counts, np.nan), equal_nan=True)
+
+
 def check_log(case, turns):
     counts = defaultdict(lambda: np.zeros(N_ARMS))
+    totals = np.zeros(N_ARMS)  # of the rewards, for an estimate, which needs a single learner
     for row, play, reward, regret in turns:
         if reward != play.reward:
             yield "log.reward"
@@ -146,8 +157,8 @@ def check_log(case, turns):
         if case.environment_log and not are_same(getattr(row, "n_steps", None), play.n_steps):
             yield "the environment's log"
         counts[row.learner][arms] += case.action != "point"
-        estimate = rescale(case, getattr(row, "estimate", np.nan))
-        if case.environment_log == "estimate" and not are_same(estimate, counts[row.learner] / 32):
+        totals[arms] += reward
+        if case.environment_log == "estimate" and not is_estimate_right(case, row, counts[row.learner], totals):
             yield "log.estimate"
         has_stopped = getattr(row, "answer", -1) >= 0  # the agent's columns end with the answer
         if case.agent_log and not has_stopped and not are_same(getattr(row, "counts", None), counts[row.learner]):

@@ -78,6 +78,10 @@ REASONS = {
     "Rescaling does not support a conversion window": lambda case: case.reward_range == "rescaled" and case.window,
     "keeps a record of each pull": lambda case: case.counts_pending and case.wrapper == "fixed_budget",
     "log(estimate) needs a single learner": lambda case: case.environment_log == "estimate" and case.has_learners,
+    "has no trace: its actions are points": lambda case: case.action == "point" and case.trace,
+    "rewards are delayed, so update needs the context": lambda case: (
+        case.is_delayed and case.context_form and case.agent == "learner"
+    ),
     "cannot be delayed: update may read problem.info": lambda case: case.is_delayed and has_round_info(case),
 }
 
