@@ -82,6 +82,9 @@ REASONS = {
     "rewards are delayed, so update needs the context": lambda case: (
         case.is_delayed and case.context_form and case.agent == "learner"
     ),
+    "a conversion window censors the reward, but not side observations": lambda case: (
+        case.window and case.wrapper == "each_observation"
+    ),
     "cannot be delayed: update may read problem.info": lambda case: case.is_delayed and has_round_info(case),
 }
 
