@@ -164,7 +164,7 @@ class Cases:
         with warnings.catch_warnings(action="ignore"):
             try:
                 return summarise(self.cls(seed, list_operands(self.cases[number])).play(number))
-            except (ArithmeticError, LookupError, RuntimeError, TypeError, ValueError) as error:
+            except (ArithmeticError, LookupError, MemoryError, RuntimeError, TypeError, ValueError) as error:
                 return error
 
     def play_compiled(self, number, seed):
