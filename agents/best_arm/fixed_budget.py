@@ -9,8 +9,11 @@ from __future__ import annotations
 
 from typing import Any
 
+import numpy as np
+
 from bandits.errors import UnsupportedProblem
 from bandits.interfaces import SupportsPendingPlays, supports
+from bandits.numerics.arrays import BoolArray
 from bandits.numerics.streams import Streams
 from bandits.problem_features import ALL_FEEDBACK, Layer, RoundValue
 from bandits.protocol import Feedback, IntArray, Problem
@@ -18,6 +21,7 @@ from bandits.registry import lookup, register_agent
 from bandits.simulation.playing.pairing import build_adapted_agent, make_agent_problem
 from bandits.simulation.specs import Spec
 
+from ..stochastic._index import update_means
 from ._fixed_budget import FixedBudget
 
 __all__ = ["FixedBudgetSampler"]
@@ -51,6 +55,13 @@ class FixedBudgetSampler(FixedBudget):
         super().update(t, action, feedback)
         if self.sampler is not None:
             self.sampler.update(t, action, feedback)
+
+    def _get_inner_agent(self) -> Any:
+        return self.sampler
+
+    def _update_outer_where(self, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
+        lanes = np.flatnonzero(seen)
+        update_means(self.mean, self.pulls, self.reward_sum, action[lanes], feedback.reward[lanes], lanes)
 
 
 def _build_sampler(sampler: Spec, problem: Problem, streams: Streams, budget: int) -> Any:

@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 from scipy import integrate, special, stats
 
-from bandits import Problem, Streams, agent, environment, simulate, step_through
+from bandits import Problem, Streams, agent, environment, register_agent, simulate, step_through
 from bandits.agents.best_arm.knowledge_gradient import KnowledgeGradient, write_log_gradients
-from bandits.errors import UnsupportedProblem
+from bandits.errors import BanditsError, UnsupportedProblem
 
 ARMS = environment("bernoulli", means=[0.2, 0.5, 0.8])
 
@@ -98,3 +98,45 @@ def test_fixed_budget_ignores_the_samplers_stopping_rule():
 def test_sampler_that_needs_more_than_rewards_is_rejected(sampler):
     with pytest.raises(UnsupportedProblem, match="the sampler"):
         simulate(ARMS, agent("fixed_budget", sampler=sampler), horizon=10)
+
+
+class ListSampler:
+    """Plays the arms in turn, and keeps the rewards of each replication in a list."""
+
+    def __init__(self, problem, streams):
+        self.n_arms = problem.n_arms
+        self.rewards = [[] for _ in range(streams.size)]
+
+    def act(self, t, context=None):
+        return np.array([len(rewards) % self.n_arms for rewards in self.rewards])
+
+    def update(self, t, action, feedback):
+        for rewards, reward in zip(self.rewards, feedback.reward, strict=True):
+            rewards.append(reward)
+
+
+class MaskedListSampler(ListSampler):
+    def update_some(self, t, action, feedback, seen):
+        for lane in np.flatnonzero(seen):
+            self.rewards[lane].append(feedback.reward[lane])
+
+
+LOSSY = environment("bernoulli", means=[0.7, 0.2, 0.4], missing=0.4)
+
+
+def test_sampler_learns_only_from_the_rewards_that_arrive():
+    register_agent("list_sampler")(MaskedListSampler)
+    alone, inside = (
+        simulate(LOSSY, player, horizon=30, replications=6).to_pandas(at=30)["regret"].tolist()
+        for player in (agent("list_sampler"), agent("fixed_budget", sampler="list_sampler"))
+    )
+
+    assert inside == alone
+    assert len(set(alone)) > 1
+
+
+def test_sampler_whose_update_cannot_be_masked_is_refused():
+    register_agent("list_sampler")(ListSampler)
+
+    with pytest.raises(BanditsError, match="define update_some"):
+        simulate(LOSSY, agent("fixed_budget", sampler="list_sampler"), horizon=30, replications=6)

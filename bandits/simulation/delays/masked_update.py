@@ -65,6 +65,18 @@ class SupportsFastMaskedUpdate(Protocol):
         """Do what ``update`` does, where ``seen`` (B,) is true."""
 
 
+class SupportsInnerAgent(Protocol):
+    """A built-in agent whose ``update`` also updates another agent, which may need a masked update of its own."""
+
+    @abstractmethod
+    def _get_inner_agent(self) -> Agent | None:
+        """Return the other agent, if there is one."""
+
+    @abstractmethod
+    def _update_outer_where(self, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
+        """Do what ``update`` does, where ``seen`` (B,) is true, but leave out the other agent."""
+
+
 class MaskedUpdate:
     """Updates an agent only in the replications that a mask selects.
 
@@ -78,7 +90,7 @@ class MaskedUpdate:
         self._agent = agent
         self._problem = problem
         self._size = size
-        self._own = _find_own_masked_update(agent)  # the agent's own masked update, if it has one
+        self._own = _find_own_masked_update(agent) or _combine_masked_updates(agent, problem, size)
         self._skips_override = _skips_overridden_update(agent)
         self._n_arms = 0
         if Abilities.of(agent).changes_played_arm_only:
@@ -204,6 +216,24 @@ def _find_own_masked_update(agent: Agent) -> Callable[[int, IntArray, Feedback, 
     if not all(map(is_built_in, [agent._update_where, *updates])):
         return None
     return agent._update_where
+
+
+def _combine_masked_updates(
+    agent: Agent, problem: Problem, size: int
+) -> Callable[[int, IntArray, Feedback, BoolArray], None] | None:
+    """Return the masked update of an agent and of the agent inside it; None if there is no inner agent."""
+    if not supports(agent, SupportsInnerAgent) or not stands_for(agent, "_update_outer_where", ["update"]):
+        return None
+    inner_agent = agent._get_inner_agent()
+    if inner_agent is None:
+        return None
+    inner_update = MaskedUpdate(inner_agent, problem, size)
+
+    def update_both(t: int, action: IntArray, feedback: Feedback, seen: BoolArray) -> None:
+        agent._update_outer_where(action, feedback, seen)
+        inner_update.update(t, action, feedback, seen)
+
+    return update_both
 
 
 def _skips_overridden_update(agent: Agent) -> bool:
