@@ -177,6 +177,12 @@ def run_into(loop: Loop, n_inputs: int, a: Array, b: Array, out: Array) -> None:
         return
 
     of_a, of_b, of_out = get_steps(a), get_steps(b), get_steps(out)
+    if out.size > 1 and out.size == max(out.shape):
+        # NumPy makes one call along the only long axis. The sign of a step can change the last bit of a result.
+        addresses = (get_address(a), get_address(b), get_address(out))
+        _run_row(loop, n_inputs, addresses, out.size, (sum(of_a), sum(of_b), sum(of_out)))
+        return
+
     outer, inner = (2, 1) if 0 < of_out[1] < of_out[2] else (1, 2)  # the loop of isnan needs an output without gaps
     steps = (of_a[inner], of_b[inner], out.strides[inner])
     for i in range(out.shape[0]):
