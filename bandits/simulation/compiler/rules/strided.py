@@ -177,6 +177,8 @@ def run_into(loop: Loop, n_inputs: int, a: Array, b: Array, out: Array) -> None:
         return
 
     of_a, of_b, of_out = get_steps(a), get_steps(b), get_steps(out)
+    if min(of_out) < 0:  # NumPy may run backwards, with other last bits
+        raise ValueError(_UNUSUAL_ORDER)
     if out.size > 1 and out.size == max(out.shape):
         # NumPy makes one call along the only long axis. The sign of a step can change the last bit of a result.
         addresses = (get_address(a), get_address(b), get_address(out))
