@@ -206,7 +206,10 @@ class EnvironmentSpy:
             return 0.0, 0.0, further
 
         play = Play(self.now, copy.deepcopy(action), reward, learner, copy.deepcopy(further), self.n_steps)
-        Ledger.plays[reward] = play
+        former = Ledger.plays.get(reward)
+        # A spare object repeats a draw without `outcomes`, and must not replace the play of the run.
+        if former is None or former.round.outcomes is None or self.now.outcomes is not None:
+            Ledger.plays[reward] = play
         if self.now.outcomes is not None and self.now.n_calls["step"] == 1:
             Ledger.plays[self.now.outcomes[action]] = play  # the log may have that reward instead
         return reward, compute_gaps(compute_means(case, self.world, self.now.t), self.now.absent)[arms].sum(), further
