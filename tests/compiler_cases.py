@@ -248,7 +248,7 @@ READ_ONLY = [
 ]
 CALLBACKS = [
     "np.cumsum(v), np.argsort(n), A.argsort(axis=0), np.diag(A), np.repeat(v, abs(k))",
-    "np.linalg.norm(A), np.linalg.pinv(A), np.einsum('ij,j->i', A, v)",
+    "np.linalg.norm(A), np.linalg.pinv(1.0 * (A > 0)), np.einsum('ij,j->i', A, v)",  # SVD can hang on inf
     "np.add(v, w, out=v), v",
     "np.add.at(v, ks, x); v",
     "A[A > 0], A[ks, ks], v[i:j][:, None].clip(0, w[0:1])",
