@@ -61,7 +61,7 @@ def _guard_variable() -> None:
             value = _assigned
         set_variable(environment, name, value)
 
-    type(os.environ).__setitem__ = guarded  # type: ignore[method-assign]
+    type(os.environ).__setitem__ = guarded  # type: ignore[method-assign]  # patched on purpose
 
 
 def _is_importing() -> bool:

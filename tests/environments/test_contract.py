@@ -121,12 +121,12 @@ def test_unknown_parameter_is_rejected_by_name(spec: Spec):
 
 @every_example
 def test_parameter_of_the_wrong_type_is_refused_by_name(spec: Spec):
-    """Nested dicts suit only a mapping, and a list does not. Values by arm name may be refused for their names."""
+    """Nested dicts are the right type for none but a mapping, and a list is not for that."""
     hints = inspect.signature(lookup("environment", spec.name).target).parameters
 
     for name in spec.parameters:
         is_mapping = name in hints and str(hints[name].annotation).startswith("Mapping")
-        with pytest.raises(BadParameter, match=rf"\b{name} (must be|lacks) "):
+        with pytest.raises(BadParameter, match=rf"\b{name} must be "):
             _ = spec.with_parameters(**{name: ["a list"] if is_mapping else {"an": {"odd": None}}}).parameters
 
 

@@ -79,7 +79,7 @@ def _publish_plugins(plugins: Sequence[Plugin]) -> None:
 
 def _enable_pickling_by_value() -> None:
     """Let multiprocessing send the classes and functions that cannot be imported, as cloudpickle does."""
-    ForkingPickler.reducer_override = _reduce_by_value  # type: ignore[method-assign, assignment]
+    ForkingPickler.reducer_override = _reduce_by_value  # type: ignore[method-assign, assignment]  # patched on purpose
 
 
 def _reduce_by_value(pickler: ForkingPickler, value: object) -> Any:
