@@ -36,7 +36,7 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     | _in(".studies", "ClickStudy conclusions describe_clicks print_clicks"),
     "cli.neural_compare": _in("cli.neural_compare", print_answer="print_claim"),
     "cli.options": _in("cli.results", "Column SkipDamaged", RunPlaces="RunPaths")
-    | _in("cli.options", RunPlace="RunPath")
+    | _in("cli.options", Batch="BatchSize", RunPlace="RunPath")
     | _in("cli.runs", "Moved Stopping")
     | _in("cli.signatures", grouped="for_typer")
     | _in(".commands", "Alpha GpusPerJob Margin MaxReplications NameOrFile NewFigure NewTable OnlyAgents")

@@ -72,7 +72,7 @@ NewRun = Annotated[
 ]
 Backend = Annotated[str, Option(help="Where to run: auto, serial, pool (processes) or ray.")]
 Workers = Annotated[int | None, Option(help="Worker processes; default: all cores.")]
-Batch = Annotated[
+BatchSize = Annotated[
     int | None,
     Option(min=1, help="Replications per batch. Results do not depend on it, except for rounding in torch."),
 ]

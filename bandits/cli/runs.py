@@ -16,7 +16,7 @@ from ..shell import shell_quote
 from ..text.terminal import print_json, remark, say
 from ..text.wording import count, duration, file_size
 from .debugger import post_mortem
-from .options import AsJson, Batch, Changes, Device, Display, Execution, Pdb, Plugins, RunPath, path, tuning_data
+from .options import AsJson, BatchSize, Changes, Device, Display, Execution, Pdb, Plugins, RunPath, path, tuning_data
 
 if TYPE_CHECKING:
     from ..runs.update import Request
@@ -101,7 +101,7 @@ def run(
             "and stale cells are played.",
         ),
     ] = None,
-    batch: Batch = None,
+    batch: BatchSize = None,
     part: Annotated[
         str | None,
         Option(metavar="K/N", help="Play the K-th of N parts of the replications; 'bandits merge' joins them."),
@@ -251,7 +251,7 @@ def resume(
     execution: Execution,
     display: Display,
     replications: Annotated[int | None, Option(help="New total number of replications.")] = None,
-    batch: Batch = None,
+    batch: BatchSize = None,
     plugin: Plugins = [],
     pdb: Pdb = False,
 ) -> None:

@@ -14,7 +14,7 @@ from ..errors import BackendLost, BadParameter, BanditsError, did_you_mean
 from ..shell import shell_quote
 from ..text.labels import split_names
 from ..text.terminal import print_json, remark, say
-from .options import Batch, Display, Execution, NewRun, Plugins, TrialChanges, path
+from .options import BatchSize, Display, Execution, NewRun, Plugins, TrialChanges, path
 
 if TYPE_CHECKING:
     from ..analysis.statistics.direction import Goal
@@ -70,7 +70,7 @@ def tune(
         ),
     ] = None,
     out: NewRun = None,
-    batch: Batch = None,
+    batch: BatchSize = None,
     plugin: Plugins = [],
     items: Annotated[
         str | None,

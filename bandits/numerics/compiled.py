@@ -174,10 +174,10 @@ def forget_outdated_code() -> None:
 
 @cache
 def _register_type() -> None:
-    """Register `Compiled`, vectors and programs with numba, through numba's public interface."""
+    """Register `Compiled`, vectors and call tables with numba, through numba's public interface."""
     from numba.extending import typeof_impl
 
-    from . import program_code, vector_code  # noqa: F401 - they register
+    from . import entry_code, vector_code  # noqa: F401 - they register
 
     typeof_impl.register(Compiled, lambda function, context: typeof_impl(function._for_kernels, context))
 

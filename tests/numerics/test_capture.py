@@ -1,4 +1,4 @@
-"""Captured kernel launches: a program has the same effect as direct calls."""
+"""Captured kernel launches: a call table has the same effect as direct calls."""
 
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -7,7 +7,8 @@ import numpy as np
 import pytest
 from numba.typed import List
 
-from bandits.numerics import numba_internals, program
+from bandits.numerics import call_table, numba_internals
+from bandits.numerics.call_table import FINISHED, CallTable, can_run_call_tables, run_rows
 from bandits.numerics.capture import (
     ROUND,
     Capture,
@@ -18,7 +19,6 @@ from bandits.numerics.capture import (
     launch_if,
 )
 from bandits.numerics.kernels import kernel
-from bandits.numerics.program import FINISHED, Program, can_run_programs, run_rows
 
 
 @kernel
@@ -61,14 +61,14 @@ def write_round(t, number):
 
 
 def run_round(capture, t):
-    """Run the captured launches as a program, and return how often Python was needed."""
-    linked = Program(capture.launches)
+    """Run the captured launches as a call table, and return how often Python was needed."""
+    linked = CallTable(capture.launches)
     stops = 0
-    row = run_rows(linked.table, linked.words, t, 0)
+    row = run_rows(linked.rows, linked.words, t, 0)
     while row != FINISHED:
         linked.launches[row].run_in_python(t)
         stops += 1
-        row = run_rows(linked.table, linked.words, t, row + 1)
+        row = run_rows(linked.rows, linked.words, t, row + 1)
     return stops
 
 
@@ -83,7 +83,7 @@ def test_outside_a_capture_a_launch_is_a_call(t, expected):
 
 
 @pytest.mark.parametrize(("t", "expected"), ROUNDS)
-def test_program_and_python_keep_the_order_of_launches(t, expected):
+def test_call_table_and_python_keep_the_order_of_launches(t, expected):
     number = np.zeros(1, dtype=np.int64)
     with Capture() as capture:
         write_round(ROUND, number)
@@ -111,7 +111,7 @@ def test_values_and_the_round_are_filled_in_for_each_round():
         2 * half
 
 
-def test_program_resumes_inside_a_condition_without_evaluating_conditions_twice():
+def test_call_table_resumes_inside_a_condition_without_evaluating_conditions_twice():
     number, calls = np.zeros((2, 1), dtype=np.int64)
 
     def inside():
@@ -178,7 +178,7 @@ def test_argument_without_lasting_memory_is_refused():
         launch(append_digit, [0], 1)
 
     with pytest.raises(TypeError, match=r"typed containers, got \[0\]"):
-        Program(capture.launches)
+        CallTable(capture.launches)
 
 
 def test_capture_does_not_affect_other_threads():
@@ -189,7 +189,7 @@ def test_capture_does_not_affect_other_threads():
     assert (number[0], capture.launches) == (18, [])
 
 
-def test_error_of_a_kernel_reaches_the_caller_of_the_program():
+def test_error_of_a_kernel_reaches_the_caller_of_the_call_table():
     with Capture() as capture:
         launch(allocate, ROUND)
 
@@ -202,14 +202,14 @@ def test_launch_of_a_kernel_with_a_return_value_is_refused():
         launch(divides, 2, ROUND)
 
     with pytest.raises(TypeError, match="divides must return none, got bool"):
-        Program(capture.launches)
+        CallTable(capture.launches)
 
 
 def test_numba_without_function_addresses_is_detected(monkeypatch):
-    assert can_run_programs()
+    assert can_run_call_tables()
 
     monkeypatch.setattr(numba_internals, "lost", set())
-    monkeypatch.setattr(program, "_entries", {})
+    monkeypatch.setattr(call_table, "_entries", {})
     monkeypatch.delattr("numba.core.codegen.JITCodeLibrary.get_pointer_to_function")
-    assert not can_run_programs.__wrapped__()
+    assert not can_run_call_tables.__wrapped__()
     assert numba_internals.lost == {"calling kernels by their address"}

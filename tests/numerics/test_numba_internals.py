@@ -44,10 +44,10 @@ def test_this_numba_has_all_private_names(lost):
 
 COLD_START = """
 from bandits import simulate
-from bandits.numerics import numba_internals, program
+from bandits.numerics import numba_internals, call_table
 
 simulate("bernoulli(means=[0.2, 0.6])", "ucb1", horizon=20, replications=2)
-print(program.can_run_programs(), sorted(numba_internals.lost))
+print(call_table.can_run_call_tables(), sorted(numba_internals.lost))
 """
 
 

@@ -6,8 +6,8 @@ import pytest
 from bandits import Streams, agent, environment, index_policy
 from bandits.agents.multi_agent.gosine import Gosine
 from bandits.agents.stochastic.ucb1 import UCB1
+from bandits.numerics.call_table import CallTable, run_rows
 from bandits.numerics.capture import ROUND, Capture
-from bandits.numerics.program import Program, run_rows
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.recording.record import Record
@@ -74,10 +74,10 @@ def test_captured_step_pays_idle_learners_nothing():
     team = LAYER.build(Streams(3, 3))
     with Capture() as capture:
         feedback = team.step(ROUND, action)
-    program = Program(capture.launches)
+    call_table = CallTable(capture.launches)
 
     action[is_idle] = -1
-    run_rows(program.table, program.words, 5, 0)
+    run_rows(call_table.rows, call_table.words, 5, 0)
 
     all_play = LAYER.build(Streams(3, 3)).step(5, arms)
     np.testing.assert_array_equal(feedback.reward, np.where(is_idle, 0, all_play.reward))

@@ -152,7 +152,8 @@ class Records:
         """Return whether the log of a cell has a column; always true for a cell without replications."""
         return self._reader.has(facts, column)
 
-    def _has_answers(self, facts: CellInfo) -> bool:
+    def has_answers(self, facts: CellInfo) -> bool:
+        """Return whether the agent of a cell recommends an arm, as in best-arm identification."""
         return self._reader.has_answers(facts)
 
     def quantities(self, facts: CellInfo) -> dict[str, int | None]:

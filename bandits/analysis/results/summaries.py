@@ -107,7 +107,7 @@ def summary_rows(
     has_learners = column == "regret" and any(cell.assignment for cell in log.cells)
     has_network = column not in SENT and any(cell.n_learners is not None for cell in log.cells)
     averaged = any(cell.instances for cell in log.cells)
-    has_answers = any(log._has_answers(cell) for cell in log.cells)
+    has_answers = any(log.has_answers(cell) for cell in log.cells)
 
     for cell in log.cells:
         t = cell.checkpoint(at)

@@ -33,7 +33,7 @@ class DrawTracker(TorchDispatchMode):
     supports_higher_order_operators = True
 
     def __init__(self) -> None:
-        super().__init__()  # type: ignore[no-untyped-call]
+        super().__init__()  # type: ignore[no-untyped-call]  # torch has no annotations here
         self._marked: weakref.WeakSet[torch.UntypedStorage] = weakref.WeakSet()
         self._other_generators = _read_other_generators()
 

@@ -21,9 +21,9 @@ from ...errors import PlayError, with_location
 from ...fast_paths import is_built_in, stands_for
 from ...interfaces import SupportsRecommendation, SupportsRejection, SupportsRoundKernel, SupportsRoundKernels, supports
 from ...numerics.arrays import FloatArray, IntArray, empty
+from ...numerics.call_table import FINISHED, CallTable, can_run_call_tables, run_rows
 from ...numerics.capture import Capture, interpret_if, launch
 from ...numerics.kernels import lean_kernel, unsigned
-from ...numerics.program import FINISHED, Program, can_run_programs, run_rows
 from ...protocol import Agent, Environment
 from ..captured_round import CapturedRound, RoundCalls, has_built_in_kernels, has_capture, is_capturable
 from ..checking.validation import RoundValidator
@@ -71,7 +71,7 @@ class CompiledLoop:
         self._record = record
         self._order = order
 
-        self._lasting_program: Program | None = None
+        self._lasting_table: CallTable | None = None
         self._rounds_per_call = max(1, _WORK_PER_CALL // (n_arms * size))
         if self._round.has_methods:
             self._rounds_per_call = min(self._rounds_per_call, _FIRST_METHOD_ROUNDS)
@@ -99,23 +99,23 @@ class CompiledLoop:
             The last round played; t if the agent or the environment has no kernel for the next round.
         """
         last = min(checkpoint, t + self._rounds_per_call)
-        program = self._lasting_program
-        if program is None:
+        call_table = self._lasting_table
+        if call_table is None:
             if (calls := self._round.find_calls(last)) is None:
                 return t
-            program = self._capture(calls)
+            call_table = self._capture(calls)
             if calls.is_lasting:
-                self._lasting_program = program
+                self._lasting_table = call_table
 
         passed_checkpoints = np.array(recorded[bisect_right(recorded, t) : bisect_left(recorded, last)], dtype=np.int64)
         start = perf_counter()
-        last_played = self._run(program, t + 1, last, passed_checkpoints)
+        last_played = self._run(call_table, t + 1, last, passed_checkpoints)
         if self._round.has_methods:
             rounds_per_second = (last_played - t) / max(perf_counter() - start, 1e-6)
             self._rounds_per_call = max(1, int(rounds_per_second * _SECONDS_PER_CALL))
         return last_played
 
-    def _capture(self, calls: RoundCalls) -> Program:
+    def _capture(self, calls: RoundCalls) -> CallTable:
         """Capture a round with the steps of the Python loop."""
         with Capture() as capture:
             action = calls.act()
@@ -128,26 +128,28 @@ class CompiledLoop:
             self._record.launch_sums(played, feedback)
             calls.update(action, feedback)
 
-        program = Program(capture.launches)
-        assert not any(item.needs_recapture for item in program.launches[:-1]), "later launches would get old arrays"
-        return program
+        call_table = CallTable(capture.launches)
+        assert not any(item.needs_recapture for item in call_table.launches[:-1]), "later launches would get old arrays"
+        return call_table
 
-    def _run(self, program: Program, first: int, last: int, checkpoints: IntArray) -> int:
-        """Play the rounds from ``first`` to ``last``, or until the program is outdated; return the last round."""
+    def _run(self, call_table: CallTable, first: int, last: int, checkpoints: IntArray) -> int:
+        """Play the rounds from ``first`` to ``last``, or until the call table is outdated; return the last round."""
         record = self._record
         reward, regret, _ = record.totals
         totals = (reward.reshape(-1), regret.reshape(-1), record.latest.reshape(-1))
         progress = np.array([first, 0])
         rows = record.unwritten or _NO_ROWS
-        play_from = partial(_play_rounds, program.table, program.words, progress, last, checkpoints, *totals, *rows)
+        play_from = partial(
+            _play_rounds, call_table.rows, call_table.words, progress, last, checkpoints, *totals, *rows
+        )
 
         try:
             row = play_from(0)
             while row != FINISHED:
-                stopped = program.launches[row]
+                stopped = call_table.launches[row]
                 stopped.run_in_python(int(progress[0]))
                 if stopped.needs_recapture:
-                    self._lasting_program = None
+                    self._lasting_table = None
                     break
                 row = play_from(row + 1)
         except PlayError as error:  # the loop in Python does not know the round
@@ -185,7 +187,7 @@ def find_kernels(environment: Environment, agent: Agent) -> CapturedRound | None
         agent = delayed.agent
 
     route = _choose_route(environment, agent, is_delayed=delayed is not None)
-    if route is None or not can_run_programs():
+    if route is None or not can_run_call_tables():
         return None
     return CapturedRound(environment, agent, delayed, *route)
 
@@ -221,7 +223,7 @@ def _play_rounds(
     logged_reward: FloatArray, logged_regret: FloatArray, logged_gap: FloatArray,
     row: int,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
-    """Run a `Program` in each round up to ``last``, and copy three arrays (B,) into the log (C, B) at checkpoints.
+    """Run a `CallTable` in each round up to ``last``, and copy three arrays (B,) into the log (C, B) at checkpoints.
 
     ``progress`` holds the current round, which goes on from ``row``, and the number of checkpoints passed. The result
     is that of `run_rows`.

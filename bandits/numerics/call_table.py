@@ -1,9 +1,9 @@
 """Captured launches as a table of calls, which one kernel runs for all agents and environments.
 
 A loop that called its kernels by name would have to be compiled for each pair of agent and environment, which takes
-seconds. A `Program` is data instead. The arguments of each launch are stored in a *frame* of 64-bit words. A row of the
-table has the address of the frame, and that of an *entry*: a few machine instructions that load the frame and call the
-kernel. `program_code` generates the entries, and the machine code of `store_value` and `call_entry`.
+seconds. A `CallTable` is data instead. The arguments of each launch are stored in a *frame* of 64-bit words. A row of
+the table has the address of the frame, and that of an *entry*: a few machine instructions that load the frame and call
+the kernel. `entry_code` generates the entries, and the machine code of `store_value` and `call_entry`.
 """
 
 from __future__ import annotations
@@ -30,12 +30,12 @@ _UNUSED_WORD = 0  # gets the results that are no argument of another kernel
 _PLAIN_TYPES = (np.ndarray, int, float, complex, np.number, np.bool_, type(None))
 
 
-class Program:
+class CallTable:
     """Captured launches in the form that `run_rows` takes. Kernels are compiled here, or loaded from disk.
 
     Attributes:
-        table: A row for each call, int64 (n, 5).
-        words: The frames of all calls. They point into the launches' arrays, so keep the program while it runs.
+        rows: A row for each call, int64 (n, 5).
+        words: The frames of all calls. They point into the launches' arrays, so keep the call table while it runs.
         launches: The launch of each row.
 
     Raises:
@@ -44,7 +44,7 @@ class Program:
 
     def __init__(self, launches: Sequence[Launch]) -> None:
         self.launches: list[Launch] = []
-        self._rows: list[list[int]] = []
+        self._listed_rows: list[list[int]] = []
         self._values: dict[int, object] = {}  # by their first word
         self._n_words = _UNUSED_WORD + 1
         self._add_launches(launches)
@@ -55,8 +55,8 @@ class Program:
             store = _store_plain if isinstance(value, _PLAIN_TYPES) else _store_counted
             store(value, start + 8 * word)
 
-        self.table = np.array(self._rows, dtype=np.int64).reshape(-1, 5)
-        self.table[:, _FRAME] = start + 8 * self.table[:, _FRAME]
+        self.rows = np.array(self._listed_rows, dtype=np.int64).reshape(-1, 5)
+        self.rows[:, _FRAME] = start + 8 * self.rows[:, _FRAME]
 
     def _add_launches(self, launches: Sequence[Launch]) -> None:
         for launch in launches:
@@ -65,7 +65,7 @@ class Program:
             if launch.in_python is not None:
                 row[_IF_TRUE] = _TO_PYTHON
             self._add_launches(launch.body or ())
-            row[_IF_FALSE] = len(self._rows)
+            row[_IF_FALSE] = len(self._listed_rows)
 
     def _add_call(self, launch: Launch, use: Use, result_word: int) -> list[int]:
         """Add the row of a launch, after the rows that evaluate its arguments, and return the row."""
@@ -73,7 +73,7 @@ class Program:
         key = (_flatten(launch.arguments, leaves), use)
         entries = _entries.setdefault(launch.function.machine_code, {})
         if key not in entries:
-            from .program_code import build_entry
+            from .entry_code import build_entry
 
             entries[key] = build_entry(launch, leaves, use)
         entry = entries[key]
@@ -86,15 +86,15 @@ class Program:
             elif leaf is not ROUND and leaf is not None:
                 self._values[frame + offset] = leaf
 
-        next_row = len(self._rows) + 1
-        self._rows.append([entry.address, frame, result_word, next_row, next_row])
+        next_row = len(self._listed_rows) + 1
+        self._listed_rows.append([entry.address, frame, result_word, next_row, next_row])
         self.launches.append(launch)
-        return self._rows[-1]
+        return self._listed_rows[-1]
 
 
 @inline
 def run_rows(table: IntArray, words: IntArray, t: int, row: int) -> int:
-    """Run a `Program` for round t, from a row on. Return the row whose condition asks for Python, or `FINISHED`."""
+    """Run a `CallTable` for round t, from a row on. Return the row whose condition asks for Python, or `FINISHED`."""
     while row < table.shape[0]:
         i = unsigned(row)
         result = call_entry(table[i, _ENTRY], table[i, _FRAME], t)
@@ -109,13 +109,13 @@ def run_rows(table: IntArray, words: IntArray, t: int, row: int) -> int:
 
 
 @cache
-def can_run_programs() -> bool:
-    """Try to build a program, which needs private names of numba."""
+def can_run_call_tables() -> bool:
+    """Try to build a call table, which needs private names of numba."""
     with optional("calling kernels by their address"):
         with Capture() as capture:
             interpret_if(partial(_is_round, 7, ROUND), list)
-        program = Program(capture.launches)
-        (row,) = program.table.tolist()
+        call_table = CallTable(capture.launches)
+        (row,) = call_table.rows.tolist()
         return [_try_entry(row[_ENTRY], row[_FRAME], t) for t in (6, 7)] == [0, 1]
     return False
 

@@ -1,4 +1,4 @@
-"""LLVM code of `program`: entries and frames. This module is imported only once numba is loaded."""
+"""LLVM code of `call_table`: entries and frames. This module is imported only once numba is loaded."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def build_entry(launch: Launch, leaves: Sequence[object], use: Use) -> Entry:
     Args:
         launch: The launch, whose arguments give the types.
         leaves: The launch's arguments, with tuples flattened.
-        use: What the program does with the result.
+        use: What the call table does with the result.
     """
     from .pipeline import compile_unoptimised
 
