@@ -119,6 +119,8 @@ def compare_compiled(case):
         for compiled in (False, True):
             experiment = declare_experiment(case, *register_classes(*choose_classes(case), compiled))
             logs.append(play_in_memory(experiment))
-    return list_changed_columns(*logs) | {
-        str(line.message) for line in caught if "plays in Python" in str(line.message)
-    }
+
+    fallbacks = {str(line.message) for line in caught if "plays in Python" in str(line.message)}
+    if case.has_arrivals:  # the copy of an agent is constructed when its learner arrives, as the reference says
+        fallbacks = {note for note in fallbacks if "constructed during a run" not in note}
+    return list_changed_columns(*logs) | fallbacks

@@ -65,6 +65,7 @@ def list_broken_laws(case, rows):
         broken.update(check_environments(case, turns))
         broken.update(check_log(case, turns))
         broken.update(check_answers(case, turns, own_rows.iloc[-1], agents, order))
+        broken.update(check_delayed_estimate(case, own_rows.iloc[-1], agents[0], order))
         broken.update(check_messages(case, agents))
     return broken
 
@@ -133,9 +134,22 @@ def is_estimate_right(case, row, counts, totals):
     estimate = getattr(row, "estimate", np.nan)
     if case.wrapper != "fixed_budget":
         return are_same(rescale(case, estimate), counts / 32)
-    if case.is_delayed:  # the agent has seen only some of the rewards
+    if case.is_delayed:  # the agent has seen only some of the rewards: see `check_delayed_estimate`
         return True
     return np.allclose(estimate, totals / np.where(counts > 0, counts, np.nan), equal_nan=True)
+
+
+def check_delayed_estimate(case, last_row, sampler, order):
+    """Compare the last estimate of `fixed_budget` with the means of the rewards that have reached its sampler."""
+    if case.wrapper != "fixed_budget" or case.environment_log != "estimate" or not case.is_delayed or sampler is None:
+        return
+
+    arms = order[[given["arm"] for given, _ in sampler.calls["update"]]]
+    rewards = [given["reward"] for given, _ in sampler.calls["update"]]
+    counts = np.bincount(arms, minlength=N_ARMS)
+    means = np.bincount(arms, rewards, N_ARMS) / np.where(counts > 0, counts, np.nan)
+    if not are_same(rescale(case, last_row["estimate"]), means):
+        yield "log.estimate"
 
 
 def check_log(case, turns):
