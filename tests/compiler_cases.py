@@ -374,6 +374,10 @@ CASES = (
 
 # Forms for which Python mostly raises, or whose result depends on whether a number is NumPy's
 MOSTLY_STOPPING = [
+    "np.exp(A[:, ::-1])",
+    "np.exp(A[::-1])",
+    "abs(A)[:, ::-1] ** x",
+    "np.log(abs(T)[:, :, ::-1])",
     "x + xs",
     "x < xs",
     "x == xs",

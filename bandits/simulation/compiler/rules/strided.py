@@ -184,6 +184,8 @@ def run_into(loop: Loop, n_inputs: int, a: Array, b: Array, out: Array) -> None:
         addresses = (get_address(a), get_address(b), get_address(out))
         _run_row(loop, n_inputs, addresses, out.size, (sum(of_a), sum(of_b), sum(of_out)))
         return
+    if min(of_a) < 0 or min(of_b) < 0:  # NumPy's buffers decide whether its loop sees the negative step
+        raise ValueError(_UNUSUAL_ORDER)
 
     outer, inner = (2, 1) if 0 < of_out[1] < of_out[2] else (1, 2)  # the loop of isnan needs an output without gaps
     steps = (of_a[inner], of_b[inner], out.strides[inner])
