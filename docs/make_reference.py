@@ -369,12 +369,32 @@ def command_line_page() -> str:
         links = [f"[`{name}`](#bandits-{name})" for name in names.split()]
         blocks.append(f"**{title}:** {', '.join(links)}")
 
+    first_uses: dict[tuple[str, str], str] = {}  # the command under which an option and its meaning stand
     for name, command in commands().items():
         text, *examples = " ".join(command.help.split()).split(" Example: ")
         blocks += [f"## bandits {name}", inline(text), "\n".join(f"    {example}" for example in examples)]
-        rows = [f"| {option} | {meaning} |" for option, meaning in describe_options(command.params)]
-        blocks.append("\n".join(["| argument or option | meaning |", "|---|---|", *rows]) if rows else "")
+        blocks += tabulate_options(name, describe_options(command.params), first_uses)
     return "\n\n".join(blocks)
+
+
+def tabulate_options(
+    command: str, options: Iterable[tuple[str, str]], first_uses: dict[tuple[str, str], str]
+) -> Iterator[str]:
+    """Yield a table of a command's arguments and new options, and a line for the options of each earlier command."""
+    rows = []
+    shared: dict[str, list[str]] = {}
+    for option, meaning in options:
+        first_use = first_uses.setdefault((option, meaning), command)
+        flag = option.strip("`").split()[0]
+        if first_use == command or not flag.startswith("--"):
+            rows.append(f"| {option} | {meaning} |")
+        else:
+            shared.setdefault(first_use, []).append(f"`{flag}`")
+
+    if rows:
+        yield "\n".join(["| argument or option | meaning |", "|---|---|", *rows])
+    for earlier, flags in shared.items():
+        yield f"As in [`{earlier}`](#bandits-{earlier}): {', '.join(flags)}."
 
 
 def describe_options(params: Iterable[Any]) -> Iterator[tuple[str, str]]:

@@ -124,6 +124,10 @@ def test_every_link_resolves(page):
             assert not anchor or anchor in list_anchors(linked_file), target
 
 
+def test_no_page_has_the_marks_of_a_merge_conflict():
+    assert [page.name for page in PAGES if re.search(r"^(<{7}|>{7}) ", page.read_text(), flags=re.M)] == []
+
+
 def list_anchors(page: Path) -> set[str]:
     """Links to the headings of a page."""
     headings = re.findall(r"^#+ (.*)$", re.sub(r"^```.*?^```", "", page.read_text(), flags=re.M | re.S), flags=re.M)
