@@ -53,7 +53,8 @@ class Play:
 class Ledger:
     """The plays by their reward, and the agents by a number that each draws.
 
-    The engine tries a user's class on spare objects first. The objects of the run come last, and replace their entries.
+    The engine also plays one round on spare environments, whose draws repeat those of the run. An environment therefore
+    enters its first round only when the second begins. Of agents, those of the run come last, and replace the others.
     """
 
     plays: dict[float, Play] = {}  # noqa: RUF012  # shared on purpose: a spy must not hold the ledger as its state
@@ -99,6 +100,7 @@ class EnvironmentSpy:
         self.world = int((given.get("world_rng") or self.rng).integers(2**20))
         self.buffers = np.zeros((N_LEARNERS, 3, 2))
         self.n_steps = 0
+        self.first_plays = {}
         self.now = Round(0, self.world, [], [], None)
         self.problem = self.describe_problem()
 
@@ -135,10 +137,16 @@ class EnvironmentSpy:
         self.now.given.setdefault(method, given)
         self.now.n_calls[method] += 1
 
+    def note_play(self, reward, play):
+        plays = self.first_plays if self.now.t <= 1 else Ledger.plays
+        plays[reward] = play
+
     def begin_round(self, given):
         """Implement ``observe``."""
         case = self.case
         t = self.now.t + 1
+        if t == 2:
+            Ledger.plays.update(self.first_plays)
         absent = np.flatnonzero(self.mark_absent(t)).tolist() if case.sleeping else []
         hint = {"constant": [1, 2], "drawn": self.world, "function": self.draw_noise()}.get(case.info)
         contexts = (
@@ -161,7 +169,7 @@ class EnvironmentSpy:
         self.note_call("outcomes", given)
         self.now.outcomes = self.draw_rewards()
         for arm, reward in enumerate(self.now.outcomes):
-            Ledger.plays[reward] = Play(self.now, arm, reward)
+            self.note_play(reward, Play(self.now, arm, reward))
         return compute_means(self.case, self.world, self.now.t), self.now.outcomes.copy()
 
     def take_step(self, given):
@@ -206,12 +214,9 @@ class EnvironmentSpy:
             return 0.0, 0.0, further
 
         play = Play(self.now, copy.deepcopy(action), reward, learner, copy.deepcopy(further), self.n_steps)
-        former = Ledger.plays.get(reward)
-        # A spare object repeats a draw without `outcomes`, and must not replace the play of the run.
-        if former is None or former.round.outcomes is None or self.now.outcomes is not None:
-            Ledger.plays[reward] = play
+        self.note_play(reward, play)
         if self.now.outcomes is not None and self.now.n_calls["step"] == 1:
-            Ledger.plays[self.now.outcomes[action]] = play  # the log may have that reward instead
+            self.note_play(self.now.outcomes[action], play)  # the log may have that reward instead
         return reward, compute_gaps(compute_means(case, self.world, self.now.t), self.now.absent)[arms].sum(), further
 
     def report_columns(self, given):
