@@ -30,6 +30,7 @@ from bandits.registry import register_environment
 from bandits.simulation.cells.instances import SupportsDrawnGraphs
 from bandits.simulation.outcomes import find_outcomes, why_no_outcomes
 from bandits.simulation.plain.unbatched import check_environment
+from bandits.simulation.recording.identification import find_gap_method
 from bandits.simulation.specs import Spec
 from bandits.structure import FACT_AXES, Structure
 from bandits.theory.structured.constraints import MeanConstraints, add_constraint_table, uses_cvxpy
@@ -59,7 +60,6 @@ _DELEGATED_METHODS = (
     "best_action",
     "informed_action",
     "best_single_arm",
-    "gap_of",
     "renewed",
     "watch",
     "remarks",
@@ -136,6 +136,8 @@ class Structured:
         self.why_no_outcomes = why_no_outcomes(inner)
         if self.why_no_outcomes is None:
             self.outcomes = find_outcomes(inner, of.label, streams.size)
+        if gap_of := find_gap_method(inner, streams.size):
+            self.gap_of = gap_of
         vars(self).update(vars(Traits.of(inner)))
         vars(self).update(find_optional_methods(inner, _DELEGATED_METHODS))
         self.note = " ".join(filter(None, (Traits.of(inner).note, self._bounds.explain_missing_bound()))) or None

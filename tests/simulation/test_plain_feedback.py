@@ -330,3 +330,96 @@ def test_idle_learners_change_nothing_for_others_on_a_built_in_environment():
 def test_idle_learner_is_refused_without_allows_idle():
     with pytest.raises(PlayError, match="declares allows_idle"):
         play(type("Strict", (Roads,), {"allows_idle": False}), agent(Driver, arms=(1, -1, 1)))
+
+
+class TeamWithHints:
+    """Three learners with contexts of their own. The reward of a round is the first number of the drawn vector."""
+
+    def __init__(self, rng):
+        self.drawn = rng.random(3)
+        info = {"drawn": self.drawn, "number": lambda t: t, "pair": lambda t: [t, -t], "rows": lambda t: [t, 0, -t]}
+        context = Context(n_features=1, per_arm=False)
+        self.problem = Problem(n_arms=2, n_learners=3, context=context, context_per_learner=True, info=info)
+
+    def observe(self):
+        return [[1.0], [0.0], [-1.0]]
+
+    def step(self, arms):
+        return [self.drawn[0]] * 3, 0.0
+
+
+class HintReader:
+    def select_arm(self):
+        return 0
+
+    def update(self, t, reward, context, info):
+        assert (len(info["drawn"]), info["drawn"][0]) == (3, reward)
+        assert (info["number"], info["pair"].tolist(), info["rows"]) == (t, [t, -t], t * context[0])
+        self.n_checks = t
+
+    def log(self, t):
+        return {"n_checks": self.n_checks}
+
+
+class HintLearner(HintReader):
+    def __init__(self, view):
+        self.view = view
+
+    def act(self):
+        return 0
+
+
+@pytest.mark.parametrize("player", [HintReader, HintLearner])
+def test_learners_with_own_contexts_get_shared_information_whole(player):
+    assert play(TeamWithHints, player)["n_checks"].tolist() == [12] * 3
+
+
+class TeamWithOutcomes:
+    """Learner i loses 0.1 (i + 1) for each step of its arm above 0. ``outcomes`` says nothing about that."""
+
+    n_arms = 4
+    n_learners = 3
+
+    def outcomes(self):
+        return np.ones(4), np.ones(4)
+
+    def step(self, arms):
+        return np.ones(3), 0.1 * np.arange(1, 4) * arms
+
+
+class AnswersArmTwo:
+    def select_arm(self):
+        return 0
+
+    def update(self):
+        pass
+
+    def answer(self):
+        return 2
+
+
+def test_answers_of_a_team_are_judged_by_step_and_not_by_outcomes():
+    assert play(TeamWithOutcomes, AnswersArmTwo)["simple_regret"].tolist() == pytest.approx([0.4] * 3)
+
+
+class ArmsWithOutcomes:
+    problem = Problem(n_arms=3)
+    means = np.array([0.9, 0.5, 0.2])
+
+    def __init__(self, streams):
+        self.size = streams.size
+
+    def observe(self, t):
+        pass
+
+    def outcomes(self, t):
+        return self.means, np.tile(self.means[:, None], self.size)
+
+    def step(self, t, action):
+        return Feedback(self.means[action], 0.9 - self.means[action])
+
+
+def test_structure_keeps_the_gaps_of_answers_that_outcomes_give():
+    rows = play(environment("structured", of=environment(ArmsWithOutcomes), high=1.0), AnswersArmTwo)
+
+    assert rows["simple_regret"].tolist() == pytest.approx([0.7] * 3)

@@ -30,7 +30,7 @@ from .factory import make_batch
 from .helpers import choose_learner_reading, list_learner_readings
 from .hooks import EnvironmentLog, find_common_bound, list_ignored_hooks
 from .notes import list_notes, name_class, report
-from .problems import OwnGraphs, are_equal, join_info, read_problem
+from .problems import OwnGraphs, are_equal, join_info, read_problem, repeat_for_learners
 from .spare_round import choose_spare_action
 
 _ARM_HOOKS = ("best_action", "informed_action", "best_single_arm", "user")  # these return whole numbers
@@ -129,6 +129,8 @@ class PlainEnvironment(Adapter):
         self.why_no_outcomes = why_no_outcomes(spare)
         if self.why_no_outcomes is None and "outcomes" not in self._calls:
             self.why_no_outcomes = "has a method outcomes with other parameters than outcomes() or outcomes(t)"
+        if has_learners:
+            self.why_no_outcomes = "has several learners, so an arm has no single mean"
 
         self.begin(self.most_rounds or _SPARE_HORIZON)
         self.observe(1)
@@ -195,7 +197,8 @@ class PlainEnvironment(Adapter):
         """Call a function in ``problem.info`` of every object."""
         values = (instance.problem.info[name](t) for instance in self._objects)
         info = np.stack(self._switch.collect(range(len(self._objects)), values), axis=-1)
-        return np.moveaxis(info, 0, -2) if self.problem.context_per_learner else info
+        has_rows = self.problem.context_per_learner and info.ndim > 1 and len(info) in (1, self.problem.n_learners)
+        return np.moveaxis(info, 0, -2) if has_rows else repeat_for_learners(self.problem, info)
 
     def _collect_absent(self, t: int) -> BoolArray:
         calls = (instance.problem.absent(t) for instance in self._objects)

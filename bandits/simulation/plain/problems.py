@@ -10,6 +10,7 @@ from itertools import cycle, islice
 from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 
 from ... import checks
 from ...feedback_graph import FeedbackGraph
@@ -69,8 +70,8 @@ def are_equal(a: Any, b: Any) -> bool:
 class _OwnValues:
     """An entry of ``info`` that differs between replications. Agents on arrays see a function of the round."""
 
-    def __init__(self, values: Sequence[Any]) -> None:
-        self._values = stack(values)
+    def __init__(self, values: NDArray[Any]) -> None:
+        self._values = values
 
     def __call__(self, t: int) -> Any:
         return self._values
@@ -84,8 +85,15 @@ def join_info(reference: Problem, problems: Sequence[Problem], collect: Callable
         if callable(value):
             info[name] = partial(collect, name)
         elif any(other is not value and pickle.dumps(other) != pickle.dumps(value) for other in values):
-            info[name] = _OwnValues(values)
+            info[name] = _OwnValues(repeat_for_learners(reference, stack(values)))
     return info
+
+
+def repeat_for_learners(problem: Problem, values: NDArray[Any]) -> NDArray[Any]:
+    """Give the shared values of a batch, (.., B), an axis of learners if the problem's functions need one."""
+    if not problem.context_per_learner:
+        return values
+    return np.repeat(values[..., None, :], problem.n_learners or 1, axis=-2)
 
 
 def split_problem(problem: Problem, size: int) -> list[Problem]:
