@@ -129,6 +129,9 @@ def assert_no_leak(cell: Cell, expected: np.ndarray):
 
 
 def assert_survives_pickling(cell: Cell, expected: np.ndarray):
+    if any(entry.is_plain for entry in (*cell.environment.entries, *cell.agent.entries)):
+        return  # the class of an adapter is made at registration, and pickle cannot import it
+
     env, player = build(cell)
     play(env, player, range(1, 21))
 

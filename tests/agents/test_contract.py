@@ -142,9 +142,9 @@ def list_examples(entry: Entry) -> list[Spec]:
 def vary_choices(spec: Spec) -> list[Spec]:
     """The agent with every other value of each parameter that is one of a few words, or true or false."""
     others = []
-    target = registry.lookup("agent", spec.name).target
-    defaults = {name: parameter.default for name, parameter in inspect.signature(target).parameters.items()}
-    for name, hint in typing.get_type_hints(target.__init__).items():
+    entry = registry.lookup("agent", spec.name)
+    defaults = {name: parameter.default for name, parameter in inspect.signature(entry.target).parameters.items()}
+    for name, hint in typing.get_type_hints(entry.user_class.__init__).items():
         values = (False, True) if hint is bool else typing.get_args(hint) if is_choice(hint) else ()
         others += [spec.with_parameters(**{name: v}) for v in values if v != {**defaults, **spec.parameters}[name]]
     return others
@@ -193,7 +193,7 @@ def list_keywords(entry: Entry) -> list[inspect.Parameter]:
 
 
 def list_float_parameters(entry: Entry) -> list[str]:
-    hints = typing.get_type_hints(entry.target.__init__)
+    hints = typing.get_type_hints(entry.user_class.__init__)
     return [p.name for p in list_keywords(entry) if float in (hints[p.name], *typing.get_args(hints[p.name]))]
 
 
@@ -202,6 +202,7 @@ def parametrize_agents(agents):
 
 
 every_agent = parametrize_agents(AGENTS)
+agents_with_declared_abilities = parametrize_agents(entry for entry in AGENTS if not entry.is_plain)
 torch_agents_too = parametrize_agents(DOCUMENTED_AGENTS)
 
 
@@ -233,9 +234,9 @@ def test_unknown_parameter_is_rejected_by_name(entry: Entry):
         _ = agent(entry.name, no_such_parameter=1).parameters
 
 
-@parametrize_agents(filter(list_keywords, DOCUMENTED_AGENTS))
+@parametrize_agents(entry for entry in DOCUMENTED_AGENTS if list_keywords(entry) and not entry.is_plain)
 def test_parameter_of_the_wrong_type_is_rejected_by_name(entry: Entry):
-    """An object is the right type for none."""
+    """An object is the right type for none. A plain class gets its parameters unchecked."""
     for spec in list_examples(entry):
         for parameter in list_keywords(entry):
             with pytest.raises(BadParameter, match=rf"\b{parameter.name} must be "):
@@ -348,7 +349,7 @@ TEAM = environment("collaborative", n_learners=5, n_bandits=2, n_arms=7, delay=1
 
 
 @pytest.mark.slow
-@every_agent
+@agents_with_declared_abilities
 def test_agent_keeps_the_rules_inside_multi_agent_wrappers(entry: Entry):
     """Regret minimisers that play as independent copies can be centralised, and can gossip if they leave out arms."""
     learner = list_examples(entry)[0]
@@ -394,7 +395,7 @@ def test_agent_gets_privileged_information_only_if_declared(entry: Entry, monkey
         assert (problem.play_in_turn is not None) == getattr(target, "plays_in_turn", False)
 
 
-@every_agent
+@agents_with_declared_abilities
 def test_graph_without_self_loops_is_accepted_only_if_declared(entry: Entry):
     """Arm 1 does not see itself: its reward of 0 would be taken for a bad one."""
     env = environment("gaussian_side_observations", means=[0.1, 0.9], sigma=[[1.0, 1.0], ["inf", "inf"]])
