@@ -262,15 +262,27 @@ class TunedDesign:
                 batch.log(1, name, value)
 
 
-def draw_results(log):
-    figure, panels = plt.subplots(2, figsize=(7.5, 5), height_ratios=[4, 9], layout="constrained")
-    titles = {"correlation": "rank correlation with the model's error", "return": "return on new seeds"}
-    for axes, (metric, title) in zip(panels, titles.items(), strict=True):
-        rows = log.summary(metric=metric)[::-1]
-        axes.errorbar(rows["mean"], rows["trial"], xerr=rows["high"] - rows["mean"], fmt="o")
-        axes.set_xlabel(f"{title} (mean, 95 % interval)")
-        axes.margins(y=0.6 / len(rows))
-        axes.grid(axis="x", alpha=0.3)
+def draw_intervals(axes, labels, means, highs, title):
+    axes.errorbar(means, labels, xerr=highs - means, fmt="o")
+    axes.set_xlabel(f"{title} (mean, 95 % interval)")
+    axes.margins(y=0.6 / len(labels))
+    axes.grid(axis="x", alpha=0.3)
+
+
+def draw_results(log, pairs):
+    """Draw the returns, and the paired differences of the correlations.
+
+    The intervals of the correlations themselves overlap, because the models differ between replications. All penalties
+    of a replication share one model, so their differences are far more precise.
+    """
+    figure, (upper, lower) = plt.subplots(2, figsize=(8, 5.5), height_ratios=[6, 9], layout="constrained")
+    labels = pairs["agent"] + " minus " + pairs["other"]
+    draw_intervals(upper, labels, pairs["gain"], pairs["high"], "paired difference")
+    upper.axvline(0, color="black", linewidth=1)
+    upper.set_title("Rank correlation of the penalty with the model's error", fontsize="medium")
+
+    returns = log.summary(metric="return")[::-1]
+    draw_intervals(lower, returns["trial"], returns["mean"], returns["high"], "return on new seeds")
     return figure
 
 
@@ -289,9 +301,11 @@ def main():
     log = run(study, out="results/offline")
     print(log)
     print(*log.compare("return")["line"], sep="\n")
+    correlations = log.compare("correlation", against="all")
+    print(*correlations["line"], sep="\n")
     choices = log.select(["TPE"]).summary().set_index("metric")["mean"].drop("return")
     print("Mean choices of TPE:", ", ".join(f"{name} {value:.2g}" for name, value in choices.items()))
-    draw_results(log).savefig("offline_model_based.png", dpi=150)
+    draw_results(log, correlations).savefig("offline_model_based.png", dpi=150)
 
 
 if __name__ == "__main__":

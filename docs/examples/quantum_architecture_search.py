@@ -5,6 +5,9 @@ a CNOT, and SPSA fits all angles under depolarising noise. Redundant gates are u
 energy passes a threshold, or at a random length. The curriculum tightens the threshold as the agent finds lower
 energies. Every round costs the same number of energy evaluations. A method is judged by its circuit of least energy.
 
+Two fixed circuits serve as references, under the same noise, with angles from BFGS: the best product state, and a
+standard ladder of 11 gates. The learned circuits are little better than the product state, and far from the ladder.
+
 The setting is that of Patel et al., "Curriculum reinforcement learning for quantum architecture search under hardware
 errors" (ICLR 2024), of which only the abstract and summaries were read. The gates, the encoding and the halting follow
 a copy of the authors' code, github.com/InaeKOO/CRLQAS. The reward and the moving threshold follow related public code.
@@ -14,7 +17,7 @@ SPSA has no Adam moments and no schedule of shots. The double DQN is small, and 
 are ours, and no method is tuned. Only the fixed threshold uses the true ground energy, and at this size the agent
 never reaches that threshold. The intervals are not corrected for multiple comparisons.
 
-The script needs the extra `neural`. It takes a few minutes on two cores.
+The script needs the extra `neural`. It takes about ten minutes on two cores.
 
     python quantum_architecture_search.py
 """
@@ -27,7 +30,7 @@ import matplotlib.pyplot as plt
 import numba
 import numpy as np
 import torch
-from scipy import stats
+from scipy import optimize, stats
 from torch import nn
 
 from bandits import (
@@ -53,6 +56,10 @@ EVALUATIONS = 2 * SPSA_STEPS + 1  # of the energy, in each round
 
 GATES = [(axis, (qubit,)) for qubit in range(N_QUBITS) for axis in "XYZ"]
 GATES += [("CNOT", pair) for pair in permutations(range(N_QUBITS), 2)]
+
+ROTATIONS = [("Y", (qubit,)) for qubit in range(N_QUBITS)]  # the ground state is real, so rotations about Y suffice
+CNOT_CHAIN = [("CNOT", (qubit, qubit + 1)) for qubit in range(N_QUBITS - 1)]
+REFERENCE_CIRCUITS = {"best product state": ROTATIONS, "standard ladder": ROTATIONS + CNOT_CHAIN + ROTATIONS}
 
 
 # --- the simulator: a state is the vector of the expectations of all Pauli strings
@@ -271,8 +278,17 @@ def estimate_mean(values):
     return values.mean(axis=0), stats.t.ppf(0.975, len(values) - 1) * stats.sem(values)
 
 
+def measure_reference(gates):
+    """Return the energy error and the gates of a fixed circuit, at the best angles that BFGS finds from 20 starts."""
+    circuit = np.array([GATES.index(gate) for gate in gates])
+    starts = np.random.default_rng(0).uniform(-np.pi, np.pi, (20, len(circuit)))
+    fits = [optimize.minimize(lambda x: compute_energy(circuit, x, TABLES, COEFFICIENTS), start) for start in starts]
+    return {"energy_error": min(fit.fun for fit in fits) - GROUND_ENERGY, "gates": len(circuit)}
+
+
 def report_results(rows, methods):
     """Print the final values with paired differences, and return the figure."""
+    references = {name: measure_reference(gates) for name, gates in REFERENCE_CIRCUITS.items()}
     figure, panels = plt.subplots(1, 2, figsize=(8, 4.5), layout="constrained")
     for axes, column in zip(panels, ("energy_error", "gates"), strict=True):
         title = f"{column.replace('_', ' ')} of the best circuit"
@@ -289,8 +305,12 @@ def report_results(rows, methods):
                 difference, margin = estimate_mean(values[:, -1] - curves.loc[methods[0], ROUNDS].to_numpy())
                 line += f"   minus the first: {difference:+.3f} ± {margin:.3f}"
             print(line)
+
+        for (name, reference), style in zip(references.items(), ("--", ":"), strict=True):
+            axes.axhline(reference[column], color="black", linestyle=style, linewidth=1, label=name)
+            print(f"  {name:22}{round(reference[column], 3)}")
         axes.set(xlabel="energy evaluations (thousands)", ylabel=title, ylim=0)
-    panels[1].legend(title="mean and 95 % interval", loc="lower right")
+    panels[0].legend(title="mean and 95 % interval", loc="upper right")
     return figure
 
 

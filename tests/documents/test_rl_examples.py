@@ -98,6 +98,19 @@ def test_gate_is_redundant_until_another_gate_touches_the_same_qubits(quantum):
     assert [quantum.GATES[gate] for gate in np.flatnonzero(builder.find_redundant_gates(5))] == gates[2:]
 
 
+@pytest.mark.slow
+def test_product_state_reference_matches_a_search_over_bloch_vectors(quantum):
+    # By symmetry, the outer qubits share one angle, and the inner qubits another. Noise shortens each vector.
+    outer, inner = np.meshgrid(*[np.linspace(0, np.pi / 2, 1500)] * 2)
+    length = 1 - quantum.NOISE[0]
+    couplings = length**2 * (2 * np.cos(outer) * np.cos(inner) + np.cos(inner) ** 2)
+    fields = 2 * length * (np.sin(outer) + np.sin(inner))
+
+    reference = quantum.measure_reference(quantum.REFERENCE_CIRCUITS["best product state"])
+
+    assert reference["energy_error"] == pytest.approx(-(couplings + fields).max() - quantum.GROUND_ENERGY, abs=1e-5)
+
+
 def test_threshold_follows_the_best_energy_and_tightens_with_successes(quantum):
     curriculum = quantum.MovingThreshold(-7.0, period=2, slack=0.3, successes=3)
     episodes = [(False, -3.0), (False, -4.0), (True, -4.5), (True, -4.5), (False, -4.5)]
