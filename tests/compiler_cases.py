@@ -439,6 +439,7 @@ MOSTLY_STOPPING = [
 QUICK_CASES = [
     "n[0] ** 0.5, 0.7 ** (n[0] + 1), (n.sum() - 1) ** -0.25, i ** v[0]",
     "v.mean(), v.var()",
+    "A.mean(axis=-1, keepdims=True)",
     "xs.extend(v); ks.clear(); xs, ks, d.setdefault(k, x), len(d.keys())",
     "x / y",
     "x // y",

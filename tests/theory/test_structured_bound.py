@@ -101,6 +101,18 @@ def test_bound_equals_reference_number(means, arguments, expected):
     assert structured_bound(means, **arguments).value == pytest.approx(expected, rel=3e-5)
 
 
+def test_bernoulli_bound_equals_the_program_over_a_grid_of_confusing_means():
+    """Arm 1 pays at most the sum of arms 2 and 3, so these share its rise to 0.7 in any proportion."""
+    means = np.array([0.7, 0.3, 0.1, 0.25])
+    confusing = [[0.7, 0.7, second, 0.7 - second] for second in np.linspace(0.1, 0.45, 500)]
+    confusing += [[0.7, 0.3, 0.7, 0.25], [0.7, 0.3, 0.1, 0.7]]
+    expected = linprog(0.7 - means, -bernoulli_kl(means, np.array(confusing)), -np.ones(len(confusing))).fun
+
+    bound = structured_bound(means, family="bernoulli", rows=[[0, 1, -1, -1]], limits=[0])
+
+    assert bound.value == pytest.approx(expected, rel=3e-5)
+
+
 @pytest.mark.parametrize(("unit", "offset"), [(1e-9, 0), (1e9, 0), (1, 1e6), (3, -50)])
 def test_bound_follows_units_of_rewards(unit, offset):
     bound = structured_bound(unit * TENT + offset, unit * SHOWS_THIRD_NEXT, lipschitz=2 * unit)

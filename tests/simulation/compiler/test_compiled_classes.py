@@ -491,3 +491,23 @@ def test_long_run_suggests_the_option_once(horizon, n_notes, monkeypatch):
         simulate(COINS, [agent("patient", stride=1), agent("patient", stride=2)], horizon=horizon, replications=2)
 
     assert ["register patient with compiled=True" in str(warning.message) for warning in caught] == [True] * n_notes
+
+
+class WideningContainers(Rotation):
+    """Containers of ints get floats: a local dict, and an attribute under another name."""
+
+    def __init__(self, n_arms):
+        super().__init__(n_arms)
+        self.totals = [0] * n_arms
+
+    def update(self, t, arm, reward):
+        shares = {0: 0}
+        shares[0] += reward / 3
+        if t > LATE:  # so that the check run shows only ints
+            totals = self.totals
+            totals[arm] += shares[0]
+        self.arm = int(sum(self.totals) + 3 * shares[0] + arm) % self.n_arms
+
+
+def test_containers_of_ints_that_get_floats_stay_compiled():
+    assert compare_with_python(lambda register: (COINS, register(WideningContainers))) == []
