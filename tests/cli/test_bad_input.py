@@ -75,7 +75,7 @@ BAD_REQUESTS = {
     "empty variable": (["show", ""], "the name is empty"),
     "no value": (["verify"], "Missing argument 'RUN'"),
     "unknown command": (["rnu"], "'bandits --help' lists what you can use"),
-    "unknown list": (["list", "arms"], "cannot list 'arms': expected agents, environments"),
+    "unknown list": (["list", "levers"], "cannot list 'levers': expected agents, environments"),
     "unknown workload": (["bench", "--only", "W9"], "there is no workload 'W9'"),
     "unknown option": (["run", "quickstart", "--horzion", "5"], "--horizon"),
     "foreign URI": (["show", "nosuch://place"], "cannot open nosuch://place"),

@@ -14,6 +14,7 @@ from bandits.errors import BadParameter, RunFolderError
 from bandits.io.store.run_folder import RunFolder
 from bandits.scheduler import Settings
 from bandits.simulation.specs import Spec
+from bandits.version import __version__
 
 Pair = namedtuple("Pair", "a b")
 SPACE = {"lr": (3e-6, 3e-4), "n": (1, 9), "k": ["a", "bb", "ccc"]}
@@ -116,8 +117,10 @@ EXPERIMENT = Experiment(name="offers", environments=[OFFERS], agents=["uniform"]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("release", "expected"), [("0.5.0", "kept 1 cell"), ("0.6.0", "kept 0 cells")])
-def test_unchanged_file_excuses_only_the_fingerprints_of_0_5_0(bandits, plugin, release, expected):
+@pytest.mark.parametrize(
+    ("release", "expected"), [("0.5.0", "kept 1 cell"), ("0.7.0", "kept 1 cell"), (__version__, "kept 0 cells")]
+)
+def test_unchanged_file_excuses_only_the_fingerprints_of_earlier_releases(bandits, plugin, release, expected):
     command = ["run", plugin(STUDY, "study.py"), "--release", "0.5.0", "--backend", "serial", "--out", "run"]
     assert "12.25" in bandits(*command).out
 
@@ -159,6 +162,8 @@ def test_pinned_search_over_trials_has_the_scales_of_the_release(plugin, tmp_pat
 
         @register_trial("fit")
         class Fit:
+            at_once = 1
+
             def __init__(self, *, lr: float = 0.1):
                 self.lr = lr
 
