@@ -336,8 +336,9 @@ class TeamWithHints:
     """Three learners with contexts of their own. The reward of a round is the first number of the drawn vector."""
 
     def __init__(self, rng):
-        self.drawn = rng.random(3)
+        self.drawn = rng.random(2)
         info = {"drawn": self.drawn, "number": lambda t: t, "pair": lambda t: [t, -t], "rows": lambda t: [t, 0, -t]}
+        info["drawn_rows"] = self.drawn[0] * np.array([1, 0, -1])
         context = Context(n_features=1, per_arm=False)
         self.problem = Problem(n_arms=2, n_learners=3, context=context, context_per_learner=True, info=info)
 
@@ -353,7 +354,8 @@ class HintReader:
         return 0
 
     def update(self, t, reward, context, info):
-        assert (len(info["drawn"]), info["drawn"][0]) == (3, reward)
+        assert (len(info["drawn"]), info["drawn"][0]) == (2, reward)
+        assert info["drawn_rows"] == reward * context[0]
         assert (info["number"], info["pair"].tolist(), info["rows"]) == (t, [t, -t], t * context[0])
         self.n_checks = t
 
@@ -370,7 +372,7 @@ class HintLearner(HintReader):
 
 
 @pytest.mark.parametrize("player", [HintReader, HintLearner])
-def test_learners_with_own_contexts_get_shared_information_whole(player):
+def test_learners_with_own_contexts_get_their_rows_and_shared_information_whole(player):
     assert play(TeamWithHints, player)["n_checks"].tolist() == [12] * 3
 
 

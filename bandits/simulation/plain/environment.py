@@ -30,7 +30,7 @@ from .factory import make_batch
 from .helpers import choose_learner_reading, list_learner_readings
 from .hooks import EnvironmentLog, find_common_bound, list_ignored_hooks
 from .notes import list_notes, name_class, report
-from .problems import OwnGraphs, are_equal, join_info, read_problem, repeat_for_learners
+from .problems import OwnGraphs, add_learner_axis, are_equal, join_info, read_problem
 from .spare_round import choose_spare_action
 
 _ARM_HOOKS = ("best_action", "informed_action", "best_single_arm", "user")  # these return whole numbers
@@ -197,8 +197,7 @@ class PlainEnvironment(Adapter):
         """Call a function in ``problem.info`` of every object."""
         values = (instance.problem.info[name](t) for instance in self._objects)
         info = np.stack(self._switch.collect(range(len(self._objects)), values), axis=-1)
-        has_rows = self.problem.context_per_learner and info.ndim > 1 and len(info) in (1, self.problem.n_learners)
-        return np.moveaxis(info, 0, -2) if has_rows else repeat_for_learners(self.problem, info)
+        return add_learner_axis(self.problem, info)
 
     def _collect_absent(self, t: int) -> BoolArray:
         calls = (instance.problem.absent(t) for instance in self._objects)

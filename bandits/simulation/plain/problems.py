@@ -85,14 +85,19 @@ def join_info(reference: Problem, problems: Sequence[Problem], collect: Callable
         if callable(value):
             info[name] = partial(collect, name)
         elif any(other is not value and pickle.dumps(other) != pickle.dumps(value) for other in values):
-            info[name] = _OwnValues(repeat_for_learners(reference, stack(values)))
+            info[name] = _OwnValues(add_learner_axis(reference, stack(values)))
     return info
 
 
-def repeat_for_learners(problem: Problem, values: NDArray[Any]) -> NDArray[Any]:
-    """Give the shared values of a batch, (.., B), an axis of learners if the problem's functions need one."""
+def add_learner_axis(problem: Problem, values: NDArray[Any]) -> NDArray[Any]:
+    """Turn an entry of ``info``, (.., B), into (.., N, B) if each learner has its own context.
+
+    An entry of length N has a row for each learner. All learners get any other entry whole.
+    """
     if not problem.context_per_learner:
         return values
+    if values.ndim > 1 and len(values) in (1, problem.n_learners):
+        return np.moveaxis(values, 0, -2)
     return np.repeat(values[..., None, :], problem.n_learners or 1, axis=-2)
 
 
