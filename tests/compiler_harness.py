@@ -86,15 +86,20 @@ def draw_operands(seed):
     }
 
 
-def summarise(value):
+def list_arrays(instance):
+    return [value for value in vars(instance).values() if isinstance(value, np.ndarray)]
+
+
+def summarise(value, operands):
     """Return all that a later operation can see of a value, except for the bits of a NaN."""
     if isinstance(value, dict):
-        return summarise(list(value.items()))
+        return summarise(list(value.items()), operands)
     if isinstance(value, list | tuple):
-        return [summarise(item) for item in value]
+        return [summarise(item, operands) for item in value]
     array = np.asarray(value)
     strides = [stride for stride, length in zip(array.strides, array.shape, strict=True) if length > 1 and array.size]
-    return str(array.dtype), array.shape, strides, repr(array.tolist())
+    is_view = [np.shares_memory(array, operand) for operand in operands]
+    return str(array.dtype), array.shape, strides, is_view, repr(array.tolist())
 
 
 def keep(case, result):
@@ -163,7 +168,8 @@ class Cases:
         """Return the summary of the result, or the exception."""
         with warnings.catch_warnings(action="ignore"):
             try:
-                return summarise(self.cls(seed, list_operands(self.cases[number])).play(number))
+                instance = self.cls(seed, list_operands(self.cases[number]))
+                return summarise(instance.play(number), list_arrays(instance))
             except (ArithmeticError, LookupError, MemoryError, RuntimeError, TypeError, ValueError) as error:
                 return error
 
@@ -172,7 +178,9 @@ class Cases:
         objects = CompiledObjects(self.compiler)
         with closing(objects.heap), warnings.catch_warnings(action="ignore"):
             try:
-                table = objects.add_objects([self.cls(seed, list_operands(self.cases[number]))], GeneratorSwitch([]))
+                instance = self.cls(seed, list_operands(self.cases[number]))
+                operands = list_arrays(instance)
+                table = objects.add_objects([instance], GeneratorSwitch([]))
                 objects.make_stand_ins(self.cls, table, ["play"])[0].play(number)
             except NotCompilable:
                 return None
@@ -186,6 +194,6 @@ class Cases:
                 return self.play_compiled(number, seed)
 
             address, kind = self._results[number].ctypes.data, self._result_kinds[number]
-            result = summarise(transfer.make_reader(address, kind)())
+            result = summarise(transfer.make_reader(address, kind)(), operands)
             transfer.erase_values(address, kind, 1)
             return result

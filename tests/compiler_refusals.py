@@ -96,6 +96,14 @@ OBJECTS = {
     "this defaultdict": ["self.nested[0]"],
     "of this object is not compiled": ["v.shape = 3; v", "self.doubling.value = x; x"],
     "use a plain attribute": ["self.cached", "self.cached = x; x"],
+    "the property changing is not compiled here": [
+        "self.changing or y",
+        "self.changing and y",
+        "x < self.changing < y",
+        "any(self.changing < z for z in xs)",
+        "all(z < self.changing for z in xs)",
+        "max(ks, key=self.changing.get)",
+    ],
     "an ordinary method": ["self.count_classes()"],
     "*args and **kwargs": ["self.count_arguments(x)", "self.count_keywords(z=x)"],
     "would fail": ["self.count_items(v, w)"],
@@ -167,6 +175,16 @@ class Unusual:
     intercepting = Intercepting()
     doubling = Doubling()
     patched = Patched()
+    buffer = np.zeros(2)
+
+    @property
+    def changing(self):
+        self.buffer[0] += 1.0
+        return self.buffer[0]
+
+    def fill_buffer(self, value):
+        self.buffer[0] = value
+        return self.buffer
 
     @cached_property
     def cached(self):

@@ -232,11 +232,11 @@ class ClassCompiler:
         """Return the field of a global generator, if the compiled code uses that generator."""
         return self.records.get_layout(self.scope_kind).fields.get(name)
 
-    def read_attribute(self, name: str, scope: Term, owner: Term) -> Term:
-        """Return ``owner.name``."""
-        return by_cases(partial(self._read_attribute, name), scope, owner)
+    def read_attribute(self, name: str, scope: Term, owner: Term, *, allows_property: bool = True) -> Term:
+        """Return ``owner.name``. A property may draw or change the state, so the caller can forbid it."""
+        return by_cases(partial(self._read_attribute, name, allows_property), scope, owner)
 
-    def _read_attribute(self, name: str, scope: Term, owner: Term) -> Term:
+    def _read_attribute(self, name: str, allows_property: bool, scope: Term, owner: Term) -> Term:
         if unwrap(owner).family != OBJECT:
             return apply(f"{unwrap(owner).family}.{name}", owner)
 
@@ -244,6 +244,8 @@ class ClassCompiler:
         layout = self.records.get_layout(owner.kind)
         member = self._find_member(layout.cls, name)
         if isinstance(member, property):
+            if not allows_property:
+                raise NotCompilable(f"the property {name} is not compiled here: assign it to a variable first")
             self.flows.add(name, ANY_ORIGIN)
             return self.call_function(member.fget, scope, owner)
         _require_plain_attribute(name, member)

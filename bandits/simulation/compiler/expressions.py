@@ -16,7 +16,8 @@ from typing import Any
 import numpy as np
 
 from .callback import perform
-from .kinds import BOOL, UNKNOWN, strip_none
+from .cases import by_cases
+from .kinds import BOOL, DICT, UNKNOWN, strip_none
 from .origins import UNRESOLVED
 from .refusal import NotCompilable
 from .rewriter import DISPLAYS, INNER_CONTAINERS, SCOPE, Operand, Rewriter, is_among, name_variable
@@ -25,8 +26,8 @@ from .rules.dicts import build_display
 from .rules.indexing import ELLIPSIS
 from .rules.iterables import pick_by_key
 from .rules.iteration import iterate_in_loop
-from .subset import apply
-from .terms import NOTHING, Term, as_term, convert, is_constant, mark_new
+from .subset import apply, unwrap
+from .terms import NOTHING, Term, as_term, convert, in_order, is_constant, mark_new, require
 
 OPERATORS: dict[type, str] = {
     ast.Add: "add", ast.Sub: "sub", ast.Mult: "mul", ast.Div: "truediv", ast.FloorDiv: "floordiv", ast.Mod: "mod",
@@ -118,9 +119,11 @@ class ExpressionRewriter(Rewriter):
             case ast.Name():
                 raise self.refuse(node, "define this name")
             case ast.Attribute(owner, name):
-                return self.operate(node, partial(self.compiler.read_attribute, name), SCOPE, self.rewrite(owner))
+                read = partial(self.compiler.read_attribute, name, allows_property=node not in self._speculative)
+                return self.operate(node, read, SCOPE, self.rewrite(owner))
             case ast.Subscript(container, index):
-                rule = self.note_part(node, partial(perform, operator.getitem))
+                read = _read_without_insertion if node in self._speculative else partial(perform, operator.getitem)
+                rule = self.note_part(node, read)
                 return self.operate(node, rule, self.rewrite(container), self.rewrite(index), widens=[node])
             case ast.Slice(start, stop, step):
                 return self._apply(node, slice, start, stop, step)
@@ -176,6 +179,8 @@ class ExpressionRewriter(Rewriter):
         rest = self._rewrite_connective(connective, others) if others[1:] else self.rewrite_to_code(others[0])
         if _has_call(first):
             return ast.BoolOp(connective, [self.operate(first, _require_bool, self.rewrite(first)), rest])
+
+        self._mark_speculative(first, ast.Attribute)
         if isinstance(connective, ast.Or):
             return ast.IfExp(self.rewrite_test(first), self.rewrite_to_code(first), rest)
         return ast.IfExp(self.rewrite_test(first), rest, self.rewrite_to_code(first))
@@ -183,6 +188,8 @@ class ExpressionRewriter(Rewriter):
     def _rewrite_comparison(self, node: ast.Compare) -> ast.expr:
         if any(map(_has_call, node.comparators[:-1])):  # the middle is evaluated twice
             raise self.refuse(node, "assign the middle of the chain to a variable")
+        for middle in node.comparators[:-1]:
+            self._mark_speculative(middle, ast.Attribute)
 
         tests = []
         for symbol, (left, right) in zip(node.ops, pairwise([node.left, *node.comparators]), strict=True):
@@ -196,7 +203,9 @@ class ExpressionRewriter(Rewriter):
             return tests[0]
         return ast.BoolOp(ast.And(), [self.operate(node, _require_bool, test) for test in tests])
 
-    def _rewrite_comprehension(self, item: ast.expr, loops: Sequence[ast.comprehension]) -> ast.expr:
+    def _rewrite_comprehension(
+        self, item: ast.expr, loops: Sequence[ast.comprehension], *, copies_arrays: bool = False
+    ) -> ast.expr:
         enclosing = self._renamed.copy()
         rewritten = []
         for loop in loops:
@@ -207,7 +216,10 @@ class ExpressionRewriter(Rewriter):
                     self.compiler.flows.add(name_variable(self._code, part.id), self.list_item_sources(loop.iter))
             rewritten.append(ast.comprehension(target, iterable, [self.rewrite_test(test) for test in loop.ifs], 0))
 
-        comprehension = ast.ListComp(self.as_code(item, self._rewrite_item(item)), rewritten)
+        value = self._rewrite_item(item)
+        if copies_arrays:
+            value = self.operate(item, partial(by_cases, _copy_if_array), value)
+        comprehension = ast.ListComp(self.as_code(item, value), rewritten)
         self._renamed = enclosing
         return comprehension
 
@@ -277,7 +289,16 @@ class ExpressionRewriter(Rewriter):
         is_pure = all(is_among(called, (range, len, abs, *_CONSUMERS)) for called in calls)
         if function in _ITERATORS or (function in (any, all) and not is_pure):  # Python may skip some calls
             raise self.refuse(node, "write a loop")
-        return self._rewrite_comprehension(node.elt, node.generators)
+        if function in (any, all):
+            self._mark_speculative(node, ast.Attribute, ast.Subscript)
+
+        # Python's sum adds each array at once, before the call for the next item can change that array.
+        copies_arrays = function is sum and not is_pure
+        return self._rewrite_comprehension(node.elt, node.generators, copies_arrays=copies_arrays)
+
+    def _mark_speculative(self, node: ast.expr, *classes: type[ast.expr]) -> None:
+        """Forbid effects in the parts of an expression that compiled code may evaluate more often than Python."""
+        self._speculative.update(part for part in ast.walk(node) if isinstance(part, classes))
 
     def _pair_with_keys(self, node: ast.Call, key: ast.expr) -> ast.expr:
         """Turn ``max(items, key=lambda x: f(x))`` into the list ``[(f(x), x) for x in items]``."""
@@ -292,6 +313,8 @@ class ExpressionRewriter(Rewriter):
             value = key.body
         elif isinstance(key, ast.Lambda) or _has_call(key):
             raise self.refuse(key, "pass a lambda with one parameter as the key")
+        else:  # the function is looked up for each item
+            self._mark_speculative(key, ast.Attribute)
         pair = ast.copy_location(ast.Tuple([value, item], ast.Load()), key)
         return self._rewrite_comprehension(pair, [ast.comprehension(item, node.args[0], [], 0)])
 
@@ -305,6 +328,24 @@ def _require_bool(x: Term) -> Term:
     if x.kind not in (BOOL, UNKNOWN):
         raise NotCompilable("'and' and 'or' after a call or a comparison are compiled only for bools: write an if")
     return x
+
+
+def _read_without_insertion(container: Term, index: Term) -> Term:
+    """Return ``container[index]``; stop where a ``defaultdict`` would insert the key."""
+
+    def read(container: Term, index: Term) -> Term:
+        item = perform(operator.getitem, container, index)
+        table = unwrap(container)
+        if table.family != DICT or table.kind.detail is None:
+            return item
+        has_key = apply(operator.contains, table, index)
+        return in_order(require(has_key, "a missing key of a defaultdict inside any or all: write a loop"), item)
+
+    return by_cases(read, container, index)
+
+
+def _copy_if_array(item: Term) -> Term:
+    return apply(np.copy, item) if unwrap(item).family == "ndarray" else item
 
 
 def _test_membership(item: Term, container: Term) -> Term:

@@ -57,7 +57,7 @@ class Host(Protocol):
     def read_global(self, name: str, value: object, scope: Term) -> Term:
         """Return a global that is no constant."""
 
-    def read_attribute(self, name: str, scope: Term, owner: Term) -> Term:
+    def read_attribute(self, name: str, scope: Term, owner: Term, *, allows_property: bool = True) -> Term:
         """Return ``owner.name``."""
 
     def write_attribute(self, name: str, value: Term, owner: Term) -> Term:
@@ -92,6 +92,7 @@ class Rewriter:
         self._code = function.__code__
         self._renamed: dict[str, str] = {}  # the variables of the enclosing comprehensions
         self._new_containers: list[Operand] = []
+        self._speculative: set[ast.AST] = set()  # attributes and indices that may run more often than in Python
         self._sources: dict[Operand, Sources] = {}  # of rewritten expressions: see `origins`
         self._globals: dict[str, object] = {}  # by their text
         self._counter = count()
