@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 
+import networkx
 import numpy as np
 import pytest
 
@@ -81,7 +82,6 @@ def test_random_graph_favours_edges_within_a_bandit_only_on_request(connect):
 
 
 def test_network_is_read_from_networkx_or_a_file(tmp_path):
-    networkx = pytest.importorskip("networkx", reason="networkx is not installed: the extra dev has it")
     rows = [[0, 1, 0, 0], [0.5, 0, 0.5, 0], [0, 0.5, 0, 0.5], [0, 0, 1, 0]]
     path = tmp_path / "net.csv"
     path.write_text("\n".join(",".join(str(x) for x in row) for row in rows))
@@ -97,7 +97,6 @@ def test_network_is_read_from_networkx_or_a_file(tmp_path):
 
 
 def test_parallel_edges_add_up_and_invalid_weights_are_rejected():
-    networkx = pytest.importorskip("networkx", reason="networkx is not installed: the extra dev has it")
     double = networkx.MultiGraph([(0, 1, {"weight": 2}), (0, 1), (0, 2)])
     spec = environment("collaborative", n_learners=3, n_bandits=1, network=double)
 

@@ -280,9 +280,8 @@ class FreshPosterior(Posterior):
 
 def cholesky(gram: FloatArray, d: int, ridge: float, lower: FloatArray) -> None:
     """Factorise one model in every lane, ``lower lower' = gram``, both (n, B); either kernel gives the same bits."""
-    wide_from = (
-        MANY_FEATURES if gram.shape[1] < FEW_LANES else 3 * MANY_FEATURES
-    )  # many lanes keep the packed kernel faster for longer
+    # Many lanes keep the packed kernel faster for longer.
+    wide_from = MANY_FEATURES if gram.shape[1] < FEW_LANES else 3 * MANY_FEATURES
     if d < wide_from:
         launch(_packed.cholesky, gram, d, ridge, lower)
         return

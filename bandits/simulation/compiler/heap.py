@@ -72,9 +72,8 @@ _FAMILIES: dict[type, tuple[str, ...]] = {
 }
 _UNSET = object()
 
-Watch = tuple[
-    Callable[[], list[object]], list[object]
-]  # a function that reads an original's parts, and its first result
+# A function that reads an original's parts, and its first result
+Watch = tuple[Callable[[], list[object]], list[object]]
 
 
 class Heap:

@@ -177,9 +177,8 @@ class CellPlayer:
         with warnings.catch_warnings(action="ignore"):  # the batch has given its warnings
             expected = self._in_python(0, 1, cell.checkpoints)
             actual = {name: values[..., :1] for name, values in log.items()}
-            if not _are_equal(
-                expected, actual
-            ):  # the bits of some other class, such as a torch agent, may follow the batch
+            # The bits of some other class, such as a torch agent, may follow the batch.
+            if not _are_equal(expected, actual):
                 actual = self._play_compiled(0, 1, cell.checkpoints)
         if _are_equal(expected, actual):
             self._needs_replay = False
