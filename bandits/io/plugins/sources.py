@@ -146,10 +146,18 @@ def _parse_imports(text: bytes) -> frozenset[str]:
 def read_loaded_modules() -> tuple[Source, ...]:
     """Return the local modules that this process has imported."""
     sources = []
+    installed = set()  # packages, of which some have thousands of modules
     for name, module in sorted(sys.modules.items()):
+        package = name.partition(".")[0]
+        if package in installed or name == "__main__":
+            continue
         path = Path(getattr(module, "__file__", None) or "").as_posix()
         for tail in (f"/{name.replace('.', '/')}.py", f"/{name.replace('.', '/')}/__init__.py"):
-            if path.endswith(tail) and name != "__main__" and not is_installed(name):
+            if not path.endswith(tail):
+                continue
+            if is_installed(package):
+                installed.add(package)
+            else:
                 with suppress(OSError):
                     sources.append(Source(path.removesuffix(tail), tail[1:], Path(path).read_bytes()))
     return tuple(sources)
