@@ -122,8 +122,8 @@ class ExpressionRewriter(Rewriter):
                 read = partial(self.compiler.read_attribute, name, allows_property=node not in self._speculative)
                 return self.operate(node, read, SCOPE, self.rewrite(owner))
             case ast.Subscript(container, index):
-                read = _read_without_insertion if node in self._speculative else partial(perform, operator.getitem)
-                rule = self.note_part(node, read)
+                get_item = _read_without_insertion if node in self._speculative else partial(perform, operator.getitem)
+                rule = self.note_part(node, get_item)
                 return self.operate(node, rule, self.rewrite(container), self.rewrite(index), widens=[node])
             case ast.Slice(start, stop, step):
                 return self._apply(node, slice, start, stop, step)
