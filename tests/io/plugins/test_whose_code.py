@@ -123,7 +123,7 @@ READER = """
 import os, sys
 
 def hook(event, arguments):
-    if event in ("exec", "compile", "import") and os.sep + "stranger" in str(arguments):  # a path, not a word in a source
+    if event in ("exec", "compile", "import") and os.sep + "stranger" in str(arguments):  # a path, not a word
         os.write(2, f"{event} {arguments}".encode())
         os._exit(99)
 
