@@ -268,7 +268,7 @@ class _Callback:
                     return self._find_kind(self._run(*(make(*sizes) for make in self._samplers)))
             except NotCompilable:
                 raise
-            except Exception:
+            except Exception:  # these samples do not suit the function; a real call shows its own error
                 continue
         return UNKNOWN
 
