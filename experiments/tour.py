@@ -13,10 +13,10 @@ misses a large reward for thousands of rounds. docs/results/stress-test.md has r
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from bandits import Experiment, agent, environment, register_experiment, run_as_script
-from bandits.simulation.declaring.releases import is_up_to
+from bandits import agent, environment, register_experiment, run_as_script
+from bandits.experiments._pinned_tour import Tour
 from bandits.simulation.specs import Spec
 
 if TYPE_CHECKING:
@@ -27,36 +27,11 @@ if TYPE_CHECKING:
 ENVIRONMENTS: list[Spec] = []
 AGENTS: list[Spec] = []
 
-_LAST_WITH_FORMER_AGENTS = "0.7.0"
-_FORMER_AGENTS = {"horizon_index": "information_index", "sharing_ucb": "clustered_thompson"}
-
-
-class Tour(Experiment):
-    """An experiment that plays the recommended agents of the release that it is pinned to."""
-
-    def replace(self, **changes: Any) -> Experiment:
-        """Return a copy with some fields replaced."""
-        tour = super().replace(**changes)
-        if not changes.get("release") or not is_up_to(changes["release"], _LAST_WITH_FORMER_AGENTS):
-            return tour
-        return tour.replace(agents=[_find_former_agent(spec) for spec in tour.agents])
-
-
-def _find_former_agent(spec: Spec) -> Spec:
-    """Return the agent that was recommended in place of this one, or else the agent itself."""
-    if spec.name in _FORMER_AGENTS and spec.label.endswith("(recommended)"):
-        return _recommend(agent(_FORMER_AGENTS[spec.name]), spec.groups[0])
-    return spec
-
-
-def _recommend(player: Spec, title: str) -> Spec:
-    return player.named(f"{player.label} (recommended)").in_group(title)
-
 
 def _add_setting(title: str, instance: Spec, *, recommended: Spec, control: Spec, tuned: Spec) -> None:
     """Add an instance, and the three agents that play it and no other."""
     ENVIRONMENTS.append(instance.named(title).in_group(title))
-    AGENTS.append(_recommend(recommended, title))
+    AGENTS.append(recommended.named(f"{recommended.label} (recommended)").in_group(title))
     AGENTS.append(control.named(f"{control.label} (control)").in_group(title))
     AGENTS.append(tuned.named(f"{tuned.name} (tuned control)").in_group(title))
 

@@ -20,6 +20,7 @@ from functools import cached_property
 from pathlib import Path, PurePosixPath
 from typing import Any
 
+from ..behaviour import Behaviour
 from ..io.plugins.files import plugins
 from ..io.plugins.sources import Source
 from ..io.store.run_folder import RunFolder
@@ -199,7 +200,9 @@ class StoredCode:
         files = {source.sha256 for source in state.sources if source.folder != NOTEBOOK}
         registered = None if entry["kind"] == CLASS else find(entry["kind"], entry["name"])
         is_plain = registered is not None and registered.is_plain
-        has_former_fingerprint = self._release == "0.5.0" or (is_plain and self._release != __version__)
+        behaviour = Behaviour(self._release)
+        has_first_form = behaviour.runs_have_fingerprints and not behaviour.fingerprints_are_comparable
+        has_former_fingerprint = has_first_form or (is_plain and self._release != __version__)
         return has_former_fingerprint and bool(files) and files == set(entry["sources"])
 
 

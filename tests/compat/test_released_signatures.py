@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from bandits.behaviour import Behaviour
 from bandits.registry import entries, lookup
 from bandits.simulation.declaring.classes import get_former_versions, read_parameters
-from bandits.simulation.declaring.releases import find_former_defaults, select_version
+from bandits.simulation.declaring.releases import select_version
 from bandits.version import RELEASES, __version__
 
 TABLE = Path(__file__).with_name("signatures.jsonl")
@@ -34,8 +35,8 @@ def test_pin_gives_the_released_signatures(release):
     assert len(rows) > 100
     for row in rows:
         entry = select_version(lookup(row["kind"], row["name"]), None, release)
-        former = {name: repr(value) for name, value in find_former_defaults(entry, release).items()}
-        defaults = read_defaults(entry) | former
+        former = Behaviour(release).get_former_defaults(entry.kind, entry.name)
+        defaults = read_defaults(entry) | {name: repr(value) for name, value in former.items()}
         assert max(entry.version, 1) == row["version"], entry.name  # version 0 was released under the number 1
         for name, default in row["defaults"].items():
             assert name in defaults, entry.name

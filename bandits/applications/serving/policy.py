@@ -21,6 +21,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import ArrayLike
 
+from ...behaviour import Behaviour
 from ...errors import BadParameter, PolicyFileError, in_one_line
 from ...interfaces import SupportsLeadingArm, SupportsPhases, SupportsRecommendation, SupportsWatch, supports
 from ...numerics.arrays import FloatArray
@@ -61,7 +62,7 @@ from .problem import assume_known_noise, check_servable, deserialise_problem, se
 from .rows import Request, has_table_for, replace_encoder
 from .served import ServedAgent
 from .sparse_requests import check_pools, read_logged_events
-from .training import LAST_WITH_WHOLE_CELLS, Training, check_training, match_arms, reads_whole_cells
+from .training import Training, check_training, match_arms, reads_whole_cells
 
 
 class Choice(NamedTuple):
@@ -351,7 +352,8 @@ class Policy(ServedAgent):
             names = self.problem.arm_names or simulator.problem.arm_names
             self._start(self.problem.replace(arm_names=names, preparation=simulator.problem.preparation))
         elif environment.release is None and reads_whole_cells(self.problem, environment, simulator.problem):
-            simulator = self._build_simulator(dataclasses.replace(environment, release=LAST_WITH_WHOLE_CELLS))
+            release = Behaviour.tables_have_multi_hot_columns.last_without
+            simulator = self._build_simulator(dataclasses.replace(environment, release=release))
         if Abilities.of(self._agent).shares_items and supports(simulator, SupportsWatch):
             simulator.watch(self._agent)
 

@@ -21,8 +21,6 @@ from .cells import Warn
 from .observed import repeat_for_lanes
 from .scales import make_rescaler
 
-LAST_WITH_WHOLE_CELLS = "0.5.0"  # the last release in which "a|b" was one category, and a user's id a quantity
-
 # Problem features under which arms can be reordered to match their names.
 _MATCHED_BY_NAME = ONE_ARM_ONE_REWARD | DENSE_CONTEXTS | {Feature.SPARSE_CONTEXTS, Feature.SLEEPING_ARMS}
 
@@ -182,7 +180,7 @@ def _can_reorder(problem: Problem) -> bool:
 
 
 def reads_whole_cells(problem: Problem, environment: Spec, other: Problem) -> bool:
-    """Return whether a policy was trained on an environment's columns in the encoding of `LAST_WITH_WHOLE_CELLS`."""
+    """Return whether a policy was trained on an environment's columns without `tables_have_multi_hot_columns`."""
     policy_table = _get_table(problem)
     other_table = _get_table(other)
     if policy_table is None or other_table is None:

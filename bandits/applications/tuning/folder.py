@@ -34,6 +34,7 @@ from .former_folder import read_former_declaration, read_former_tries
 from .input_check import InputCheck
 from .mentions import Mentions
 from .objectives import Goals
+from .pins import read_behaviour
 
 TRIES = "tries.csv"
 VALUE = "value"  # the column of a single objective; with several objectives, columns are named after the metrics
@@ -123,7 +124,7 @@ class SearchFolder:
             RunFolderError: The stored search has the behaviour of another release.
         """
         pinned: str | None = self._metadata.get("experiment", {}).get("release")
-        stored = pinned or self.begun_with.get("bandits", "0.2.0")
+        stored = pinned or read_behaviour(self.begun_with).release
         if (self._metadata or self._former_declaration) and release not in (None, stored):
             raise RunFolderError(
                 f"{self._folder.place} holds a search of release {stored}, got release {release}: choose a new folder"

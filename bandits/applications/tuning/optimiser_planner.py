@@ -18,9 +18,9 @@ from ...numerics.streams import Streams
 from ...protocol import Abilities, Feedback, FloatArray, Problem
 from ...runs.provenance import read_versions
 from ...simulation.specs import Spec
-from ...version import RELEASES
 from .loop import Costs, WorstCost
 from .objectives import is_finite, make_single_objective_error
+from .pins import read_behaviour
 from .ranges import Range, Ranges, count_settings, decode_point, iterate_grid, make_settings_key
 
 PATIENCE = 20  # proposals in a row that bring nothing new, after which an optimiser starts anew
@@ -94,7 +94,7 @@ class OptimiserPlanner:
         stored_by_0_2: Callable[[int, Mapping[str, Any]], bool] | None = None,
     ) -> None:
         self._spec = _restore_original_defaults(spec, begun_with)
-        self._has_typed_ranges = not began_before_0_6(begun_with)
+        self._has_typed_ranges = read_behaviour(begun_with).searches_know_range_types
         self._ranges = ranges
         self._seed = seed
         self._tries = tries
@@ -236,17 +236,12 @@ def _update_optimiser(agent: Any, t: int, point: FloatArray, cost: Costs) -> Non
         agent.update_objectives(np.array(cost)[:, None])
 
 
-def began_before_0_6(begun_with: Mapping[str, str]) -> bool:
-    """Whether a search began with a release whose optimisers took every range for an interval of real numbers."""
-    return begun_with.get("bandits", "0.2.0") in RELEASES[: RELEASES.index("0.6.0")]
-
-
 def _restore_original_defaults(spec: Spec, begun_with: Mapping[str, str]) -> Spec:
     """Return the optimiser for resuming a search that began with these package versions.
 
     Up to 0.3.0, ``tpe`` took the defaults of the installed Optuna, and Optuna 4's defaults differ from today's.
     """
-    took_defaults = spec.name == "tpe" and begun_with.get("bandits", "0.2.0") in ("0.2.0", "0.3.0")
+    took_defaults = spec.name == "tpe" and not read_behaviour(begun_with).tpe_has_own_defaults
     if took_defaults and begun_with.get("optuna", read_versions().get("optuna", "")).startswith("4."):
         return spec.with_parameters(multivariate=False, constant_liar=False)
     return spec

@@ -19,12 +19,13 @@ from pathlib import Path
 from typing import Any, Literal, overload
 
 from ...analysis.statistics.direction import Goal, describe_goals, metric_goal
+from ...behaviour import Behaviour
 from ...errors import BadParameter
 from ...registry import lookup
 from ...runs.provenance import read_versions
 from ...scheduler.processes import exit_if_worker_importing
 from ...scheduler.settings import Settings
-from ...simulation.declaring.releases import check_release, is_up_to
+from ...simulation.declaring.releases import check_release
 from ...simulation.specs import Spec, agent
 from .bandit_planner import BanditPlanner
 from .calls import call_in_threads, call_on_scheduler
@@ -36,9 +37,9 @@ from .items import ITEM, ItemPlanner, describe_items, list_items
 from .loop import ask_and_tell, get_cost_sign, unpack_single_costs
 from .mentions import Mentions
 from .objectives import Goals, check_goals, make_single_objective_error
-from .optimiser_planner import OptimiserPlanner, began_before_0_6
+from .optimiser_planner import OptimiserPlanner
 from .pareto_result import ParetoResult, find_pareto_front
-from .pins import pin_versions
+from .pins import pin_versions, read_behaviour
 from .process import join_command
 from .ranges import Ranges, parse_ranges, restore_former_scales
 from .result import Evaluation, SearchResult, Try, summarise_tries
@@ -178,7 +179,7 @@ def search(
         folder = SearchFolder(out, list(ranges), logged_goals)
         release = folder.resolve_release(release)
     begun_with = pin_versions(folder.begun_with if folder else read_versions(), release)
-    if began_before_0_6(begun_with):
+    if not read_behaviour(begun_with).searches_know_range_types:
         ranges = restore_former_scales(ranges)
 
     columns = {name: str(values) for name, values in ranges.items()}
@@ -203,7 +204,7 @@ def search(
         stored_by_0_2 = None
         if folder and is_of_first_format(out):  # version 0.2.0 began this search
             stored_by_0_2 = folder.has_try
-        if stored_by_0_2 is None and not (release and is_up_to(release, "0.2.0")):
+        if stored_by_0_2 is None and Behaviour(release).searches_widen_first_steps:
             spec = _widen_first_steps(spec, ranges)
         planner = OptimiserPlanner(
             spec,

@@ -13,7 +13,8 @@ from ...simulation.declaring.sweeps import expand_spec, parse_sweep
 from ...simulation.specs import Spec, to_json_data
 from ...text.wording import one_line
 from .loop import FAILED, Costs
-from .optimiser_planner import OptimiserPlanner, Proposal, began_before_0_6
+from .optimiser_planner import OptimiserPlanner, Proposal
+from .pins import read_behaviour
 from .ranges import Range, parse_ranges, restore_former_scales
 
 MAX_FAILED_PROPOSALS = 200  # settings in a row that give no new trial, after which a space counts as exhausted
@@ -83,7 +84,7 @@ class TrialSpace:
         self._experiment = experiment.replace(against=(), about=())
         self._report = report
         self._ranges = {target: self._make_range(target, values) for target, values in space.items()}
-        if began_before_0_6(begun_with):
+        if not read_behaviour(begun_with).searches_know_range_types:
             self._ranges = restore_former_scales(self._ranges)
         for target, values in self._ranges.items():
             self._experiment = self._experiment.sweep(target, [values.grid[0]])  # merges trials that become equal

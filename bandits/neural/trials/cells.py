@@ -10,10 +10,10 @@ from typing import Any, ClassVar, Protocol
 
 from ... import checks
 from ...analysis.results.trials.variants import LISTS
+from ...behaviour import Behaviour
 from ...errors import BadParameter, BanditsError, did_you_mean, in_one_line
 from ...interfaces import supports
 from ...registry import lookup
-from ...simulation.declaring.releases import is_up_to
 from ...simulation.specs import Spec, compute_key, to_json_data
 from .. import NOISE_VERSION
 from ..training.declared import resolve_settings
@@ -167,8 +167,9 @@ class TrialCell:
     @property
     def had_batches(self) -> bool:
         """Whether the trial is pinned to a release that gave batches to a class without ``at_once``."""
-        is_pinned = self.trial.release is not None and is_up_to(self.trial.release, "0.6.0")
-        return is_pinned and not self.trial.built_in and self.attribute("at_once", None) is None
+        if Behaviour(self.trial.release).trials_run_singly:
+            return False
+        return not self.trial.built_in and self.attribute("at_once", None) is None
 
     @property
     def gpus(self) -> float:

@@ -2,26 +2,17 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import cache
 from typing import Any
 
+from ...behaviour import Behaviour
 from ...errors import BadParameter, warn_at_caller
 from ...io.tables.revisions import MULTI_HOT, REVISED
 from ...registry import Entry, Kind, entries, lookup
-from ...version import RELEASES, __version__, _find_equivalent_release
+from ...version import RELEASES, __version__
 from .classes import get_former_versions
-
-# Defaults that have changed: kind and name of the class, the last release with the former values, and these values
-_FORMER_DEFAULTS: list[tuple[Kind, str, str, dict[str, Any]]] = [("agent", "cma", "0.2.0", {"exact": False})]
-_LAST_WITH_FORMER_READERS = "0.4.0"  # see bandits.io.tables.revisions
-_LAST_WITHOUT_MULTI_HOT = "0.5.0"
-_LAST_WITH_PLAIN_PARAMETERS = "0.5.0"
-_LAST_WITHOUT_PARENTS = "0.5.0"  # up to this release, the key of a subclass said nothing of its parent
-_LAST_WITH_ALL_NESTED_VERSIONS = "0.7.0"
-_LAST_WITHOUT_BINDINGS = "0.7.0"  # up to this release, the key of a plain class said nothing of its binding
 
 
 def check_release(release: object) -> None:
@@ -35,31 +26,21 @@ def check_release(release: object) -> None:
 
 def warn_of_corrections(release: str | None) -> None:
     """Warn of a release whose numbers have changed in more ways than versions record."""
-    if release is not None and _find_equivalent_release(release) != _find_equivalent_release(__version__):
+    if not Behaviour(release).corrections_raise_versions:
         advice = "the changelog lists them. Install that release to be sure of its numbers"
         warn_at_caller(f"some results of release {release} were corrected without a new version: {advice}")
 
 
-def is_up_to(release: str, last_release: str) -> bool:
-    """Return whether a release is ``last_release`` or an earlier one."""
-    return [*map(int, re.findall(r"\d+", release))] <= [*map(int, re.findall(r"\d+", last_release))]
-
-
-def passes_plain_data(release: str | None) -> bool:
-    """Return whether a release gave a user's class its parameters as plain data, such as a tuple for an array."""
-    return release is not None and is_up_to(release, _LAST_WITH_PLAIN_PARAMETERS)
-
-
 def implies_binding(release: str) -> bool:
     """Return whether only the number of a release says how its stored runs and policies have bound plain classes."""
-    return release in RELEASES and is_up_to(release, _LAST_WITHOUT_BINDINGS)
+    return release in RELEASES and not Behaviour(release).keys_have_bindings
 
 
 def find_version(entry: Entry, release: str | None) -> int:
     """Return the version in a release: the first version if the entry is newer, the current version for None."""
     for version, former_class in sorted(get_former_versions(entry.target).items()):
         last_release = vars(former_class).get("last_release")
-        if release and last_release and is_up_to(release, last_release):
+        if release and last_release and Behaviour(release).is_up_to(last_release):
             return version
     return entry.version
 
@@ -141,7 +122,8 @@ def find_nested_version(entry: Entry, parameters: Mapping[str, Any]) -> int:
     """
     if versions_differ(entry, parameters):
         return entry.version
-    return min(entry.version, find_version(lookup(entry.kind, entry.name), _LAST_WITH_ALL_NESTED_VERSIONS))
+    last_in_keys = find_version(lookup(entry.kind, entry.name), Behaviour.keys_omit_idle_versions.last_without)
+    return min(entry.version, last_in_keys)
 
 
 def list_versions(entry: Entry, parameters: Mapping[str, Any]) -> dict[str, int]:
@@ -160,24 +142,15 @@ def find_parent_version(entry: Entry) -> int | None:
     if (ancestry := find_parent(entry)) is None:
         return None
     parent, inherited_version = ancestry
-    if inherited_version == find_version(parent, _LAST_WITHOUT_PARENTS):
+    if inherited_version == find_version(parent, Behaviour.keys_have_parent_versions.last_without):
         return None
     return inherited_version
 
 
-def find_former_defaults(entry: Entry, release: str) -> dict[str, Any]:
-    """Return the defaults that a built-in class had in a release, where they have changed since."""
-    defaults: dict[str, Any] = {}
-    for kind, name, last_release, values in _FORMER_DEFAULTS:
-        if entry.built_in and (kind, name) == (entry.kind, entry.name) and is_up_to(release, last_release):
-            defaults = values | defaults
-    return defaults
-
-
 def pin_digest(digest: str, release: str) -> str:
     """Convert a table's digest so that the file is read in the same way as in a release."""
-    if is_up_to(release, _LAST_WITHOUT_MULTI_HOT):
+    if not Behaviour(release).tables_have_multi_hot_columns:
         digest = digest.removesuffix(MULTI_HOT)
-    if is_up_to(release, _LAST_WITH_FORMER_READERS):
+    if not Behaviour(release).tables_have_revised_readers:
         return digest.removesuffix(REVISED)
     return digest

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from inspect import isfunction
 from typing import TYPE_CHECKING, Any, Literal
 
+from ...behaviour import Behaviour
 from ...errors import BadParameter, BanditsError, UsageError, location_of, with_location
 from ...interfaces import SupportsLogExport, SupportsRecommendation, supports
 from ...labels.alignment import LABELS, Record, get_arm_labels
@@ -175,7 +176,8 @@ class Spec:
 
         defaults = {}
         if self.release is not None:
-            defaults = releases.find_former_defaults(entry, self.release)
+            if entry.built_in:
+                defaults = Behaviour(self.release).get_former_defaults(entry.kind, entry.name)
             if isinstance(arguments.get("digest"), str):
                 arguments["digest"] = releases.pin_digest(arguments["digest"], self.release)
         if self.defaults is not None:  # a declaration from a file goes on with the defaults of its time
@@ -212,7 +214,7 @@ class Spec:
 
     @property
     def _has_plain_parameters(self) -> bool:
-        return releases.passes_plain_data(self.release) and not self.keeps_types
+        return not (Behaviour(self.release).parameters_keep_types or self.keeps_types)
 
     def _pin_types(self, values: dict[str, Typed]) -> dict[str, Typed]:
         return erase_types(self._entry, values) if self._has_plain_parameters else values
@@ -290,7 +292,7 @@ class Spec:
         """The versions by name: of the class, of a built-in parent, and of nested agents."""
         inner = {name: version for spec in self._inner.values() for name, version in spec.versions.items()}
         if self._binding_changes:  # so that no table pools these cells with those of another binding
-            inner[f"binding of {self.name}"] = int(self._entry.target.binding.rules)
+            inner[f"binding of {self.name}"] = self._entry.target.binding.behaviour.binding_version
         return inner | releases.list_versions(self._entry, self.parameters)
 
     @property

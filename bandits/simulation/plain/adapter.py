@@ -8,16 +8,16 @@ from collections.abc import Collection, Mapping
 from inspect import Parameter
 from typing import Any, ClassVar, cast
 
+from ...behaviour import Behaviour
 from ...io.plugins.sources import is_installed
 from ..declaring.classes import read_parameters
 from ..declaring.memo import memoised
-from ..declaring.releases import is_up_to
 from ..delays.schedule import Arrivals
 from .binding import Binding, read_class
 from .calls import format_signature, is_required, select_positional
-from .helpers import ignores_n_learners, shares_propensities
+from .helpers import IMPLIED_BY_KEYS, ignores_n_learners, shares_propensities
 from .notes import describe_binding
-from .roles import LEADING, Rules, list_roles
+from .roles import LEADING, list_roles
 
 _WITHOUT_EFFECT_ON_LOGS = ("leading", "estimate", "estimate_rewards", "propensities")
 
@@ -60,32 +60,29 @@ class Adapter:
 
     @classmethod
     def rebind(cls, release: str | None, given: Collection[str]) -> type:
-        """Return the class that plays with the rules of a release, and with these parameters set by the user."""
-        rules = Rules.CURRENT
-        if release is not None and is_up_to(release, "0.7.0"):
-            rules = Rules.UP_TO_0_6 if is_up_to(release, "0.6.0") else Rules.OF_0_7
-
+        """Return the class that plays with the behaviour of a release, and with these parameters set by the user."""
+        behaviour = Behaviour(release).binding
         decided = tuple(name for name in cls.binding.constructor.undecided if name in given)
-        if (rules, decided) == (cls.binding.rules, cls.binding.given):
+        if (behaviour, decided) == (cls.binding.behaviour, cls.binding.given):
             return cls
-        return _build_again(cast(Any, cls), _read_again(cls.binding, rules, decided))
+        return _build_again(cast(Any, cls), _read_again(cls.binding, behaviour, decided))
 
     @classmethod
     @memoised
     def list_changes(cls) -> dict[str, str]:
         """Return the part of the binding that differs from that of release 0.7.0, for the key of a cell."""
         now = _summarise(cls.binding)
-        former = _summarise(_read_again(cls.binding, Rules.OF_0_7, cls.binding.given))
+        former = _summarise(_read_again(cls.binding, IMPLIED_BY_KEYS, cls.binding.given))
         return {name: now.get(name, "unused") for name in sorted({*now, *former}) if now.get(name) != former.get(name)}
 
     @classmethod
     def describe_trace_change(cls) -> str | None:
         """Return how a trace reads ``propensities``, if release 0.7.0 did that otherwise, for the key of a cell."""
-        if "propensities" not in _read_again(cls.binding, Rules.OF_0_7, cls.binding.given).methods:
+        if "propensities" not in _read_again(cls.binding, IMPLIED_BY_KEYS, cls.binding.given).methods:
             return None
         if "propensities" not in cls.binding.methods:
             return "unused"
-        return "on a copy" if shares_propensities(cls.binding.make, cls.binding.rules) else None
+        return "on a copy" if shares_propensities(cls.binding.make, cls.binding.behaviour) else None
 
     @classmethod
     @memoised
@@ -99,12 +96,12 @@ class Adapter:
         given = {*binding.given, *(name for name in binding.constructor.undecided if name in parameters)}
         if len(given) == len(binding.given):
             return binding
-        return _read_again(binding, binding.rules, tuple(sorted(given)))
+        return _read_again(binding, binding.behaviour, tuple(sorted(given)))
 
 
 @functools.cache
-def _read_again(binding: Binding, rules: Rules, given: tuple[str, ...]) -> Binding:
-    return read_class(binding.make, binding.form, rules, given)
+def _read_again(binding: Binding, behaviour: Behaviour, given: tuple[str, ...]) -> Binding:
+    return read_class(binding.make, binding.form, behaviour, given)
 
 
 @functools.cache  # the compiler and the probe recognise a class by its identity
@@ -124,7 +121,7 @@ def _summarise(binding: Binding) -> dict[str, str]:
 
     if binding.calls_reset(binding.make):
         summary["reset"] = ""
-    if binding.form == "environment" and ignores_n_learners(binding.make, binding.rules):
+    if binding.form == "environment" and ignores_n_learners(binding.make, binding.behaviour):
         summary["n_learners"] = "unused"
     return summary
 

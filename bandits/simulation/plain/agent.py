@@ -104,9 +104,9 @@ class PlainAgent(Adapter):
     def _offer_hooks(self, binding: Binding) -> None:
         """Give the adapter the optional methods that the objects have."""
         first = self._policies[0]
-        if has_helper_answer(first, "agent", binding.rules):
+        if has_helper_answer(first, "agent", binding.behaviour):
             check_helper_answer(first)
-        self._shares_propensities = shares_propensities(first, binding.rules)
+        self._shares_propensities = shares_propensities(first, binding.behaviour)
 
         self._hooks = {name: method for name, method in binding.methods.items() if name in HOOKS["agent"]}
         for name in self._hooks.keys() - {"log"}:  # `find_log` reads the objects
@@ -254,7 +254,7 @@ def _decide_dimension(binding: Binding, problem: Problem, parameters: Mapping[st
 
     from .other_spellings import counts_arms, is_dimension
 
-    constructor = read_constructor(binding.make, "agent", binding.rules, parameters, without=("n_features",))
+    constructor = read_constructor(binding.make, "agent", binding.behaviour, parameters, without=("n_features",))
     if not is_dimension(name) or not constructor.is_in_order or constructor.call.names["n_arms"] != name:
         return binding
 

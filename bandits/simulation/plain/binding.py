@@ -25,6 +25,7 @@ from dataclasses import dataclass, replace
 from inspect import Parameter
 from typing import Any
 
+from ...behaviour import Behaviour
 from ...errors import BadParameter, UnsupportedProblem
 from ...interfaces import find_optional_methods
 from ...protocol import Problem
@@ -44,8 +45,9 @@ from .calls import (
 )
 from .helpers import is_helper
 from .messaging import SIGNATURES, can_send
-from .roles import ALIASES, HOOKS, HOOKS_UP_TO_0_6, LEADING, VIEW_FIELDS, Form, Rules, is_name_for_role, list_roles
+from .roles import ALIASES, BASIC_HOOKS, HOOKS, LEADING, VIEW_FIELDS, Form, is_name_for_role, list_roles
 
+_CURRENT = Behaviour().binding
 _WITHOUT_ROUND = ("bound", "adjacency", "begin")  # optional methods that are called before the first round
 
 
@@ -75,7 +77,7 @@ class Binding:
     Attributes:
         make: The class, or a function that returns an object.
         form: The form of the class.
-        rules: The release whose rules apply.
+        behaviour: The `Behaviour.binding` of the release that applies.
         given: The arguments of `Constructor.undecided` that the user has set.
         constructor: The arguments of the constructor.
         methods: The methods that the engine calls. An agent's ``select_arm`` has the key "act". Before `fit`, this has
@@ -84,7 +86,7 @@ class Binding:
 
     make: Callable[..., Any]
     form: Form
-    rules: Rules
+    behaviour: Behaviour
     given: tuple[str, ...]
     constructor: Constructor
     methods: Mapping[str, Method]
@@ -96,7 +98,7 @@ class Binding:
             BadParameter: The meaning of an argument is unknown, or a method is missing.
             UnsupportedProblem: A method needs a value that the problem does not offer.
         """
-        methods = _read_hooks(instance, self.form, self.rules)
+        methods = _read_hooks(instance, self.form, self.behaviour)
         _READERS[self.form](instance, methods, self, problem)
         return replace(self, methods=methods)
 
@@ -113,18 +115,18 @@ class Binding:
             return True
         # Up to 0.7.0, (n_arms, rng) counted as (n_arms, seed), so a class may have a helper reset() of its own.
         begins_with_rng = self.form == "agent" and self.constructor.call.positional[1] == "rng"
-        return begins_with_rng and self.rules is Rules.CURRENT and not is_own_helper(holder, "reset")
+        return begins_with_rng and self.behaviour.resets_after_rng and not is_own_helper(holder, "reset")
 
 
 def read_class(
-    make: Callable[..., Any], form: Form, rules: Rules = Rules.CURRENT, given: Collection[str] = ()
+    make: Callable[..., Any], form: Form, behaviour: Behaviour = _CURRENT, given: Collection[str] = ()
 ) -> Binding:
     """Read a plain class, or a function that returns its objects.
 
     Args:
         make: The class or function.
         form: The form of the class.
-        rules: The release whose rules apply.
+        behaviour: The `Behaviour.binding` of the release that applies.
         given: The parameters that the user has set.
 
     Raises:
@@ -137,11 +139,13 @@ def read_class(
             f"lambda {', '.join(LEADING[form])}: {got}(...)"
         )
 
-    constructor = _read_view(make) if form == "learner" else read_constructor(make, form, rules, given)
+    constructor = _read_view(make) if form == "learner" else read_constructor(make, form, behaviour, given)
     methods: dict[str, Method] = {}
-    binding = Binding(make, form, rules, tuple(n for n in constructor.undecided if n in given), constructor, methods)
+    binding = Binding(
+        make, form, behaviour, tuple(n for n in constructor.undecided if n in given), constructor, methods
+    )
     if isinstance(make, type):
-        methods |= _read_hooks(make, form, rules)
+        methods |= _read_hooks(make, form, behaviour)
         with suppress(BadParameter, UnsupportedProblem, ValueError):  # an object or a problem may supply the rest
             _READERS[form](make, methods, binding, None)
     return binding
@@ -151,7 +155,7 @@ def read_class(
 
 
 def read_constructor(
-    make: Callable[..., Any], form: Form, rules: Rules, given: Collection[str], without: tuple[str, ...] = ()
+    make: Callable[..., Any], form: Form, behaviour: Behaviour, given: Collection[str], without: tuple[str, ...] = ()
 ) -> Constructor:
     """Read the constructor of an agent, environment or optimiser, as if the roles ``without`` did not exist."""
     order = LEADING[form]
@@ -175,7 +179,7 @@ def read_constructor(
 
     # Up to 0.7.0, the other listed names were parameters. So they still are if the user sets them.
     unfilled = [p for p in parameters if p.name in listed and p.name not in roles]
-    if rules is Rules.CURRENT:
+    if behaviour.fills_all_listed_names:
         filled_roles = set(roles.values())
         added = [p.name for p in unfilled if not _is_exception(p, form, filled_roles, is_in_order)]
         roles |= {name: name for name in added if name not in given}
@@ -253,7 +257,7 @@ def _read_agent(holder: object, methods: dict[str, Method], binding: Binding, pr
     if (call := _match_listed(function, order, named_roles, extras)) is None:
         from .other_spellings import check_update_names, guess_call
 
-        call = _restore_listed(guess_call(function, order, named_roles, extras), function, order, binding.rules)
+        call = _restore_listed(guess_call(function, order, named_roles, extras), function, order, binding.behaviour)
         if problem is not None:
             check_update_names(function, call, problem, not offers.CONTEXT_ROLES.isdisjoint(methods["act"].call.names))
     methods["update"] = offers.fit_update(name, function, _without_optional_round(call.without(["loss"])), problem)
@@ -291,7 +295,9 @@ def _read_learner(holder: object, methods: dict[str, Method], binding: Binding, 
         unoffered = ("features", "arm_features", "loss")
         named_roles = [role for role in offers.list_offered_roles(name, problem) if role not in unoffered]
         known = offers.match_extras(function, problem) if name == "update" else {}
-        if binding.rules is Rules.CURRENT and any(p.name == "arm_features" for p in list_parameters(function)):
+        if binding.behaviour.learners_get_arm_features and any(
+            p.name == "arm_features" for p in list_parameters(function)
+        ):
             known.setdefault("arm_features", "features")  # the layout of the context
 
         if (call := _match_listed(function, order, named_roles, known)) is None:
@@ -300,7 +306,9 @@ def _read_learner(holder: object, methods: dict[str, Method], binding: Binding, 
             has_context = problem is None or problem.context is not None
             context_name = methods["act"].call.names.get("context") if name == "update" else None
             description = LearnerMethod(function, order, named_roles, known, has_context, context_name, sends)
-            call = _restore_listed(guess_learner_call(description, binding.rules), function, order, binding.rules)
+            call = _restore_listed(
+                guess_learner_call(description, binding.behaviour), function, order, binding.behaviour
+            )
         methods[name] = offers.fit_learner_method(name, function, call, problem)
 
 
@@ -315,14 +323,16 @@ def _read_environment(holder: object, methods: dict[str, Method], binding: Bindi
         reward = next((p for p in list_parameters(function) if p.name == "reward" and name == "step"), None)
         if reward and is_required(reward) and not has_outcomes:
             raise ValueError("step takes the reward that outcomes() draws: add that method, or remove the parameter")
-        takes_reward = reward and (is_required(reward) or (has_outcomes and binding.rules is Rules.CURRENT))
+        takes_reward = reward and (
+            is_required(reward) or (has_outcomes and binding.behaviour.step_gets_optional_reward)
+        )
         known = {"reward": "reward"} if takes_reward else {}
 
         if (call := _match_listed(function, order, ("t",), known)) is None:
             from .other_spellings import guess_environment_call
 
             call = _restore_listed(
-                guess_environment_call(function, order, known), function, ("t", *order), binding.rules
+                guess_environment_call(function, order, known), function, ("t", *order), binding.behaviour
             )
         # A reward with a default is passed only if a layer has drawn the outcomes.
         defaults = {"reward": reward.default} if reward and takes_reward and not is_required(reward) else {}
@@ -348,17 +358,17 @@ _READERS = {
 }
 
 
-def _read_hooks(holder: object, form: Form, rules: Rules) -> dict[str, Method]:
+def _read_hooks(holder: object, form: Form, behaviour: Behaviour) -> dict[str, Method]:
     """Read the optional methods. With other arguments than those of `HOOKS`, a method is the user's helper."""
     hooks = {}
     for name, needed in HOOKS.get(form, {}).items():
         function = find_method(holder, name)
-        if function is None or (rules is Rules.UP_TO_0_6 and name not in HOOKS_UP_TO_0_6):
+        if function is None or not (behaviour.calls_further_hooks or name in BASIC_HOOKS):
             continue
 
         parameters = list_parameters(function)
         listed = [*needed, *([] if name in _WITHOUT_ROUND else ["t"])]
-        if (form, name, rules) == ("environment", "log", Rules.CURRENT):
+        if (form, name) == ("environment", "log") and behaviour.log_gets_estimate:
             listed.append("estimate")
         roles = {p.name: p.name for p in parameters if p.name in listed}
         if needed and len(roles) < len(parameters):
@@ -367,7 +377,7 @@ def _read_hooks(holder: object, form: Form, rules: Rules) -> dict[str, Method]:
             roles = match_synonyms(parameters, needed) | roles
 
         fits = len(set(roles.values())) == len(parameters) and set(needed) <= set(roles.values())
-        if fits and not is_helper(holder, name, roles.values(), rules):
+        if fits and not is_helper(holder, name, roles.values(), behaviour):
             hooks[name] = Method(name, Call.of(parameters, roles))
     return hooks
 
@@ -409,9 +419,9 @@ def _match_listed(
     return Call.of(parameters, roles)
 
 
-def _restore_listed(guess: Call, function: Callable[..., Any], order: Sequence[str], rules: Rules) -> Call:
+def _restore_listed(guess: Call, function: Callable[..., Any], order: Sequence[str], behaviour: Behaviour) -> Call:
     """Give each name of ``order`` its own value, if a guess gave that value to an option or to no argument."""
-    if rules is not Rules.CURRENT or takes_unnamed(function):
+    if not behaviour.fills_all_listed_names or takes_unnamed(function):
         return guess
     parameters = list_parameters(function)
     roles = {name: role for role, name in guess.names.items()}

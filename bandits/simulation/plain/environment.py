@@ -95,7 +95,7 @@ class PlainEnvironment(Adapter):
         """Read the declarations from a spare copy of replication 0, which is the same in every batch."""
         self._objects, self._switch = self._make_objects(Streams(self._seed))
         spare = self._objects[0]
-        has_learners, *others = list_learner_readings(spare, self.binding.rules)
+        has_learners, *others = list_learner_readings(spare, self.binding.behaviour)
         if others:
             has_learners = choose_learner_reading(spare, partial(self._play_spare, is_fresh=False))
             meaning = "the arms of all learners" if has_learners else "one arm, although the class has n_learners"

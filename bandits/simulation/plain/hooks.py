@@ -15,7 +15,7 @@ from ...protocol import Bound, FloatArray
 from ..checking.used_names import is_own_helper
 from ..lanes import cut, stack_numbers, to_numbers
 from .binding import Binding
-from .roles import HOOKS, HOOKS_UP_TO_0_6, Rules, format_hook
+from .roles import BASIC_HOOKS, HOOKS, format_hook
 
 
 def list_ignored_hooks(instance: object, binding: Binding, called: Collection[str]) -> list[str]:
@@ -35,7 +35,7 @@ def list_ignored_hooks(instance: object, binding: Binding, called: Collection[st
         reason = f"the engine does not call it on a plain {kind}, only on a class on arrays"
         if name in HOOKS[kind]:
             reason = f"the engine calls it only as {format_hook(kind, name)}"
-        if name in HOOKS[kind] and name not in HOOKS_UP_TO_0_6 and binding.rules is Rules.UP_TO_0_6:
+        if name in HOOKS[kind] and name not in BASIC_HOOKS and not binding.behaviour.calls_further_hooks:
             reason = "releases up to 0.6.0 did not call it"
         lines.append(f"{type(instance).__name__}.{name} is ignored: {reason}. If it is your own helper, rename it")
     return lines

@@ -160,7 +160,7 @@ class PlainLearners(Adapter):
                 "rewards are delayed, so update needs the context of their round: write update(t, arm, reward, context)"
             )
 
-        if has_helper_answer(learner, "learner", binding.rules):
+        if has_helper_answer(learner, "learner", binding.behaviour):
             check_helper_answer(learner)
         self._hooks = {name: method for name, method in binding.methods.items() if name in HOOKS["learner"]}
         for line in list_ignored_hooks(learner, binding, ["log", *self._hooks]):

@@ -116,7 +116,7 @@ def _list_exceptions(binding: Binding, instance: object) -> Iterator[str]:
                 "reward from outcomes() in every run, remove the default"
             )
 
-    if has_helper_answer(instance, binding.form, binding.rules):
+    if has_helper_answer(instance, binding.form, binding.behaviour):
         yield "the class calls its own answer(), so that method counts as a helper, and ends no replication"
 
 

@@ -20,6 +20,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from ...behaviour import Behaviour
 from ...errors import BadParameter, UnsupportedProblem
 from ...protocol import Problem, method
 from ..checking.used_names import list_class_functions
@@ -34,7 +35,7 @@ from .calls import (
     select_positional,
     takes_unnamed,
 )
-from .roles import METHOD_SYNONYMS, ROLES, Rules, is_name_for_role, list_roles
+from .roles import METHOD_SYNONYMS, ROLES, is_name_for_role, list_roles
 
 Roles = dict[str, str]  # the role of each parameter that the engine fills, by the parameter's name
 
@@ -186,7 +187,7 @@ class LearnerMethod(NamedTuple):
     sends: bool
 
 
-def guess_learner_call(learner: LearnerMethod, rules: Rules) -> Call:
+def guess_learner_call(learner: LearnerMethod, behaviour: Behaviour) -> Call:
     """Guess the call of a learner's method. The context may have any name.
 
     Raises:
@@ -200,20 +201,21 @@ def guess_learner_call(learner: LearnerMethod, rules: Rules) -> Call:
     # Releases up to 0.6.0 passed the first arguments by position, so they stay there unless words say otherwise.
     by_position = dict(zip((p.name for p in select_positional(parameters)), order, strict=False))
     has_all_positions = len(by_position) == len(order)
-    played_in_0_6 = learner.sends and has_all_positions and rules is not Rules.OF_0_7
+    uses_positions = behaviour.learners_fall_back_on_positions or not behaviour.learners_bind_by_name
+    may_be_positional = learner.sends and has_all_positions and uses_positions
     leading = by_position
     if not has_all_positions or any(roles.get(word, role) != role for word, role in by_position.items()):
         leading = match_synonyms(parameters, order)
         lacks_play = any(role not in leading.values() for role in order if role != "t")
         is_misplaced = any(name != role and name in list_roles("update") for name, role in by_position.items())
-        if played_in_0_6 and lacks_play and not is_misplaced:
+        if may_be_positional and lacks_play and not is_misplaced:
             leading = by_position
     known = {**learner.known, **{word: role for word, role in roles.items() if role not in order}, **leading}
 
     unknown = next((p.name for p in parameters if is_required(p) and p.name not in known), None)
     if unknown and "context" not in known.values():
         is_usual = unknown == learner.context_name or is_name_for_role("features", unknown)
-        if not learner.has_context and not is_usual and not (played_in_0_6 and leading == by_position):
+        if not learner.has_context and not is_usual and not (may_be_positional and leading == by_position):
             raise UnsupportedProblem(
                 f"'{unknown}' of {format_signature(function)} gets no value: the environment has no context, and no "
                 "entry of that name in the extras of its feedback. Return such an entry, or remove the parameter"
@@ -221,7 +223,7 @@ def guess_learner_call(learner: LearnerMethod, rules: Rules) -> Call:
         known[unknown] = "context"
 
     call = guess_call(function, order, learner.named_roles, known)
-    if rules is Rules.CURRENT and "t" in call.names and not _may_be_round(call.names["t"], parameters):
+    if behaviour.learners_keep_options and "t" in call.names and not _may_be_round(call.names["t"], parameters):
         return call.without(["t"])
     return call
 

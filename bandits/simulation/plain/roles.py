@@ -9,19 +9,10 @@ The tables are closed for methods: a user's class may have a helper of any other
 from __future__ import annotations
 
 import re
-from enum import IntEnum
 from functools import cache
 from typing import Literal, NamedTuple
 
 Form = Literal["agent", "learner", "environment", "optimiser"]
-
-
-class Rules(IntEnum):
-    """The rules by which a release reads a plain class. Pins, stored runs and saved policies keep their rules."""
-
-    UP_TO_0_6 = 6
-    OF_0_7 = 7
-    CURRENT = 8
 
 
 class Role(NamedTuple):
@@ -118,7 +109,7 @@ HOOKS: dict[str, dict[str, tuple[str, ...]]] = {
     | dict.fromkeys(("best_action", "informed_action", "best_single_arm"), ())
     | {"gap_of": ("arm",), "begin": ("horizon",)},
 }
-HOOKS_UP_TO_0_6 = ("log", "bound", "outcomes", "adjacency", "best_action")
+BASIC_HOOKS = ("log", "bound", "outcomes", "adjacency", "best_action")  # called under every pin
 
 
 def list_roles(place: str, *, without: tuple[str, ...] = ()) -> tuple[str, ...]:

@@ -1,0 +1,121 @@
+"""The table of what the engine does differently from release to release.
+
+Pinned experiments, stored runs and saved policies keep the behaviour of their release. Other code asks this table for
+a behaviour by name, and never compares releases: a test enforces this rule. A change of one algorithm has no row here,
+but a new version of its class: see `registry.former_version`.
+
+Example:
+    >>> Behaviour("0.6.0").trials_run_singly, Behaviour().trials_run_singly
+    (False, True)
+    >>> Behaviour.trials_run_singly.last_without
+    '0.6.0'
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from typing import Any, overload
+
+from .version import RELEASES, __version__
+
+
+@dataclass(frozen=True)
+class Since:
+    """A row of the table. As an attribute of a `Behaviour` object, the row is true from its release on.
+
+    Attributes:
+        release: The first release with the behaviour.
+        binding: Whether the row changes the binding of plain classes.
+    """
+
+    release: str
+    binding: bool = False
+
+    @overload
+    def __get__(self, behaviour: None, owner: type) -> Since: ...
+    @overload
+    def __get__(self, behaviour: Behaviour, owner: type) -> bool: ...
+    def __get__(self, behaviour: Behaviour | None, owner: type) -> Since | bool:
+        if behaviour is None:
+            return self
+        return not behaviour.is_up_to(self.last_without)
+
+    @property
+    def last_without(self) -> str:
+        """The last release without the behaviour."""
+        return RELEASES[RELEASES.index(self.release) - 1]
+
+
+@dataclass(frozen=True)
+class Behaviour:
+    """The behaviour of one release.
+
+    Attributes:
+        release: The release; None for the present one.
+    """
+
+    release: str | None = None
+
+    # Keys and stored runs
+    corrections_raise_versions = Since("0.2.0")
+    runs_have_fingerprints = Since("0.5.0")
+    fingerprints_are_comparable = Since("0.6.0")  # with those that are computed today
+    keys_have_parent_versions = Since("0.6.0")  # of a user's subclass
+    keys_have_bindings = Since("0.8.0")
+    keys_omit_idle_versions = Since("0.8.0")  # of nested classes, if the version has no effect on the parameters
+
+    # Input. The digest of a table records the first two rows: see `io.tables.revisions`.
+    tables_have_revised_readers = Since("0.5.0")
+    tables_have_multi_hot_columns = Since("0.6.0")  # before, "a|b" was one category, and a user's id a quantity
+    parameters_keep_types = Since("0.6.0")  # before, a user's class got plain data, such as a tuple for an array
+
+    # Plain classes
+    calls_further_hooks = Since("0.7.0", binding=True)  # such as answer(), propensities() and begin()
+    reads_n_learners = Since("0.7.0", binding=True)  # of an environment whose step() names neither arm nor arms
+    learners_bind_by_name = Since("0.7.0", binding=True)
+    learners_fall_back_on_positions = Since("0.8.0", binding=True)
+    learners_keep_options = Since("0.8.0", binding=True)  # before, epsilon=0.1 could get the round
+    learners_get_arm_features = Since("0.8.0", binding=True)
+    fills_all_listed_names = Since("0.8.0", binding=True)
+    resets_after_rng = Since("0.8.0", binding=True)  # calls reset() after a constructor (n_arms, rng)
+    recognises_own_names = Since("0.8.0", binding=True)  # answer(), propensities() and n_learners
+    step_gets_optional_reward = Since("0.8.0", binding=True)
+    log_gets_estimate = Since("0.8.0", binding=True)
+
+    # Searches
+    searches_record_versions = Since("0.3.0")
+    searches_widen_first_steps = Since("0.3.0")
+    cma_reports_exact_samples = Since("0.3.0")
+    tpe_has_own_defaults = Since("0.4.0")  # before, those of the installed Optuna
+    searches_know_range_types = Since("0.6.0")  # before, every range was real, and 3e-6..3e-4 was linear
+
+    # Trials and experiments
+    trials_run_singly = Since("0.7.0")  # before, a user's trial without at_once got batches of 64
+    tour_uses_horizon = Since("0.8.0")  # the tour plays horizon_index and sharing_ucb
+
+    def get_former_defaults(self, kind: str, name: str) -> dict[str, Any]:
+        """Return the defaults that a built-in class had in this release, where they have changed since."""
+        if (kind, name) == ("agent", "cma") and not self.cma_reports_exact_samples:
+            return {"exact": False}
+        return {}
+
+    def is_up_to(self, last_release: str) -> bool:
+        """Return whether the release is ``last_release`` or an earlier one. Only for this table and former versions."""
+        return _to_numbers(self.release or __version__) <= _to_numbers(last_release)
+
+    @property
+    def binding(self) -> Behaviour:
+        """One behaviour for all releases that bind plain classes alike, so that these releases share their adapters."""
+        rows = {name: row for name, row in vars(Behaviour).items() if isinstance(row, Since) and row.binding}
+        changes = [row.release for name, row in rows.items() if getattr(self, name)]
+        return Behaviour(max(changes, key=_to_numbers, default=Behaviour.calls_further_hooks.last_without))
+
+    @property
+    def binding_version(self) -> int:
+        """The number by which run folders name the `binding`: 8 for the binding that release 0.8.0 introduced."""
+        return RELEASES.index(self.binding.release) + 1
+
+
+def _to_numbers(release: str) -> list[int]:
+    return [*map(int, re.findall(r"\d+", release))]
