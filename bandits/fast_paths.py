@@ -8,7 +8,7 @@ on the object. When in doubt, the engine calls the ordinary methods.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from functools import cached_property, partial
 from operator import is_
 from types import FunctionType, MethodType
@@ -21,6 +21,7 @@ C = TypeVar("C", bound=type)
 _ATTRIBUTE_HOOKS = ("__getattr__", "__getattribute__", "__setattr__")  # the special methods that can change a round
 _LIBRARIES = ("builtins", "abc", "typing")  # their base classes define nothing of a round
 _DATA_TYPES = frozenset({np.ndarray, bool, int, float, str, tuple, type(None)})  # attributes that are not code
+_ORIGINAL = "__bandits_original__"  # the attribute that `copy_of` sets
 
 _keep_compiled_loop: set[type] = set()
 _unpatched: dict[type, tuple[object, ...]] = {}  # the members of built-in classes when they were last found unpatched
@@ -35,6 +36,25 @@ def keeps_compiled_loop(cls: C) -> C:
     if _is_package(cls.__module__):
         _keep_compiled_loop.add(cls)
     return cls
+
+
+def copy_of(original: type) -> Callable[[C], C]:
+    """Declare that a class began as a copy of a built-in class, for whose methods its fast paths were written.
+
+    A fast path such as ``learn_each`` is then used only while the methods that it skips are those of the original.
+    """
+
+    def decorate(cls: C) -> C:
+        setattr(cls, _ORIGINAL, original)
+        return cls
+
+    return decorate
+
+
+def is_edited_in_copy(cls: type, name: str) -> bool:
+    """Return whether a class is marked with `copy_of`, and this method differs from the original's."""
+    original = vars(cls).get(_ORIGINAL)
+    return original is not None and _read_bytecode(vars(cls).get(name)) != _read_bytecode(vars(original).get(name))
 
 
 def is_built_in(function: object) -> bool:
@@ -107,8 +127,8 @@ def _has_original_methods(cls: type, methods: Collection[str] | None) -> bool:
     members = _find_code(vars(cls), methods)
     if _is_package(cls.__module__):
         return all(is_built_in(_unwrap(code)) for code in members.values())
-    if methods is not None:  # the user has written both forms, and may have decorated either
-        return True
+    if methods is not None:  # except in a copy, the user has written both forms, and may have decorated either
+        return not any(is_edited_in_copy(cls, name) for name in members)
 
     for name, code in members.items():
         function = _unwrap(code)
@@ -117,6 +137,13 @@ def _has_original_methods(cls: type, methods: Collection[str] | None) -> bool:
         if not function.__code__.co_qualname.endswith(f"{cls.__name__}.{name}"):
             return False
     return True
+
+
+def _read_bytecode(function: object) -> object:
+    """Return the instructions of a function, without their place in a file; any other object as it is."""
+    if not isinstance(function, FunctionType):
+        return function
+    return function.__code__.co_code, function.__code__.co_consts, function.__code__.co_names
 
 
 def _is_unpatched(cls: type) -> bool:

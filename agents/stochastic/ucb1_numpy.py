@@ -1,7 +1,8 @@
 """UCB1 in plain NumPy: a template for your own agent, and a check of the compiled one.
 
 The same index as `bandits.agents.UCB1`, written on arrays of shape (K, B) and nothing else; the same rewards give
-the same actions, to the bit.
+the same actions, to the bit. The file imports only public names, so a copy works as a plug-in: give the copy another
+name in ``register_agent``.
 
 References:
     Auer, Cesa-Bianchi and Fischer, "Finite-time Analysis of the Multiarmed Bandit Problem", Machine Learning 47 (2002).
@@ -10,16 +11,14 @@ References:
 from __future__ import annotations
 
 import math
+import warnings
 from typing import Any
 
 import numpy as np
 
-from bandits.numerics.kernels import log
-from bandits.numerics.streams import Streams
-from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
-
-from ._rewards import reward_scale
+from bandits import Feedback, Problem, Streams, register_agent
+from bandits.kernels import log
+from bandits.protocol import FloatArray, IntArray
 
 __all__ = ["UCB1NumPy"]
 
@@ -39,7 +38,7 @@ class UCB1NumPy:
         if not 0 < c < math.inf:
             raise ValueError(f"c must be positive and finite, got {c}: with c <= 0 UCB1 never explores")
         self.c = c
-        self.scale = reward_scale(problem, scale, self)
+        self.scale = np.full(problem.n_arms, choose_scale(problem, scale), dtype=np.float64)
         shape = (problem.n_arms, streams.size)
         self.pulls = np.zeros(shape)
         self.reward_sum = np.zeros(shape)
@@ -65,3 +64,20 @@ class UCB1NumPy:
     def estimate_rewards(self, context: Any = None) -> FloatArray:
         """Return the empirical means, (K, B)."""
         return np.where(self.pulls > 0, self.mean, np.nan)
+
+
+def choose_scale(problem: Problem, scale: float | None) -> float | FloatArray:
+    """Return the scale as given, else each arm's noise level, else the width of the rewards' interval, else 1."""
+    if scale is not None:
+        if not 0 < scale < math.inf:
+            raise ValueError(f"scale must be positive and finite, got {scale}")
+        return scale
+    if problem.noise_sd is not None:
+        return problem.noise_sd
+
+    if problem.reward_range is None:
+        warnings.warn(
+            "UCB1NumPy assumes that rewards have the scale 1, but they are unbounded: pass scale=", stacklevel=1
+        )
+    low, high = problem.reward_range or (0.0, 1.0)
+    return high - low

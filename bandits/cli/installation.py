@@ -31,6 +31,9 @@ def list_(
     ] = None,
     plugin: Plugins = [],
     as_json: AsJson = False,
+    source: Annotated[
+        bool, Option("--source", help="Print a built-in agent or environment as a plug-in to edit, named my_NAME.")
+    ] = False,
 ) -> None:
     """List, search or explain agents, environments, experiments and trials.
 
@@ -38,6 +41,10 @@ def list_(
     """
     from ..registry import Kind, describe, entries, find, listed_entries
     from .catalogue import group_by_setting, print_overview, search_entries
+
+    if source:
+        _print_source(what, name, as_json)
+        return
 
     kinds = {f"{kind}s": kind for kind in get_args(Kind) if kind != "listener"}
     if what is None and not as_json:
@@ -76,6 +83,27 @@ def list_(
             rows = [[entry.name, entry.summary, entry.source] for entry in members]
             title = f"{group}: {setting}" if setting else group
             print_table(f"{title} ({len(rows)})", ["name", "summary", "source"], rows, right=())
+
+
+def _print_source(what: str | None, name: str | None, as_json: bool) -> None:
+    """Print the copy of an agent or environment, which is named with or without its kind."""
+    from ..registry import Kind, find, lookup
+    from .source_copy import copy_source
+
+    kinds: dict[str, Kind] = {"agents": "agent", "environments": "environment"}
+    matches = []
+    if what in kinds and name is not None:
+        matches = [lookup(kinds[what], name)]
+    elif what is not None and name is None:
+        matches = [entry for kind in kinds.values() if (entry := find(kind, what))]
+    if len(matches) != 1:
+        raise BadParameter("--source needs one agent or environment, as in: bandits list agents linucb --source")
+
+    text = copy_source(matches[0])
+    if as_json:
+        print_json(_describe_entry(matches[0]) | {"plugin": text})
+    else:
+        sys.stdout.write(text)  # `say` would wrap the lines
 
 
 def _explain_entry(entry: Entry, as_json: bool) -> None:

@@ -19,7 +19,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache, partial
-from pathlib import Path
+from importlib.resources import files
 from typing import Any
 
 import numpy as np
@@ -311,7 +311,7 @@ def read_score_table(
 
     path = data
     if data == BUILT_IN:
-        path = str(Path(__file__).parent / "data" / f"{data}.parquet")
+        path = str(files("bandits.environments.contextual") / "data" / f"{data}.parquet")
     table = read_table(path, digest, decimal)
     scores = tuple(map(table.find, scores))
     features = tuple(map(table.find, features))

@@ -20,7 +20,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...errors import PlayError
-from ...fast_paths import is_built_in, stands_for
+from ...fast_paths import is_built_in, is_edited_in_copy, stands_for
 from ...interfaces import SupportsMaskedUpdate, supports
 from ...numerics.arrays import BoolArray, IntArray
 from ...numerics.kernels import kernel, unsigned
@@ -239,6 +239,8 @@ def _combine_masked_updates(
 def _skips_overridden_update(agent: Agent) -> bool:
     """Return whether an inherited ``update_some`` would learn without the ``update`` that a subclass has written."""
     if not supports(agent, SupportsMaskedUpdate) or stands_for(agent, "update_some", ["update"]):
+        return False
+    if is_edited_in_copy(type(agent), "update_some"):
         return False
     if is_built_in(agent.update_some):
         return not is_built_in(method(agent, "update"))
