@@ -84,6 +84,7 @@ class InnerStep:
 @memoised  # once for all batches of a task
 def _warn_of_unread_change(of: Spec) -> None:
     warn_at_caller(
-        f"step of {of.label} changes the reward, but graph_feedback reveals the rewards from outcomes, and the agent "
-        "learns from these observations alone. If the agent should see the change, such as a fee, put it into outcomes"
+        f"step of {of.label} changes the reward, but graph_feedback reveals the rewards from outcomes, and an agent "
+        "for side observations learns from these observations alone. If the agent should see the change, such as a "
+        "fee, put it into outcomes"
     )

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import copy
-import warnings
 from collections.abc import Callable
 
 import numpy as np
 
-from ...errors import PlayError
+from ...errors import PlayError, warn_at_caller
 from ...fast_paths import is_built_in
 from ...feedback_graph import FeedbackGraph, Revealed
 from ...numerics.arrays import IntArray
@@ -48,7 +47,7 @@ def check_noise_matrix(problem: Problem) -> None:
     if matrix.dtype == bool or levels == [0, 1]:
         raise ValueError(f"observation_sd is an adjacency matrix, but {_ADJACENCY_ADVICE}")
     if 0 in levels and matrix.any() and np.isfinite(matrix).all():
-        warnings.warn(f"observation_sd has zeros and no np.inf: {_ADJACENCY_ADVICE}", stacklevel=1)
+        warn_at_caller(f"observation_sd has zeros and no np.inf: {_ADJACENCY_ADVICE}")
 
 
 def guard_step(environment: Environment, *, warns: bool = True) -> Step:
@@ -61,10 +60,10 @@ def guard_step(environment: Environment, *, warns: bool = True) -> Step:
     is_tested = type(environment).__module__.startswith("bandits.") and is_built_in(environment.step)
     if is_tested or not environment.problem.has_side_observations:
         return environment.step
-    return _ValidatedStep(environment.step, environment.problem, warns)
+    return ValidatedStep(environment.step, environment.problem, warns)
 
 
-class _ValidatedStep:
+class ValidatedStep:
     """Calls ``step``, and checks the side observations. NaN for an arm that was not seen becomes 0."""
 
     def __init__(self, step: Step, problem: Problem, warns: bool) -> None:
@@ -76,6 +75,7 @@ class _ValidatedStep:
         self._warns = warns
 
     def __call__(self, t: int, action: IntArray) -> Feedback:
+        """Play round t."""
         feedback = self._step(t, action)
         if action.ndim > 1 or np.shape(getattr(feedback, "reward", 0.0)) != action.shape:
             return feedback  # `RoundValidator` reports a wrong reward
@@ -150,4 +150,4 @@ class _ValidatedStep:
             )
         if self._warns and (is_listed & is_wrong).any():
             self._warns = False
-            warnings.warn(message, stacklevel=1)
+            warn_at_caller(message)
