@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from .errors import UnsupportedProblem
-from .numerics.arrays import FloatArray, IntArray
+from .numerics.arrays import BoolArray, FloatArray, IntArray
 from .numerics.capture import launch
 from .numerics.kernels import kernel, unsigned
 from .text.wording import file_size
@@ -90,6 +90,24 @@ class FeedbackGraph:
         start = np.cumsum(np.concatenate([[0], *(graph.degrees for graph in graphs)]))
         seen = np.concatenate([graph.seen for graph in graphs])
         return cls(start, seen, np.concatenate([graph.sd for graph in graphs]), len(graphs))
+
+    def select_edges(self, adjacency: BoolArray) -> FeedbackGraph:
+        """Return a stack of this graph's subgraphs, one for each matrix of (K, K, ..); one graph if all are equal."""
+        played = self.played
+        is_kept = adjacency[played, self.seen].reshape(played.size, -1).T
+        if (is_kept == is_kept[0]).all():
+            is_kept = is_kept[:1]
+
+        graph, edge = np.nonzero(is_kept)
+        start = np.searchsorted(graph * self.n_arms + played[edge], np.arange(len(is_kept) * self.n_arms + 1))
+        return FeedbackGraph(start, self.seen[edge], self.sd[edge], len(is_kept))
+
+    def adjacency(self) -> BoolArray:
+        """Return whether the row's arm reveals the column's arm in each graph of a stack: (K, K, ``n_graphs``)."""
+        adjacency = np.zeros((self.n_arms, self.n_arms, self.n_graphs), dtype=np.bool_)
+        graph = np.repeat(np.arange(self.n_graphs), np.diff(self.start[:: self.n_arms]))
+        adjacency[self.played, self.seen, graph] = True
+        return adjacency
 
     def unstack(self) -> list[FeedbackGraph]:
         """Return the graphs of a stack; a single graph gives a list of one."""

@@ -319,7 +319,8 @@ class SupportsAdjacency(Protocol):
     def adjacency(self) -> BoolArray:
         """Return whether the row's arm reveals the column's arm: (K, K), or (K, K, B) if replications differ.
 
-        The method is called once, after the constructor, if the layer has no ``graph``.
+        The method is called once, after the constructor, if the layer has no ``graph``. For a time-varying graph, write
+        ``adjacency(t)``, which is called once in each round, after ``observe``.
         """
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cache, cached_property
+from functools import cache, cached_property, partial
 from typing import TYPE_CHECKING, Any, Self
 
 import numpy as np
@@ -168,8 +168,8 @@ class _NoiseMatrix:
             return None
         if reason := rewards.why_graph_is_uncertain:
             raise UnsupportedProblem(
-                f"needs a fixed noise matrix, but {reason}: use an agent that reads problem.feedback_graph and "
-                "feedback.revealed, or one that learns from rewards alone"
+                f"needs a fixed noise matrix, but {reason}: in a plain class, let select_arm or update take adjacency, "
+                "in place of the constructor; on arrays, read problem.feedback_graph and feedback.revealed"
             )
         matrix_or_graph: FloatArray | FeedbackGraph | None = vars(rewards)["observation_sd"]
         if isinstance(matrix_or_graph, FeedbackGraph):
@@ -200,9 +200,12 @@ class Rewards:
             it would mislead: with an ``edge_probability`` below 1, or with ``graph_at``.
         edge_probability: Probability that an edge between different arms fires, independently of all others. Self-loops
             always fire. An agent finds out which edges fired after it has played, from `Feedback.revealed`.
-        graph_at: A time-varying graph: ``graph_at(t)`` is the `FeedbackGraph` of round t in all replications, which the
-            agent may know before it plays. `feedback_graph` is then the union of all rounds' graphs, which have the
-            same self-loops. None if the graph is fixed.
+        graph_at: A time-varying graph: ``graph_at(t)`` is the `FeedbackGraph` of round t, which the agent may know
+            before it plays; a stack if replications differ. `feedback_graph` then has every edge that a round may have.
+            None if the graph is fixed.
+        adjacency_at: Set beside ``graph_at`` if the graph of a round is known only during that round.
+            ``adjacency_at(t)`` is bool (K, K, B), or (K, K, N, B) with ``context_per_learner``.
+        varying_loops: The arms of a time-varying graph that may observe themselves in only some rounds.
         noise_is_nominal: Whether the true noise may differ from ``noise_sd`` and ``observation_sd`` by a factor.
         budgets: For bandits with knapsacks, the budget of each resource until the horizon, (D,). A round consumes at
             most 1 of each resource, as `Feedback.costs` reports, and the last arm skips the round. None if playing
@@ -224,6 +227,8 @@ class Rewards:
         observation_sd: FloatArray | FeedbackGraph | None = field(default=None, repr=False, compare=False)
     edge_probability: float = 1.0
     graph_at: Callable[[int], FeedbackGraph] | None = None
+    adjacency_at: Callable[[int], BoolArray] | None = None
+    varying_loops: tuple[int, ...] = ()
     noise_is_nominal: bool = False
     budgets: FloatArray | None = None
     n_items: int | None = None
@@ -264,12 +269,24 @@ class Rewards:
         changes.setdefault("observation_sd", vars(self)["observation_sd"])
         return replace(self, **changes)
 
+    def follow_adjacency(self, adjacency_at: Callable[[int], BoolArray]) -> Self:
+        """Return a copy whose graph of round t has the edges of `feedback_graph` that ``adjacency_at(t)`` marks."""
+        assert self.feedback_graph is not None
+        graph_at = partial(_select_round_graph, self.feedback_graph, adjacency_at)
+        return self.replace(adjacency_at=adjacency_at, graph_at=graph_at)
+
     @property
     def unseen_rewards(self) -> IntArray:
-        """Arms whose own reward is not shown when they are played; their reward in the feedback is 0."""
+        """Arms whose own reward is not always shown when they are played; the reward in the feedback is then 0."""
         if self.feedback_graph is None:
             return np.empty(0, dtype=np.int64)
-        return np.flatnonzero(np.isinf(self.feedback_graph.own_sd))
+        is_unseen = np.isinf(self.feedback_graph.own_sd)
+        is_unseen[list(self.varying_loops)] = True
+        return np.flatnonzero(is_unseen)
+
+
+def _select_round_graph(union: FeedbackGraph, adjacency_at: Callable[[int], BoolArray], t: int) -> FeedbackGraph:
+    return union.select_edges(adjacency_at(t))
 
 
 if not TYPE_CHECKING:
@@ -344,7 +361,8 @@ class Problem(Truth, Population, Rewards, Arms):
     - `Arms`: ``arm_names``, ``arm_values``, ``arm_groups``, ``box``, ``absent``, ``n_options``, ``n_places``,
       ``lists``, ``looks``, ``prices``, ``structure``.
     - `Rewards`: ``feedback``, ``family``, ``family_parameter``, ``observation_sd``, ``edge_probability``,
-      ``graph_at``, ``noise_is_nominal``, ``budgets``, ``n_items``, ``extra_names``.
+      ``graph_at``, ``adjacency_at``, ``varying_loops``, ``noise_is_nominal``, ``budgets``, ``n_items``,
+      ``extra_names``.
     - `Population`: ``n_learners``, ``network``, ``design``, ``bandit``, ``play_in_turn``, ``context_per_learner``,
       ``arriving_learner``, ``allows_idle``, ``inbox``.
     - `Truth`: ``best_action``, ``informed_action``, ``best_single_arm``.

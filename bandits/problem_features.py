@@ -47,7 +47,10 @@ class Feature(Enum):
     STRUCTURE = "structured means", ("structure",)
     OTHER_FEEDBACK = "feedback other than rewards", ("feedback",)
     SIDE_OBSERVATIONS = "side observations", ("observation_sd",)
-    UNCERTAIN_GRAPH = "a random or time-varying feedback graph", ("edge_probability", "graph_at")
+    UNCERTAIN_GRAPH = (
+        "a random or time-varying feedback graph",
+        ("edge_probability", "graph_at", "adjacency_at", "varying_loops"),
+    )
     BUDGETS = "budgets", ("budgets",)
     ITEMS = "scores on shared items", ("n_items",)
 

@@ -85,7 +85,7 @@ class DrawnArm:
     """
 
     ignores_context = True
-    remembers = ("p",)
+    remembers: tuple[str, ...] = ("p",)
     drawn_from = "p"
     learns_own_choices = True
 

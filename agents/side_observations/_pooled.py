@@ -20,6 +20,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from bandits.errors import UnsupportedProblem
 from bandits.fast_paths import is_built_in
 from bandits.feedback_graph import Revealed
 from bandits.numerics.arrays import full, zeros
@@ -191,8 +192,15 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
 
     learns_from = ("reward", "observations")
     reads_revealed = True
+    _opens_along_varying_edges = True  # whether the opening waits for an edge that the union of known graphs has
+    _weighs_by_round = True  # on a time-varying graph: by the round's precisions, and not by `weigh_edges`
 
     def __init__(self, problem: Problem, streams: Streams, *, tie: Tie = "first") -> None:
+        if problem.varying_loops:
+            raise UnsupportedProblem(
+                "needs the same self-loops in all rounds: remove self_loops=False, or use an agent that reads the "
+                "graph of each round"
+            )
         super().__init__(problem, streams, tie)
         self.side = SideInformation(problem)
         self.n_arms = problem.n_arms
@@ -209,6 +217,11 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
         self._opening_goes_on = True
         self._edges_may_fail = problem.why_graph_is_uncertain is not None
         self._plan_opening(streams)
+
+        waits_for_edges = self._opens_along_varying_edges and problem.adjacency_at is None
+        if problem.graph_at is not None and not waits_for_edges:  # only a self-loop is sure to come up
+            arms = np.flatnonzero(np.isfinite(self.side.graph.own_sd))
+            self._best_observer[arms] = arms[:, None]
 
     def _plan_opening(self, streams: Streams) -> None:
         """Draw each replication's tie-breakers, and find the opening and the best observers in its graph."""
@@ -287,7 +300,7 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
         problem = self._problem
         if not problem.has_side_observations:
             launch(absorb_reward, self._own_weights, action, feedback.reward, *state)
-        elif problem.graph_at is not None:
+        elif problem.graph_at is not None and self._weighs_by_round:
             absorb_by_precision(feedback.revealed(problem, action), *state)
         elif self._weights is None or isinstance(feedback, SparseFeedback):
             revealed = feedback.revealed(problem, action)
@@ -306,7 +319,7 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
             lists = (seen.astype(np.int64), action[None], feedback.reward[None], self.side.graph.own_sd[action][None])
 
         state = self.information, self.mean, self.width
-        if self._problem.graph_at is None:
+        if self._problem.graph_at is None or not self._weighs_by_round:
             _absorb_lists(self._weighted_graph[:], state, lists, t, action, feedback.reward)
         else:
             absorb_by_precision(Revealed(*lists), *state)

@@ -14,6 +14,9 @@ observable arms:
 
 Differences from [1]: the smallest D and alpha are NP-hard to find. D is chosen greedily, as is alpha beyond 32 arms.
 
+On a time-varying graph, each round takes the row of its own graph, with the mean so far of a greedy alpha. So the agent
+is uninformed if all graphs are strongly observable, and otherwise reads the graph before it plays.
+
 Provenance: reconstructed from memory, without the paper's text.
 
 References:
@@ -23,14 +26,16 @@ References:
 from __future__ import annotations
 
 import math
+from itertools import cycle
 
 import numpy as np
 
 from bandits import checks
-from bandits.errors import UnsupportedProblem
+from bandits.errors import UnsupportedProblem, warn_at_caller
+from bandits.feedback_graph import FeedbackGraph
 from bandits.numerics.kernels import log, power
 from bandits.numerics.streams import Streams
-from bandits.protocol import Problem
+from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._requirements import require_horizon
@@ -38,6 +43,11 @@ from ..adversarial._adversarial import exponential_weights
 from ._graph_losses import GraphLossEstimator, compute_independence_number, find_dominating_set
 
 __all__ = ["Exp3G"]
+
+_UNOBSERVABLE_ROUND = (
+    "exp3_g needs an observable graph in every round. Where no arm observes an arm, that arm's loss counts as 0, and "
+    "the regret may be linear: add an edge to the arm"
+)
 
 
 @register_agent("exp3_g", source="Alon, Cesa-Bianchi, Dekel and Koren (2015), from memory", version=2)
@@ -57,35 +67,71 @@ class Exp3G(GraphLossEstimator):
         super().__init__(problem, streams)
 
         graph = self._graph
-        n_arms = problem.n_arms
-        n_observers = np.bincount(graph.seen, minlength=n_arms)
-        unobserved = np.flatnonzero(n_observers == 0)
+        unobserved = np.flatnonzero(_count_observers(graph) == 0)
         if unobserved.size:
             arm = unobserved[0]
             raise UnsupportedProblem(f"needs an observable graph, but no arm observes arm {arm}: add an edge to it")
 
-        weak = np.isinf(graph.own_sd) & (n_observers < n_arms - 1)
-        explored = find_dominating_set(graph, weak) or list(range(n_arms))
-
+        self._given_gamma = gamma
+        self._given_eta = eta
         if gamma is None:
-            horizon = require_horizon(problem, "to choose its share of exploration", "pass gamma=")
-            if weak.any():
-                gamma = min(power(len(explored) * log(n_arms) / horizon, 1.0 / 3.0), 0.5)
-            else:
-                gamma = min(math.sqrt(1.0 / (compute_independence_number(graph) * horizon)), 0.5)
-        self.gamma = gamma
+            self._horizon = require_horizon(problem, "to choose its share of exploration", "pass gamma=")
+        self._has_all_loops = not problem.unseen_rewards.size
+        self._has_warned = False
 
-        if eta:
-            self.eta = eta
-        elif weak.any():
-            self.eta = gamma * gamma / len(explored)
-        else:
-            self.eta = 2.0 * gamma
+        dominating = _dominate_weak_arms(graph)
+        alpha = 1 if gamma or dominating else compute_independence_number(graph)
+        self.gamma, self.eta = self._choose_rates(len(dominating), alpha)
+        self._exploration = _spread_exploration(self.gamma, dominating, problem.n_arms)[:, None]
 
-        self._exploration = np.zeros((n_arms, 1))
-        self._exploration[explored] = gamma / len(explored)
+    def _choose_rates(self, d: int, alpha: float) -> tuple[float, float]:
+        """Return gamma and eta for a dominating set of d arms; d is 0 on a strongly observable graph."""
+        if d:
+            gamma = self._given_gamma or min(power(d * log(len(self.p)) / self._horizon, 1.0 / 3.0), 0.5)
+            return gamma, self._given_eta or gamma * gamma / d
+        gamma = self._given_gamma or min(math.sqrt(1.0 / (alpha * self._horizon)), 0.5)
+        return gamma, self._given_eta or 2.0 * gamma
 
     def distribution(self, t: int) -> None:
-        exponential_weights(self.loss_sum, self.eta, 0.0, self.p)
-        self.p *= 1.0 - self.gamma
+        gamma: float | FloatArray = self.gamma
+        if self._graph_varies:
+            gamma, eta, self._exploration = self._plan_round()
+            exponential_weights(eta * self.loss_sum, 1.0, 0.0, self.p)
+        else:
+            exponential_weights(self.loss_sum, self.eta, 0.0, self.p)
+        self.p *= 1.0 - gamma
         self.p += self._exploration
+
+    def _plan_round(self) -> tuple[FloatArray, FloatArray, FloatArray]:
+        """Return gamma and eta, each (B,), and ``gamma u``, (K, B), for the graphs of this round."""
+        dominating_sets: list[list[int]] = [[]]
+        if not self._has_all_loops:
+            graphs = self._graph.unstack()
+            dominating_sets = [_dominate_weak_arms(graph) for graph in graphs]
+            if not self._has_warned and not all(_count_observers(graph).all() for graph in graphs):
+                self._has_warned = True
+                warn_at_caller(_UNOBSERVABLE_ROUND)
+
+        gamma, eta = np.empty((2, self.p.shape[1]))
+        exploration = np.empty_like(self.p)
+        for b, (alpha, dominating) in enumerate(zip(self._average_alpha().tolist(), cycle(dominating_sets))):
+            gamma[b], eta[b] = self._choose_rates(len(dominating), alpha)
+            exploration[:, b] = _spread_exploration(gamma[b], dominating, len(self.p))
+        return gamma, eta, exploration
+
+
+def _count_observers(graph: FeedbackGraph) -> IntArray:
+    return np.bincount(graph.seen, minlength=graph.n_arms)
+
+
+def _dominate_weak_arms(graph: FeedbackGraph) -> list[int]:
+    """Return a set D that observes all weakly observable arms; an empty list if there are none."""
+    n_observers = _count_observers(graph)
+    return find_dominating_set(graph, np.isinf(graph.own_sd) & (n_observers > 0) & (n_observers < graph.n_arms - 1))
+
+
+def _spread_exploration(gamma: float, dominating: list[int], n_arms: int) -> FloatArray:
+    """Return ``gamma u``, (K,), where u is uniform on a dominating set, or without one on all arms."""
+    if not dominating:
+        return np.full(n_arms, gamma / n_arms)
+    return np.bincount(dominating, minlength=n_arms) * (gamma / len(dominating))

@@ -10,6 +10,8 @@ probability of observing j. On an undirected graph with self-loops and independe
 [0, 1] that do not react to the actions. Without edges this is EXP3, and on the complete graph it is Hedge.
 Without self-loops the regret can be linear: use `exp3_g`.
 
+On a time-varying graph, the agent is uninformed: the graph of a round affects only later choices.
+
 Provenance: reconstructed from memory, without the paper's text.
 
 References:
@@ -20,6 +22,8 @@ References:
 from __future__ import annotations
 
 import math
+
+import numpy as np
 
 from bandits import checks
 from bandits.numerics.kernels import log
@@ -40,16 +44,22 @@ class Exp3SET(GraphLossEstimator):
 
     Args:
         eta: Learning rate. Default: the rate of the proof, ``sqrt(2 ln(K) / (alpha T))``. The independence number alpha
-            is exact up to 32 arms, and a greedy lower bound for more.
+            is exact up to 32 arms, and a greedy lower bound for more. On a time-varying graph, alpha is the mean
+            so far of a greedy lower bound.
     """
 
     def __init__(self, problem: Problem, streams: Streams, *, eta: float | None = None) -> None:
         checks.positive("eta", eta, "leave it out for sqrt(2 ln(K) / (alpha T))", optional=True)
         super().__init__(problem, streams)
+        self._adapts_rate = eta is None and self._graph_varies
         if eta is None:
             horizon = require_horizon(problem, "to choose its learning rate", "pass eta=")
-            eta = math.sqrt(2.0 * log(problem.n_arms) / (compute_independence_number(self._graph) * horizon))
+            alpha = 1 if self._adapts_rate else compute_independence_number(self._graph)
+            eta = math.sqrt(2.0 * log(problem.n_arms) / (alpha * horizon))
         self.eta = eta
 
     def distribution(self, t: int) -> None:
-        exponential_weights(self.loss_sum, self.eta, 0.0, self.p)
+        losses = self.loss_sum
+        if self._adapts_rate:  # eta is the rate for alpha = 1
+            losses = losses / np.sqrt(self._average_alpha())
+        exponential_weights(losses, self.eta, 0.0, self.p)

@@ -203,12 +203,13 @@ class InformationIndex(CapturedKernels):
         return Revealed.nothing(self._whole_graph.max_degree, self._action.size)
 
     def _convert_graph(self, graph: FeedbackGraph) -> Graph:
-        """Return a graph in the form that the kernels read. The problem's few graphs are cached."""
+        """Return a graph in the form that the kernels read. Graphs that take turns are cached."""
         for original, converted in self._graphs:
             if original is graph:
                 return converted
 
         probabilities = graph.probabilities(self._problem.edge_probability)
         converted = Graph(graph.start, graph.seen, compute_precisions(graph.sd), probabilities, graph.stride)
-        self._graphs.append((graph, converted))
+        if self._problem.adjacency_at is None:
+            self._graphs.append((graph, converted))
         return converted

@@ -7,7 +7,7 @@ The method is that of `agents/stochastic/_information.py`, with the posteriors N
 
 A suboptimal arm that is informative about the good arms is played as long as its gain outweighs its regret. Without
 side information the agent is information-directed sampling for Gaussian rewards [1]; the sum over arms is this
-project's.
+project's. On a time-varying graph, sigma is that of the round.
 
 The spreads are sums over a grid. For a posterior that is narrower than a cell, such a sum is mostly the error of the
 grid, which a precise edge would magnify. The true spread is at most the variance v, and shrinks like v^2. So the spread
@@ -28,7 +28,7 @@ from bandits.registry import register_agent
 
 from ..stochastic._information import CELLS, REACH, compute_spread, draw_from_best_mixture, weigh_best
 from ._pooled import PooledPolicy
-from ._side_information import warn_of_dense_cost
+from ._side_information import compute_precisions, warn_of_dense_cost
 
 __all__ = ["PooledIDS"]
 
@@ -36,6 +36,9 @@ __all__ = ["PooledIDS"]
 @register_agent("pooled_ids", source="this project; without side information Russo and Van Roy (2018)", version=2)
 class PooledIDS(PooledPolicy):
     """Information-directed sampling (IDS) with side observations."""
+
+    follows_graph = True
+    _opens_along_varying_edges = False
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         super().__init__(problem, streams)
@@ -45,20 +48,33 @@ class PooledIDS(PooledPolicy):
         self._stream = streams.agent
 
     def choose(self, t: int) -> IntArray:
+        precisions = self._find_precisions(t)
         choose_with_capped_spreads(
-            self.mean, self.width, self._normal, self._precision, self._stream.uniform(t), self._action
+            self.mean, self.width, self._normal, precisions, self._stream.uniform(t), self._action
         )
         return self._action
+
+    def _find_precisions(self, t: int) -> FloatArray:
+        """Return the expected precision of each edge in round t: (1, K, K), or (B, K, K) if replications differ."""
+        if self._problem.graph_at is None:
+            return self._precision[None]
+
+        graph = self._problem.graph_at(t)
+        is_edge = np.moveaxis(graph.adjacency(), -1, 0)
+        precisions = np.zeros(is_edge.shape)
+        precisions[is_edge] = compute_precisions(graph.sd) * graph.probabilities(self._problem.edge_probability)
+        return precisions
 
 
 @kernel
 def choose_with_capped_spreads(
-    means: FloatArray, widths: FloatArray, shapes: FloatArray, precision: FloatArray,
+    means: FloatArray, widths: FloatArray, shapes: FloatArray, precisions: FloatArray,
     uniform: FloatArray, action: IntArray,
 ) -> None:  # fmt: skip  # arguments in rows that belong together
     """Sample as `choose_by_ids` does, with a cap on the spread of each posterior that is narrower than a cell."""
     gain = np.empty(means.shape[0])
     for b in range(action.size):
+        precision = precisions[b % len(precisions)]
         regret, p_best, mean_if_best = weigh_best(means, widths, shapes, b)
 
         low = high = -np.inf

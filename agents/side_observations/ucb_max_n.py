@@ -36,6 +36,8 @@ __all__ = ["UCBMaxN"]
 class UCBMaxN(UCBN):
     """UCB-MaxN: UCB-N that plays the chosen arm's best neighbour; linear regret on asymmetric graphs."""
 
+    follows_graph = False  # the neighbours are those of a fixed graph
+
     def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
         super().__init__(problem, streams, **shared)
         self._any_blind = False  # `choose` replaces pooled_ucb's rule for arms without a self-loop

@@ -9,7 +9,8 @@ is O(log T), and the constant a sum over a clique cover of the feedback graph ra
 
 For Bernoulli rewards ``scale`` is 1, as in [1]. For Gaussian rewards, which [1] does not have, ``scale`` is the largest
 noise level with which the arm may be observed, so that the bonus holds for all of its observations; where there is only
-one level this is `pooled_ucb`. An arm that does not observe itself is handled as in `pooled_ucb`.
+one level this is `pooled_ucb`. An arm that does not observe itself is handled as in `pooled_ucb`. If the noise
+level of an edge differs between rounds, ``scale`` counts the edge's lowest level.
 
 References:
     [1] Caron, Kveton, Lelarge and Bhagat, "Leveraging Side Observations in Stochastic Bandits", UAI 2012.
@@ -43,8 +44,9 @@ class UCBN(PooledUCB):
             1 for Bernoulli rewards.
     """
 
-    follows_graph = False  # the scale is an arm's largest noise level, which the union of the graphs does not show
     graph_per_replication = True
+    _opens_along_varying_edges = False
+    _weighs_by_round = False
 
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, tie: Tie = "first") -> None:
         checks.within("scale", scale, "[1e-75, 1e75]", "it is the standard deviation of one observation", optional=True)

@@ -261,7 +261,7 @@ class Links:
         self._cuts_in_transit = cuts_in_transit
         self.messages = np.zeros((n_learners, stream.size), dtype=np.int64)
         self.bits = np.zeros_like(self.messages)
-        self._key = stream.key
+        self._stream = stream
         self._loss = float(loss)
         self._budget = np.iinfo(np.int64).max if budget is None else budget
         self._away = [tuple(period) for period in away]
@@ -275,7 +275,7 @@ class Links:
             faults = faults._replace(active=self.schedule.mark_active(t, partners.asker, partners.partner))
 
         previous_counts = self.messages.copy()
-        replies = exchange(self._key, t, questions, faults, self.messages)
+        replies = exchange(self._stream.key, t, questions, faults, self.messages)
         self.bits += (self.messages - previous_counts) * bits
         return replies
 
@@ -284,7 +284,7 @@ class Links:
         sizes = np.full((len(pairs), self.messages.shape[1]), sizes, dtype=np.int64)
         if self.schedule is not None:
             sizes[~self.schedule.mark_active(t, *pairs.T)] = -1
-        return transmit(self._key, t, pairs, sizes, both_ways, self.find_faults(t), self.messages, self.bits)
+        return transmit(self._stream.key, t, pairs, sizes, both_ways, self.find_faults(t), self.messages, self.bits)
 
     def row_bits(self, values: NDArray[Any]) -> int:
         """Return the size in bits of one learner's part of ``values`` (N, ..., B), in one replication.

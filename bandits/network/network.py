@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
 from functools import cached_property
 from typing import Any
 
@@ -43,11 +44,12 @@ class Network:
         cuts_in_transit: False lets a message arrive although its link is down by then.
         relayed: Whether a server relays all messages between learners. Each message then counts twice.
         active_links: The links of each round: see `LinkSchedule`.
+        max_exchanges: Largest number of exchanges between plain learners in a round.
 
     Attributes:
         messages: Number of messages to each learner so far, including lost messages, shape (N, B).
         bits: Size of these messages in bits, and of the learner's requests for arrays, shape (N, B).
-        delay: As given.
+        delay, max_exchanges: As given.
         faults: Names of the faults in force, among "loss", "budget", "away", "splits" and "active_links".
         reliable: Whether every message arrives, perhaps late: there is none of these faults.
         silent: Whether no message ever arrives, because the loss is 1 or the budget 0.
@@ -70,6 +72,7 @@ class Network:
         cuts_in_transit: bool = True,
         relayed: bool = False,
         active_links: ActiveLinks = "all",
+        max_exchanges: int = 1,
     ) -> None:
         if isinstance(gossip, int):
             self.n_learners = gossip
@@ -88,6 +91,7 @@ class Network:
         self.messages = self._links.messages
         self.bits = self._links.bits
         self.delay = delay
+        self.max_exchanges = max_exchanges
         has_fault = {"loss": loss > 0, "budget": budget is not None, "away": len(away), "splits": len(splits)}
         has_fault["active_links"] = schedule is not None
         self.faults = [name for name, is_active in has_fault.items() if is_active]
@@ -128,6 +132,13 @@ class Network:
     @cached_property
     def _partners(self) -> Edges:
         return accumulate_weights(self.gossip)
+
+    def open_exchange(self, number: int) -> AbstractContextManager[None]:
+        """Return a context for exchange 0, 1, ... of a round, whose partners and losses are drawn independently.
+
+        Active links, outages and splits are the same in all exchanges of a round.
+        """
+        return self._stream.repeated(number)
 
     # --- arms
 

@@ -26,16 +26,15 @@ class Server:
     def __init__(self, links: Links, stream: Stream) -> None:
         self.delay = links.delay
         self._links = links
-        self._uploads = stream.substream("uploads")
-        self._downloads = stream.substream("downloads")
+        self._stream = stream
 
     def upload(self, t: int, sizes: IntArray) -> BoolArray:
         """Send messages of these sizes in bits, (N, B), with -1 for none; return whether each reaches the server."""
-        return self._carry(t, sizes, self._uploads)
+        return self._carry(t, sizes, self._stream.substream("uploads"))
 
     def download(self, t: int, sizes: IntArray) -> BoolArray:
         """Send messages from the server to the learners; the arguments and result are as in `upload`."""
-        return self._carry(t, sizes, self._downloads)
+        return self._carry(t, sizes, self._stream.substream("downloads"))
 
     def _carry(self, t: int, sizes: IntArray, stream: Stream) -> BoolArray:
         links = self._links

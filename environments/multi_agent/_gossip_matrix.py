@@ -42,6 +42,7 @@ def gossip_matrix(
     edge_probability: float | None,
     seed: int,
     connect_bandits: bool = False,
+    draw: int = 0,
 ) -> Edges | int:
     """Return the probabilities that learner i asks learner j, as sparse edges; for the complete graph, only N.
 
@@ -49,8 +50,9 @@ def gossip_matrix(
         network: One of `NETWORKS`, each uniform over neighbours, N lists of N numbers, or the sparse entries.
         bandit: The bandit that each learner learns, shape (N,).
         edge_probability: Probability of each edge of "erdos_renyi", 0.3 if None.
-        seed: Decides the random graph, the same for all replications.
+        seed: Decides the random graphs.
         connect_bandits: Draw the random graph anew until the learners of each bandit are connected.
+        draw: Index of the random graph.
     """
     if edge_probability is not None and network != "erdos_renyi":
         raise ValueError(f"edge_probability={edge_probability} applies only to network='erdos_renyi': leave it out")
@@ -64,14 +66,14 @@ def gossip_matrix(
 
     if network == "erdos_renyi":
         probability = 0.3 if edge_probability is None else edge_probability
-        return draw_random_network(bandit, probability, seed, connect_bandits)
+        return draw_random_network(bandit, probability, seed, connect_bandits, draw)
     if network in ("complete", "server"):
         return bandit.size
     if network in NETWORKS:
         return build_named_network(network, bandit)
     raise ValueError(
-        f"network must be {', '.join(NETWORKS)}, an N x N gossip matrix, or the name of a file, such as network.csv, "
-        f"got '{network}'"
+        f"network must be {', '.join(NETWORKS)}, an N x N gossip matrix, a networkx graph, a list of edges, or the "
+        f"name of a file, such as network.csv, got '{network}'"
     )
 
 

@@ -70,6 +70,8 @@ class InnerBandits(Bandits):
             changes["context"] = _merge_contexts([problem.context for problem in problems if problem.context])
         if first.absent is not None:
             changes["absent"] = partial(self._call_all, [problem.absent for problem in problems])
+        if first.adjacency_at is not None:
+            first = first.follow_adjacency(partial(self._call_all, [problem.adjacency_at for problem in problems]))
         if first.info is not None:
             changes["info"] = dict(first.info)
             for name in (name for name, value in first.info.items() if callable(value)):

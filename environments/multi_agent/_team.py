@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any
 
 import numpy as np
@@ -25,13 +25,14 @@ from bandits.simulation.wrappers.copies import Copies
 from bandits.text.docstrings import inherit_descriptions
 
 from .._base import BaseEnvironment
+from ..side_observations._feedback_graph import Draw
 from ._bandits import Bandits
 from ._gossip_matrix import Weights, gossip_matrix
 from ._rewards import add_regret, clear_idle
 from ._spreading import Unreached, find_unreached, list_spreading_warnings
 from ._stationary import StationaryBandits
 
-__all__ = ["Team", "assign_learners"]
+__all__ = ["Draw", "Team", "assign_learners"]
 
 
 class Team(BaseEnvironment):
@@ -39,8 +40,8 @@ class Team(BaseEnvironment):
 
     Args:
         assignment: The bandit of each learner, as a list or by name. Default: learner i learns bandit i mod M.
-        network: Communication graph: "complete", "ring", "star", "grid", "erdos_renyi" (one graph for all replications)
-            or "same_bandit"; a learner asks a uniformly random neighbour. "server" links every learner with a server,
+        network: Communication graph: "complete", "ring", "star", "grid", "erdos_renyi" or "same_bandit";
+            a learner asks a uniformly random neighbour. "server" links every learner with a server,
             which relays and aggregates, but does not play. Or an N x N gossip matrix, whose row i has
             the probabilities with which learner i asks each learner, or zeros if i never asks. Or a graph,
             which also gives ``n_learners``: an adjacency or weight matrix, an edge list, a networkx graph,
@@ -51,6 +52,10 @@ class Team(BaseEnvironment):
         edge_probability: Probability of an edge between two learners, for "erdos_renyi" only. None means 0.3.
         connect_bandits: Draw "erdos_renyi" anew until the learners of each bandit are connected among themselves, as
             gossip of arms needs. Edges are then more frequent within a bandit than between bandits.
+        draw: Index 0, 1, 2, ... of the "erdos_renyi" graph that all replications share, from the seed of the run. With
+            "each", replication r has graph r, and replications play one at a time.
+        max_exchanges: Above 1, plain learners repeat ``send`` and ``receive`` after each round until no learner or
+            server sends. A message after this many exchanges is an error.
         active_links: A time-varying network: the links that exist in a round. "all"; "random_pair", for one link; the
             probability of each link; or lists of pairs that take turns, such as [[[0, 1]], [[1, 2], [0, 3]]].
         peers: Largest group of learners of one bandit that may know each other. None means no limit.
@@ -95,13 +100,17 @@ class Team(BaseEnvironment):
         learner_names: Sequence[str] | None,
         malicious: Sequence[int],
         attack: Attack,
+        draw: Draw = 0,
+        max_exchanges: int = 1,
     ) -> None:
         n_learners = bandits.bandit.size
         checks.at_least("message_delay", message_delay, 0)
         checks.within("loss", loss, "[0, 1]")
         checks.at_least("budget", budget, 0, optional=True)
         checks.at_least("peers", peers, 1, optional=True)
+        checks.at_least("max_exchanges", max_exchanges, 1)
         _check_periods(n_learners, away, splits)
+        _check_draw(draw, network, active_links)
         if weights is not None and isinstance(network, str):
             raise ValueError(f"weights='{weights}' is for a graph or a file, but network='{network}': leave it out")
         if network == "server" and active_links != "all":
@@ -114,10 +123,14 @@ class Team(BaseEnvironment):
         self._adversary = None if self.honest.all() else self._build_adversary(streams, attack)
         self._falsifies_rewards = True
 
-        self.network = Network(
+        self._draws_networks = draw == "each"
+        self._build_gossip = partial(
+            self._build_gossip_matrix, network, edge_probability, streams.seed, connect_bandits
+        )
+        self._build_network = partial(
+            Network,
             streams.network,
-            self._build_gossip_matrix(network, edge_probability, streams.seed, connect_bandits),
-            bandits.problem.n_arms,
+            n_arms=bandits.problem.n_arms,
             delay=message_delay,
             loss=loss,
             budget=budget,
@@ -127,10 +140,13 @@ class Team(BaseEnvironment):
             cuts_in_transit=self._loses_messages_in_transit(),
             relayed=network == "server",
             active_links=active_links,
+            max_exchanges=max_exchanges,
         )
-        if isinstance(network, str):
-            self.note = None
-        else:
+        self._connect_learners(streams.first if draw == "each" else draw)
+        self.note = None
+        if self._draws_networks:
+            self.note = "Each replication has a network of its own."
+        elif not isinstance(network, str):
             self.note = _describe_network(self.network.gossip)
         self._design = Design(self.bandit, peers)
         self.problem = self._describe_problem()
@@ -143,10 +159,24 @@ class Team(BaseEnvironment):
         self._watched: SupportsActiveArms | None = None
         self._learners_stop_apart = False  # whether each learner's regret ends with its own answer
 
+    def _connect_learners(self, draw: int) -> None:
+        self._network_index = draw
+        self.network = self._build_network(self._build_gossip())
+
+    def draws_graphs(self) -> bool:
+        """Return whether each replication has a network of its own, and so needs a batch of its own."""
+        return self._draws_networks
+
+    def use_graphs(self, replications: Sequence[int]) -> None:
+        """Play the network of one replication in all lanes."""
+        if self._draws_networks:
+            self._connect_learners(replications[0])
+            self.problem = self._describe_problem()
+
     def _build_gossip_matrix(
         self, network: str | Sequence[Sequence[float]], edge_probability: float | None, seed: int, connect_bandits: bool
     ) -> Edges | int:
-        return gossip_matrix(network, self.bandit, edge_probability, seed, connect_bandits)
+        return gossip_matrix(network, self.bandit, edge_probability, seed, connect_bandits, self._network_index)
 
     def _loses_messages_in_transit(self) -> bool:
         """Return whether a delayed message is lost if its link is down in the round of arrival."""
@@ -275,7 +305,7 @@ class Team(BaseEnvironment):
 
         unreached = self._find_unreached(agent)
         is_fixed = isinstance(self._bandits, StationaryBandits) and not self._bandits.is_drawn
-        prefix = "in the first replication, " if unreached and not is_fixed else ""
+        prefix = "in the first replication, " if self._draws_networks or (unreached and not is_fixed) else ""
         return lines + [prefix + line for line in list_spreading_warnings(agent, self.network, unreached, self._names)]
 
     def _find_unreached(self, agent: object) -> list[Unreached]:
@@ -322,9 +352,11 @@ class Team(BaseEnvironment):
     def upper_bound_of(self, agent: Agent) -> float | None:
         """Return an agent's guarantee on group regret per ln T.
 
-        The result is None if the agent has no guarantee, if means are drawn from a prior, or if best arms may not
-        spread.
+        The result is None if the agent has no guarantee, if replications differ in their means or networks, or if best
+        arms may not spread.
         """
+        if self._draws_networks:
+            return None
         messages_may_end = self.network.silent or {"budget", "active_links"} & set(self.network.faults)
         if messages_may_end or self._adversary is not None or not supports(agent, SupportsUpperBound):
             return None
@@ -375,6 +407,17 @@ def _mark_honest(malicious: Sequence[int], attack: Attack, n_learners: int) -> B
     if not honest.any():
         raise ValueError(f"all {n_learners} learners are malicious, so there is no regret to count: leave one out")
     return honest
+
+
+def _check_draw(draw: Draw, network: object, active_links: ActiveLinks) -> None:
+    if draw != "each":
+        checks.at_least("draw", draw, 0)
+    if draw and network != "erdos_renyi":
+        raise ValueError(f"draw={draw!r} selects a random network: use network='erdos_renyi', or leave out draw")
+    if draw == "each" and isinstance(active_links, list | tuple):
+        raise ValueError(
+            "active_links lists pairs that a drawn network may lack: give a probability, or leave out draw"
+        )
 
 
 def _check_periods(n_learners: int, away: Sequence[Sequence[int]], splits: Sequence[Sequence[int]]) -> None:

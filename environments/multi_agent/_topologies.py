@@ -37,13 +37,17 @@ def build_named_network(network: str, bandit: IntArray) -> Edges:
     return _build_undirected(n, np.append(left, upper), np.append(left + 1, upper + width))
 
 
-def draw_random_network(bandit: IntArray, edge_probability: float, seed: int, connect_bandits: bool) -> Edges:
+def draw_random_network(
+    bandit: IntArray, edge_probability: float, seed: int, connect_bandits: bool, draw: int = 0
+) -> Edges:
     """Draw an Erdos-Renyi graph. With ``connect_bandits``, redraw until each bandit's learners are connected."""
     if not 0 < edge_probability <= 1:
         raise ValueError(f"edge_probability must lie in (0, 1], got {edge_probability}")
 
     n = bandit.size
     stream = Streams(seed, 1).network
+    if draw:
+        stream = stream.substream(f"network {draw}")
     representatives = np.isin(np.arange(n), np.unique(bandit, return_index=True)[1])  # one learner of each bandit
     for attempt in range(_ATTEMPTS):
         edges = _build_undirected(n, *np.divmod(draw_pairs(stream.key, attempt, n, edge_probability), n))

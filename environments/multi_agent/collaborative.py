@@ -13,7 +13,7 @@ keep recommending the arm.
 Malicious learners get false rewards, which are also logged, and send false messages: see `bandits.network.adversary`.
 Their regret counts as 0, so that group regret covers only the honest learners.
 
-With a ``prior``, each replication draws its own means, and has its own bounds. All replications share the network.
+With a ``prior``, each replication draws its own means, and has its own bounds.
 
 References:
     [1] Chawla, Vial, Shakkottai and Srikant, "Collaborative Multi-Agent Heterogeneous Multi-Armed Bandits", ICML 2023.
@@ -40,7 +40,7 @@ from .._labels import align_parameters
 from ._bandit_means import build_named_means, check_instance, check_means, draw_means, reference_means
 from ._gossip_matrix import DEFAULT_N_LEARNERS, Weights, resolve
 from ._stationary import StationaryBandits
-from ._team import Team, assign_learners
+from ._team import Draw, Team, assign_learners
 
 __all__ = ["Collaborative", "reference_means"]
 
@@ -104,6 +104,8 @@ class Collaborative(Team):
         "prior",
         "active_links",
         "weights",
+        "draw",
+        "max_exchanges",
     )
     alternatives = ("sd", "sigma")
     parameter_aliases = (("sigma", "sd"), ("message_delay", "delay"))
@@ -157,6 +159,8 @@ class Collaborative(Team):
         prior: str | None = None,
         active_links: ActiveLinks = "all",
         weights: Weights | None = None,
+        draw: Draw = 0,
+        max_exchanges: int = 1,
     ) -> None:
         check_instance(instance, means, prior, spread, rewards)
         if prior is not None:
@@ -186,4 +190,6 @@ class Collaborative(Team):
             learner_names=learner_names,
             malicious=malicious,
             attack=attack,
+            draw=draw,
+            max_exchanges=max_exchanges,
         )

@@ -51,6 +51,7 @@ from bandits.simulation.cells.instances import SupportsDrawnGraphs
 from bandits.simulation.checking.declarations import list_ignored_traits
 from bandits.simulation.outcomes import why_no_outcomes
 from bandits.simulation.plain.unbatched import build_batched_environment
+from bandits.simulation.playing.pairing import SupportsPlannedHorizon
 from bandits.simulation.recording.agent_log import unwrap
 from bandits.simulation.specs import Spec
 
@@ -67,7 +68,7 @@ from ._per_bandit import store_per_bandit
 from ._sharing import describe_sharing, find_array_state, get_innermost_class, step_reads_round, takes_world_rng
 from ._split_bandits import find_split_bandits
 from ._stationary import StationaryBandits
-from ._team import Team, assign_learners
+from ._team import Draw, Team, assign_learners
 from ._topologies import NETWORKS
 from ._users import match_learners, read_user_names
 
@@ -92,7 +93,8 @@ class MultiAgent(Team):
         per_bandit: Parameters of ``of`` with one value for each bandit, such as {"means": [[0.1, 0.9], [0.8, 0.2]]}.
         arrival: The learners that play in a round: "all"; or one, who is "random" (uniform), "cyclic" (in turn), or
             the user that a table of ratings has drawn ("users"), who is the network's node of the same name. An
-            arriving learner is told its expected share of the horizon.
+            arriving learner is told its expected share of the horizon. For "users", a custom environment has a method
+            ``user()`` and an attribute ``n_users``.
         own_share: Personalisation: regret is measured on a mix of means, with this weight on a learner's own means and
             the rest on the average over all learners. Rewards stay the learner's own. Adversarial bandits keep their
             benchmark, the best fixed arm.
@@ -104,7 +106,7 @@ class MultiAgent(Team):
         {"of": "linear(n_arms=4, n_features=3, sd=0.5)", "n_learners": 6, "n_bandits": 2, "arrival": "random"},
         {"of": "drifting(n_arms=7, volatility=0.02)", "n_learners": 4, "active_links": "random_pair"},
     )
-    later_parameters = ("weights", "users")
+    later_parameters = ("weights", "users", "draw", "max_exchanges")
     layer = Layer("multi_agent", BATCHED_FEEDBACK | RESULTS)
     _learner_streams = LearnerStreams
     _arriving_learners = ArrivingLearners
@@ -154,6 +156,8 @@ class MultiAgent(Team):
         attack: Attack = "hide_best",
         weights: Weights | None = None,
         users: Sequence[str] | None = None,
+        draw: Draw = 0,
+        max_exchanges: int = 1,
     ) -> None:
         self._own_share = checks.within("own_share", own_share, "[0, 1]")
         self._specs = _specify_bandits(of, n_bandits, per_bandit, assignment)
@@ -190,6 +194,8 @@ class MultiAgent(Team):
             learner_names=learner_names,
             malicious=malicious,
             attack=attack,
+            draw=draw,
+            max_exchanges=max_exchanges,
         )
 
         traits = Traits.of(first)
@@ -272,6 +278,8 @@ class MultiAgent(Team):
 
     def _plan_horizon(self, horizon: int) -> None:
         self._planned_horizon = horizon
+        if supports(self._first, SupportsPlannedHorizon):
+            self._first._plan_horizon(horizon)
 
     def show_contexts(self, form: str) -> None:
         for environment in self._environments:
@@ -280,11 +288,12 @@ class MultiAgent(Team):
         self._refresh_problem()
 
     def draws_graphs(self) -> bool:
-        return supports(self._first, SupportsDrawnGraphs) and self._first.draws_graphs()
+        return super().draws_graphs() or (supports(self._first, SupportsDrawnGraphs) and self._first.draws_graphs())
 
     def use_graphs(self, replications: Sequence[int]) -> None:
+        super().use_graphs(replications)
         for environment in self._environments:
-            if supports(environment, SupportsDrawnGraphs):
+            if supports(environment, SupportsDrawnGraphs) and environment.draws_graphs():
                 environment.use_graphs(replications)
         self._refresh_problem()
 
@@ -427,11 +436,21 @@ def _count_learners(
     if arrival == "users":
         if not supports(first, SupportsUsers):
             raise ValueError(
-                "arrival='users' needs a table of ratings, as in of=scored(...): else use arrival='random'"
+                "arrival='users' needs a table of ratings, as in of=scored(...), or an environment with a method "
+                "user() and an attribute n_users: else use arrival='random'"
             )
         if n_bandits > 1:
             raise ValueError("with arrival='users', the table says how users differ: leave out n_bandits")
-        return checks.implied("n_learners", n_learners, first.n_users, "the table of users")
+        n_users = getattr(first, "n_users", None)
+        if n_users is None:
+            n_users = len(read_user_names(first) or ()) or n_learners
+        if n_users is None:
+            raise ValueError(
+                "the number of users is unknown: give the environment an attribute n_users, or pass n_learners"
+            )
+        return checks.implied(
+            "n_learners", n_learners, checks.at_least("n_users", n_users, 1), "n_users of the environment"
+        )
 
     if n_learners is None and assignment is None:
         raise ValueError("n_learners is missing, for example n_learners=8")

@@ -42,10 +42,17 @@ class Graphs(NamedTuple):
     Attributes:
         first: The feedback graph, or the graphs that take turns; if replications differ, the first replication's.
         of_replication: Returns the graphs of a replication, by its number; None if replications share the graphs.
+        may_lose_loops: Whether any arm may lack its self-loop in some round, although ``first`` has the loop.
     """
 
     first: list[FeedbackGraph]
     of_replication: Callable[[int], list[FeedbackGraph]] | None = None
+    may_lose_loops: bool = False
+
+    def list_varying_loops(self) -> tuple[int, ...]:
+        """Return the arms that may observe themselves in only some rounds."""
+        has_loop = np.isfinite([graph.own_sd for graph in self.first])
+        return tuple(np.flatnonzero((has_loop != has_loop[0]).any(axis=0) | self.may_lose_loops).tolist())
 
 
 class Instance(NamedTuple):
@@ -200,19 +207,7 @@ class _GraphBuilder:
 
     def build_all(self, graphs: Sequence[Graph]) -> list[FeedbackGraph]:
         """Return the graphs that take turns, or a list with the single graph."""
-        built_graphs = [
-            self.build(graph, stream_round=_MEANS_ROUND + 1 + 2 * turn) for turn, graph in enumerate(graphs)
-        ]
-
-        for turn, other in enumerate(built_graphs[1:], 1):
-            differing = np.flatnonzero(other.own_sd != built_graphs[0].own_sd)
-            if differing.size:
-                arm = differing[0]
-                raise ValueError(
-                    f"arm {arm} observes itself in only one of graphs[0] and graphs[{turn}]. Give all graphs the same "
-                    "self-loops, or remove self_loops=False."
-                )
-        return built_graphs
+        return [self.build(graph, stream_round=_MEANS_ROUND + 1 + 2 * turn) for turn, graph in enumerate(graphs)]
 
     def build_for_replication(
         self, graphs: Sequence[Graph], get_key: Callable[[int], Key], replication: int
@@ -268,13 +263,17 @@ def describe_graph(graph: object, problem: Problem, graphs: Graphs, noise_factor
     size = describe_edges(union.n_arms, union.played, union.seen)
 
     sentences = []
-    if graphs.of_replication is not None:
+    if problem.adjacency_at is not None:
+        sentences.append("The feedback graph of each round comes from adjacency(t). Lower bounds need a fixed graph.")
+    elif graphs.of_replication is not None:
         sentences.append("Each replication has a feedback graph of its own.")
     elif len(graphs.first) > 1:
         sentences.append(f"{len(graphs.first)} feedback graphs take turns. Their union: {size}.")
     elif not (isinstance(graph, str) and graph in get_args(BuiltIn)):
         sentences.append(f"Feedback graph: {size}.")
 
+    if problem.varying_loops and problem.adjacency_at is None:
+        sentences.append("Lower bounds need the same self-loops in all rounds.")
     if problem.edge_probability < 1:
         sentences.append(f"Edges fire with probability {problem.edge_probability:g}.")
     if noise_factor != 1:

@@ -42,6 +42,8 @@ from bandits.labels.matching import (
     warn_of_positions,
 )
 
+from ._topologies import build_listed_edges
+
 __all__ = ["MAX_ARMS", "BuiltIn", "resolve"]
 
 MAX_ARMS = 200_000  # a run stores every edge as text
@@ -165,7 +167,7 @@ def _resolve_graphs(
     allowed = {"ignore"}.intersection(meanings)
     shared = dict(parameters)
     edges = []
-    directed = set()
+    directed = {}  # by turn, for the graphs that are lists of edges
     for turn, graph in enumerate(graphs):
         try:
             resolved = resolve(shared | {"graph": graph}, allowed, for_layer=for_layer, inner_labels=inner_labels)
@@ -173,15 +175,15 @@ def _resolve_graphs(
             raise ValueError(f"graphs[{turn}]: {error}") from error
         edges.append(resolved["graph"])
         if not isinstance(resolved["graph"], str):
-            directed.add(bool(resolved.get("directed")))
+            directed[turn] = bool(resolved.get("directed"))
         shared |= {name: resolved[name] for name in ("means", "n_arms", "arm_names", LABELS) if name in resolved}
 
-    if len(directed) > 1:
-        raise ValueError("some of graphs are directed, and some are not. Make all directed, as G.to_directed() does.")
     if directed:
         shared.pop("weights", None)
-    if any(directed):
+    if any(directed.values()):
         shared["directed"] = True
+        for turn in (turn for turn, is_directed in directed.items() if not is_directed):
+            edges[turn] = np.transpose(build_listed_edges(edges[turn], False, MAX_ARMS)).tolist()
     return shared | {"graphs": edges}
 
 

@@ -116,8 +116,10 @@ class GraphBandit(OnGraph):
     def is_capturable(self) -> bool:
         return len(self.graphs) == 1
 
-    def round_kernel(self) -> partial[None]:
-        """Return a round as a kernel, for agents that learn from rewards alone."""
+    def round_kernel(self) -> partial[None] | None:
+        """Return a round as a kernel, for agents that learn from rewards alone; None if the self-loops vary."""
+        if self._varying_loops:
+            return None
         return partial(draw_reward, self._key, self._law, self.graphs[0].own_sd, self._draws)
 
     def revealing_kernel(self, revealed: Revealed) -> partial[None] | None:

@@ -28,6 +28,7 @@ from bandits.simulation.specs import Spec
 
 from ..stochastic._arms import Arms
 from ..stochastic.arms import AnyArms
+from ._adjacency import check_adjacency, has_adjacency_of_round
 from ._feedback_graph import Graphs, build_graphs, get_matrix_rows, has_random_graph, warn_of_unobserved_arms
 from ._given_graph import BuiltIn, resolve
 from ._layer_names import fit_to_arms, follow_labels, number_listed_arms
@@ -93,6 +94,11 @@ def is_computed(parameters: Mapping[str, Any]) -> bool:
     return parameters["graph"] == SIMILAR or (is_left_out and get_matrix_rows(parameters["sigma"] or 0.0) is None)
 
 
+def reads_adjacency(parameters: Mapping[str, Any]) -> bool:
+    """Return whether the graph comes from the inner environment's method ``adjacency``."""
+    return is_computed(parameters) and parameters["graph"] != SIMILAR
+
+
 def has_edge_levels(parameters: Mapping[str, Any]) -> bool:
     """Return whether the parameters give the edges separate noise levels."""
     has_weights = parameters["edge_sd"] is not None or parameters["weights"] in ("sigma", "precision")
@@ -133,13 +139,10 @@ class LayerGraphs:
                 "graph; scale= tells agents the noise level of other rewards."
             )
 
-        if is_computed(self._parameters):
-            first, of_replication = self._compute_graphs()
-        else:
-            first, of_replication = self._read_graphs()
-        if of_replication is None:
-            return Graphs(self._set_levels(first))
-        return Graphs(self._set_levels(first), partial(self._build_replication, of_replication))
+        graphs = self._compute_graphs() if is_computed(self._parameters) else self._read_graphs()
+        if graphs.of_replication is not None:
+            graphs = graphs._replace(of_replication=partial(self._build_replication, graphs.of_replication))
+        return graphs._replace(first=self._set_levels(graphs.first))
 
     def _build_replication(self, build: Callable[[int], list[FeedbackGraph]], replication: int) -> list[FeedbackGraph]:
         return self._set_levels(build(replication))
@@ -203,6 +206,12 @@ class LayerGraphs:
         if not isinstance(self._parameters["sigma"], int | float | None):
             raise ValueError("a computed graph has one noise level. Pass one number as sigma.")
 
+        if reads_adjacency(self._parameters) and has_adjacency_of_round(self._inner):
+            n_arms = self._inner.problem.n_arms
+            check_pairs("adjacency(t)", n_arms)
+            complete = self._make_graph(np.ones((n_arms, n_arms), dtype=np.bool_))
+            return Graphs([complete], may_lose_loops=self._parameters["self_loops"] is False)
+
         instances = self._read_instances(self._inner, self._streams.size)
         first = warn_of_unobserved_arms([self._make_graph(instances[..., 0])])
         if instances.shape[-1] == 1:
@@ -229,18 +238,11 @@ class LayerGraphs:
             return inner.means.copy()
 
         if not supports(inner, SupportsAdjacency):
-            raise ValueError("needs the parameter 'graph', such as graph='cycle', or an environment with adjacency()")
-        matrices = np.asarray(inner.adjacency())
-        square = (n_arms, n_arms)
-        if matrices.shape not in (square, (*square, 1), (*square, size)):
-            raise ValueError(f"adjacency() must return the shape {square} or {(*square, size)}, got {matrices.shape}")
-        adjacent = matrices.astype(np.bool_)
-        if (adjacent != matrices).any():
             raise ValueError(
-                f"adjacency() must return True or False for each pair, got {matrices[adjacent != matrices][0]}"
+                "needs the parameter 'graph', such as graph='cycle', or an environment with adjacency() or "
+                "adjacency(t), without other arguments"
             )
-
-        adjacent = adjacent.reshape(*square, -1)
+        adjacent = check_adjacency(inner.adjacency(), n_arms, size)
         loops = adjacent.diagonal()  # (n, K)
         if self._parameters["self_loops"] is False and (loops != loops[0]).any():
             raise ValueError("adjacency() must give all replications the same self-loops, or remove self_loops=False")

@@ -43,6 +43,7 @@ class OnGraph(BaseEnvironment):
     ) -> None:
         checks.within("edge_probability", edge_probability, "(0, 1]")
         self._source = graphs
+        self._varying_loops = graphs.list_varying_loops()
         self._is_drawn = draws_means or graphs.of_replication is not None
         self._first = streams.first
         self._lanes = np.arange(streams.size)
@@ -68,8 +69,10 @@ class OnGraph(BaseEnvironment):
 
     def set_problem(self, problem: Problem) -> None:
         """Set ``self.problem`` to this problem with the feedback graphs added."""
+        shows_all_rewards = np.isfinite(self._union.own_sd).all() and not self._varying_loops
         self.problem = problem.replace(
-            noise_sd=problem.noise_sd if np.isfinite(self._union.own_sd).all() else None,
+            noise_sd=problem.noise_sd if shows_all_rewards else None,
+            varying_loops=self._varying_loops,
             observation_sd=self._union,
             edge_probability=self._edge_probability,
             graph_at=self._graph_at if len(self.graphs) > 1 else None,
@@ -105,6 +108,8 @@ class OnGraph(BaseEnvironment):
         levels or gaps span too many orders of magnitude for the linear program. Where each replication has an instance
         of its own, the constants are (1, B), with NaN in these cases.
         """
+        if self._varying_loops:
+            return None
         constants = self.bound_constants(self._lanes.size)
         if constants is None:
             return self._compute_lane_bound(0, self.graphs)
@@ -112,7 +117,7 @@ class OnGraph(BaseEnvironment):
 
     def bound_constants(self, count: int) -> FloatArray | None:
         """Return the constant of `bound` in each of the first lanes, (count,); None if lanes share one instance."""
-        if not self._is_drawn:
+        if not self._is_drawn or self._varying_loops:
             return None
         bounds = [self._compute_lane_bound(b, self._find_graphs(self._first + b)) for b in range(count)]
         return np.array([np.nan if bound is None else bound.constant for bound in bounds])

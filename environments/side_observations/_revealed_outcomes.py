@@ -62,7 +62,6 @@ class RevealedOutcomes(OnGraph):
         self._learner_streams = streams if isinstance(streams, LearnerStreams) else None
         self._outcomes = outcomes
         self._inner_step = inner_step
-        self._has_self_loop = np.isfinite(self._union.own_sd)
         self._key = streams.reward.substream("edges").key  # the inner environment may use any slot of its stream
         self._reward_sd = inner.problem.noise_sd if scales_noise else None
         if self._reward_sd is not None and not np.all(self._reward_sd):
@@ -140,7 +139,9 @@ class RevealedOutcomes(OnGraph):
         if np.shape(reward) != action.shape:
             raise PlayError(f"the environment's reward must have the shape {action.shape}, got {np.shape(reward)}")
 
-        is_changed = (reward != self._sparse.reward) & self._has_self_loop[action] & self._mark_playing()
+        count, arms, _, _ = self._lists
+        has_self_loop = ((arms == action) & (np.arange(len(arms))[:, None] < count)).any(axis=0)
+        is_changed = (reward != self._sparse.reward) & has_self_loop & self._mark_playing()
         if is_changed.any():
             np.copyto(self._sparse.reward, reward, where=is_changed)
             self._inner_step.warn_if_change_is_unread()

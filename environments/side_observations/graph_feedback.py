@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Mapping, Sequence
-from functools import partial
+from functools import cached_property, partial
 from typing import Any, Literal
 
 import numpy as np
@@ -51,7 +51,7 @@ from bandits.protocol import (
 )
 from bandits.registry import register_environment
 from bandits.simulation.checking.declarations import list_ignored_traits
-from bandits.simulation.checking.used_names import list_reachable_names
+from bandits.simulation.checking.used_names import list_class_functions, list_names, list_reachable_names
 from bandits.simulation.outcomes import find_outcomes
 from bandits.simulation.recording.agent_log import list_players, unwrap
 from bandits.simulation.specs import Spec
@@ -59,12 +59,14 @@ from bandits.simulation.wrappers.observation_updates import ObservationUpdates
 
 from ..stochastic.bernoulli import Bernoulli
 from ..stochastic.gaussian import Gaussian
+from ._adjacency import has_adjacency_of_round, list_frozen_graph_warnings
 from ._feedback_graph import Draw, Graph, Graphs, Instance, Sigma, Weights, describe_graph
 from ._graph_bandit import GraphBandit
 from ._inner_step import InnerStep
-from ._layer_graphs import LayerGraphs, build_inner, has_edge_levels, is_computed, store_graph
+from ._layer_graphs import LayerGraphs, build_inner, has_edge_levels, is_computed, reads_adjacency, store_graph
 from ._layer_names import choose_arm_names
 from ._revealed_outcomes import RevealedOutcomes
+from ._round_graphs import RoundGraphs
 
 __all__ = ["GraphFeedback"]
 
@@ -91,7 +93,8 @@ class GraphFeedback:
         of: An environment with one arm and one reward a round. A custom environment needs a method ``outcomes``.
         graph: Feedback graph, in any form that ``gaussian_side_observations`` takes: a name such as "cycle", edges or
             cliques, an adjacency matrix, a file, or a networkx graph. "similar" joins arms whose means at the start
-            differ by less than ``radius``. Default: the result of the environment's method ``adjacency``.
+            differ by less than ``radius``. Default: the result of the environment's method ``adjacency()``, or for a
+            new graph in each round, of ``adjacency(t)``.
         graphs: A time-varying feedback graph, instead of ``graph``: a list of graphs that take turns round by round.
         directed: Whether a pair [i, j] in ``graph`` is a directed edge: playing i observes j, but not the reverse.
         self_loops: True: every arm observes itself. False: only the arms for which the graph has a self-loop. Default:
@@ -158,6 +161,9 @@ class GraphFeedback:
     ) -> None:
         inner = self._inner = build_inner(of, streams)
         _check_inner(inner)
+        self._of = of
+        self._seed = streams.seed
+        self._planned_horizon = 1
         self._inner_step = self._step_class(of, inner)
         self.outcomes = find_outcomes(inner, of.label, streams.size)
         self._observe = method(inner, "observe")
@@ -171,13 +177,15 @@ class GraphFeedback:
         }  # fmt: skip  # the graph, how it is drawn or computed, and its noise
         batch_graphs = LayerGraphs(of, inner, streams, _find_reward_sd(inner.problem, scale), graph_parameters).build()
 
+        self._reads_adjacency = reads_adjacency(graph_parameters)
         self._rounds: GraphBandit | RevealedOutcomes
         if isinstance(inner, Gaussian | Bernoulli) and of.built_in and not has_user_methods(type(inner)):
             self._rounds = _build_graph_bandit(streams, inner, batch_graphs, edge_probability)
             has_bound = inner.bound() is not None
         else:
             scales_noise = has_edge_levels(graph_parameters)
-            self._rounds = RevealedOutcomes(
+            rounds_class = RoundGraphs if self._reads_adjacency and has_adjacency_of_round(inner) else RevealedOutcomes
+            self._rounds = rounds_class(
                 streams, inner, self.outcomes, self._inner_step, batch_graphs, edge_probability, scales_noise
             )
             has_bound = self._rounds.has_bound
@@ -223,6 +231,9 @@ class GraphFeedback:
             self._inner.begin(horizon)
             self._refresh_problem()
 
+    def _plan_horizon(self, horizon: int) -> None:
+        self._planned_horizon = horizon
+
     def show_contexts(self, form: str) -> None:
         if supports(self._inner, SupportsContextForms):
             self._inner.show_contexts(form)
@@ -249,17 +260,32 @@ class GraphFeedback:
         if supports(self._inner, SupportsRemarks):
             lines += self._inner.remarks(agent)
         lines += self._inner_step.list_warnings()
+        lines += self._frozen_graph_warnings
 
+        if isinstance(self._rounds, RoundGraphs) and _may_misread_stacks(unwrap(agent)):
+            lines.append(
+                "graph_at(t) is a stack where replications have different graphs: read problem.adjacency_at(t), which "
+                "is (K, K, B), or declare graph_per_replication"
+            )
         if self._guesses_scale and _is_graph_algorithm(unwrap(agent)):
             lines.append(
                 "rewards are neither Gaussian nor bounded, so it assumes the noise level 1: give the graph a scale="
             )
         return lines
 
+    @cached_property
+    def _frozen_graph_warnings(self) -> list[str]:
+        if not self._reads_adjacency or isinstance(self._rounds, RoundGraphs):
+            return []
+        return list_frozen_graph_warnings(self._of, self._seed, self._planned_horizon)
+
     # --- a round
 
     def observe(self, t: int) -> FloatArray | None:
-        return None if self._observe is None else self._observe(t)
+        context = None if self._observe is None else self._observe(t)
+        if isinstance(self._rounds, RoundGraphs):
+            self._rounds.begin_round(t)
+        return context
 
     def step(self, t: int, action: IntArray) -> Feedback:
         return self._rounds.step(t, action)
@@ -330,6 +356,13 @@ def _is_graph_algorithm(agent: object) -> bool:
 def _learns_only_from_observations(agent: object) -> bool:
     """Return whether an agent learns about the arm played from the arm's observation, and not from its reward."""
     return any(isinstance(player, ObservationUpdates) or _is_graph_algorithm(player) for player in list_players(agent))
+
+
+def _may_misread_stacks(agent: object) -> bool:
+    """Return whether a user's agent on arrays reads ``graph_at``, and expects one graph for all replications."""
+    functions = (function for function in list_class_functions(type(agent)) if not is_built_in(function))
+    reads_graph = any("graph_at" in list_names(function.__code__) for function in functions)
+    return reads_graph and not Abilities.of(agent).graph_per_replication
 
 
 def _reads_dense_observations(agent: object) -> bool:

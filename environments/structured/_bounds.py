@@ -124,7 +124,7 @@ class BatchBounds:
 
 def _find_stationary_arms(inner: Environment) -> Gaussian | Bernoulli | GraphBandit | None:
     """Return the object that knows the law of all observations; None if that law is not certain."""
-    if has_user_methods(type(inner)):
+    if has_user_methods(type(inner)) or inner.problem.varying_loops:
         return None
     if isinstance(inner, GraphFeedback):
         return inner.get_stationary_arms()

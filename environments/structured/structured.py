@@ -30,6 +30,7 @@ from bandits.registry import register_environment
 from bandits.simulation.cells.instances import SupportsDrawnGraphs
 from bandits.simulation.outcomes import find_outcomes, why_no_outcomes
 from bandits.simulation.plain.unbatched import check_environment
+from bandits.simulation.playing.pairing import SupportsPlannedHorizon
 from bandits.simulation.recording.identification import find_gap_method
 from bandits.simulation.specs import Spec
 from bandits.structure import FACT_AXES, Structure
@@ -178,6 +179,10 @@ class Structured:
         if supports(self._inner, SupportsBegin):
             self._inner.begin(horizon)
             self._refresh_problem()
+
+    def _plan_horizon(self, horizon: int) -> None:
+        if supports(self._inner, SupportsPlannedHorizon):
+            self._inner._plan_horizon(horizon)
 
     def draws_graphs(self) -> bool:
         return supports(self._inner, SupportsDrawnGraphs) and self._inner.draws_graphs()

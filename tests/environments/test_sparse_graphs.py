@@ -347,8 +347,6 @@ def test_agents_that_need_a_fixed_graph_are_left_out(greedy, uncertain, supporte
         ({"graph": "cycle", "graphs": ["star"]}, "graphs and graph exclude each other"),
         ({"graphs": []}, "graphs must be a list of feedback graphs"),
         ({"graphs": ["cycle", [[0, 9]]]}, "graph contains arm 9"),
-        ({"graphs": ["cycle", "revealing"], "self_loops": False}, "arm 0 observes itself in only one"),
-        ({"graphs": [nx.path_graph(5), nx.path_graph(5, nx.DiGraph)]}, "some of graphs are directed"),
         ({"graph": "cycle", "attachments": 2}, "needs graph='barabasi_albert'"),
         ({"graph": "barabasi_albert", "attachments": 5}, "needs more than 5 arms"),
         ({"graph": [[0, 1]], "edge_sd": [1, 2]}, "edge_sd has 2 levels"),

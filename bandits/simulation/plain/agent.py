@@ -20,7 +20,16 @@ from ...registry import register_agent
 from ..lanes import cut, stack_numbers
 from .adapter import Adapter
 from .adapter_list import announce_adapter
-from .arguments import Columns, check_answers, cut_actions, cut_feedback, cut_info, cut_round, select_chosen_features
+from .arguments import (
+    Columns,
+    check_answers,
+    cut_actions,
+    cut_feedback,
+    cut_info,
+    cut_round,
+    read_adjacency,
+    select_chosen_features,
+)
 from .binding import Binding, read_class, read_constructor, read_initialize
 from .calls import Call, Method, format_signature
 from .factory import make_batch, make_object
@@ -79,6 +88,10 @@ class PlainAgent(Adapter):
         self._arms = np.zeros(streams.size, dtype=np.int64)
         self._absent = np.zeros((problem.n_arms, streams.size), dtype=np.bool_)
         self.remembers: tuple[str, ...] = () if CONTEXT_ROLES.isdisjoint(self._learn.call.names) else ("context",)
+        self._remembers_graph = problem.graph_at is not None and "adjacency" in self._learn.call.names
+        if self._remembers_graph:
+            self.adjacency = np.zeros((problem.n_arms, problem.n_arms, streams.size), dtype=np.bool_)
+            self.remembers += ("adjacency",)
         if problem.n_places is not None:  # lanes that only fill the batch keep this valid slate
             self._arms = problem.best_list(np.zeros(self._absent.shape))
         if problem.box is not None:
@@ -121,9 +134,15 @@ class PlainAgent(Adapter):
         """Return the user's object in a lane, in a list; none if the lane only fills the batch."""
         return self._policies[lane : lane + 1]
 
+    def _begin_round(self, t: int, context: Any) -> None:
+        """Keep the values of a round that a delayed ``update`` may need."""
+        self.context = context
+        if self._remembers_graph:
+            self.adjacency = read_adjacency(self._problem, t, self._arms.shape[-1]).copy()
+
     def act(self, t: int, context: Any = None) -> IntArray:
         """Ask each object for its action."""
-        self.context = context
+        self._begin_round(t, context)
         lanes = self._lanes_to_ask(t, context)
         actions = self._call(self._select, lanes, self._cut_round(self._select, t, lanes))
 
@@ -139,6 +158,9 @@ class PlainAgent(Adapter):
         columns = cut_round(user_method, self._problem, t, self.context, lanes)
         if "info" in user_method.call.names:
             columns["info"] = cut_info(self._problem, t, self._arms.shape[-1], lanes)
+        if "adjacency" in user_method.call.names:
+            graphs = self.adjacency if self._remembers_graph else read_adjacency(self._problem, t, self._arms.shape[-1])
+            columns["adjacency"] = cut(graphs, lanes)
         return columns
 
     def _store_points(self, lanes: list[int], points: Sequence[Any]) -> None:

@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import PlayError
-from ...protocol import Feedback, IntArray, Problem
+from ...protocol import BoolArray, Feedback, IntArray, Problem
 from ..lanes import cut, has_learner_axis, list_extras
 from .calls import Method
 from .offers import CONTEXT_ROLES, EXTRA
@@ -34,6 +34,15 @@ def cut_round(
         columns["available"] = (np.flatnonzero(~mask).tolist() for mask in masks)
         columns["absent"] = (np.flatnonzero(mask).tolist() for mask in masks)
     return columns
+
+
+def read_adjacency(problem: Problem, t: int, size: int) -> BoolArray:
+    """Return the feedback graph of round t in a batch of this size: (K, K, B), or (K, K, N, B) if learners differ."""
+    if problem.adjacency_at is not None:
+        return problem.adjacency_at(t)
+    graph = problem.feedback_graph if problem.graph_at is None else problem.graph_at(t)
+    assert graph is not None  # the binding has checked that
+    return np.broadcast_to(graph.adjacency(), (problem.n_arms, problem.n_arms, size))
 
 
 def cut_info(

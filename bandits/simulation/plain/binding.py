@@ -11,7 +11,7 @@ Released programs need four exceptions, and the run names each argument that an 
 
 - After ``(n_arms, seed)``, an argument with a default stays a parameter, and ``reset()`` is not called.
 - Beside ``rng``, a ``seed`` with a number as its default stays a parameter: it may fix the instance.
-- In an agent's ``select_arm`` and ``update``, a ``t`` with a default keeps that default.
+- In an agent's ``select_arm`` and ``update``, a ``t`` or ``adjacency`` with a default keeps that default.
 - A learner's ``arm_features`` have the layout of ``context``, (d, K).
 
 A signature with a synonym, or with an unknown name in the place of a missing one, goes to `other_spellings`.
@@ -48,7 +48,7 @@ from .messaging import SIGNATURES, can_send
 from .roles import ALIASES, BASIC_HOOKS, HOOKS, LEADING, VIEW_FIELDS, Form, is_name_for_role, list_roles
 
 _CURRENT = Behaviour().binding
-_WITHOUT_ROUND = ("bound", "adjacency", "begin")  # optional methods that are called before the first round
+_WITHOUT_ROUND = ("bound", "begin")  # optional methods that are called before the first round
 
 
 @dataclass(frozen=True)
@@ -246,14 +246,14 @@ def _read_agent(holder: object, methods: dict[str, Method], binding: Binding, pr
     """Read ``select_arm`` and ``update`` of an agent."""
     name = _find_method_name(holder, "select_arm", "select_arm(), which returns an arm")
     function = find_method(holder, name) or getattr(holder, name)
-    choice = read_call(function, (), offers.list_offered_roles("act", problem))
+    choice = read_call(function, (), offers.list_offered_roles("act", problem), offers.match_graph(function))
     methods["act"] = offers.fit_choice(name, function, _without_optional_round(choice), problem)
 
     name = _find_method_name(holder, "update", "update(arm, reward)")
     function = find_method(holder, name) or getattr(holder, name)
     order = (offers.find_action_role(function, problem), "reward")
     named_roles = offers.list_offered_roles("update", problem)
-    extras = offers.match_extras(function, problem)
+    extras = offers.match_graph(function) | offers.match_extras(function, problem)
     if (call := _match_listed(function, order, named_roles, extras)) is None:
         from .other_spellings import check_update_names, guess_call
 
@@ -295,6 +295,8 @@ def _read_learner(holder: object, methods: dict[str, Method], binding: Binding, 
         unoffered = ("features", "arm_features", "loss")
         named_roles = [role for role in offers.list_offered_roles(name, problem) if role not in unoffered]
         known = offers.match_extras(function, problem) if name == "update" else {}
+        if problem is None or problem.has_side_observations or problem.context is None:  # else it may name the context
+            known = offers.match_graph(function) | known
         if binding.behaviour.learners_get_arm_features and any(
             p.name == "arm_features" for p in list_parameters(function)
         ):
@@ -382,14 +384,16 @@ def _read_hooks(holder: object, form: Form, behaviour: Behaviour) -> dict[str, M
     return hooks
 
 
-def read_call(function: Callable[..., Any], order: Sequence[str], named_roles: Sequence[str] = ()) -> Call:
+def read_call(
+    function: Callable[..., Any], order: Sequence[str], named_roles: Sequence[str] = (), known: Mapping[str, str] = {}
+) -> Call:
     """Return the call of a method whose documented arguments are ``order``, and that can also take ``named_roles``."""
-    if (call := _match_listed(function, order, named_roles, {})) is not None:
+    if (call := _match_listed(function, order, named_roles, known)) is not None:
         return call
 
     from .other_spellings import guess_call
 
-    return guess_call(function, order, named_roles)
+    return guess_call(function, order, named_roles, known)
 
 
 def _match_listed(

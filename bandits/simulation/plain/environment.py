@@ -145,6 +145,8 @@ class PlainEnvironment(Adapter):
         methods["log"] = EnvironmentLog(partial(self._call, "log"), takes_estimate=takes_estimate)
         methods["outcomes"] = self._collect_outcomes
         methods["adjacency"] = self._collect_adjacency
+        if "adjacency" in self._calls and "t" in self._calls["adjacency"].call.names:
+            methods["adjacency"] = self._collect_round_adjacency
         vars(self).update({name: methods[name] for name in methods if name in self._calls})
 
         problem = self.problem
@@ -210,6 +212,9 @@ class PlainEnvironment(Adapter):
             objects, switch = self._make_objects(self._streams)
         matrices = switch.collect(range(len(objects)), (instance.adjacency() for instance in objects))
         return stack_numbers(matrices, (self.problem.n_arms,) * 2, "the result of adjacency")
+
+    def _collect_round_adjacency(self, t: int) -> FloatArray:
+        return stack_numbers(self._call("adjacency", t), (self.problem.n_arms,) * 2, "the result of adjacency")
 
     def _reseed(self, seeds: Sequence[int]) -> None:
         """Give the objects noise of their own, after their constructors have drawn an instance that others share."""

@@ -11,6 +11,7 @@ import operator
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import repeat
 from typing import Any, TypeVar
 
@@ -28,12 +29,12 @@ from ..delays.inbox import RewardInbox
 from ..lanes import cut
 from .adapter import Adapter
 from .adapter_list import announce_adapter
-from .arguments import Columns, check_answers, cut_feedback, cut_info, cut_round, select_chosen_features
+from .arguments import Columns, check_answers, cut_feedback, cut_info, cut_round, read_adjacency, select_chosen_features
 from .binding import Binding, read_class
 from .calls import Method
 from .helpers import check_helper_answer, has_helper_answer
 from .hooks import list_ignored_hooks
-from .mail import Mail, Node
+from .mail import Leg, Mail, Node, repeat_exchanges
 from .messages import Arm
 from .messaging import Server, read_messaging
 from .notes import list_notes, report
@@ -220,6 +221,9 @@ class PlainLearners(Adapter):
         columns = cut_round(user_method, self._problem, t, self._context, lanes, numbers)
         if "info" in user_method.call.names:
             columns["info"] = cut_info(self._problem, t, self._streams.size, lanes, numbers)
+        if "adjacency" in user_method.call.names:
+            graphs = read_adjacency(self._problem, t, self._streams.size)
+            columns["adjacency"] = cut(graphs, lanes, numbers if graphs.ndim > 3 else None)
         return columns
 
     def _list_players(self, t: int, action: IntArray) -> tuple[list[int], list[int]]:
@@ -278,11 +282,16 @@ class PlainLearners(Adapter):
 
     def _exchange_messages(self, t: int) -> None:
         if self._mail is not None:
-            self._mail.exchange(t, self._learners, self._servers or self._learners)
+            repeat_exchanges(t, self._mail.network, self._list_legs(self._mail), self._streams.used)
         elif any(learner.send(t) is not None for learner in self._learners.values()):
             raise PlayError(f"the learner {_NO_NETWORK}")
+
+    def _list_legs(self, mail: Mail) -> list[Leg]:
+        """Return the parts of one exchange: among the learners, or to the server and back."""
+        legs: list[Leg] = [partial(mail.exchange, self._learners, self._servers or self._learners)]
         if self._servers:
-            self._replies.exchange(t, self._servers, self._learners)
+            legs.append(partial(self._replies.exchange, self._servers, self._learners))
+        return legs
 
     def _answer(self) -> IntArray:
         results = self._call(self._hooks["answer"], list(self._learners), {"t": repeat(self._round)})

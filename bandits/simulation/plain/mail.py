@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Container, Mapping, Sequence
 from itertools import compress
 from typing import Any, NamedTuple, Protocol
 
 import numpy as np
 
+from ...errors import PlayError
 from ...network import Network
 from ...numerics.arrays import BoolArray, IntArray
 from .messages import pack
@@ -32,6 +33,43 @@ class _Message(NamedTuple):
     lane: int
     copy: Callable[[], Any]
     bits: int
+
+
+class Traffic(NamedTuple):
+    """The lanes in which a node has sent a message in one exchange, and those in which a node has received one."""
+
+    sent: set[int]
+    received: set[int]
+
+
+Leg = Callable[[int, set[int]], Traffic]  # exchanges the messages of a round over one set of links, in some lanes
+
+
+def repeat_exchanges(t: int, network: Network, legs: Sequence[Leg], n_lanes: int) -> None:
+    """Exchange messages once, or with ``max_exchanges`` above 1 until no node sends.
+
+    Each lane stops by itself, so that it does not depend on its batch.
+
+    Args:
+        t: Round.
+        network: The network, with the limit on exchanges.
+        legs: The parts of one exchange: among the learners, or to the server and back.
+        n_lanes: Number of lanes that have learners.
+
+    Raises:
+        PlayError: A node still sends after the last exchange that is allowed.
+    """
+    lanes = set(range(n_lanes))
+    for number in range(network.max_exchanges + 1):
+        with network.open_exchange(number):
+            traffic = [leg(t, lanes) for leg in legs]
+        lanes = {lane for sent, received in traffic for lane in sent | received}
+        if not lanes or network.max_exchanges == 1:
+            return
+    raise PlayError(
+        f"send() still returns a message after max_exchanges={network.max_exchanges} exchanges in one round: return "
+        "None when there is nothing new to send, or raise max_exchanges. For one exchange a round, leave it out"
+    )
 
 
 class Mail:
@@ -59,24 +97,30 @@ class Mail:
         return self.links.get(sender, {}).keys()
 
     def exchange(
-        self, t: int, senders: Mapping[tuple[int, int], Node], receivers: Mapping[tuple[int, int], Node]
-    ) -> None:
-        """Collect all messages before delivering any, so each crosses one link. Keys are (node, lane)."""
+        self,
+        senders: Mapping[tuple[int, int], Node],
+        receivers: Mapping[tuple[int, int], Node],
+        t: int,
+        active: Container[int],
+    ) -> Traffic:
+        """Collect the messages of the ``active`` lanes, and only then deliver any. Keys are (node, lane)."""
         messages = []
         for (sender, lane), node in senders.items():
-            if (outgoing := node.send(t)) is not None:
+            if lane in active and (outgoing := node.send(t)) is not None:
                 messages += self._build_messages(sender, lane, outgoing)
 
+        lanes = [message.lane for message in messages]
         if messages:
             links = [message.link for message in messages]
-            lanes = [message.lane for message in messages]
             sizes = np.full((self.n_links, self.network.messages.shape[1]), -1)
             sizes[links, lanes] = [message.bits for message in messages]
             arrives = self.carry(t, sizes)[links, lanes]
-            self._under_way[t + self.network.delay] = list(compress(messages, arrives))
+            self._under_way.setdefault(t + self.network.delay, []).extend(compress(messages, arrives))
 
-        for message in self._under_way.pop(t, []):
+        due = self._under_way.pop(t, [])
+        for message in due:
             receivers[message.receiver, message.lane].receive(t, message.sender, message.copy())
+        return Traffic(set(lanes), {message.lane for message in due})
 
     def _build_messages(self, sender: int, lane: int, outgoing: Any) -> list[_Message]:
         """Turn what ``send`` has returned into a message for each receiver."""

@@ -24,9 +24,17 @@ class NeedsSideObservations(UnsupportedProblem):
 
 
 def list_offered_roles(place: str, problem: Problem | None) -> tuple[str, ...]:
-    """Return the roles of "act" or "update" beside action and reward. Without `Problem.info`, that name is free."""
+    """Return the roles of "act" or "update" beside action and reward. Without `Problem.info`, that name is free.
+
+    The role "adjacency" comes only from `match_graph`.
+    """
     has_info = problem is None or problem.info is not None
-    return list_roles(place, without=("arm", "arms", "reward", "" if has_info else "info"))
+    return list_roles(place, without=("arm", "arms", "reward", "adjacency", "" if has_info else "info"))
+
+
+def match_graph(function: Callable[..., Any]) -> dict[str, str]:
+    """Return the role of a method's parameter ``adjacency``. With a default, the parameter is the user's own."""
+    return {p.name: p.name for p in list_parameters(function) if p.name == "adjacency" and is_required(p)}
 
 
 def list_unoffered_roles(problem: Problem) -> list[str]:
@@ -143,11 +151,13 @@ def _fit_to_problem(
             "chosen_features for (d,)"
         )
 
+    if not problem.has_side_observations:
+        reasons["adjacency"] = "needs a feedback graph, but the environment has none: put it into graph_feedback"
     for role in sorted(call.required.difference(always)):
         if role in _WHY_NOT_RETURNED and not is_returned(role, problem):
             reasons[role] = _WHY_NOT_RETURNED[role]
         if role in reasons:
-            error_class = NeedsSideObservations if role == "observations" else UnsupportedProblem
+            error_class = NeedsSideObservations if role in ("observations", "adjacency") else UnsupportedProblem
             raise error_class(f"'{call.names[role]}' of {format_signature(function)} {reasons[role]}")
 
     unneeded = {"available", "absent"} if problem.absent is None else set()

@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from ... import checks
 from ...feedback_graph import FeedbackGraph
-from ...protocol import Feedback, Problem
+from ...protocol import BoolArray, Feedback, Problem
 from ...text.wording import shorten_text
 from ..checking.observation_checks import check_noise_matrix
 from ..lanes import cut, stack, to_numbers
@@ -104,11 +104,17 @@ def add_learner_axis(problem: Problem, values: NDArray[Any]) -> NDArray[Any]:
 def split_problem(problem: Problem, size: int) -> list[Problem]:
     """Return the problem of each of the first lanes, with the lane's own graph and ``info``."""
     problems = list(islice(cycle(_split_graphs(problem)), size))
+    if problem.adjacency_at is not None:
+        problems = [problem.follow_adjacency(partial(_select_lane, problem.adjacency_at, lane)) for lane in range(size)]
     for name, value in (problem.info or {}).items():
         if isinstance(value, _OwnValues):
             pairs = zip(problems, cut(value(1), range(size)), strict=True)
             problems = [lane.replace(info={**(lane.info or {}), name: own}) for lane, own in pairs]
     return problems
+
+
+def _select_lane(adjacency_at: Callable[[int], BoolArray], lane: int, t: int) -> BoolArray:
+    return adjacency_at(t)[..., lane : lane + 1]
 
 
 def _split_graphs(problem: Problem) -> list[Problem]:

@@ -48,7 +48,11 @@ ROLES = {
     "horizon": Role("agent", "the number of rounds", r"t|timehorizon|(n|num|total)(rounds|steps)"),
     "n_features": Role("agent optimiser", "the number of features", _FEATURE_COUNT),
     "observation_sd": Role("agent", "the noise matrix of the feedback graph, (K, K); the row is the arm played"),
-    "adjacency": Role("agent", "the feedback graph, bool (K, K); the row is the arm played", r"adjacencymatrix"),
+    "adjacency": Role(
+        "agent act update",
+        "the feedback graph, bool (K, K), whose row is the arm played; in a method, the graph of the play's round",
+        r"adjacencymatrix",
+    ),
     "problem": Role("agent", "the whole `Problem`, for example for its `box` or `n_places`"),
     "t": Role("act update step log", "the round, counted from 1", r"round|time|(time)?step"),
     "arm": Role("update step", "the arm played, an int", _ARM),
@@ -119,6 +123,8 @@ def list_roles(place: str, *, without: tuple[str, ...] = ()) -> tuple[str, ...]:
 
 def format_hook(form: str, name: str) -> str:
     """Return the signature of an optional method, for messages and the reference."""
+    if name == "adjacency":
+        return "adjacency(t)"
     if name == "log":
         return "log(t, estimate)" if form == "environment" else "log(t)"
     return f"{name}({', '.join(HOOKS[form][name])})"

@@ -22,7 +22,9 @@ UNEQUAL_NOISE = (
 
 def remove_graph(problem: Problem) -> Problem:
     """Return the problem without its side observations."""
-    return problem.replace(observation_sd=None, edge_probability=1.0, graph_at=None)
+    return problem.replace(
+        observation_sd=None, edge_probability=1.0, graph_at=None, adjacency_at=None, varying_loops=()
+    )
 
 
 class ObservationUpdates:

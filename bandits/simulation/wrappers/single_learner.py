@@ -77,7 +77,11 @@ def narrow_problem(problem: Problem, lanes: LaneSelection) -> Problem:
         changes["absent"] = partial(_select_absent, problem.absent, lanes)
     if problem.best_action is not None:
         changes["best_action"] = partial(_select_best, problem.best_action, lanes)
-    if problem.graph_at is not None:
+    if problem.adjacency_at is not None:
+        problem = problem.follow_adjacency(
+            partial(_select_info, problem.adjacency_at, problem.context_per_learner, lanes)
+        )
+    elif problem.graph_at is not None:
         changes["graph_at"] = partial(_select_graph, problem.graph_at, lanes)
     if problem.info is not None:
         changes["info"] = dict(problem.info)

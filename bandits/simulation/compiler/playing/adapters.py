@@ -24,6 +24,7 @@ from ...plain.agent import PlainAgent
 from ...plain.calls import Method
 from ...plain.environment import PlainEnvironment
 from ...plain.learner import PlainLearners
+from ...plain.mail import Leg, Mail
 from ..class_compiler import ClassCompiler
 from ..kinds import FEEDBACK_FIELDS, NO_AXES, NONE, Kind, get_family, list_members, strip_none
 from ..refusal import NotCompilable
@@ -81,7 +82,7 @@ class CompiledAgent(PlainAgent):
         if (loop := self._loops.get("act")) is None:
             return super().act(t, context)
 
-        self.context = context
+        self._begin_round(t, context)
         table = self._table if t is ROUND else self._table[self._lanes_to_ask(t, context)]
         loop.launch(self._compiled, t, table, loop.gather(self._problem, t, context, self._arms), self._arms)
         return self._arms if t is ROUND else self._arms.copy()
@@ -232,6 +233,11 @@ class CompiledPopulation(PlainLearners):
 
     def list_entries(self, compiler: ClassCompiler) -> Entries:
         """Choose the loops, and return the functions that compile their methods."""
+        network = self._problem.network
+        self._repeats_exchanges = self._sends and network is not None and network.max_exchanges > 1
+        if self._repeats_exchanges and network is not None and network.delay:
+            raise NotCompilable("several exchanges of delayed messages are not compiled: leave out max_exchanges")
+
         self._compiler = compiler
         self._class = type(self._learners[0, 0])
         methods = {"act": self._select, "update": self._learn}
@@ -264,6 +270,8 @@ class CompiledPopulation(PlainLearners):
 
     def is_capturable(self) -> bool:
         """Return whether a round needs Python only for the network."""
+        if self._repeats_exchanges:
+            return False
         all_play = self._problem.arriving_learner is None and self._compiler not in _with_idle_learners
         return len(self._loops) == 2 and all_play and self._sends == bool(self._mails) and self._hooks.keys() <= {"log"}
 
@@ -302,10 +310,14 @@ class CompiledPopulation(PlainLearners):
         return self._table[lanes * self._n_learners + self._problem.arriving_learner(t)[lanes]]
 
     def _exchange_messages(self, t: int) -> None:
-        if not self._mails:
+        if self._repeats_exchanges or not self._mails:
             super()._exchange_messages(t)
+            return
         for mail in self._mails:
             mail.exchange(t)
+
+    def _list_legs(self, mail: Mail) -> list[Leg]:
+        return [compiled_mail.exchange_in_lanes for compiled_mail in self._mails]
 
 
 def connect_adapters(environment: object, agent: object) -> None:

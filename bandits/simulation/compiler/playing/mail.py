@@ -14,7 +14,7 @@ from ....numerics.arrays import BoolArray, IntArray
 from ....numerics.capture import interpret_if
 from ....numerics.kernels import kernel
 from ...plain.learner import LocalView
-from ...plain.mail import Mail
+from ...plain.mail import Mail, Traffic
 from ..cases import by_cases
 from ..class_compiler import ClassCompiler
 from ..kinds import ARM, BOOL, DICT, INT, NONE, UNION, UNKNOWN, Kind, describe, get_family, join, list_parts, strip_none
@@ -106,6 +106,17 @@ class CompiledMail:
         """Collect the messages of round t, and deliver those that are due. Python runs only if there are any."""
         arrays = (self._senders, self._links, self._starts, self._queues, self._sizes, self._round)
         interpret_if(partial(self._send, t, self._mail.network.bits_per_message, *arrays), self._carry)
+
+    def exchange_in_lanes(self, t: int, active: set[int]) -> Traffic:
+        """Play one of several exchanges of round t in some lanes. Messages must have no delay."""
+        senders = self._senders[np.isin(self._senders[:, LANE], list(active))]
+        arrays = (senders, self._links, self._starts, self._queues, self._sizes, self._round)
+        if not self._send(t, self._mail.network.bits_per_message, *arrays):
+            return Traffic(set(), set())
+
+        lanes = set(np.flatnonzero((self._sizes >= 0).any(axis=0)).tolist())
+        self._carry()
+        return Traffic(lanes, lanes)
 
     def _carry(self) -> None:
         t = int(self._round[0])

@@ -1,0 +1,84 @@
+"""An environment's method ``adjacency``: its two signatures, its result, and the check that a fixed graph is fixed."""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Iterator
+from contextlib import suppress
+
+import numpy as np
+from numpy.typing import ArrayLike
+
+from bandits.interfaces import SupportsBegin, supports
+from bandits.numerics.streams import Streams
+from bandits.protocol import BoolArray, Environment, method
+from bandits.simulation.outcomes import find_outcomes
+from bandits.simulation.plain.calls import is_required, list_parameters
+from bandits.simulation.specs import Spec
+
+from ._inner_step import InnerStep
+
+_LANES = 2
+_MAX_PLAYED_ROUNDS = 10_000  # a test copy then skips to the horizon, so that the check takes less than a second
+
+
+def has_adjacency_of_round(inner: Environment) -> bool:
+    """Return whether an environment has ``adjacency(t)``. A ``t`` with a default keeps that default."""
+    adjacency = method(inner, "adjacency")
+    return adjacency is not None and [p.name for p in list_parameters(adjacency) if is_required(p)] == ["t"]
+
+
+def check_adjacency(result: ArrayLike, n_arms: int, size: int) -> BoolArray:
+    """Return the result of ``adjacency`` as a new array (K, K, n), where n is 1 or the size of the batch.
+
+    Raises:
+        ValueError: The result has another shape, or other entries than True and False.
+    """
+    matrices = np.asarray(result)
+    square = (n_arms, n_arms)
+    if matrices.shape not in (square, (*square, 1), (*square, size)):
+        raise ValueError(f"adjacency() must return the shape {square} or {(*square, size)}, got {matrices.shape}")
+
+    adjacent = matrices.astype(np.bool_)
+    if (invalid := matrices[adjacent != matrices]).size:
+        raise ValueError(f"adjacency() must return True or False for each pair, got {invalid[0]}")
+    return adjacent.reshape(*square, -1)
+
+
+def list_frozen_graph_warnings(of: Spec, seed: int, horizon: int) -> list[str]:
+    """Return a warning if the result of ``adjacency()`` changes while a test copy of the environment plays.
+
+    The run's own environment is not asked again, because the method may draw random numbers.
+    """
+    with warnings.catch_warnings(action="ignore"), suppress(Exception):  # the run reports both
+        inner = of.build(Streams(seed, _LANES))
+        if any(p.name == "t" for p in list_parameters(inner.adjacency)):
+            return ["'t' of adjacency keeps its default, so the graph is fixed. To get each round, remove the default"]
+
+        first = np.array(inner.adjacency())
+        if any(not np.array_equal(inner.adjacency(), first) for _ in _play_rounds(of, inner, horizon)):
+            return [
+                "the result of adjacency() changes, but the run keeps the first graph. For a graph in each round, "
+                "write adjacency(t); for a fixed graph, build the graph in the constructor"
+            ]
+    return []
+
+
+def _play_rounds(of: Spec, inner: Environment, horizon: int) -> Iterator[None]:
+    """Play the arms in turn, and yield in each round before the play."""
+    step = InnerStep(of, inner)
+    outcomes = find_outcomes(inner, of.label, _LANES)
+    observe = method(inner, "observe")
+    if supports(inner, SupportsBegin):
+        inner.begin(horizon)
+
+    problem = inner.problem
+    for t in (*range(1, min(horizon, _MAX_PLAYED_ROUNDS)), horizon):
+        if observe is not None:
+            observe(t)
+        yield
+
+        arm = t % problem.n_arms if problem.absent is None else problem.absent(t).argmin(axis=0)
+        _, rewards = outcomes(t)
+        if step.exists:
+            step.play(t, np.full(_LANES, arm), rewards)
