@@ -157,6 +157,10 @@ class FailureWarning(UserWarning):
     """Some cells of a run failed, or its cluster was lost, so its tables are incomplete."""
 
 
+class AssumptionWarning(UserWarning):
+    """An instance breaks an agent's assumption, so a comparison depends on units or on the numbering of arms."""
+
+
 class BindingWarning(UserWarning):
     """The engine has guessed what a name in a plain class means, or leaves an argument with a listed name unfilled."""
 

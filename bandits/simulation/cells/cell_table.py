@@ -110,6 +110,8 @@ def _build_row(cell: Cell, instance: _Instance, agent_label: str) -> dict[str, A
 
     if row["upper_bound"] is not None:
         row["upper_bound_status"] = getattr(lookup("agent", cell.agent.name).target, "upper_bound_status", "proved")
+    if environment.problem.context is not None:
+        row["n_features"] = environment.problem.context.n_features
     if cell.block > 1:
         row["block"] = cell.block
     if n_learners is not None:
@@ -302,5 +304,7 @@ _SCHEMA = pa.schema(
         ("upper_bound_status", pa.string()),
         ("arm_names", pa.list_(pa.string())),
         ("bindings", pa.string()),
+        ("n_features", pa.int64()),
+        ("assumptions", pa.list_(pa.string())),
     ]
 )
