@@ -157,6 +157,7 @@ def compare(
     from ..analysis.results.identification import select_best_arm_cells
     from ..analysis.results.log import Log
     from ..analysis.results.pairs import MANY_PAIRS
+    from ..analysis.results.tables import list_assumption_notes
     from .neural_compare import print_claim, print_search, print_separated
     from .tables import print_comparisons, print_verdicts
 
@@ -206,6 +207,8 @@ def compare(
         remark(f"no sequential test: {error}")
 
     _note_missing_intervals(log)
+    for line in list_assumption_notes(log.cells):
+        remark(line)
     _print_run_notes(full_log, remark)
     _note_damaged_files(full_log)
     if as_json:

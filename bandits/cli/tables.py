@@ -12,7 +12,7 @@ from ..analysis.results.log import Log
 from ..analysis.results.summaries import summary_rows
 from ..analysis.results.tables import leading_tables, pivot_tables, quantity_notes, tables_and_notes
 from ..analysis.results.trials.summaries import rank_metrics
-from ..analysis.statistics.comparison import LARGER_IS_BETTER, Comparison
+from ..analysis.statistics.comparison import Comparison
 from ..text.comparisons import sequential_note
 from ..text.labels import round_labels, shorten_labels, wrap_label
 from ..text.numbers import CROSSED_NOTE, count_text, interval, interval_note, number
@@ -156,7 +156,7 @@ def print_comparisons(
 
         if best is not None:
             rows = best[best["environment"] == environment]
-            rows = rows.sort_values("mean", ascending=pairs[0].column not in LARGER_IS_BETTER)
+            rows = rows.sort_values("mean", ascending=not pairs[0].larger_is_better)
             if not every:
                 rows = rows.head(MAX_ROWS)
             body = [

@@ -120,15 +120,17 @@ def tune(
         raise BadParameter("--items works only with a command that has {item}, or a function that takes item")
     from ..simulation.experiment import Experiment
     from .experiments import find_experiment
-    from .tune_agents import tune_agents
+    from .tune_agents import state_goal, tune_agents
     from .tune_trials import tune_experiment
 
     experiment = find_experiment(target)
     if isinstance(experiment, Experiment):
-        if by or goals:
-            raise BadParameter("agents are tuned on a grid, by a metric of known direction: leave out --by and --goal")
+        if by:
+            raise BadParameter("agents are tuned on a grid: leave out --by")
         if len(metrics) > 1:
             raise BadParameter(f"agents are tuned by one metric, got {len(metrics)}: give --metric one of them")
+        if goals:
+            experiment = state_goal(experiment, next(iter(metrics), None), goals[0])
         tune_agents(experiment, target, next(iter(metrics), None), budget, changes, execution, display, out, batch)
         return
 

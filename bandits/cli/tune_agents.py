@@ -36,6 +36,14 @@ def tune_agents(
     conclude_run(tune_and_run(study, tuning, out, request), display, figures=study.figures)
 
 
+def state_goal(experiment: Experiment, metric: str | None, goal: str) -> Experiment:
+    """Return the experiment with the direction of --goal: for a metric, or else for the ``leading_metric``."""
+    if metric is None:
+        return experiment.replace(goal=goal)
+    stated = experiment.goal if isinstance(experiment.goal, dict) else {}
+    return experiment.replace(goal=stated | {metric: goal})
+
+
 def _divide_budget(budget: int, experiment: Experiment) -> int:
     """Return the replications that a budget gives each setting on each environment."""
     pairs = sum(

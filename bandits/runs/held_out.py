@@ -15,8 +15,8 @@ from pathlib import Path
 from statistics import fmean
 from typing import Any
 
+from ..analysis.results.goals import choose_cost_sign, find_cost_sign, warn_of_unknown_goal
 from ..analysis.results.log import Log, load_regret
-from ..analysis.statistics.comparison import cost_sign
 from ..errors import BadParameter, NotLogged
 from ..io.store.run_folder import TUNING, RunFolder
 from ..scheduler.processes import exit_if_worker_importing
@@ -135,10 +135,12 @@ def tune_and_run(study: Experiment, tuning: Tuning, out: str | Path | None, requ
     log = load_regret(tuning_run.place)
     metric = _choose_metric(log, tuning.metric)
     costs = _compute_costs(log, tuning_run.cells, metric)  # type: ignore[arg-type]  # the cells of a simulation
+    warn_of_unknown_goal(log.cells, metric)
     groups = group_settings_by_agent(study)
     best_settings = [_choose_best_setting(settings, costs, metric) for settings in groups]
     record = {
         "metric": metric,
+        "goal": {1.0: "min", -1.0: "max", None: None}[find_cost_sign(log.cells, metric)],
         "replications": tuning_experiment.replications,
         "environments": len(tuning_experiment.environments),
         "other_instances": bool(tuning.instances),
@@ -181,11 +183,12 @@ def _choose_metric(log: Log, requested_metric: str | None) -> str:
 def _compute_costs(log: Log, cells: Sequence[Cell], metric: str) -> dict[str, dict[str, float]]:
     """Return the mean of the metric at the horizon, negated if more is better: by setting, then by environment."""
     info_by_key = {info.cell: info for info in log.cells}
+    sign = choose_cost_sign(log.cells, metric)
     costs: dict[str, dict[str, float]] = {}
     for cell in cells:
         values = log.values(info_by_key[cell.key], metric, cell.horizon)[1]
         mean = float(values.mean()) if values.size else math.nan
-        costs.setdefault(_hash_spec(cell.agent), {})[_hash_spec(cell.environment)] = cost_sign(metric) * mean
+        costs.setdefault(_hash_spec(cell.agent), {})[_hash_spec(cell.environment)] = sign * mean
     return costs
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 import pyarrow as pa
 
@@ -30,6 +30,7 @@ def simulate(
     extras: str | Iterable[str] = (),
     shuffle_arms: bool = False,
     release: str | None = None,
+    goal: str | Mapping[str, str] | None = None,
 ) -> Log:
     """Simulate every agent on every environment in this process, and return the log.
 
@@ -48,6 +49,7 @@ def simulate(
             "learners" writes one row per learner (multi-agent).
         shuffle_arms: Put the arms in a new random order in every replication, so that no agent gains from their order.
         release: Play all built-in agents and environments in the versions of this release, such as "0.5.0".
+        goal: The direction of your own metrics, such as ``{"revenue": "max"}``: see `Experiment`.
 
     Returns:
         A `Log` in memory, with the same methods as the log that `load` reads from a run folder.
@@ -83,6 +85,7 @@ def simulate(
         extras=extras,  # type: ignore[arg-type]  # as above
         shuffle_arms=shuffle_arms,
         release=release,
+        goal=goal,
     )
     return play_here(experiment)
 
@@ -109,4 +112,4 @@ def play_here(experiment: Experiment) -> Log:
                 show((n_finished + share) / len(cells), label)
 
             tables[job.key] = job.rows(0, job.replications, on_progress)
-    return Log.in_memory(pa.Table.from_pylist(*experiment.describe(cells)), tables)
+    return Log.in_memory(pa.Table.from_pylist(*experiment.describe(cells)), tables, goal=experiment.goal)

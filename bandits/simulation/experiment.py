@@ -12,6 +12,7 @@ Every agent plays every environment that it can play.
 
 from __future__ import annotations
 
+import copy
 import dataclasses
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -23,6 +24,7 @@ from ..interfaces import SupportsRemarks, supports
 from ..registry import lookup
 from .cell import Cell, LeftOut, describe_problem_kind
 from .checking.declarations import list_ignored_abilities, list_ignored_traits
+from .declaring.goals import check_goal, check_goal_has_metric
 from .declaring.memo import fixed_definitions
 from .declaring.releases import check_release, warn_of_corrections
 from .declaring.sizes import (
@@ -88,6 +90,8 @@ class Experiment:
             the figures into the run's folder ``figures``.
         release: Play all built-in agents and environments in the versions of this release, such as "0.5.0", so that a
             later release gives the same numbers. An agent's or environment's own ``version`` takes precedence.
+        goal: The direction of your own metrics, for tuning, comparisons and tables: "min" or "max" for the
+            environments' ``leading_metric``, or a dict such as ``{"revenue": "max"}``. It changes no logged number.
 
     Example:
         >>> from bandits import Experiment, agent, environment
@@ -118,6 +122,7 @@ class Experiment:
     summary: str = ""
     figures: Callable[[Any], Iterable[tuple[str, Any]]] | None = field(default=None, compare=False)
     release: str | None = None
+    goal: str | Mapping[str, str] | None = None
 
     def __post_init__(self) -> None:
         """Check the fields and bring them into their plain form; the declaration is frozen from then on."""
@@ -138,6 +143,7 @@ class Experiment:
             checkpoints=read_checkpoints(self.checkpoints),
             extras=extras,
             block=check_integer("block", self.block, 1, MAX_REPLICATIONS),
+            goal=check_goal(self.goal),
         )
 
         specs = [*self.environments, *self.agents]
@@ -367,6 +373,7 @@ class Experiment:
         rows, schema = describe(cells)
         if "learners" in self.extras and all(row["n_learners"] is None for row in rows):
             raise UsageError(f"no environment of '{self.name}' has several learners: leave out --per-learner")
+        check_goal_has_metric(self.goal, (row["metric"] for row in rows))
         return rows, schema
 
     def jobs(self, cells: Sequence[Cell], settings: Settings, batch: int | None = None) -> list[Job]:
@@ -392,7 +399,7 @@ class Experiment:
         shuffled = declared.get("shuffle_arms", False)
         block = declared.get("block", 1)
         current = self.replace(**sizes, extras=extras, block=block, release=declared.get("release")).as_json()
-        parts = ("environments", "agents", "checkpoints", "tied")
+        parts = ("environments", "agents", "checkpoints", "tied", "goal")
         if not all(are_equal_declarations(current.get(part), declared.get(part)) for part in parts):
             return None
 
@@ -411,6 +418,8 @@ class Experiment:
         optional = {name: to_json_data(value) for name in names if (value := getattr(self, name))}
         if self.block > 1:  # defaults are left out, so that earlier releases can read the declaration
             optional["block"] = self.block
+        if self.goal:
+            optional["goal"] = copy.copy(self.goal)
         return optional | {
             "name": self.name,
             "summary": self.summary,
@@ -428,7 +437,7 @@ class Experiment:
         """Read the output of `as_json`."""
         fields = {name: data[name] for name in ("name", "summary", "horizon", "replications", "seed")}
         other_fields = ("environments", "agents", "checkpoints", "extras", "shuffle_arms", "block", "tied", "release")
-        check_known_fields(data, (*fields, *other_fields), "the experiment")
+        check_known_fields(data, (*fields, *other_fields, "goal"), "the experiment")
         return Experiment(
             **fields,
             environments=[Spec.from_json("environment", spec) for spec in data["environments"]],
@@ -439,6 +448,7 @@ class Experiment:
             block=data.get("block", 1),
             tied=data.get("tied", ()),
             release=data.get("release"),
+            goal=data.get("goal"),
         )
 
 

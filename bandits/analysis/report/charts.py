@@ -15,8 +15,8 @@ from ..plots.panels import axis_name
 from ..plots.style import line_style
 from ..plots.theory import UNIT_RATIO_LABEL, all_bounds, bound_name, is_stationary, label_upper_bound, mark_conjecture
 from ..results.cells import CellInfo, by_environment
+from ..results.goals import choose_cost_sign
 from ..results.log import Curve, Log
-from ..statistics.comparison import LARGER_IS_BETTER
 
 MOST_AGENTS = 40  # per environment: more curves are unreadable
 MOST_POINTS = 200  # per curve: as many as a screen shows
@@ -30,7 +30,7 @@ def select_best_agents(opened: Log, summary: pd.DataFrame) -> Log:
     if max(map(len, by_environment(opened.cells).values()), default=0) <= MOST_AGENTS:
         return opened
     column = opened.column()
-    means = summary.sort_values(column, ascending=column not in LARGER_IS_BETTER)
+    means = summary.sort_values(column, ascending=choose_cost_sign(opened.cells, column) > 0)
     return opened.select(means.groupby("environment").head(MOST_AGENTS)["agent"].unique().tolist())
 
 

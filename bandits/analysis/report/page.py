@@ -14,25 +14,26 @@ from ...text.html import Html, html, join_html
 from ...text.numbers import number
 from ...text.wording import count
 from ..results.cells import by_environment, expand_instances, name_units
+from ..results.goals import choose_cost_sign, explain_unknown_goal
 from ..results.grouping import group_by
 from ..results.identification import answer_tables, select_best_arm_cells
 from ..results.log import Log
 from ..results.pairs import MANY_PAIRS
 from ..results.references import select_contenders
 from ..results.several_runs import combine_run_metadata
-from ..results.tables import environment_notes, note_zero_regret
-from ..statistics.comparison import LARGER_IS_BETTER, Comparison
+from ..results.tables import environment_notes, list_assumption_notes, note_zero_regret
+from ..statistics.comparison import Comparison
 from .about import describe_agents, describe_environment, describe_runs, render_primer
 from .again import render_joint_reproduction, render_reproduction
 from .charts import MOST_AGENTS, chart_data
-from .document import as_list, document, header, notes, render_failures, render_figures, section
+from .document import as_list, document, header, notes, render_failures, render_figures, section, warnings
 from .tables import comparison_matrix, result_table, table
 
 TABLE_NOTE = (
     "Intervals are 95 % for the mean over {units} (Student's t), bands in the curves at each round by itself. The "
     "lower bound is asymptotic: at finite T, regret can be lower. “Slope relative to bound” is how fast regret grows "
     "from round T/10 to T, per unit of ln t, divided by the growth of the bound. “Probably best” is the probability "
-    "that this agent has the lowest mean, references such as oracles aside. The probability is above 90 % only where "
+    "that this agent has the best mean, references such as oracles aside. The probability is above 90 % only where "
     "the agent is separated from all others."
 )
 
@@ -76,6 +77,7 @@ def build_page(
     body = [
         _render_header(opened, metadata, environments, summary[~stops_early]),
         *render_failures(metadata, opened.damaged),  # damaged files are known only after the log has been read
+        *warnings([*explain_unknown_goal(opened.cells, opened.column()), *list_assumption_notes(opened.cells)]),
         *describe_runs(opened.folders),
         render_primer(opened),
         *results,
@@ -127,7 +129,7 @@ def _write_headline(log: Log, summary: pd.DataFrame) -> str:
     }
     winners = describe_winners(probabilities, column)
 
-    ranked = summary.dropna(subset=column).sort_values(column, ascending=column not in LARGER_IS_BETTER)
+    ranked = summary.dropna(subset=column).sort_values(column, ascending=choose_cost_sign(log.cells, column) > 0)
     competes = ranked["cell"].isin([cell.key for cell in select_contenders(log.cells)])
     if competes.all() or not competes.any():
         return winners
@@ -169,6 +171,7 @@ def _render_environments(
     log: Log, data: Mapping[str, Any], summary: pd.DataFrame, stops_early: pd.Series[bool]
 ) -> list[Html]:
     column = log.column()
+    sign = choose_cost_sign(log.cells, column)
     pairs = group_by(_compare_agents(log), lambda pair: pair.environment)
     cells = by_environment(log.cells)
     parts = []
@@ -181,7 +184,7 @@ def _render_environments(
 
         first = rows.iloc[0]
         finished_rows = rows[rows["replications"] > 0]
-        order = finished_rows.sort_values(column, ascending=column not in LARGER_IS_BETTER)["agent"].tolist()
+        order = finished_rows.sort_values(column, ascending=sign > 0)["agent"].tolist()
         size = f"T = {first.t:,}"
         if instances := max(len(cell.instances) for cell in cells[name]):
             size += f"; mean over {count(instances, 'instance')}, each with the mean of its replications"
@@ -197,7 +200,7 @@ def _render_environments(
                 setting=describe_environment(cells[name][0]),
                 agents=describe_agents(cells[name]),
                 size=size,
-                results=result_table(rows, column),
+                results=result_table(rows, column, sign),
                 compared=_render_comparisons(pairs.get(name, []), order),
             )
         )

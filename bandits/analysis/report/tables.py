@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from ...text.html import Html, html, join_html
 from ...text.numbers import interval, number, percent
 from ..results.tables import format_communication, format_share_of_uniform, format_worst_learner, name_ratio_column
-from ..statistics.comparison import LARGER_IS_BETTER, Comparison, cost_sign
+from ..statistics.comparison import Comparison, cost_sign
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -32,13 +32,14 @@ def table(heads: Iterable[str], rows: Iterable[tuple[str, Iterable[Any]]], kind:
     )
 
 
-def result_table(rows: pd.DataFrame, column: str = "regret") -> Html:
+def result_table(rows: pd.DataFrame, column: str = "regret", sign: float | None = None) -> Html:
     """Render the mean regret of each agent, the best first, with interval, median, ratio to the bound and rank.
 
     Args:
         rows: The rows of one environment in `Log.summary`, with ``slope_ratio`` of `Log.slope` and ``chance_best_mean``
             of `Log.best`, both NaN where there is none.
         column: The log column that the rows summarise.
+        sign: -1 if more is better, and 1 if less is. By default, the column's name decides.
     """
     columns = {f"mean {column}": [number(value) for value in rows[column]]}
     columns["95 % interval"] = [interval(row.low, row.high) for row in rows.itertuples()]
@@ -61,7 +62,7 @@ def result_table(rows: pd.DataFrame, column: str = "regret") -> Html:
     if not communication:
         columns["M rounds/s"] = [number(row.run_steps_per_s / 1e6, 3) for row in rows.itertuples()]
 
-    costs = rows[column].to_numpy() * cost_sign(column)
+    costs = rows[column].to_numpy() * (sign or cost_sign(column))
     order = sorted(range(len(rows)), key=lambda i: (math.isnan(costs[i]), costs[i]))
     agents = rows["agent"].tolist()
     return table(["agent", *columns], [(agents[i], [values[i] for values in columns.values()]) for i in order])
@@ -138,7 +139,7 @@ def _render_matrix_rows(pairs: Sequence[Comparison], order: Sequence[str]) -> It
 
 def _get_signs(pair: Comparison) -> tuple[str, str]:
     """Return the signs of a difference in the matrix: if the row's agent is better, and if it is worse."""
-    if pair.column in LARGER_IS_BETTER:
+    if pair.larger_is_better:
         return "+", "−"
     return "−", "+"
 

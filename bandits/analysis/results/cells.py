@@ -75,6 +75,9 @@ class CellInfo:
             name; empty if the run does not say.
         bound_status, upper_bound_status: "proved" or "conjectured". ``bound_status`` also covers ``own_bounds``.
         arm_names: The name of each arm; empty if the arms have only numbers.
+        n_features: Number of features d; None without contexts, or if the run does not say.
+        goals: "min" or "max" for each metric whose direction the experiment states.
+        assumptions: Notes on the agent's assumptions that the instance breaks.
     """
 
     is_trial: ClassVar[bool] = False
@@ -116,6 +119,9 @@ class CellInfo:
     bound_status: BoundStatus = field(default="proved", kw_only=True)
     upper_bound_status: BoundStatus = field(default="proved", kw_only=True)
     arm_names: tuple[str, ...] = field(default=(), kw_only=True)
+    n_features: int | None = field(default=None, kw_only=True)
+    goals: Mapping[str, str] = field(default_factory=dict, kw_only=True)
+    assumptions: tuple[str, ...] = field(default=(), kw_only=True)
 
     @property
     def key(self) -> str:
@@ -204,6 +210,8 @@ class CellInfo:
 
     def find_cost_sign(self, column: str) -> float | None:
         """Return -1 if more of a column is better, 1 if less is, and None if that is unknown."""
+        if column in self.goals:
+            return -1.0 if self.goals[column] == "max" else 1.0
         if column in LARGER_IS_BETTER | SMALLER_IS_BETTER:
             return cost_sign(column)
         return None
@@ -225,7 +233,12 @@ class CellInfo:
         t = self.horizon if at is None else at
         if t not in self.checkpoints:
             nearest = int(self.checkpoints[np.argmin(np.abs(self.checkpoints - t))])
-            raise BadParameter(f"round {t} was not recorded; the nearest checkpoint is {nearest}")
+            remedy = ""
+            if t > self.horizon and not self.is_trial:
+                remedy = f", the horizon. To record it, run with --horizon {t}"
+            elif t >= 1 and not self.is_trial:
+                remedy = f". To record it, run with --every {t} (in Python: checkpoints=[{t}, ...])"
+            raise BadParameter(f"round {t} was not recorded; the nearest checkpoint is {nearest}{remedy}")
         return t
 
     def bound_at(self, at: int | None, bound: Bound | None = None) -> float:
@@ -301,6 +314,8 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
                 uniform_regret=row.get("uniform_regret"),
                 n_arms=row.get("n_arms"),
                 arm_names=_read_arm_names(row),
+                n_features=_read_n_features(row),
+                assumptions=tuple(row.get("assumptions") or ()),
                 environment_versions=json.loads(row.get("environment_versions") or "{}"),
                 agent_versions=json.loads(row.get("agent_versions") or "{}"),
             )
@@ -317,6 +332,19 @@ def _read_arm_names(row: Mapping[str, Any]) -> tuple[str, ...]:
     by_layer = [names for path, names in settings.items() if path.replace("of.", "") == "arm_names"]
     fitting = [names for names in by_layer if isinstance(names, list) and len(names) == row.get("n_arms")]
     return tuple(map(str, fitting[0])) if fitting else ()
+
+
+def _read_n_features(row: Mapping[str, Any]) -> int | None:
+    """Return a cell's number of features. Runs up to release 0.8.0 have it only among the parameters."""
+    if row.get("n_features") or "features" not in row["environment_parameters"]:
+        return row.get("n_features")
+    for path, value in _flatten(json.loads(row["environment_parameters"]), "").items():
+        match path.replace("of.", ""), value:
+            case "n_features", int(n_features):
+                return n_features
+            case "features", [[*vector], *_]:
+                return len(vector)
+    return None
 
 
 def _add_version_parameters(cells: list[CellInfo], kind: str) -> list[CellInfo]:
@@ -367,7 +395,8 @@ def contradictions(recorded: pa.Table, declared: pa.Table, *, same_code: bool) -
     its metrics and, unless ``same_code`` is true, an environment's theoretical results. Bounds may differ by rounding,
     since another version of the solver may have computed them.
     """
-    ignored = {*READINGS, "arm_names", "bindings"}  # names change no result, and the key covers a binding
+    # Descriptions change no result, and the key covers a binding.
+    ignored = {*READINGS, "arm_names", "n_features", "assumptions", "bindings"}
     if not same_code:
         ignored |= {*_THEORY_COLUMNS, "agent_versions", "environment_versions"}
     stored_rows = {row["cell"]: row for row in recorded.to_pylist()}

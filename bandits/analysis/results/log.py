@@ -32,11 +32,13 @@ from ...errors import BadParameter, BanditsError, NotLogged, RunFolderError, in_
 from ...io.store.run_folder import warn_of_failures
 from ...io.store.run_notes import list_run_notes
 from ...io.store.run_view import RunView
+from ...simulation.declaring.goals import DeclaredGoal
 from ...text.html import html, join_html
 from ...text.tables import TextTable
 from ...text.wording import count
 from . import families, identification, pairs, results_table, summaries
 from .cells import expand_instances, read_facts, varied
+from .goals import attach_goals
 from .reader import Reader
 from .records import Band, Curve, Records, band_of, with_mean_bounds
 from .results_table import ResultsTable
@@ -79,10 +81,11 @@ class Log(LogView):
     """
 
     @classmethod
-    def in_memory(cls, cells: pa.Table, tables: dict[str, pa.Table]) -> Log:
+    def in_memory(cls, cells: pa.Table, tables: dict[str, pa.Table], *, goal: DeclaredGoal = None) -> Log:
         """Build a log from the results of jobs: a table like cells.parquet, and each cell's rows by cell key."""
         reader = Reader(tables=tables)
-        return cls(with_mean_bounds(read_facts(cells, {}), reader), reader)
+        described = attach_goals(read_facts(cells, {}), {"": goal})
+        return cls(with_mean_bounds(described, reader), reader)
 
     def __repr__(self) -> str:
         tables, notes = self._build_preview()
@@ -327,6 +330,7 @@ def load_quietly(place: Runs, skip_damaged: bool) -> Any:
             cells += read_facts(folder.cells(), metadata["timing"], folder.place, metadata["streams"])
         except (KeyError, TypeError, ValueError) as error:
             raise RunFolderError(f"cannot read {folder.place}/cells.parquet: {in_one_line(error)}") from error
+    cells = attach_goals(cells, {run: metadata["experiment"].get("goal") for run, metadata in runs.items()})
     if len(folders) > 1:
         cells = as_one_run(cells, runs)
     reader = Reader(folders, skip_damaged=skip_damaged)

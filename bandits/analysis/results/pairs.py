@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from dataclasses import replace
 from functools import cache, partial
 from itertools import combinations
 from typing import TYPE_CHECKING
@@ -12,6 +13,7 @@ import numpy as np
 
 from ...errors import BadParameter, NotLogged
 from ...numerics.arrays import FloatArray, IntArray
+from ...simulation.declaring.goals import check_goal
 from ...text.comparisons import verdict_line
 from ...text.wording import count
 from ..statistics.comparison import Comparison, Sample, compare_samples, cost_sign
@@ -20,9 +22,10 @@ from ..statistics.intervals import cap_by_p_values, chance_of_least_mean, share_
 from ..statistics.sequential import judge
 from ..statistics.significance import find_common_indices, gaps
 from .cells import CellInfo, by_environment, read_facts
+from .goals import choose_cost_sign, find_cost_sign, warn_of_unknown_goal
 from .identification import select_best_arm_cells
 from .records import REWARDS, Records
-from .summaries import SENT, explain_uncounted_messages, frame
+from .summaries import explain_uncounted_column, frame
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -46,8 +49,8 @@ def compare(
         log: The log of the run.
         at: Round to compare at, which must be a checkpoint; by default the horizon.
         column: Log column to compare; the default comes from `Log.column`. More is better for "reward", "optimal" and
-            "holders", less for "regret", "messages" and other costs. For columns that your environment adds, the
-            direction is unknown: the agent with the lower mean comes first, and the line says "lower", not "better".
+            "holders", less for "regret", "messages" and other costs. Your own columns follow the experiment's
+            ``goal``. Without a goal, the lower mean comes first, and the line says "lower", not "better".
         alpha: Largest probability of separating any equal pair of an environment.
         level: Confidence level of each pair's interval.
 
@@ -79,6 +82,8 @@ def comparisons(
     pairs = []
     finished = 0
     column = log.column(column)
+    sign = choose_cost_sign(log.cells, column)
+    judged = find_cost_sign(log.cells, column) is not None
     for environment, cells in by_environment(log.cells).items():
         t = _find_common_round(cells, at)
         samples = [_read_sample(log, cell, column, t) for cell in _select_comparable(log, cells, column)]
@@ -86,10 +91,19 @@ def comparisons(
         finished += len(samples)
         best_agent = None
         if most is not None and math.comb(len(samples), 2) > most:
-            best_agent = min(samples, key=lambda sample: cost_sign(column) * float(sample.values.mean())).agent
+            best_agent = min(samples, key=lambda sample: sign * float(sample.values.mean())).agent
         horizon = max(cell.horizon for cell in cells)
         pairs += compare_samples(
-            environment, samples, t=t, horizon=horizon, column=column, alpha=alpha, level=level, only=best_agent
+            environment,
+            samples,
+            t=t,
+            horizon=horizon,
+            column=column,
+            alpha=alpha,
+            level=level,
+            larger_is_better=sign < 0,
+            judged=judged,
+            only=best_agent,
         )
 
     if not pairs:
@@ -102,16 +116,25 @@ def comparisons(
             requirement = f"two agents whose logs have '{column}'"
         elif not single_agent and select_best_arm_cells(log):
             requirement = "two agents that play to the end; compare those that stop with --column samples"
-        if not (single_agent or finished):
+        if any(explain_uncounted_column(log, cell, column) for cell in log.cells):
+            requirement = f"two agents whose {column} are counted"
+        elif not (single_agent or finished):
             raise NotLogged(log.why_empty())
         raise NotLogged(f"nothing to compare: no environment has {requirement}")
     return pairs
 
 
-def best(log: Records, at: int | None = None, column: str | None = None) -> pd.DataFrame:
+def best(log: Records, at: int | None = None, column: str | None = None, *, goal: str | None = None) -> pd.DataFrame:
     """Return how likely each agent is the best on its environment, in two meanings of "best".
 
     Agents that stop early take no part in a comparison of regret.
+
+    Args:
+        log: The log of the run.
+        at: Round, which must be a checkpoint; by default the horizon.
+        column: Log column; the default comes from `Log.column`.
+        goal: "min" or "max" for a column of your own; by default the experiment's ``goal``. If neither is given, less
+            is taken to be better, with a warning.
 
     Returns:
         Columns environment, agent, t, replications (finished by all agents), mean, share_best (share of the
@@ -121,7 +144,10 @@ def best(log: Records, at: int | None = None, column: str | None = None) -> pd.D
     """
     rows = []
     column = log.column(column)
-    sign = cost_sign(column)
+    if goal is not None:
+        check_goal({column: goal})
+        log = Records([replace(cell, goals={column: goal}) for cell in log.cells], log._reader)
+    sign = choose_cost_sign(log.cells, column)
     design = {}
     if log.folder is not None and not any(cell.instances for cell in log.cells):
         design = log.folder.facts().get("sequential", {})
@@ -132,6 +158,8 @@ def best(log: Records, at: int | None = None, column: str | None = None) -> pd.D
     for environment, cells in by_environment(log.cells).items():
         t = _find_common_round(cells, at)
         cells = _select_comparable(log, cells, column)
+        if not cells:
+            continue
         # Skip cells without results, such as failed cells.
         cells = [cell for cell in cells if log.values(cell, column, t)[0].size] or cells
         units, values = common_values(log, cells, column, t)
@@ -164,6 +192,7 @@ def best(log: Records, at: int | None = None, column: str | None = None) -> pd.D
                     "chance_best_mean": float(chances[j]),
                 }
             )
+    warn_of_unknown_goal(log.cells, column)
     return frame(rows, "environment agent t replications mean share_best chance_best_mean")
 
 
@@ -255,19 +284,15 @@ def pair_differences(log: Records, column: str, most: int) -> tuple[list[tuple[C
 
 
 def _select_comparable(log: Records, cells: list[CellInfo], column: str) -> list[CellInfo]:
-    """Return the cells whose totals of a column can be compared; all cells if no cell qualifies.
+    """Return the cells whose totals of a column can be compared.
 
-    Regret and reward exclude agents that stop early, whose totals stop growing. Communication costs exclude agents that
-    share rewards outside the network, which need no messages.
+    Regret and reward exclude agents that stop early, whose totals stop growing, unless all agents do. Communication
+    costs exclude agents that share rewards outside the network, which need no messages.
     """
-    if column in SENT:
-        comparable = [cell for cell in cells if explain_uncounted_messages(cell, log.values(cell, column)[1]) is None]
-    elif column in ("regret", *REWARDS):
+    if column in ("regret", "regret_per_learner", *REWARDS):
         stopping_keys = {cell.key for cell in select_best_arm_cells(log, cells)}
-        comparable = [cell for cell in cells if cell.key not in stopping_keys]
-    else:
-        comparable = cells
-    return comparable or cells
+        return [cell for cell in cells if cell.key not in stopping_keys] or cells
+    return [cell for cell in cells if not explain_uncounted_column(log, cell, column)]
 
 
 def common_values(log: Records, cells: Sequence[CellInfo], column: str, t: int) -> tuple[IntArray, FloatArray]:

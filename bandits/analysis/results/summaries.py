@@ -12,7 +12,6 @@ from ...errors import BadParameter, UnknownName
 from ...io.store.outline import last_decades
 from ...numerics.arrays import FloatArray
 from ...registry import lookup
-from ..statistics.comparison import cost_sign
 from ..statistics.intervals import (
     Interval,
     Method,
@@ -22,6 +21,7 @@ from ..statistics.intervals import (
     pareto_mask,
 )
 from .cells import CellInfo, by_environment
+from .goals import choose_cost_sign, warn_of_unknown_goal
 from .identification import compute_answered_share
 from .records import Records, fit_slopes
 
@@ -353,13 +353,23 @@ def pareto(
             row["replications"] = cell.block * len(values)
         rows.append(row)
 
-    signs = np.array([cost_sign(x), cost_sign(y)])
+    for cost in (x, y):
+        if cost != "seconds":
+            warn_of_unknown_goal(log.cells, cost)
+    signs = np.array([choose_cost_sign(log.cells, cost) for cost in (x, y)])
     for environment in by_environment(log.cells):
         group = [row for row in rows if row["environment"] == environment]
         for row, efficient in zip(group, pareto_mask(signs * np.array([[r[x], r[y]] for r in group])), strict=True):
             row["efficient"] = bool(efficient)
     costs = [name for cost in (x, y) for name in (cost, f"{cost}_low", f"{cost}_high")]
     return frame(rows, ["cell", "environment", "agent", "t", "replications", *costs, "efficient"])
+
+
+def explain_uncounted_column(log: Records, cell: CellInfo, column: str) -> str | None:
+    """Return `explain_uncounted_messages` for a column of messages or bits; None for any other column."""
+    if column not in SENT or cell.is_trial:
+        return None
+    return explain_uncounted_messages(cell, log.values(cell, column, cell.horizon)[1])
 
 
 def explain_uncounted_messages(facts: CellInfo, messages: FloatArray) -> str | None:

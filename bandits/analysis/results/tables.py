@@ -16,6 +16,7 @@ from ...text.tables import TextTable
 from ...text.wording import count
 from ..statistics.comparison import cost_sign
 from .cells import CellInfo, expand_instances, name_units
+from .goals import choose_cost_sign
 from .grouping import group_by
 from .identification import answer_tables, answers, select_best_arm_cells
 from .records import Records
@@ -45,7 +46,7 @@ def tables_and_notes(log: Records, summary: Summary, column: str) -> tuple[list[
     notes = summary_notes(rows, log.cells)
     if any(row.get("answered") for row in _to_rows(summary)):
         notes.append("An answer ends its replication, and later rounds add no reward or regret.")
-    return [*best_arm, *summary_tables(rows, column)], notes
+    return [*best_arm, *summary_tables(rows, column, choose_cost_sign(log.cells, column))], notes
 
 
 def leading_tables(log: Records, at: int | None = None, *, speed: bool = True) -> tuple[list[TextTable], list[str]]:
@@ -62,14 +63,17 @@ def leading_tables(log: Records, at: int | None = None, *, speed: bool = True) -
     return tables, list(dict.fromkeys(notes))
 
 
-def summary_tables(summary: Summary, column: str = "regret") -> list[TextTable]:
-    """Format a summary as one table for each environment and round, with the best agent first."""
+def summary_tables(summary: Summary, column: str = "regret", sign: float | None = None) -> list[TextTable]:
+    """Format a summary as one table for each environment and round, with the best agent first.
+
+    ``sign`` is -1 if more is better, and 1 if less is. By default, the column's name decides.
+    """
     groups = group_by(_to_rows(summary), lambda row: (row["environment"], row["t"]))
-    return [_build_environment_table(rows, column) for rows in groups.values()]
+    return [_build_environment_table(rows, column, sign or cost_sign(column)) for rows in groups.values()]
 
 
-def _build_environment_table(rows: Sequence[Mapping[str, Any]], column: str) -> TextTable:
-    rows = sorted(rows, key=lambda row: (isnan(row[column]), cost_sign(column) * row[column]))
+def _build_environment_table(rows: Sequence[Mapping[str, Any]], column: str, sign: float) -> TextTable:
+    rows = sorted(rows, key=lambda row: (isnan(row[column]), sign * row[column]))
     best = rows[0]
     n = max(row["replications"] for row in rows)
     units = count(n, best.get("unit", "replication"))
@@ -165,7 +169,7 @@ def summary_notes(summary: Summary, cells: Sequence[CellInfo]) -> list[str]:
         line += " The bound is asymptotic: at finite T, regret can be lower."
         if any(cell.bound_varies for cell in cells):
             line += " Its mean can rest on a few instances with tiny gaps: the figure 'constant' shows each."
-    return [line, *environment_notes(cells), *note_zero_regret(summary, cells)]
+    return [line, *environment_notes(cells), *list_assumption_notes(cells), *note_zero_regret(summary, cells)]
 
 
 def quantity_notes(log: Records) -> list[str]:
@@ -190,6 +194,16 @@ def environment_notes(cells: Sequence[CellInfo]) -> list[str]:
         owners = "" if len(environments) == len(notes) else ", ".join(environments)
         lines.append(add_prefix(owners, note))
     return lines + explain_missing_intervals(cells)
+
+
+def list_assumption_notes(cells: Sequence[CellInfo]) -> list[str]:
+    """Return a line for each agent and each of its assumptions that an environment breaks."""
+    notes = [(cell, note) for cell in cells for note in cell.assumptions]
+    lines = []
+    for (cell, note), *others in group_by(notes, lambda pair: (pair[0].agent, pair[1].partition(", but ")[0])).values():
+        more = f" (and {len(others)} more)" if others else ""
+        lines.append(f"Note: {cell.agent} on {cell.environment}{more} {note}.")
+    return lines
 
 
 def explain_missing_intervals(cells: Sequence[CellInfo]) -> list[str]:

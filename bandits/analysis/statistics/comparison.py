@@ -51,7 +51,7 @@ LARGER_IS_BETTER = frozenset(
 )
 SMALLER_IS_BETTER = frozenset(
     {"regret", "simple_regret", "worst_regret", "error", "lowest", "messages", "bits", "samples", "wrong", "unsolved"}
-    | {"bad_episodes", "episodes_to_solve"}
+    | {"bad_episodes", "episodes_to_solve", "regret_per_learner"}
 )
 MAX_VECTORISED_REPLICATIONS = 10_000  # with more replications, one test at a time is as fast, and needs less memory
 
@@ -155,6 +155,7 @@ class Comparison:
         replications_80, replications_90: Replications that would separate the two with power 80 % and 90 %, at level
             alpha / family (the strictest that Holm may ask for), if the estimated effect size is true.
         unit: What all these numbers of replications count: "replication", or "instance" after `bandits.Log.over`.
+        larger_is_better: Whether the first agent has the larger mean.
     """
 
     environment: str
@@ -183,6 +184,7 @@ class Comparison:
     enough: float = 0.0
     task: str = ""
     unit: str = "replication"
+    larger_is_better: bool = False
 
     @property
     def line(self) -> str:
@@ -192,6 +194,7 @@ class Comparison:
     def as_row(self) -> dict[str, Any]:
         """Return all fields and the sentence, as a row of `bandits.Log.compare`."""
         row = vars(self) | {"line": self.line}
+        del row["larger_is_better"]
         if self.when is None:  # agents on environments
             del row["when"], row["judged"], row["pairs"], row["task"]
         if self.unit == "replication":
@@ -268,6 +271,7 @@ def compare_samples(
             pairs=test.pairs,
             enough=test.result.enough,
             unit=samples[0].unit,
+            larger_is_better=larger_is_better,
         )
         for test, corrected in zip(tests, p_holm, strict=False)
     ]

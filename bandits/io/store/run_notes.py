@@ -52,6 +52,9 @@ def _describe_tuning(folder: RunFolder, metadata: Mapping[str, Any]) -> list[str
             line += f"; {join_names(choice['at_edge'], 'and')} at the edge of the sweep"
         lines.append(line)
 
+    if "goal" in tuning and tuning["goal"] is None:
+        lines.append(f"The study states no goal for {tuning['metric']}, so the least mean was chosen.")
+
     shared_tables = _list_tables(metadata["experiment"]["environments"])
     if shared_tables and tuning["other_instances"]:
         with suppress(RunFolderError):  # the run was copied without its tuning

@@ -10,9 +10,9 @@ import numpy as np
 
 from ....errors import BadParameter, NotLogged, RunFolderError
 from ...results.cells import CellInfo, by_environment, choose
+from ...results.goals import choose_cost_sign
 from ...results.log import Band, Log, band_of
 from ...results.tables import environment_notes
-from ...statistics.comparison import LARGER_IS_BETTER, cost_sign
 from ...statistics.crossed import Margins
 from ...statistics.significance import gaps
 from ..bands import QUANTILE_BANDS, check_band, draw_bands, format_band_title
@@ -26,7 +26,8 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 
-_DIRECTION_LABELS = "(above 0: worse; below: better)", "(above 0: better; below: worse)"
+# By the column's cost sign
+_DIRECTION_LABELS = {1.0: "\n(above 0: worse; below: better)", -1.0: "\n(above 0: better; below: worse)", None: ""}
 
 
 def draw_difference(
@@ -85,7 +86,7 @@ def draw_difference(
         grid.head(environment)
 
     quantity = column.replace("_", " ")
-    most_or_least = "largest" if column in LARGER_IS_BETTER else "least"
+    most_or_least = "largest" if choose_cost_sign(opened.cells, column) < 0 else "least"
     notes = []
     if not reference:
         notes.append(f"Reference: the agent of {most_or_least} mean {quantity} at the end")
@@ -99,7 +100,7 @@ def _choose_reference(
 ) -> CellInfo | None:
     """Return the reference agent's cell on one environment, or None if that agent did not play there."""
     if name is None:
-        sign = cost_sign(column)
+        sign = choose_cost_sign(cells, column)
         means = {
             cell.key: sign * float(run_log.curve(cell, column).mean[-1]) for cell in cells if cell.key in selected_keys
         }
@@ -166,7 +167,7 @@ def _draw_panel(
     log_t, _ = resolve_log_axes(log, default_log_axes)
     set_time_axis(panel, reference_cell.checkpoints, log_t)
     quantity = wrap_text(f"{column.replace('_', ' ')} minus that of {reference_cell.agent}", 40)
-    panel.set_ylabel(f"{quantity}\n{_DIRECTION_LABELS[column in LARGER_IS_BETTER]}")
+    panel.set_ylabel(quantity + _DIRECTION_LABELS[reference_cell.find_cost_sign(column)])
 
     lows = (bands[agent].low for agent in centre_lines)
     ends = [np.where(np.isfinite(low), low, middle) for low, middle in zip(lows, centre_lines.values(), strict=True)]

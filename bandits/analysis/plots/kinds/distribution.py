@@ -10,9 +10,9 @@ import numpy as np
 from ....errors import BadParameter
 from ....numerics.arrays import FloatArray
 from ...results.cells import CellInfo, by_environment, name_units
+from ...results.goals import choose_cost_sign
 from ...results.log import Log
 from ...results.tables import environment_notes
-from ...statistics.comparison import cost_sign
 from ..bands import check_band, summarise_values
 from ..panels import (
     Grid,
@@ -95,7 +95,7 @@ def draw_distribution(
             f"log x: {nonpositive[0]} has replications without positive {column}; choose others with --agents"
         )
 
-    sign = cost_sign(column)
+    sign = choose_cost_sign(cells, column)
     by_agent = selection.logged_by_agent(column)
     for environment, panel in grid.panels.items():
         panel_cells = sorted(groups[environment], key=lambda cell: sign * float(values[cell.key].mean()))
