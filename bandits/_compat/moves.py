@@ -95,6 +95,7 @@ MOVED = {  # without "bandits."; a key is today's path of the package that held 
     "applications.ab_testing._warnings": "applications.ab_testing.caveats",
     "cli.neural_bench": "cli.benchmark.neural",
     "numerics.number_files": "io.tables.number_files",
+    "runs.progress_line": "text.progress_line",
     "runs.tuning": "applications.tuning.trials",
     "applications.ab_testing.days": "_compat.days",
     **_from("applications.ab_testing", "applications.design", "columns layouts rows"),

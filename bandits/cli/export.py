@@ -1,21 +1,26 @@
-"""Tables of a run as files for other programs: CSV, Parquet, Markdown, and LaTeX with booktabs."""
+"""Tables of a run as files for other programs: CSV, TSV, JSON, Parquet, Markdown, and LaTeX with booktabs."""
 
 from __future__ import annotations
 
+import bz2
+import gzip
 import json
+import lzma
 import math
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
 from ..analysis.results import pairs, summaries
+from ..analysis.results.goals import choose_cost_sign
 from ..analysis.results.log import Log
 from ..analysis.results.tables import format_communication, name_ratio_column
 from ..analysis.results.trials import summaries as trial_summaries
 from ..analysis.results.versions import list_releases
-from ..analysis.statistics.comparison import LARGER_IS_BETTER
+from ..analysis.statistics.comparison import cost_sign
 from ..errors import BadParameter, RunFolderError, did_you_mean
 from ..shell import shell_quote
 from ..text.csv_cells import csv_cell
@@ -30,7 +35,7 @@ from ..text.latex import (
     warn_of_replaced_letters,
 )
 from ..text.markdown import markdown_table, markdown_text
-from ..text.numbers import number
+from ..text.numbers import for_json, number
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -38,10 +43,28 @@ if TYPE_CHECKING:
     from ..analysis.results.trial_log import NeuralLog
 
 
-FORMATS = ("csv", "parquet", "latex", "markdown")
-ENDINGS = {".parquet": "parquet", ".tex": "latex", ".md": "markdown"}
+DATA_FORMATS = ("csv", "tsv", "json", "jsonl", "parquet")  # for programs: exact labels, and the cells' coordinates
+FORMATS = (*DATA_FORMATS, "latex", "markdown")
+ENDINGS = {f".{name}": name for name in FORMATS} | {
+    ".ndjson": "jsonl",
+    ".pq": "parquet",
+    ".tex": "latex",
+    ".md": "markdown",
+}
+_COMPRESSORS: dict[str, Callable[[bytes], bytes]] = {
+    ".gz": partial(gzip.compress, mtime=0),
+    ".bz2": bz2.compress,
+    ".xz": lzma.compress,
+}
+# Endings that promise another format. An ending that promises none, such as .txt or .dat, gets CSV.
+_UNSUPPORTED_ENDINGS = (
+    ".7z", ".arrow", ".db", ".docx", ".dta", ".duckdb", ".feather", ".h5", ".hdf", ".hdf5", ".htm", ".html", ".jpg",
+    ".mat", ".npy", ".npz", ".orc", ".pdf", ".pickle", ".pkl", ".png", ".rds", ".rst", ".sqlite", ".svg", ".tar",
+    ".tgz", ".toml", ".xml", ".yaml", ".yml", ".zip", ".zst",
+)  # fmt: skip  # a list of names
 SPREADSHEETS = (".xlsx", ".xls", ".ods")
 PAPER = "paper"  # the table of `Log.table`
+CURVES = "curves"  # the table of `Log.curves`
 
 TABLES: dict[str, Callable[[Log, int | None, str | None], pd.DataFrame]] = {  # arguments: log, round, column
     "summary": lambda log, at, column: summaries.summary(log, at, column=column),
@@ -58,7 +81,7 @@ NEURAL_TABLES: dict[str, Callable[[NeuralLog, int | None, str | None], pd.DataFr
     "compare": lambda log, at, column: trial_summaries.compare(log, column, at),
     "log": lambda log, at, column: log.to_pandas(column),
 }
-_SINGLE_COLUMN_TABLES = (PAPER, "summary", "compare", "best", "log")
+_SINGLE_COLUMN_TABLES = (PAPER, CURVES, "summary", "compare", "best", "log")
 
 
 def write_table(
@@ -72,19 +95,21 @@ def write_table(
     against: str | None = None,
     label: str | None = None,
     math: bool = False,
+    band: Any = None,
 ) -> str:
     """Write a table of a run and return the path. If ``out`` is None, return the table's text.
 
     Args:
         opened: The run's log.
-        name: `PAPER` or a key of `TABLES`; for neural runs, of `NEURAL_TABLES`.
+        name: `PAPER`, `CURVES` or a key of `TABLES`; for neural runs, of `NEURAL_TABLES`.
         format_: One of `FORMATS`; None to follow the extension of ``out``.
         out: The file to write.
         at: The round or step to report.
         column: The log column or metric to report.
-        against: For `PAPER`, the swept parameter whose values become the columns: see `Log.table`.
+        against: For `PAPER` and `CURVES`, the swept coordinate: see `Log.pivot`.
         label: For `PAPER`, the heading of that parameter.
         math: For `PAPER`, whether to typeset text between dollar signs as mathematics.
+        band: For `CURVES`, the kind of band.
 
     Raises:
         BadParameter: There is no such table or format, or Parquet has no file to go to.
@@ -93,13 +118,18 @@ def write_table(
     format_ = choose_format(format_, out)
     is_neural = hasattr(opened, "trials")
     tables: Mapping[str, Callable[..., pd.DataFrame]] = NEURAL_TABLES if is_neural else TABLES
-    _check_choice("table", name, [PAPER, *tables])
+    _check_choice("table", name, [PAPER, *tables] if is_neural else [PAPER, *tables, CURVES])
     if at is not None and (name in ("slope", "bound", "parameters") or (is_neural and name == "log")):
         raise BadParameter(f"--at does not work with the table '{name}'")
     if column is not None and name not in _SINGLE_COLUMN_TABLES:
         raise BadParameter(f"--column does not work with the table '{name}'")
-    if name != PAPER and (against is not None or math):
-        raise BadParameter(f"--against and --math work only with the table '{PAPER}', not with '{name}'")
+    for flag, value, names in (
+        ("--against", against, (PAPER, CURVES)),
+        ("--math", math, (PAPER,)),
+        ("--band", band, (CURVES,)),
+    ):
+        if value and name not in names:
+            raise BadParameter(f"{flag} works only with the table {' or '.join(map(repr, names))}, not with '{name}'")
 
     if name == PAPER:
         results = opened.table(against, at, column=column, label=label)
@@ -108,18 +138,37 @@ def write_table(
             return _write_or_return(text + _comment_on_releases(opened, format_), out)
         table = results.to_pandas()
         table = table.set_axis([" ".join(head) for head in table.columns], axis="columns").reset_index()
+    elif name == CURVES and isinstance(opened, Log):
+        table = opened.curves(against, at, column=column, band=band or "t")
     else:
         if isinstance(opened, Log) and (name, format_) == ("summary", "latex"):
             column = opened.column(column)  # the LaTeX summary shows only one column
         table = tables[name](opened, at, column)
 
-    if format_ == "parquet":
-        return _write_or_return(_stringify_parameters(table).to_parquet(index=False), out)
     if format_ == "latex":
-        return _write_or_return(as_latex(name, table) + _comment_on_releases(opened, format_), out)
-    if format_ == "csv":
-        return _write_or_return(as_csv(table), out)
-    return _write_or_return(as_markdown(table), out)
+        sign = choose_cost_sign(opened.cells, opened.column(column)) if isinstance(opened, Log) else None
+        return _write_or_return(as_latex(name, table, sign) + _comment_on_releases(opened, format_), out)
+    if format_ == "markdown":
+        return _write_or_return(as_markdown(table), out)
+    if isinstance(opened, Log) and name in ("summary", "slope"):
+        coordinates = opened.parameters()
+        table = table.join(coordinates.drop(columns=table.columns, errors="ignore"))  # both have a row for each cell
+    missing = "nan" if name == CURVES else ""  # pgfplots skips nan
+    return _write_or_return(_encode_data(table, format_, missing), out)
+
+
+def _encode_data(table: pd.DataFrame, format_: str, missing: str) -> str | bytes:
+    """Encode a table in one of `DATA_FORMATS`. ``missing`` is the text of a null in CSV and TSV."""
+    if format_ == "parquet":
+        return bytes(_unify_column_types(table).to_parquet(index=False))
+    if format_ in ("csv", "tsv"):
+        return as_csv(table, "," if format_ == "csv" else "\t", missing)
+
+    # DataFrame.to_json would round to 15 decimals, which a small p-value does not survive.
+    records = [{name: for_json(_to_list(value)) for name, value in row.items()} for row in table.to_dict("records")]
+    if format_ == "json":
+        return json.dumps(records) + "\n"
+    return "".join(json.dumps(record) + "\n" for record in records)
 
 
 def describe_releases(log: Log | NeuralLog) -> list[str]:
@@ -137,10 +186,14 @@ def _comment_on_releases(log: Log | NeuralLog, format_: str) -> str:
 def choose_format(requested: str | None, out: Path | None) -> str:
     """Return the requested format. The default follows the file's extension, or else is CSV."""
     ending = "" if out is None else out.suffix.lower()
+    if out is not None and ending in _COMPRESSORS:
+        ending = Path(out.stem).suffix.lower()
     if out is not None and ending in SPREADSHEETS:
         raise BadParameter(
             f"cannot write {out.suffix} files; spreadsheets open CSV: --out {shell_quote(out.with_suffix('.csv'))}"
         )
+    if requested is None and ending in _UNSUPPORTED_ENDINGS:
+        raise BadParameter(f"cannot write {ending} files: let --out end in .csv, .tsv, .json, .parquet, .tex or .md")
     format_ = requested or ENDINGS.get(ending, "csv")
     _check_choice("format", format_, FORMATS)
     if format_ == "parquet" and out is None:
@@ -159,6 +212,8 @@ def _write_or_return(content: str | bytes, out: Path | None) -> str:
     """Write the content to ``out`` and return the path. If ``out`` is None, return the content."""
     if out is None:
         return str(content)
+    if compress := _COMPRESSORS.get(out.suffix.lower()):
+        content = compress(content.encode() if isinstance(content, str) else content)
     try:
         out.parent.mkdir(parents=True, exist_ok=True)
         if isinstance(content, bytes):
@@ -170,32 +225,53 @@ def _write_or_return(content: str | bytes, out: Path | None) -> str:
     return str(out)
 
 
-def _stringify_parameters(table: pd.DataFrame) -> pd.DataFrame:
-    """Convert the columns of parameters to strings, because Parquet cannot store columns of mixed types."""
-    mixed = [c for c in table.columns if c.startswith(("environment.", "agent."))]
-    return table.assign(**{c: [None if v is None else str(v) for v in table[c]] for c in mixed})
+def _unify_column_types(table: pd.DataFrame) -> pd.DataFrame:
+    """Give each column one type, as Parquet requires.
+
+    A parameter that is no number becomes text. In a column of lists and numbers, each number becomes a list of one.
+    """
+    columns = {}
+    for name in table.columns[table.dtypes == "object"]:
+        if name.startswith(("environment.", "agent.")) or any(isinstance(value, str) for value in table[name]):
+            columns[name] = table[name].map(str, na_action="ignore")
+        elif _has_arrays(table[name]):
+            columns[name] = table[name].map(lambda value: np.atleast_1d(value).tolist(), na_action="ignore")
+    return table.assign(**columns)
 
 
-def as_csv(table: pd.DataFrame) -> str:
+def _has_arrays(column: pd.Series) -> bool:
+    return column.dtype == "object" and any(isinstance(value, np.ndarray) for value in column)
+
+
+def _to_list(value: object) -> object:
+    return value.tolist() if isinstance(value, np.ndarray | np.generic) else value
+
+
+def as_csv(table: pd.DataFrame, separator: str = ",", missing: str = "") -> str:
     """Format a table as CSV, escaping control characters and text that a spreadsheet would read as a formula."""
     table = _encode_arrays(table)
     text = table.select_dtypes(exclude=["number", "bool"])
     table = table.assign(**{name: text[name].map(csv_cell) for name in text}).rename(columns=csv_cell)
-    return str(table.to_csv(index=False, lineterminator="\n"))  # a text stream adds the platform's line ends itself
+    # A text stream adds the platform's line ends itself.
+    return str(table.to_csv(index=False, sep=separator, na_rep=missing, lineterminator="\n"))
 
 
 def _encode_arrays(table: pd.DataFrame) -> pd.DataFrame:
     """Encode columns of arrays, such as the pulls of every arm, as JSON. NumPy would abbreviate long arrays."""
-    lists = [name for name in table.columns if len(table) and isinstance(table[name].iloc[0], np.ndarray)]
-    return table.assign(**{name: [json.dumps(value.tolist()) for value in table[name]] for name in lists})
+    lists = [name for name in table.columns if _has_arrays(table[name])]
+    encoded = {name: table[name].map(lambda value: json.dumps(_to_list(value)), na_action="ignore") for name in lists}
+    return table.assign(**encoded)
 
 
-def as_latex(name: str, table: pd.DataFrame) -> str:
-    r"""Format a table for ``\usepackage{booktabs}``. The summary gets a paper's layout; others keep their columns."""
+def as_latex(name: str, table: pd.DataFrame, sign: float | None = None) -> str:
+    r"""Format a table for ``\usepackage{booktabs}``. The summary gets a paper's layout; others keep their columns.
+
+    ``sign`` orders a summary: -1 if more is better, and 1 if less is. By default, the column's name decides.
+    """
     warn_of_replaced_letters(text for text in (*table.columns, *table.to_numpy().flat) if isinstance(text, str))
     if name == "summary" and "ratio" in table.columns:
         metric = str(table.columns[table.columns.get_loc("replications") + 1])
-        return NEEDS_BOOKTABS + _format_latex_summary(table, metric)
+        return NEEDS_BOOKTABS + _format_latex_summary(table, metric, sign or cost_sign(metric))
     head, rows = _format_entries(table, _format_latex_cell)
     return NEEDS_BOOKTABS + tabular([latex_text(text) for text in head], [("", rows)])
 
@@ -218,7 +294,7 @@ def _format_entries(table: pd.DataFrame, format_cell: Callable[[object], str]) -
     return [column.replace("_", " ") for column in columns], rows
 
 
-def _format_latex_summary(table: pd.DataFrame, column: str) -> str:
+def _format_latex_summary(table: pd.DataFrame, column: str, sign: float) -> str:
     has_bound = bool(table["ratio"].notna().any())
     head = [Entry.of("agent"), Entry.of(f"mean {column}".replace("_", " ")), Entry.whole(r"95\,\% interval", 5.7)]
     if has_bound:
@@ -231,7 +307,7 @@ def _format_latex_summary(table: pd.DataFrame, column: str) -> str:
         body = []
         n = int(rows["replications"].max())
         units = f"{n} {rows.iloc[0].get('unit', 'replication')}s"
-        ordered = rows.sort_values(column, ascending=column not in LARGER_IS_BETTER)
+        ordered = rows.sort_values(column, ascending=sign > 0)
         for row, mean in zip(ordered.itertuples(), ordered[column], strict=True):
             agent = row.agent
             if row.replications != n:

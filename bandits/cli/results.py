@@ -12,7 +12,18 @@ from ..errors import BadParameter, NotLogged
 from ..text.labels import split_names
 from ..text.terminal import print_json, print_raw, remark, say
 from .options import AsJson, RunPath, file
-from .selection import Column, Labels, Math, Over, RunPaths, Selection, SkipDamaged, parse_labels, parse_limits
+from .selection import (
+    Column,
+    Labels,
+    Math,
+    Over,
+    RunPaths,
+    Selection,
+    SkipDamaged,
+    parse_colours,
+    parse_labels,
+    parse_limits,
+)
 
 if TYPE_CHECKING:
     from ..analysis.results.log import Log
@@ -26,7 +37,7 @@ def show(
     column: Column = None,
     against: Annotated[
         str | None,
-        Option(metavar="KIND.PARAM", help="Show one column per value of a swept parameter, such as agent.c."),
+        Option(metavar="KIND.PARAM", help="A column per value of a parameter, such as agent.c, or of T, K, N or d."),
     ] = None,
     best: Annotated[
         str | None,
@@ -225,14 +236,15 @@ def export(
     runs: RunPaths,
     selection: Selection,
     format_: Annotated[
-        str | None, Option("--format", help="csv, parquet, latex or markdown; default: as --out ends, else csv.")
+        str | None,
+        Option("--format", help="csv, tsv, json, jsonl, parquet, latex or markdown; default: as --out ends, else csv."),
     ] = None,
     table: Annotated[
         str | None,
         Option(
             help="summary (default), paper (agents by environments: mean ± interval, the best in bold), compare, best, "
-            "slope, bound, allocation, parameters or log (every row). For neural runs: paper, summary, "
-            "compare or log."
+            "slope, bound, allocation, parameters, curves (for pgfplots) or log (every row). For neural runs: paper, "
+            "summary, compare or log."
         ),
     ] = None,
     at: Annotated[int | None, Option(help="Round to export; default: the horizon (table log: every round).")] = None,
@@ -245,17 +257,18 @@ def export(
         str | None,
         Option(
             metavar="KIND.PARAM",
-            help="With --table paper: one column for each value of this parameter, which --label can rename.",
+            help="With --table paper or curves: a swept parameter, or T, K, N or d. --label renames it in paper.",
         ),
     ] = None,
     label: Labels = [],
     math: Math = False,
+    band: Annotated[str | None, Option(help="With --table curves: the band, as for plot, such as sd or se.")] = None,
 ) -> None:
-    """Write a table of a run as CSV, Parquet, LaTeX or Markdown.
+    """Write a table of a run as CSV, JSON, Parquet, LaTeX or Markdown.
 
     Example: bandits export results/quickstart-20260101T000000Z --table paper --out table.tex
     """
-    from .export import PAPER, choose_format, describe_releases, write_table
+    from .export import CURVES, DATA_FORMATS, PAPER, choose_format, describe_releases, write_table
 
     if str(out) == "-":
         out = None
@@ -264,10 +277,12 @@ def export(
     parameter_labels = [text for text in label if against is not None and text.startswith(f"{against}=")]
     heading = parameter_labels[-1].partition("=")[2] if parameter_labels else None
 
-    exact = table != PAPER and choose_format(format_, out) in ("csv", "parquet")
+    exact = table not in (PAPER, CURVES) and choose_format(format_, out) in DATA_FORMATS
     other_labels = [text for text in label if text not in parameter_labels]
     log = selection.apply(selection.load(runs), labels=other_labels, exact=exact)
-    text_or_path = write_table(log, table, format_, out, at, column, against=against, label=heading, math=math)
+    text_or_path = write_table(
+        log, table, format_, out, at, column, against=against, label=heading, math=math, band=band
+    )
 
     if table in (PAPER, "summary", "compare", "best"):
         _note_missing_intervals(log)
@@ -302,7 +317,10 @@ def plot(
     log_axes: Annotated[str, Option(help="Logarithmic axes: auto, x, y, xy or none.")] = "auto",
     band: Annotated[
         str | None,
-        Option(help="Interval for the mean: t (default), normal or bootstrap. Or median, quantiles or none."),
+        Option(
+            help="Interval for the mean: t (default), normal or bootstrap. Or sd (one standard deviation), se (one "
+            "standard error), median, quantiles or none."
+        ),
     ] = None,
     at: Annotated[int | None, Option(help="The round, for figures of a single round; default: the horizon.")] = None,
     reference: Annotated[
@@ -311,10 +329,10 @@ def plot(
     ] = None,
     against: Annotated[
         str | None,
-        Option(metavar="KIND.PARAM", help="Draw regret or ratio against a swept parameter, such as environment.gap."),
+        Option(metavar="KIND.PARAM", help="Draw against a swept parameter, such as environment.gap, or T, K, N or d."),
     ] = None,
     column: Annotated[
-        str | None, Option(help="Log column to draw instead of regret, such as reward or messages.")
+        str | None, Option(help="Log column to draw instead of regret, such as reward or regret_per_learner.")
     ] = None,
     style: Annotated[str, Option(help="default or publication (for print, also readable in grey).")] = "default",
     width: Annotated[
@@ -332,6 +350,9 @@ def plot(
     xlim: Annotated[str | None, Option(metavar="LOW,HIGH", help="Ends of the x axes; one may be left empty.")] = None,
     ylim: Annotated[str | None, Option(metavar="LOW,HIGH", help="Ends of the y axes; one may be left empty.")] = None,
     share: Annotated[str | None, Option(metavar="AXES", help="Axes that all panels share: x, y or xy.")] = None,
+    colour: Annotated[
+        list[str], Option(metavar="NAME=COLOUR", help="Fix an agent's colour, as in ucb1=tab:red; may be repeated.")
+    ] = [],
 ) -> None:
     """Draw figures of regret, its distribution, differences and more.
 
@@ -346,7 +367,7 @@ def plot(
     plot_options: dict[str, Any] = {"log": log_axes, "band": band, "at": at, "reference": reference, "against": against}
     plot_options |= {"environments": selection.environment or None, "column": column}
     plot_options |= {"math": math or None, "bound": False if no_bound else None, "over": selection.over}
-    plot_options |= {"xlabel": xlabel, "ylabel": ylabel, "share": share}
+    plot_options |= {"xlabel": xlabel, "ylabel": ylabel, "share": share, "colours": parse_colours(colour) or None}
     plot_options |= {"xlim": parse_limits("--xlim", xlim), "ylim": parse_limits("--ylim", ylim)}
     if all_bounds:
         plot_options["bound"] = "all"

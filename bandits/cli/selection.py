@@ -107,6 +107,17 @@ def parse_limits(flag: str, text: str | None) -> tuple[float | None, float | Non
     return low, high
 
 
+def parse_colours(assignments: Sequence[str]) -> dict[str, str]:
+    """Parse NAME=COLOUR options. The name may have equals signs."""
+    colours = {}
+    for text in assignments:
+        name, _, colour = text.rpartition("=")
+        if not name:
+            raise BadParameter(f"--colour must be NAME=COLOUR, such as ucb1=tab:red, got '{text}'")
+        colours[name] = colour
+    return colours
+
+
 def parse_labels(assignments: Sequence[str], log: Log | NeuralLog, over: str) -> dict[str, str]:
     """Parse NAME=LABEL options. Both parts may have equals signs: the name is the longest that the log has."""
     from ..analysis.results.log import Log

@@ -14,7 +14,7 @@ from ..simulation.declaring.memo import fixed_definitions
 from ..simulation.experiment import Experiment
 from ..simulation.job import make_jobs
 from ..simulation.specs import Spec
-from .progress_line import progress_line
+from ..text.progress_line import progress_line
 
 MAX_ROWS = 100_000_000  # limit for a log in memory, which then takes some gigabytes
 

@@ -6,7 +6,7 @@ import json
 import math
 import re
 from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 _NUMBER = r"-?\d+\.\d+(?:e[+-]?\d+)?"
 _VALUE = re.compile(rf"(?:^|(?<=[=\[(])|(?<=[,:=] )){_NUMBER}(?![\w./-])")
@@ -15,6 +15,8 @@ _TYPED_DIGITS = 6  # a number with more digits was computed, as by np.logspace
 _MIN_DIGITS = 3
 _EXACT_DIGITS = 12  # numbers that agree in this many digits differ only by rounding errors
 _LONGEST_VALUE = 24  # letters
+_LONGEST_MATRIX = 80  # letters; a longer matrix or graph is abbreviated
+_MATRIX_START = re.compile(r'(?:^|(?<==))(?=\[\[|\{")')
 
 
 def round_labels(labels: Iterable[str]) -> dict[str, str]:
@@ -40,6 +42,45 @@ def shorten_paths(labels: Iterable[str]) -> dict[str, str]:
     return {label: _LAYER_PATH.sub(shorten_path, label) for label in labels}
 
 
+def abbreviate_matrices(labels: Iterable[str]) -> dict[str, str]:
+    """Map each label to a copy with ``[20 x 20] #1`` in place of a long matrix or graph, which is written as JSON.
+
+    Different values of one size are numbered in order of appearance.
+    """
+    sizes: dict[str, dict[str, str]] = {label: dict(_find_matrices(label)) for label in dict.fromkeys(labels)}
+    size_by_text = {text: size for found in sizes.values() for text, size in found.items()}
+    totals = Counter(size_by_text.values())
+    numbers = Counter[str]()
+    names = {}
+    for text, size in size_by_text.items():
+        numbers[size] += 1
+        names[text] = f"{size} #{numbers[size]}" if totals[size] > 1 else size
+
+    abbreviated = {label: label for label in sizes}
+    for label, found in sizes.items():
+        for text in found:
+            abbreviated[label] = abbreviated[label].replace(text, names[text])
+    if len(set(abbreviated.values())) < len(abbreviated):  # another run has stored a label in this short form
+        return {label: label for label in sizes}
+    return abbreviated
+
+
+def _find_matrices(label: str) -> Iterator[tuple[str, str]]:
+    """Yield the text and the size of each long matrix or graph in a label."""
+    for start in (match.start() for match in _MATRIX_START.finditer(label)):
+        try:
+            value, end = json.JSONDecoder().raw_decode(label, start)
+        except (ValueError, RecursionError):
+            continue
+        if end - start <= _LONGEST_MATRIX:
+            continue
+        match value:
+            case {"graph_nodes": [*nodes], "graph_edges": [*edges]}:
+                yield label[start:end], f"[{len(nodes)} nodes, {len(edges)} edges]"
+            case [[*row], *_]:
+                yield label[start:end], f"[{len(value)} x {len(row)}]"
+
+
 def _round_values(label: str, digits: int) -> str:
     def round_value(match: re.Match[str]) -> str:
         value = float(match[0])
@@ -56,6 +97,8 @@ def _round_values(label: str, digits: int) -> str:
 def format_values(values: Iterable[object]) -> list[str]:
     """Format the values of one parameter, with enough digits and letters to keep different values distinct."""
     texts = [value if isinstance(value, str) else json.dumps(value) for value in values]
+    abbreviated = abbreviate_matrices(texts)
+    texts = [abbreviated[text] for text in texts]
     rounded = round_labels(texts)
     truncated = dict(rounded)
     for text, short in rounded.items():

@@ -12,8 +12,8 @@ import pytest
 
 from bandits import Experiment, agent, environment, register_agent, simulate
 from bandits.errors import BadParameter
-from bandits.runs import progress_line
 from bandits.simulation.job import SimulationJob
+from bandits.text import progress_line
 
 COINS = environment("bernoulli", means=[0.9, 0.8, 0.5])
 GAUSSIAN = environment("gaussian", means=[0.3, 0.5], sd=0.5)

@@ -128,8 +128,8 @@ def test_chained_sweeps_give_the_cartesian_product():
     from bandits.analysis.results.log import Log
 
     table = Log.in_memory(pa.Table.from_pylist(*swept.describe(cells)), {}).parameters()
-    assert table["environment.gap"].tolist()[::4] == [0.1, 0.2, None]
-    assert table["agent.c"].tolist()[:4] == [0.5, 1.0, 2.0, None]
+    np.testing.assert_array_equal(table["environment.gap"][::4], [0.1, 0.2, np.nan])
+    np.testing.assert_array_equal(table["agent.c"][:4], [0.5, 1.0, 2.0, np.nan])
     assert "agent.reward_range" not in table.columns
     assert table[["environment", "agent"]].drop_duplicates().shape[0] == 12
 

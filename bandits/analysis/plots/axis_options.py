@@ -91,6 +91,8 @@ def _get_axis(panel: Axes, name: str) -> Any:
 def _set_limits(panel: Axes, name: str, ends: Limits) -> None:
     axis = _get_axis(panel, name)
     view = sorted(axis.get_view_interval())
+    if name == "x" and axis.get_scale() == "log" and ends[1] is not None:
+        view[0] = min(view[0], axis.get_minpos())  # a user who cuts off the end wants to see the first rounds
     low = view[0] if ends[0] is None else ends[0]
     high = view[1] if ends[1] is None else ends[1]
     if axis.get_scale() == "log" and min(low, high) <= 0:

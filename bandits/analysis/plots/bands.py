@@ -25,11 +25,14 @@ BANDS = {
     "t": ("Mean", "95 % intervals for the mean over {n}"),
     "normal": ("Mean", "normal 95 % intervals for the mean over {n}"),
     "bootstrap": ("Mean", "95 % bootstrap-t intervals for the mean over {n}"),
+    "sd": ("Mean", "± one standard deviation of {n}"),
+    "se": ("Mean", "± one standard error over {n}"),
     "median": ("Median", "95 % intervals for the median over {n}"),
     "quantiles": ("Median", "the middle 95 % of {n}"),
     "none": ("Mean", ""),
 }
-QUANTILE_BANDS = ("median", "quantiles")  # bands that need single replications; the others need only their mean
+QUANTILE_BANDS = ("median", "quantiles")
+SPREAD_BANDS = (*QUANTILE_BANDS, "sd")  # bands that need single replications; the others need only their mean
 MOST_POINTS = 400  # per curve: more than a panel can show
 
 
@@ -66,7 +69,7 @@ def format_band_title(
         return (
             f"{middle} {what} over {sample_size}; they are not independent, so only the mean has an interval (band t)"
         )
-    if band_caption and n > 1 and (kind == "quantiles" or not explain_missing_intervals(cells)):
+    if band_caption and n > 1 and (kind in ("quantiles", "sd") or not explain_missing_intervals(cells)):
         return f"{middle} {what}; {marks}: {band_caption.format(n=sample_size)}"
     return f"{middle} {what} over {sample_size}"
 
@@ -94,14 +97,16 @@ def read_band_values(opened: LogView, facts: CellInfo, kind: str, column: str, a
 
     ``opened`` is the log of the run, and ``facts`` is the cell's metadata.
     """
-    if kind in QUANTILE_BANDS and not facts.shares_noise:
+    if kind == "sd" and facts.block > 1:
+        raise BadParameter("a summarised log has band sd only for curves over the rounds: choose band se or t")
+    if kind in SPREAD_BANDS and not facts.shares_noise:
         return Margins(opened.singles(facts, column, facts.checkpoint(at))[1])
     return opened.margins(facts, column, facts.checkpoint(at))
 
 
 def read_band_ratios(log: LogView, cell: CellInfo, kind: str, at: int | None = None) -> Margins:
     """Return regret divided by the bound, for this kind of band: (R, C), or (R,) at one round."""
-    if kind not in QUANTILE_BANDS:
+    if kind not in SPREAD_BANDS:
         return log.ratio_margins(cell, at=at)
     if cell.bound_varies:
         raise BadParameter(

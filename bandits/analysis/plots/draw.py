@@ -14,7 +14,9 @@ from ..results.trial_log import NeuralLog
 from ..results.trials.metric_log import MetricLog, choose_metrics
 from ..results.views import LogView
 from .axis_options import AxisOptions, Limits
+from .fixed_colours import choose_looks
 from .kinds.allocation import draw_allocation
+from .kinds.arms import count_logged_arms
 from .kinds.constant import draw_constant, has_many_bounds
 from .kinds.cost import COMPARATORS, draw_cost
 from .kinds.difference import draw_difference
@@ -25,7 +27,7 @@ from .kinds.messages import draw_bits, draw_messages
 from .kinds.ratio import draw_ratio
 from .kinds.regret import draw_regret
 from .kinds.spreading import draw_spreading
-from .style import using
+from .style import using, using_looks
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -75,6 +77,7 @@ def draw(
     xlim: Limits | None = None,
     ylim: Limits | None = None,
     share: str | None = None,
+    colours: Mapping[str, Any] | None = None,
 ) -> Figure:
     """Draw a figure of a log, by default mean cumulative regret with confidence bands.
 
@@ -87,12 +90,13 @@ def draw(
         agents: Labels or registered names of the agents to draw; by default all.
         environments: The same for environments.
         log: Logarithmic axes: "auto", "x", "y", "xy" or "none". Some kinds support only some of these.
-        band: What the bands show: an interval for the mean ("t", the default, "normal" or "bootstrap"), "median",
-            "quantiles", or "none".
+        band: What the bands show: an interval for the mean ("t", the default, "normal" or "bootstrap"), "sd" (one
+            standard deviation), "se" (one standard error), "median", "quantiles", or "none".
         at: Round, for figures of a single round: constant, distribution, allocation, graph, messages, bits, learners,
             and any figure with ``against``.
         reference: For kind "difference": the agent to compare with.
-        against: For kinds "regret" and "ratio": a parameter that a sweep varied, such as ``environment.gap``.
+        against: For kinds "regret" and "ratio": a swept parameter such as ``environment.gap``, or "T", "K", "N" or "d";
+            see `Log.pivot`. For kinds "messages" and "bits": the parameter along which points are joined.
         column: For kinds "regret", "distribution" and "difference": another log column or metric, such as "optimal".
         style: "default" or "publication": for print, with TrueType fonts, no title, and every agent in view.
         width: For style "publication": "one-column", "two-column" or a length such as "120mm".
@@ -108,6 +112,8 @@ def draw(
         xlim: Lower and upper end of the x axes; None keeps an end.
         ylim: The same for the y axes.
         share: Axes that all panels share: "x", "y" or "xy".
+        colours: Colours of agents, such as ``{"ucb1": "tab:red"}``. With the same dict, an agent has the same colour,
+            dashes and marker in the figures of all runs.
 
     Returns:
         A matplotlib figure, which a notebook shows. ``savefig`` writes the figure to a file, and ``get_label()``
@@ -168,7 +174,11 @@ def draw(
         opened = opened._without_weaker_bounds()
 
     with using(style, width, math=math, ax=ax, cuts=not axes.sets_height):
-        figure = KINDS[kind](opened, agents=agents, **given_options)
+        looks = () if colours is None else choose_looks(opened, colours)
+        if looks and (kind == "learner_curves" or (column and count_logged_arms(opened, column))):
+            looks = ()  # here, colours stand for bandits or arms
+        with using_looks(looks):
+            figure = KINDS[kind](opened, agents=agents, **given_options)
         axes.apply(figure)
     if ax is not None and style == "publication":
         from .figure import keep_true_type

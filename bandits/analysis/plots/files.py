@@ -73,7 +73,7 @@ def save(
         style: As for `draw`.
         width: As for `draw`.
         choices: The other choices of `draw`: agents, environments, log, band, at, reference, against, column, labels,
-            math, bound, over, xlabel, ylabel, xlim, ylim, share.
+            math, bound, over, xlabel, ylabel, xlim, ylim, share, colours.
     """
     return _draw_and_save(load_quietly(place, skip_damaged), place, kind, out, style, width, choices).path
 
@@ -140,7 +140,7 @@ def save_declared(run_path: str, figures: Callable[[Log], Iterable[tuple[str, Fi
         for name, figure in figures(log):
             png = io.BytesIO()
             figure.savefig(png, format="png", dpi=_DPI["default"], metadata={"Software": "bandits"})
-            file = f"figures/{_sanitise_file_name(name)}.png"
+            file = f"figures/{sanitise_file_name(name)}.png"
             log.folders[0].write(file, png.getvalue())
             paths.append(f"{run_path}/{file}")
     except Exception as error:
@@ -149,7 +149,8 @@ def save_declared(run_path: str, figures: Callable[[Log], Iterable[tuple[str, Fi
     return paths
 
 
-def _sanitise_file_name(text: str) -> str:
+def sanitise_file_name(text: str) -> str:
+    """Replace the characters that some systems forbid in a file name."""
     return re.sub(r"[^.\w-]", "_", text)
 
 
@@ -243,9 +244,9 @@ def _resolve_figure_path(
     """Return the path of a figure: ``out``, a file in that folder, or a file in the run's ``figures`` folder."""
     sweep_suffix = ""
     if against is not None:
-        sweep_suffix = f"-against-{_sanitise_file_name(against)}"
+        sweep_suffix = f"-against-{sanitise_file_name(against)}"
     if isinstance(log, NeuralLog) and kind == "regret":
-        kind = _sanitise_file_name(column or "metrics")
+        kind = sanitise_file_name(column or "metrics")
     elif column is not None:
         kind = column if kind == "regret" else f"{kind}-{column}"
     name = f"{kind}{sweep_suffix}.png"

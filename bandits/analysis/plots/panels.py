@@ -8,11 +8,14 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
+import numpy as np
+
 from ...errors import BadParameter, RunFolderError
-from ...numerics.arrays import IntArray
+from ...numerics.arrays import FloatArray, IntArray
 from ...text.labels import shorten_labels, shorten_paths
 from ...text.wording import count
 from ..results.cells import CellInfo, name_clock
+from .legend import HANDLE_LENGTH, lay_out_legend
 from .style import get_style, plain_text, wrap_text
 
 if TYPE_CHECKING:
@@ -22,6 +25,10 @@ if TYPE_CHECKING:
 
 _MAX_VERTICES = 40_000  # bands with more vertices are rasterised, which makes SVG and PDF files smaller
 _MAX_DECADES = 8  # with more decades, only some decades get a tick
+_VISIBLE_RISE = 0.03  # share of a panel's height; a curve below it looks flat
+_MIN_TIME_RATIO = 20  # of the ends of a shortened time axis, so that growth like ln t can be seen
+_MIN_PANEL_WIDTH = 2.2  # inches, in print
+_MIN_WIDTH_FOR_THREE = 4.7  # inches; three narrower panels are better than two rows with a hole
 
 
 def require_replications(finished: object) -> None:
@@ -37,6 +44,8 @@ def format_omissions(reasons: Mapping[str, str]) -> str:
 
 def default_columns(panels: int) -> int:
     """Return the default number of columns for a figure with this many panels."""
+    if panels == 3:
+        return 3
     for columns in (1, 2, 3):
         if panels <= columns**2:
             return columns
@@ -93,8 +102,8 @@ class Grid:
             return cls(figure.figure, dict(zip(environments, style.axes, strict=True)), n_panels, names)
 
         columns = columns or default_columns(n_panels)
-        if style.width is not None:
-            columns = min(columns, max(1, int(style.width / 2.2)))
+        if style.width is not None and not (n_panels == 3 and size is None and style.width >= _MIN_WIDTH_FOR_THREE):
+            columns = min(columns, max(1, int(style.width / _MIN_PANEL_WIDTH)))
         rows = math.ceil(n_panels / columns)
         columns = math.ceil(n_panels / rows)  # the fewest columns that keep the number of rows
         panel_width, panel_height = size or {1: (7.2, 4.1), 2: (5.8, 3.9), 3: (4.7, 3.4), 4: (4.3, 3.1)}[columns]
@@ -103,7 +112,7 @@ class Grid:
         elif style.width is not None:
             panel_height *= 0.7
         width = style.width or max(panel_width * columns, 7.2)
-        legend_rows = math.ceil(len(names) / _count_legend_columns(names, width))
+        legend_rows = lay_out_legend(list(map(plain_text, names)), width).n_lines
         legend = 0.22 * style.sizes["legend"] / 9 * legend_rows
         title = 0.6 if style.titled else 0.2
 
@@ -165,18 +174,20 @@ class Grid:
         if style.axes is not None:
             # Keep the entries that the user's axes already had.
             entries += [label for label in handles if label not in entries]
-            style.axes[0].legend([handles[e] for e in entries], entries, frameon=False, fontsize=style.sizes["legend"])
+            wrapped = lay_out_legend(entries, style.axes[0].bbox.width / self.figure.dpi, max_columns=1).entries
+            style.axes[0].legend([handles[e] for e in entries], wrapped, frameon=False, fontsize=style.sizes["legend"])
             return self.figure
 
         if entries:
+            layout = lay_out_legend(entries, width)
             self.figure.legend(
                 [handles[entry] for entry in entries],
-                entries,
+                layout.entries,
                 loc="outside lower center",
-                ncols=_count_legend_columns(entries, width),
+                ncols=layout.n_columns,
                 frameon=False,
                 fontsize=style.sizes["legend"],
-                handlelength=3.0,
+                handlelength=HANDLE_LENGTH,
                 labelspacing=0.5 * style.spacing / 1.2,
             )
 
@@ -211,21 +222,6 @@ def _wrap_title(text: str, width: int) -> list[str]:
     return [line for clause in clauses for line in textwrap.wrap(clause, width)]
 
 
-def _count_legend_columns(names: Sequence[str], width: float) -> int:
-    """Return the most columns of a legend that fit: about 12 letters of 9 points to the inch, and the handles."""
-    max_characters = get_style().letters(9, "legend") * width
-    column_counts = [n for n in range(2, min(6, len(names)) + 1) if _measure_legend(names, n) <= max_characters]
-    return max(column_counts, default=1)
-
-
-def _measure_legend(names: Sequence[str], columns: int) -> int:
-    """Return the width of a legend in characters. Entries fill column by column, and the first columns are longer."""
-    lengths = [len(name) + 9 for name in names]
-    rest = len(names) % columns
-    sizes = [len(names) // columns + (k < rest) for k in range(columns)]
-    return sum(max(lengths[sum(sizes[:k]) : sum(sizes[: k + 1])]) for k in range(columns))
-
-
 def axis_name(column: str, facts: CellInfo, *, by_agent: bool = False) -> str:
     """Return the axis label for a log column; ``by_agent`` says that the agent logged the column.
 
@@ -233,6 +229,8 @@ def axis_name(column: str, facts: CellInfo, *, by_agent: bool = False) -> str:
     """
     if column == "optimal":
         return "share of optimal actions"
+    if column == "regret_per_learner":
+        return "cumulative regret per learner"
     if column == "worst_regret":
         return "cumulative regret of the worst learner"
     name = plain_text(facts.name_quantity(column))
@@ -260,6 +258,32 @@ def set_time_axis(panel: Axes, t: IntArray, logarithmic: bool) -> None:
         panel.locator_params(axis="x", integer=True)
     if len(t) > 1:
         panel.set_xlim(t[0], t[-1])
+
+
+def find_rise_start(curves: Sequence[tuple[IntArray, FloatArray]], height: float) -> float:
+    """Return the start of a logarithmic time axis: a round number before any curve visibly leaves 0.
+
+    Args:
+        curves: The rounds and the values of each curve.
+        height: The range of the y axis.
+    """
+    first = min(t[0] for t, _ in curves)
+    last = max(t[-1] for t, _ in curves)
+    flat_ends = []
+    for t, values in curves:
+        if (is_visible := np.abs(values) > _VISIBLE_RISE * height).any():
+            flat_ends.append(t[max(0, int(is_visible.argmax()) - 1)])
+
+    rise = min(min(flat_ends, default=first), last / _MIN_TIME_RATIO)
+    decade = 10.0 ** math.floor(math.log10(rise))
+    return float(max(first, *(digit * decade for digit in (1, 2, 5) if digit * decade <= rise)))
+
+
+def skip_flat_start(panel: Axes, curves: Sequence[tuple[IntArray, FloatArray]]) -> None:
+    """Let a logarithmic time axis begin at `find_rise_start`. Call this once a linear y axis has its limits."""
+    if curves and (panel.get_xscale(), panel.get_yscale()) == ("log", "linear") and curves[0][0].size > 1:
+        bottom, top = panel.get_ylim()
+        panel.set_xlim(left=find_rise_start(curves, top - bottom))
 
 
 def format_log_ticks(axis: Any, low: float, high: float) -> None:

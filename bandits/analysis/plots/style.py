@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -36,6 +36,13 @@ _MARKERS = ("o", "s", "^", "D", "v", "P", "X")
 # The publication style has 20 distinct lines, or 140 with markers.
 
 
+class Look(NamedTuple):
+    """The look of one agent: the number of its dashes, hatch and marker, and its colour."""
+
+    pattern: int
+    colour: str
+
+
 @dataclass(frozen=True)
 class Style:
     """Parameters of a figure style.
@@ -55,6 +62,7 @@ class Style:
         math: Whether text between dollar signs is mathematics.
         axes: The user's own axes to draw into, one for each panel; None for a new figure.
         cuts: Whether an axis may end below the curves of poor agents, with a note in the panel.
+        looks: The look of each agent, if the user has fixed some colours.
     """
 
     name: str
@@ -72,6 +80,11 @@ class Style:
     math: bool = False
     axes: tuple[Any, ...] | None = None
     cuts: bool = True
+    looks: tuple[Look, ...] = ()
+
+    def get_look(self, i: int) -> Look:
+        """Return the look of the i-th agent."""
+        return self.looks[i] if i < len(self.looks) else Look(i, choose_colour(self.colours, i))
 
     def letters(self, size: float, what: str) -> float:
         """Return the characters per inch for ``what``, a key of ``sizes``, if 12 fit at a font size of ``size``."""
@@ -151,6 +164,16 @@ def using(
         _current.reset(token)
 
 
+@contextmanager
+def using_looks(looks: tuple[Look, ...]) -> Iterator[None]:
+    """Draw the agents with these looks, in the style that is in force."""
+    token = _current.set(replace(get_style(), looks=looks))
+    try:
+        yield
+    finally:
+        _current.reset(token)
+
+
 def _flatten_axes(ax: Any) -> tuple[Any, ...]:
     from matplotlib.axes import Axes
 
@@ -175,21 +198,24 @@ def _parse_width(width: str) -> float:
 def line_style(i: int) -> dict[str, Any]:
     """Return the colour and dashes of the i-th agent."""
     style = get_style()
-    return {"color": choose_colour(style.colours, i), "linestyle": style.dashes[i % len(style.dashes)]}
+    pattern, colour = style.get_look(i)
+    return {"color": colour, "linestyle": style.dashes[pattern % len(style.dashes)]}
 
 
 def bar_style(i: int) -> dict[str, Any]:
     """Return the colour and hatch of the i-th agent."""
     style = get_style()
-    return {"facecolor": choose_colour(style.colours, i), "hatch": style.hatches[i % len(style.hatches)]}
+    pattern, colour = style.get_look(i)
+    return {"facecolor": colour, "hatch": style.hatches[pattern % len(style.hatches)]}
 
 
 def marker(i: int) -> dict[str, Any]:
     """Return the marker of the i-th agent. In print, every second group of seven markers is hollow."""
-    options: dict[str, Any] = {"marker": _MARKERS[i % len(_MARKERS)]}
+    pattern = get_style().get_look(i).pattern
+    options: dict[str, Any] = {"marker": _MARKERS[pattern % len(_MARKERS)]}
     if get_style().marked:
         options |= {"markersize": 3.2, "markeredgewidth": 0.7}
-        if i // len(_MARKERS) % 2 == 1:
+        if pattern // len(_MARKERS) % 2 == 1:
             options["markerfacecolor"] = "white"
     return options
 

@@ -11,7 +11,8 @@ import pandas as pd
 
 from ...numerics.arrays import FloatArray, IntArray
 from ..plots.bands import thin_checkpoints
-from ..plots.panels import axis_name
+from ..plots.heights import choose_axis_top
+from ..plots.panels import axis_name, find_rise_start
 from ..plots.style import line_style
 from ..plots.theory import UNIT_RATIO_LABEL, all_bounds, bound_name, is_stationary, label_upper_bound, mark_conjecture
 from ..results.cells import CellInfo, by_environment
@@ -43,7 +44,8 @@ def chart_data(opened: Log) -> dict[str, Any]:
         A dictionary with two lists. ``agents`` has each agent's name, colour and dashes (in line widths), in order.
         ``environments`` has each environment's name, axis label, rounds ``t``, ``curves`` (``agent`` as index, ``n``
         replications, ``mean``, and the half-width ``half`` of the 95 % interval), ``bounds`` (name and value at each
-        round), whether to offer the ratio to the first bound, and whether the time axis is logarithmic.
+        round), whether to offer the ratio to the first bound, whether the time axis is logarithmic,
+        and its ``start`` then.
     """
     agents = opened.agent_labels
     colours = opened.colour_order
@@ -80,8 +82,14 @@ def _encode_environment(log: Log, name: str, cells: list[CellInfo], agents: list
         if (constant := cell.upper_bound) is not None
     ]
 
+    start = float(t[0])
+    means = {str(i): curve.mean for i, curve in curves.items() if curve.replications}
+    if column == "regret" and means and np.isfinite(list(means.values())).all():
+        start = find_rise_start([(checkpoints, mean) for mean in means.values()], choose_axis_top(means)[0])
+
     return {
         "name": name,
+        "start": start,
         "t": t.tolist(),
         "axis": axis_name(column, cells[0]),
         "title": f"Mean {column}",

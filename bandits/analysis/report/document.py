@@ -158,7 +158,7 @@ def render_figures(figures: Mapping[str, str], lacking: Sequence[str]) -> list[H
             html(
                 "<figure><figcaption>{title}</figcaption>"
                 '<img alt="figure: {kind}" src="data:image/svg+xml;base64,{source}"></figure>',
-                title=kind.capitalize(),
+                title=kind[:1].upper() + kind[1:].replace("-against-", " against "),
                 kind=kind,
                 source=source,
             )

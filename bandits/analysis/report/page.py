@@ -39,7 +39,13 @@ TABLE_NOTE = (
 
 
 def build_page(
-    opened: Log, summary: pd.DataFrame, drawn: Log, figures: Mapping[str, str], lacking: Sequence[str]
+    opened: Log,
+    summary: pd.DataFrame,
+    drawn: Log,
+    figures: Mapping[str, str],
+    lacking: Sequence[str],
+    *,
+    sweeps: Mapping[str, str] | None = None,
 ) -> Html:
     """Build the page of a run, or of several runs that are read as one.
 
@@ -49,6 +55,7 @@ def build_page(
         drawn: The part of the log that figures show.
         figures: SVG by kind of figure.
         lacking: Why other kinds are missing.
+        sweeps: SVG of the result against each swept coordinate, by file name.
     """
     runs = [folder.facts() for folder in opened.folders]
     paths = [folder.place for folder in opened.folders]
@@ -64,6 +71,8 @@ def build_page(
     stops_early = summary["cell"].isin([cell.key for cell in select_best_arm_cells(opened)])
     results = _render_best_arm_tables(opened) if stops_early.any() else []
     results += _render_environments(opened, data, summary, stops_early)
+    if sweeps:
+        results.insert(0, section("Sweeps", *render_figures(sweeps, ())))
     remarks = [
         TABLE_NOTE.format(units=name_units(opened.cells)),
         *environment_notes(opened.cells),

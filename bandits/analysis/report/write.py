@@ -6,14 +6,19 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from ...errors import DamagedPart, NotLogged, RunFolderError, UsageError
+from ...errors import BadParameter, DamagedPart, NotLogged, RunFolderError, UsageError
+from ...text.html import Html
+from ...text.progress_line import Show, progress_line
 from ..plots import as_svg, draw, kinds_for
 from ..plots.draw import SINGLE_INSTANCE_KINDS
-from ..results.cells import by_environment
+from ..plots.files import sanitise_file_name
+from ..results.cells import by_environment, expand_instances
+from ..results.families import families
 from ..results.log import Log, load
 from ..results.trial_log import NeuralLog
-from .charts import select_best_agents
+from .charts import MOST_AGENTS, select_best_agents
 from .page import build_page
+from .sweeps import is_horizon_swept, list_report_axes
 from .trials import build_neural_page, neural_figures
 
 INTERACTIVE = ("regret", "ratio", "difference")  # kinds that the script draws, or the comparison matrix shows
@@ -27,7 +32,7 @@ def write_report(place: str | Path | Sequence[str | Path], *, skip_damaged: bool
     one, as by `bandits.load`; the joint report goes into the first run's subfolder ``together``.
 
     Raises:
-        UsageError: Several runs were given, and they are neural or were recorded at different rounds.
+        UsageError: Several runs were given, and they are neural, or differ in their rounds but are no sweep of T.
         DamagedPart: A log file is damaged, and damaged files are not skipped.
         RunFolderError: There is no such run.
         StoreError: The run folder cannot be written to.
@@ -50,18 +55,56 @@ def write_log_report(opened: Log | NeuralLog, place: str | Path | Sequence[str |
         figures = neural_figures(opened)
         page = build_neural_page(opened, folder.facts(), folder.place, figures)
     else:
-        _check_rounds(opened)
-        opened = opened._view(over, None)
-        summary = opened.summary(column=opened.column())
-        figure_log = select_best_agents(opened, summary)
-        figures, omissions = _draw_static_figures(figure_log)
-        page = build_page(opened, summary, figure_log, figures, omissions)
+        with progress_line() as show:
+            page, figures = _build_report(opened._view(over, None), show)
 
     subfolder = "together/" if others else ""
     for kind, svg in figures.items():
         folder.write(f"{subfolder}figures/{kind}.svg", svg.encode())
     folder.write(f"{subfolder}report.html", page.encode())
     return f"{folder.place}/{subfolder}report.html"
+
+
+def _build_report(log: Log, show: Show) -> tuple[Html, dict[str, str]]:
+    """Return the page of a bandit run, and its SVG figures by file name. Each step fills a quarter of the bar."""
+    by_horizon = log._split_by_horizon() if is_horizon_swept(log.cells) else log
+    _check_rounds(by_horizon)
+
+    logged_cells = expand_instances(log.cells)
+    column = log.column()
+    for k, cell in enumerate(logged_cells):
+        show(k / len(logged_cells) / 4, f"reading {cell.agent} on {cell.environment}")
+        log.curve(cell, column)  # the reader keeps the result
+    summary = by_horizon.summary(column=column)
+    figure_log = select_best_agents(by_horizon, summary)
+
+    sweeps, sweep_omissions = _draw_sweeps(log, lambda share, step: show((1 + share) / 4, step))
+    figures, omissions = _draw_static_figures(figure_log, lambda share, step: show((2 + share) / 4, step))
+    show(3 / 4, "comparing the agents")
+    page = build_page(by_horizon, summary, figure_log, figures, [*sweep_omissions, *omissions], sweeps=sweeps)
+    return page, sweeps | figures
+
+
+def _draw_sweeps(log: Log, show: Show) -> tuple[dict[str, str], list[str]]:
+    """Return the SVG of the result against each swept coordinate, and a note on each figure that cannot be drawn."""
+    svg_by_name = {}
+    omissions = []
+    axes = list_report_axes(log.cells)
+    for k, against in enumerate(axes):
+        show(k / len(axes), f"drawing against {against}")
+        try:
+            if len({point.curve for point in families(log.cells, against).points}) > MOST_AGENTS:
+                omissions.append(f"No figure against {against}: it would have more than {MOST_AGENTS} curves.")
+                continue
+            name = sanitise_file_name(f"{log.column()}-against-{against}")
+            svg_by_name[name] = as_svg(draw(log, against=against, over="none"))
+        except DamagedPart:
+            raise
+        except RunFolderError:  # nothing is finished: the page says so at each environment
+            continue
+        except (BadParameter, NotLogged) as error:
+            omissions.append(f"No figure against {against}: {error}.")
+    return svg_by_name, omissions
 
 
 def _check_rounds(log: Log) -> None:
@@ -75,16 +118,16 @@ def _check_rounds(log: Log) -> None:
             )
 
 
-def _draw_static_figures(log: Log) -> tuple[dict[str, str], list[str]]:
+def _draw_static_figures(log: Log, show: Show) -> tuple[dict[str, str], list[str]]:
     """Return the SVG of each non-interactive figure by kind, and a note on each figure that cannot be drawn."""
     svg_by_kind = {}
     omissions = []
     single_instances = [cell.environment for cell in log.cells if not cell.instances]
     panels = len(by_environment(log.cells))
 
-    for kind in kinds_for(log):
-        if kind in INTERACTIVE:
-            continue
+    kinds = [kind for kind in kinds_for(log) if kind not in INTERACTIVE]
+    for k, kind in enumerate(kinds):
+        show(k / len(kinds), f"drawing the {kind}")
         if panels > MAX_PANELS and kind != "constant":
             omissions.append(
                 f"No figure of the {kind}: {panels} panels are too many. 'bandits plot --kind {kind}' draws it."

@@ -13,7 +13,7 @@ from ...errors import BadParameter
 from ...numerics.arrays import FloatArray
 from .cells import CellInfo
 
-DERIVED = ("reward_per_round", "average_reward", "simple_regret")
+DERIVED = ("reward_per_round", "average_reward", "simple_regret", "regret_per_learner")
 
 
 class Derivation(NamedTuple):
@@ -33,6 +33,7 @@ def find_derivation(cell: CellInfo, column: str, is_stored: Callable[[str], bool
     - ``reward_per_round`` is the mean reward of the rounds since the checkpoint before.
     - ``average_reward`` is the mean reward of rounds 1 to t.
     - ``simple_regret``, where no arm is recommended, is the regret of an action drawn uniformly from rounds 1 to t.
+    - ``regret_per_learner`` is the group's regret divided by the number of honest learners, whose regret it sums.
 
     A summarised log has the spread of a metric only if the metric is a multiple of the source column; else the spread
     is NaN.
@@ -55,9 +56,19 @@ def find_derivation(cell: CellInfo, column: str, is_stored: Callable[[str], bool
     if metric == "reward_per_round":
         rounds = np.nan if spread_suffix else np.diff(t, prepend=0)
         return Derivation("reward", lambda total: np.diff(total, prepend=0.0) / rounds)
+    if metric == "regret_per_learner":
+        return Derivation(f"regret{spread_suffix}", lambda total: total / _count_honest_learners(cell))
     if cell.regret_unknown or is_stored("answer"):
         return None
     return Derivation(f"regret{spread_suffix}", lambda total: total / t)
+
+
+def _count_honest_learners(cell: CellInfo) -> int:
+    if cell.n_learners is None:
+        return 1
+    if {cell.environment_name, *cell.environment_versions} & {"collaborative", "multi_agent"}:  # or a subclass
+        return cell.n_learners - len(set(cell.environment_parameters.get("malicious") or ()))
+    return cell.n_learners
 
 
 def _select_arm(column: str, arm: int, values: FloatArray) -> FloatArray:

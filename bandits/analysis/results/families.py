@@ -1,4 +1,4 @@
-"""Parameter sweeps: cells that differ in one parameter (``Experiment.sweep``), arranged as panels and curves.
+"""Sweeps: cells that differ in one coordinate, such as a parameter or the horizon, arranged as panels and curves.
 
 Figures use this arrangement directly. A pivot table has a row for each curve of each panel.
 """
@@ -8,22 +8,28 @@ from __future__ import annotations
 import json
 import math
 from collections import Counter
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any
 
-from ...errors import BadParameter, did_you_mean
+from ...errors import BadParameter, did_you_mean, warn_at_caller
 from ...shell import shell_quote
 from ...text.labels import as_call, format_values
-from .cells import CellInfo, name_kind, varied
+from .cells import CellInfo, name_kind
+from .coordinates import Coordinate, find_size, is_number, list_coordinates, make_value_key
 from .grouping import group_by
+from .horizons import label_without_horizon
+from .partial_means import describe_partial_means
 from .records import Records
+from .summaries import explain_uncounted_column
 
 if TYPE_CHECKING:
     import pandas as pd
 
 Rows = dict[tuple[str, str], dict[Any, CellInfo]]
 """Rows of a table, by panel and curve: the cell in each column."""
+
+_RUN_SETTINGS = ("seed", "run_seed", "T", "run_T")  # cells of different seeds or horizons are not joined into a curve
 
 
 @dataclass(frozen=True)
@@ -34,12 +40,14 @@ class Point:
         panel, curve: Labels of the panel and the curve that show the cell.
         value: The value of the swept parameter; None if the cell was not swept.
         facts: The cell's metadata.
+        is_swept: Whether the cell was swept, which tells the value None from no value.
     """
 
     panel: str
     curve: str
     value: Any
     facts: CellInfo
+    is_swept: bool = field(default=True, kw_only=True)
 
     def family(self, kind: str) -> str:
         """Return the label of the sweep that the point is part of: an environment's panel, or an agent's curve."""
@@ -56,6 +64,7 @@ class Families:
         owner: Registered name of the agent or environment with the parameter; empty if there are several.
         points: One point for each cell.
         values: The parameter's values, in order.
+        is_size: Whether the parameter is the horizon, or the number of arms, learners or features.
     """
 
     parameter: str
@@ -63,11 +72,12 @@ class Families:
     owner: str
     points: list[Point]
     values: list[Any]
+    is_size: bool = field(default=False, kw_only=True)
 
     @property
     def numeric(self) -> bool:
-        """Whether all values are numbers."""
-        return all(isinstance(value, int | float) and not isinstance(value, bool) for value in self.values)
+        """Whether all values are finite numbers."""
+        return all(is_number(value) and math.isfinite(value) for value in self.values)
 
 
 def families(cells: Sequence[CellInfo], target: str) -> Families:
@@ -76,42 +86,39 @@ def families(cells: Sequence[CellInfo], target: str) -> Families:
     Args:
         cells: The cells.
         target: ``environment.gap`` or ``agent.c``, or with a registered name in front, as for ``Experiment.sweep``.
-            The name alone is enough if only one swept parameter has that name.
+            The name alone is enough if only one swept parameter has that name. Sizes need no parameter:
+            ``horizon``, ``n_arms``, ``n_learners`` and ``n_features``, or T, K, N and d.
 
     Raises:
         BadParameter: There is no such parameter, or it takes one value only.
     """
-    kind, owner, parameter = _resolve_parameter(cells, target)
-    points = _build_points(cells, kind, owner, parameter)
-    family_values = _collect_family_values(points, kind)
-    if max(map(len, family_values.values()), default=0) < 2:
-        constant_values = sorted(set[str]().union(*family_values.values()))
-        raise BadParameter(_explain_not_varied(cells, target, kind, parameter, constant_values))
+    return _arrange_families(cells, _resolve_coordinate(cells, target), target)
 
-    if kind == "environment":
+
+def _arrange_families(cells: Sequence[CellInfo], coordinate: Coordinate, target: str) -> Families:
+    points = _build_points(cells, coordinate)
+    swept = [point for point in points if point.is_swept]
+    if not swept:
+        raise BadParameter(_explain_not_varied(cells, target, coordinate))
+    if coordinate.kind == "environment":
         points = _merge_joint_sweeps(points)
-    unswept_families = {family for family, values in family_values.items() if len(values) < 2}
-    for i, point in enumerate(points):
-        if point.family(kind) in unswept_families:
-            points[i] = Point(*_get_labels(point.facts), None, point.facts)
 
-    values = {json.dumps(point.value): point.value for point in points if point.value is not None}
-    owners = {point.facts.name_of(kind) for point in points if point.value is not None}
+    owners = {point.facts.name_of(coordinate.kind) for point in swept}
     owner = owners.pop() if len(owners) == 1 else ""
-    sweep = Families(parameter, kind, owner, points, list(values.values()))
-    if sweep.numeric:
-        sweep.values.sort()
-    return sweep
+    values = _sort_values(point.value for point in swept)
+    return Families(coordinate.path, coordinate.kind, owner, points, values, is_size=coordinate.is_size)
 
 
 def pivot(log: Records, against: str, at: int | None = None, *, column: str | None = None) -> pd.DataFrame:
-    """Return the means of a sweep: one row per agent and environment, one column per value of a parameter.
+    """Return the means of a sweep: one row per agent and environment, one column per value of a coordinate.
 
-    An agent without the parameter has the same mean in every column.
+    An agent without the parameter has the same mean in every column. An environment without the parameter is left out,
+    with a warning. None is a value like any other. Messages and bits that were not counted are NaN.
 
     Args:
         log: The log of the run.
-        against: The parameter, such as ``environment.gap``, ``agent.c`` or ``ucb1.c``.
+        against: A parameter, such as ``environment.gap``, ``agent.c`` or ``ucb1.c``; or ``horizon``, ``n_arms``,
+            ``n_learners`` or ``n_features``, which may be written T, K, N and d.
         at: Round, which must be a checkpoint; by default the horizon.
         column: Log column; the default comes from `Log.column`.
 
@@ -123,46 +130,55 @@ def pivot(log: Records, against: str, at: int | None = None, *, column: str | No
     values, rows = arrange_sweep(log.cells, against)
     column = log.column(column)
 
-    def mean(cell: CellInfo) -> float:
+    def compute_mean(cell: CellInfo | None) -> float:
+        if cell is None or explain_uncounted_column(log, cell, column):
+            return math.nan
         _, evidence = log.evidence(cell, column, cell.checkpoint(at))
-        if len(evidence):
-            return float(evidence.mean())
-        return math.nan
+        return float(evidence.mean()) if len(evidence) else math.nan
 
-    means = [{value: mean(cell) for value, cell in row.items()} for row in rows.values()]
+    means = [[compute_mean(row.get(value)) for value in values] for row in rows.values()]
+    for line in (*describe_omitted_environments(log.cells, rows, against), *describe_partial_means(log)):
+        warn_at_caller(line)
     index = pd.MultiIndex.from_tuples(rows, names=[name_kind(log.cells, kind) for kind in ("environment", "agent")])
-    return pd.DataFrame(means, index=index, columns=pd.Index(values, name=against))
+    return pd.DataFrame(means, index=index, columns=make_value_index(values, against))
+
+
+def make_value_index(values: Sequence[Any], name: str) -> pd.Index:
+    """Return the values of `arrange_sweep` as an index in which None stays None."""
+    import pandas as pd
+
+    return pd.Index(values, name=name, dtype=object if None in values else None)
 
 
 def arrange_sweep(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], Rows]:
-    """Arrange a sweep as a table. Return the parameter's values, which head the columns, and the rows.
+    """Arrange a sweep as a table. Return the heads of the columns, which are numbers, None or text, and the rows.
+
+    A cell that was not swept, but has a value, gets a row with a single entry.
 
     Raises:
         BadParameter: There is no such parameter, it does not vary, or two cells would fill the same entry.
     """
-    sweep = families(cells, against)
-    cell_values = {}  # includes agents that were not swept and have a single value
-    if sweep.kind == "agent" and against.removeprefix("agent.").removeprefix("trial.") == sweep.parameter:
-        cell_values = {
-            point.facts.key: point.facts.settings_of("agent", sweep.parameter).get(sweep.parameter)
-            for point in sweep.points
-        }
-        distinct_values = {
-            json.dumps(value): value for value in (*sweep.values, *cell_values.values()) if value is not None
-        }
-        sweep = replace(sweep, values=list(distinct_values.values()))
-        if sweep.numeric:
-            sweep.values.sort()
+    coordinate = _resolve_coordinate(cells, against)
+    points = _arrange_families(cells, coordinate, against).points
+    cell_values = {}
+    for point in points:
+        value = coordinate.read(point.facts)
+        if point.is_swept or (coordinate.applies_to(point.facts) and value is not None):
+            cell_values[point.facts.key] = value
 
-    names = sweep.values
-    if not sweep.numeric:
-        names = format_values(names)
+    values = _sort_values(cell_values.values())
+    heads = {
+        make_value_key(value): value if value is None or is_number(value) else text
+        for value, text in zip(values, format_values(values), strict=True)
+    }
     rows: Rows = {}
-    for point in sweep.points:
-        if point.value is None and sweep.kind == "environment":
+    for point in points:
+        if point.facts.key in cell_values:
+            columns = [heads[make_value_key(cell_values[point.facts.key])]]
+        elif coordinate.kind == "agent":
+            columns = list(heads.values())
+        else:
             continue
-        value = cell_values.get(point.facts.key, point.value)
-        columns = names if value is None else [names[sweep.values.index(value)]]
         row = rows.setdefault((point.panel, point.curve), {})
         if row.keys() & set(columns):
             raise BadParameter(
@@ -170,7 +186,24 @@ def arrange_sweep(cells: Sequence[CellInfo], against: str) -> tuple[list[Any], R
                 "load one run at a time"
             )
         row.update(dict.fromkeys(columns, point.facts))
-    return names, rows
+    return list(heads.values()), rows
+
+
+def describe_omitted_environments(cells: Sequence[CellInfo], rows: Rows, against: str) -> list[str]:
+    """Return a line that names the environments which `arrange_sweep` has left out, if there are any."""
+    shown = {cell.environment for row in rows.values() for cell in row.values()}
+    omitted = dict.fromkeys(cell.environment for cell in cells if cell.environment not in shown)
+    return [f"Not shown, as {against} does not vary: {', '.join(omitted)}."] if omitted else []
+
+
+def list_swept_coordinates(cells: Sequence[CellInfo]) -> list[Coordinate]:
+    """Return the coordinates that a sweep has varied. A difference between two agents does not count as a sweep."""
+    return [coordinate for coordinate in list_coordinates(cells) if _is_swept(cells, coordinate)]
+
+
+def format_sweep_values(values: Sequence[Any]) -> list[str]:
+    """Format the values of a coordinate for the ticks of an axis. None and infinity are written as in Python."""
+    return format_values(str(value) if value in (None, math.inf, -math.inf) else value for value in values)
 
 
 def format_value(value: Any) -> str:
@@ -190,121 +223,165 @@ def _merge_joint_sweeps(points: Sequence[Point]) -> list[Point]:
     return [replace(p, curve=curve_labels.get((p.panel, p.facts.agent_name), p.curve)) for p in points]
 
 
-def _collect_family_values(points: Sequence[Point], kind: str) -> dict[str, set[str]]:
-    """Return the distinct values of the parameter within each family, as JSON."""
-    groups = group_by((point for point in points if point.value is not None), lambda point: point.family(kind))
-    return {family: {json.dumps(point.value) for point in members} for family, members in groups.items()}
+def _sort_values(values: Iterable[Any]) -> list[Any]:
+    """Return the distinct values: numbers in increasing order, and then the others in order of declaration."""
+    distinct = {make_value_key(value): value for value in values}.values()
+    return [*sorted(filter(is_number, distinct)), *(value for value in distinct if not is_number(value))]
 
 
-def _list_swept_parameters(cells: Sequence[CellInfo]) -> list[str]:
-    """Return the swept parameters, such as ``agent.c``. A difference between two agents does not count as a sweep."""
-    axes = []
-    for target in varied(cells, nested=True):
-        kind, _, parameter = target.partition(".")
-        points = _build_points(cells, kind, "", parameter)
-        if any(len(values) > 1 for values in _collect_family_values(points, kind).values()):
-            axes.append(target)
-    return axes
+def _is_swept(cells: Sequence[CellInfo], coordinate: Coordinate) -> bool:
+    if len(_sort_values(map(coordinate.read, cells))) < 2:
+        return False
+    return any(point.is_swept for point in _build_points(cells, coordinate))
 
 
-def _get_labels(cell: CellInfo) -> tuple[str, str]:
-    return cell.environment, cell.agent
-
-
-def _resolve_parameter(cells: Sequence[CellInfo], target: str) -> tuple[str, str, str]:
-    """Resolve a target to a kind, the owner's registered name (or ""), and the parameter's name.
+def _resolve_coordinate(cells: Sequence[CellInfo], target: str) -> Coordinate:
+    """Return the coordinate that a target names. A swept parameter of that name takes precedence over a size.
 
     Raises:
-        BadParameter: No parameter matches the target.
+        BadParameter: No coordinate matches the target.
     """
-    candidates = [(kind, cell) for kind in ("environment", "agent") for cell in cells]
-    targets_by_kind = [f"{kind}.{name}" for kind, cell in candidates for name in cell.settings_of(kind)]
-    targets_by_name = [f"{cell.name_of(kind)}.{name}" for kind, cell in candidates for name in cell.settings_of(kind)]
+    by_target = {}
+    for kind in ("agent", "environment"):
+        for cell in cells:
+            for path in cell.settings_of(kind):
+                by_target[f"{cell.name_of(kind)}.{path}"] = Coordinate(kind, path, cell.name_of(kind))
+                by_target[f"{kind}.{path}"] = Coordinate(kind, path)
+    if target in by_target:
+        return _prefer_size(cells, by_target[target])
 
-    if target not in targets_by_kind and target not in targets_by_name:
-        axes = _list_swept_parameters(cells)
-        paths = [(kind, path) for kind, _, path in (axis.partition(".") for axis in axes)]
-        matches = [axis for axis in paths if axis[1] == target]
-        matches = matches or [axis for axis in paths if any(target in cell.list_targets(*axis) for cell in cells)]
-        if len(matches) == 1:
-            return matches[0][0], "", matches[0][1]
-        owners = "environment or agent"
-        if name_kind(cells, "agent") == "trial":
-            owners = "trial"
-            axes = [path for _, path in paths]
-        raise BadParameter(
-            f"no {owners} of this run has the parameter '{target}'."
-            f"{did_you_mean(target, [*axes, *targets_by_kind, *targets_by_name])} "
-            f"Those that vary: {', '.join(axes) or 'none'}."
-        )
+    swept = list_swept_coordinates(cells)
+    parameters = [axis for axis in swept if not axis.is_size]
+    matches = [axis for axis in parameters if axis.path == target]
+    if not matches:
+        matches = [
+            axis for axis in parameters if any(target in cell.list_targets(axis.kind, axis.path) for cell in cells)
+        ]
+    if len(matches) == 1:
+        return _prefer_size(cells, matches[0])
 
-    first, _, parameter = target.partition(".")
-    if target in targets_by_kind:
-        return first, "", parameter
-    if any(cell.environment_name == first for cell in cells):
-        return "environment", first, parameter
-    return "agent", first, parameter
+    owners = "environment or agent"
+    names = [axis.name for axis in swept]
+    if name_kind(cells, "agent") == "trial":
+        owners = "trial"
+        names = [axis.path for axis in swept]
+    elif size := find_size(target.removeprefix("environment.")):
+        return size
+    raise BadParameter(
+        f"no {owners} of this run has the parameter '{target}'.{did_you_mean(target, [*names, *by_target])} "
+        f"Those that vary: {', '.join(names) or 'none'}."
+    )
 
 
-def _build_points(cells: Sequence[CellInfo], kind: str, owner: str, parameter: str) -> list[Point]:
-    """Assign each cell a panel, a curve and a value of the parameter."""
+def _prefer_size(cells: Sequence[CellInfo], parameter: Coordinate) -> Coordinate:
+    """Replace a parameter that states a size, such as ``n_arms``, by that size, which a list of means has too."""
+    size = find_size(parameter.path.replace("of.", ""), parameter.owner)
+    if size is None or any(cell.is_trial for cell in cells):
+        return parameter
+    is_same = all(parameter.read(cell) in (None, size.read(cell)) for cell in cells)
+    return size if is_same and _is_swept(cells, size) else parameter
+
+
+def _build_points(cells: Sequence[CellInfo], coordinate: Coordinate) -> list[Point]:
+    """Assign each cell a panel, a curve and a value of the coordinate."""
     labels: dict[str, str] = {}
-    for name, same_name_cells in group_by(cells, lambda cell: cell.name_of(kind)).items():
-        if owner in ("", name):
-            labels |= _label_families(same_name_cells, kind, parameter)
+    for group in group_by(filter(coordinate.applies_to, cells), lambda cell: cell.name_of(coordinate.kind)).values():
+        labels |= _label_families(group, coordinate)
 
     points = []
     for cell in cells:
-        if cell.key in labels:
-            value = cell.settings_of(kind, parameter).get(parameter)
+        if cell.key not in labels:
+            points.append(Point(cell.environment, cell.agent, None, cell, is_swept=False))
+        elif coordinate.kind == "agent":
+            points.append(Point(cell.environment, labels[cell.key], coordinate.read(cell), cell))
         else:
-            value = None
-        panel, curve = _get_labels(cell)
-        if value is not None and kind == "environment":
-            panel = labels[cell.key]
-        elif value is not None:
-            curve = labels[cell.key]
-        points.append(Point(panel, curve, value, cell))
+            curve = label_without_horizon(cell) if coordinate.is_horizon else cell.agent
+            points.append(Point(labels[cell.key], curve, coordinate.read(cell), cell))
     return points
 
 
-def _label_families(same_name_cells: Sequence[CellInfo], kind: str, parameter: str) -> dict[str, str]:
-    """Label the family of each cell of one registered name: by its title, and by the other parameters that differ.
+def _label_families(same_name_cells: Sequence[CellInfo], coordinate: Coordinate) -> dict[str, str]:
+    """Label the family of each swept cell of one registered name: by title, and by the other parameters that differ."""
+    values = {cell.key: make_value_key(coordinate.read(cell)) for cell in same_name_cells}
 
-    A parameter that changes in step with the swept parameter, as in a joint sweep, shows all its values.
-    """
-    settings = {cell.key: _list_settings(cell, kind, parameter) for cell in same_name_cells}
-    differences: dict[str, list[str]] = {cell: [] for cell in settings}
-    for name in dict.fromkeys(name for names in settings.values() for name in names if name != parameter):
-        values = {cell: by_name.get(name) for cell, by_name in settings.items()}
-        distinct = {json.dumps(value): value for value in values.values()}
-        if len(distinct) < 2:
-            continue
-        texts = format_values(values.values())
-        pairs = {(json.dumps(settings[cell].get(parameter)), json.dumps(value)) for cell, value in values.items()}
-        if len(pairs) == len(distinct) == len(dict(pairs)) and name not in ("seed", "run_seed", "T"):
-            texts = format_values([list(distinct.values())]) * len(values)
-        for cell, text in zip(values, texts, strict=True):
-            if name in settings[cell]:
-                differences[cell].append(f"{name}={text}")
+    def group_families(joins_steps: bool) -> dict[tuple[str, ...], list[CellInfo]]:
+        differences = _list_differences(same_name_cells, coordinate, joins_steps)
+        return group_by(same_name_cells, lambda cell: tuple(differences[cell.key]))
 
-    members = group_by(same_name_cells, lambda cell: tuple(differences[cell.key]))
-    name = same_name_cells[0].name_of(kind)
-    titles = {key: _find_shared_title([getattr(cell, kind) for cell in group], name) for key, group in members.items()}
+    def has_sweep(family: Sequence[CellInfo]) -> bool:
+        return len({values[cell.key] for cell in family}) > 1
+
+    members = group_families(joins_steps=False)
+    if coordinate.is_size and not all(map(has_sweep, members.values())):
+        members = group_families(joins_steps=True)
+
+    name = same_name_cells[0].name_of(coordinate.kind)
+    own_labels = {key: list({getattr(cell, coordinate.kind) for cell in family}) for key, family in members.items()}
+    titles = {key: _find_shared_title(own_labels[key], name) for key in members}
     title_counts = Counter(titles.values())
     labels = {}
-    for key, title in titles.items():
-        is_distinctive = title_counts[title] == 1 and title != name and len(title_counts) > 1
-        labels[key] = title if is_distinctive else as_call(title, key)
-    return {cell: labels[tuple(parts)] for cell, parts in differences.items()}
+    for key, family in members.items():
+        label = titles[key]
+        if coordinate.is_horizon and len(own_labels[key]) == 1:
+            label = own_labels[key][0]
+        elif title_counts[label] > 1 or label == name or len(title_counts) == 1:
+            label = as_call(label, key)
+        if has_sweep(family):
+            labels |= {cell.key: label for cell in family}
+    return labels
 
 
-def _list_settings(cell: CellInfo, kind: str, parameter: str) -> dict[str, Any]:
-    """Return every setting that can distinguish cells of one registered name. A trial's last step is implied."""
-    settings = cell.settings_of(kind, parameter)
-    seed = "run_seed" if "seed" in settings else "seed"
+def _list_differences(cells: Sequence[CellInfo], coordinate: Coordinate, joins_steps: bool) -> dict[str, list[str]]:
+    """Return the other settings in which cells differ, by key. Cells with equal texts form a family.
+
+    A setting that changes with the coordinate, as in a joint sweep, shows all its values, and so splits no family. With
+    ``joins_steps``, this includes a count or list that changes in steps, as in M = 1, 2, 2, 4 for N = 4, 8, 16, 32.
+    """
+    settings = {cell.key: _list_settings(cell, coordinate) for cell in cells}
+    positions = {cell.key: coordinate.read(cell) for cell in cells}
+    differences: dict[str, list[str]] = {key: [] for key in settings}
+    for name in dict.fromkeys(name for names in settings.values() for name in names):
+        values = {key: by_name.get(name) for key, by_name in settings.items()}
+        if len(_sort_values(values.values())) < 2:
+            continue
+
+        texts = dict(zip(values, format_values(values.values()), strict=True))
+        has_lists = any(isinstance(value, list | dict) for value in values.values())
+        is_count = name.rpartition(".")[2].startswith("n_")
+        if name not in _RUN_SETTINGS and _follows_sweep(positions, values, joins_steps and (has_lists or is_count)):
+            if coordinate.is_size and has_lists:  # such as the K means, which go without saying
+                continue
+            by_position = {make_value_key(positions[key]): value for key, value in values.items()}
+            texts = dict.fromkeys(values, format_value(list(by_position.values())))
+        for key, text in texts.items():
+            if name in settings[key]:
+                differences[key].append(f"{name}={text}")
+    return differences
+
+
+def _follows_sweep(positions: Mapping[str, Any], values: Mapping[str, Any], joins_steps: bool) -> bool:
+    """Return whether a setting's values are a function of the positions in the sweep. Both are given by cell key."""
+    if len(_sort_values(value for key, value in values.items() if positions[key] is not None)) < 2:
+        return False  # such as the means of an instance that has no gap
+    pairs = {(make_value_key(positions[key]), make_value_key(value)) for key, value in values.items()}
+    is_function = len(dict(pairs)) == len(pairs)
+    is_one_to_one = len({value for _, value in pairs}) == len(pairs)
+    return is_function and (is_one_to_one or joins_steps)
+
+
+def _list_settings(cell: CellInfo, coordinate: Coordinate) -> dict[str, Any]:
+    """Return every other setting that can distinguish cells of one registered name. A trial's last step is implied."""
+    settings = cell.settings_of(coordinate.kind, coordinate.path)
+    if coordinate.is_horizon:  # each horizon is a run, and may have its own seed
+        return settings
+    if coordinate.is_size:
+        settings = {path: value for path, value in settings.items() if path.replace("of.", "") != coordinate.path}
+
     horizon = None if cell.is_trial else cell.horizon
-    return settings | {seed: cell.seed, "T": horizon}
+    for name, value in (("seed", cell.seed), ("T", horizon)):
+        settings[f"run_{name}" if name in settings else name] = value
+    settings.pop(coordinate.path, None)
+    return settings
 
 
 def _find_shared_title(labels: Sequence[str], name: str) -> str:
@@ -321,17 +398,24 @@ def _cut_title(label: str) -> str:
     return label[: max(starts, default=0)].strip()
 
 
-def _explain_not_varied(
-    cells: Sequence[CellInfo], target: str, kind: str, parameter: str, values: Sequence[str]
-) -> str:
-    """Return the error message for a parameter that no sweep varied."""
-    swept_parameters = [name for name in _list_swept_parameters(cells) if name != f"{kind}.{parameter}"]
-    name = next(cell.name_of(kind) for cell in cells if parameter in cell.settings_of(kind))
-    hint = f"; what varies: {', '.join(swept_parameters)}" if swept_parameters else ""
+def _explain_not_varied(cells: Sequence[CellInfo], target: str, coordinate: Coordinate) -> str:
+    """Return the error message for a coordinate that no sweep varied."""
+    owners = list(filter(coordinate.applies_to, cells))
+    values = _sort_values(value for cell in owners if (value := coordinate.read(cell)) is not None)
     if not values:
         problem = "is null throughout"
     elif len(values) == 1:
-        problem = f"is {values[0]} throughout"
+        problem = f"is {json.dumps(values[0])} throughout"
     else:
-        problem = f"takes one value for each {kind}"
-    return f"{target} {problem}: run with --sweep {shell_quote(f'{name}.{parameter}=[...]')} to vary it{hint}"
+        problem = f"takes one value for each {coordinate.kind}"
+
+    if coordinate.is_horizon:
+        remedy = "make a run for each --horizon, and load the runs together"
+    elif coordinate.is_size:
+        remedy = f"run or select environments that differ in {coordinate.path} alone"
+    else:
+        sweep = f"{owners[0].name_of(coordinate.kind)}.{coordinate.path}=[...]"
+        remedy = f"run with --sweep {shell_quote(sweep)} to vary it"
+    swept = [axis.name for axis in list_swept_coordinates(cells) if axis.name != coordinate.name]
+    hint = f"; what varies: {', '.join(swept)}" if swept else ""
+    return f"{target} {problem}: {remedy}{hint}"

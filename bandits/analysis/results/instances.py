@@ -154,9 +154,14 @@ def _detect_families(cells: Sequence[CellInfo]) -> list[list[CellInfo]]:
     return [family for family in families if _have_same_rounds(cells, family) and _have_same_agents(cells, family)]
 
 
+def is_index_name(path: str) -> bool:
+    """Return whether a parameter is named like the number of a random instance, such as ``draw``."""
+    return re.split("[._]", path)[-1] in INDEX_NAMES
+
+
 def _is_index(name: str, environments: Sequence[CellInfo]) -> bool:
     values = [cell.settings_of("environment").get(name) for cell in environments]
-    return re.split("[._]", name)[-1] in INDEX_NAMES and len({value for value in values if type(value) is int}) > 1
+    return is_index_name(name) and len({value for value in values if type(value) is int}) > 1
 
 
 def _have_same_length(name: str, family: Sequence[CellInfo]) -> bool:

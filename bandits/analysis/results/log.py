@@ -36,12 +36,15 @@ from ...simulation.declaring.goals import DeclaredGoal
 from ...text.html import html, join_html
 from ...text.tables import TextTable
 from ...text.wording import count
-from . import families, identification, pairs, results_table, summaries
-from .cells import expand_instances, read_facts, varied
+from . import curves, families, identification, pairs, results_table, summaries
+from .cells import CellInfo, expand_instances, read_facts
+from .coordinates import tabulate_coordinates
 from .goals import attach_goals
 from .reader import Reader
 from .records import Band, Curve, Records, band_of, with_mean_bounds
+from .relabel import abbreviate_cell_labels
 from .results_table import ResultsTable
+from .schemas import unify_log_schemas
 from .several_runs import as_one_run
 from .tables import as_html, explain_missing_intervals, leading_tables
 from .views import LogView
@@ -85,7 +88,7 @@ class Log(LogView):
         """Build a log from the results of jobs: a table like cells.parquet, and each cell's rows by cell key."""
         reader = Reader(tables=tables)
         described = attach_goals(read_facts(cells, {}), {"": goal})
-        return cls(with_mean_bounds(described, reader), reader)
+        return cls(with_mean_bounds(abbreviate_cell_labels(described), reader), reader)
 
     def __repr__(self) -> str:
         tables, notes = self._build_preview()
@@ -169,22 +172,21 @@ class Log(LogView):
         return families
 
     def parameters(self) -> pd.DataFrame:
-        """Return one row per cell: cell, environment, agent, and every parameter that differs between cells.
+        """Return the coordinates of each cell, any of which can be the axis of `pivot`, `table` or `plot`.
 
-        This shows the values of a sweep. Column names are like ``environment.gap`` or ``agent.c``.
+        The columns are cell, environment, agent; each parameter that differs between cells, such as ``environment.gap``
+        or ``agent.c``; and horizon, n_arms, n_learners and n_features. A column of numbers has a numeric type, with a
+        null where the value is None, or where a cell lacks the coordinate.
         """
-        import pandas as pd
-
-        labels = {name: [getattr(cell, name) for cell in self.cells] for name in ("cell", "environment", "agent")}
-        values = {name: pd.Series(column, dtype=object) for name, column in varied(self.cells, nested=True).items()}
-        return pd.DataFrame({**labels, **values})
+        return tabulate_coordinates(self.cells)
 
     def to_pandas(self, *, at: int | None = None, columns: Sequence[str] | None = None) -> pd.DataFrame:
         """Return log rows, with the labels of their agent and environment.
 
         Where seeds are pooled, replications are numbered consecutively across seeds, and there is a column ``seed``.
-        Rows of single learners have a column ``bandit`` for the learner's bandit, and ``learner_name`` if the learners
-        have names. After `over`, the rows still belong to single instances.
+        Rows of single learners always have the columns ``learner`` and ``bandit``, and ``learner_name`` if the learners
+        have names: sum over the learners to get the group's regret. After `over`, the rows still belong to single
+        instances. A column that only some cells log is null in the rows of the others.
 
         Args:
             at: Only this round, which must be a checkpoint.
@@ -192,12 +194,9 @@ class Log(LogView):
         """
         import pandas as pd
 
-        column_names = None
-        if columns is not None:
-            column_names = list(dict.fromkeys(["replication", "t", *columns]))
-
         frames = []
         for cell in expand_instances(self.cells):
+            column_names = None if columns is None else self._list_row_columns(cell, columns)
             for source in cell.sources:
                 for table in self._reader.rows(replace(cell, pooled=(source,)), column_names):
                     if at is not None:
@@ -219,16 +218,29 @@ class Log(LogView):
             return pd.DataFrame(columns=["cell", "environment", "agent", "replication", "t", *(columns or ())])
         return pd.concat(frames, ignore_index=True)
 
+    def _list_row_columns(self, cell: CellInfo, columns: Sequence[str]) -> list[str]:
+        """Return the columns that identify a cell's rows, and the requested columns that apply to the cell."""
+        index = ["replication", "t"]
+        if cell.n_learners is not None and self.logs(cell, "learner"):
+            index.append("learner")
+        readable = [name for name in columns if self.logs(cell, name) or not self._is_logged_anywhere(name)]
+        return list(dict.fromkeys([*index, *readable]))  # the reader refuses a column that no cell has
+
+    def _is_logged_anywhere(self, column: str) -> bool:
+        cells = expand_instances(self.cells)
+        return any(self.logs(cell, column) and self.curve(cell, "reward").replications for cell in cells)
+
     def dataset(self) -> Any:
         """Return the log files as a `pyarrow.dataset.Dataset`, with the column ``cell``, for your own queries.
 
         The dataset contains the replications finished so far. If two runs share replications, both copies are included.
         A column that only some files have, such as ``answer`` of a best-arm agent, is null in the rows of other files.
+        A column with numbers in some cells and lists in others is left out, with a warning.
 
         Raises:
             RunFolderError: The log is in memory, or nothing is finished.
         """
-        from pyarrow import dataset, unify_schemas
+        from pyarrow import dataset
 
         if not self.folders:
             raise RunFolderError("a log in memory has no files: use to_pandas(), or give run() a folder as out")
@@ -240,8 +252,11 @@ class Log(LogView):
 
         # By default, pyarrow takes the schema of the first file, and silently drops any other columns.
         file_schemas = [file.physical_schema for rows in datasets for file in rows.get_fragments()]
-        schema = unify_schemas([*file_schemas, datasets[0].schema]).remove_metadata()
-        datasets = [rows.replace_schema(schema) for rows in datasets]
+        schema = unify_log_schemas([*file_schemas, datasets[0].schema])
+        datasets = [
+            dataset.FileSystemDataset(list(rows.get_fragments()), schema, rows.format, rows.filesystem)
+            for rows in datasets
+        ]
         if len(datasets) == 1:
             return datasets[0]
         return dataset.dataset(datasets)
@@ -251,6 +266,7 @@ class Log(LogView):
     summary = summaries.summary
     table = results_table.table
     pivot = families.pivot
+    curves = curves.curves
     bound = summaries.bound
     allocation = summaries.allocation
     compare = pairs.compare
@@ -334,7 +350,7 @@ def load_quietly(place: Runs, skip_damaged: bool) -> Any:
     if len(folders) > 1:
         cells = as_one_run(cells, runs)
     reader = Reader(folders, skip_damaged=skip_damaged)
-    return Log(with_mean_bounds(cells, reader), reader)
+    return Log(with_mean_bounds(abbreviate_cell_labels(cells), reader), reader)
 
 
 def load_regret(place: Runs, *, skip_damaged: bool = False) -> Log:

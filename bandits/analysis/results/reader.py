@@ -6,6 +6,7 @@ Log rows are sorted by (replication, t), so the value at a round is found by cou
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -76,8 +77,9 @@ class Reader:
 
     def rows(self, facts: CellInfo, columns: Sequence[str] | None = None) -> Iterator[pa.Table]:
         """Yield the rows of `tables`, where ``columns`` may include derived metrics."""
+        owner = replace(facts, n_learners=None) if facts.learners > 1 else facts  # of a row: one learner, or the group
         derivations = {
-            name: rule for name in columns or () if (rule := self._find_derivation(facts, name)) and rule.source != name
+            name: rule for name in columns or () if (rule := self._find_derivation(owner, name)) and rule.source != name
         }
         sources = None
         if columns is not None:

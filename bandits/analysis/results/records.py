@@ -16,7 +16,7 @@ from ...io.store.run_folder import RunFolder, explain_empty_runs
 from ...numerics.arrays import FloatArray, IntArray
 from ...protocol import Bound
 from ...simulation.cells.instances import BOUND_COLUMN
-from ..statistics.crossed import Margins
+from ..statistics.crossed import Margins, compute_sd
 from ..statistics.intervals import (
     Interval,
     check_level,
@@ -33,7 +33,7 @@ from .grouping import group_by
 from .one_log import pseudo_values
 from .reader import Reader
 
-COLUMNS_NEEDING_MEANS = ("regret", "optimal", "simple_regret")  # columns that need the means of the arms
+COLUMNS_NEEDING_MEANS = ("regret", "optimal", "simple_regret", "regret_per_learner")  # need the means of the arms
 REWARDS = ("reward", "reward_per_round", "average_reward")
 
 
@@ -54,7 +54,7 @@ class Curve:
     replications: int
 
 
-BandKind = Literal["t", "normal", "bootstrap", "median", "quantiles"]
+BandKind = Literal["t", "normal", "bootstrap", "sd", "se", "median", "quantiles"]
 
 
 @dataclass(frozen=True)
@@ -65,8 +65,9 @@ class Band:
         t: Rounds, (C,).
         middle, low, high: The curve and the ends of the interval, each (C,).
         kind: "t", "normal" or "bootstrap" (mean with its confidence interval), "median" (with its confidence
-            interval), or "quantiles" (median, and the range that contains this share of single replications).
-        level: Level of the interval at each round.
+            interval), "quantiles" (median, and the range that contains this share of single replications), or "sd" or
+            "se" (mean ± one standard deviation of single replications, or one standard error of the mean).
+        level: Level of the interval at each round. "sd" and "se" do not use it.
         replications: Number of replications.
     """
 
@@ -307,6 +308,10 @@ class Records:
                 "band t or quantiles"
             )
 
+        if kind == "sd":  # exact also for a summarised log
+            curve = self.curve(facts, column)
+            low, high = curve.mean - curve.sd, curve.mean + curve.sd
+            return Band(curve.t, curve.mean, low, high, kind, level, curve.replications)
         if kind == "quantiles":
             values = Margins(self.singles(facts, column)[1])
         else:
@@ -476,6 +481,10 @@ def band_of(t: IntArray, values: FloatArray | Margins, kind: BandKind = "t", lev
         low, high = quantile_interval(values, 0.5, level)
         if margins.noise is not None:  # ranks need independent values
             low = high = np.full_like(middle, np.nan)
+    elif kind in ("sd", "se"):
+        middle = margins.estimate_mean().mean
+        spread = compute_sd(values) if kind == "sd" else margins.estimate_standard_error()
+        low, high = middle - spread, middle + spread
     else:
         interval = margins.estimate_mean(level, kind)
         middle = interval.mean

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from ...errors import BadParameter, did_you_mean
-from ...text.labels import round_labels, shorten_paths
+from ...text.labels import abbreviate_matrices, round_labels, shorten_paths
 from .cells import CellInfo, name_kind
 
 
@@ -32,6 +32,13 @@ def round_cell_labels(cells: Sequence[CellInfo], keep_paths: bool) -> list[CellI
         cells = _apply_labels(cells, kind, round_labels({getattr(cell, kind) for cell in cells}))
         if not keep_paths:
             cells = _apply_labels(cells, kind, shorten_paths({getattr(cell, kind) for cell in cells}))
+    return list(cells)
+
+
+def abbreviate_cell_labels(cells: Sequence[CellInfo]) -> list[CellInfo]:
+    """Return the cells with `abbreviate_matrices` applied to their labels. The stored labels still select cells."""
+    for kind in ("agent", "environment"):
+        cells = _apply_labels(cells, kind, abbreviate_matrices(getattr(cell, kind) for cell in cells))
     return list(cells)
 
 

@@ -14,9 +14,10 @@ from ...text.labels import round_labels, shorten_labels, shorten_paths
 from ...text.markdown import markdown_table, markdown_text
 from ...text.tables import TextTable
 from .cells import CellInfo, by_environment, name_clock, name_kind, name_quantities, name_units
-from .families import Rows, arrange_sweep
+from .families import Rows, arrange_sweep, describe_omitted_environments
 from .grouping import group_by
-from .summaries import estimate_column
+from .partial_means import describe_partial_means, find_partial_means
+from .summaries import estimate_column, explain_uncounted_column
 from .tables import explain_missing_intervals
 from .views import LogView
 
@@ -33,11 +34,13 @@ class Result:
     Attributes:
         mean, half_width: The mean and the half-width of its confidence interval; NaN where unknown.
         best: Whether the entry is the best on its environment, or not significantly worse than the best.
+        partial: What the mean covers if some results are missing, such as "5 of 7 instances"; otherwise empty.
     """
 
     mean: float = math.nan
     half_width: float = math.nan
     best: bool = False
+    partial: str = ""
 
 
 @dataclass(frozen=True)
@@ -59,12 +62,18 @@ class ResultsTable:
     kinds: tuple[str, str] = ("environment", "agent")
 
     def to_pandas(self) -> pd.DataFrame:
-        """Return a row for each agent, and below each head the columns ``mean``, ``half_width`` and ``best``."""
+        """Return a row for each agent, and below each head the columns ``mean``, ``half_width`` and ``best``.
+
+        If an agent lacks instances, or has failed in some replications, the further column ``partial`` says so.
+        """
         import pandas as pd
 
         index = pd.MultiIndex.from_tuples(self.rows, names=self.kinds)
-        columns = pd.MultiIndex.from_product([self.columns, ["mean", "half_width", "best"]], names=[self.heading, None])
-        data = [[value for r in row for value in (r.mean, r.half_width, r.best)] for row in self.rows.values()]
+        fields = ["mean", "half_width", "best"]
+        if any(result.partial for row in self.rows.values() for result in row):
+            fields.append("partial")
+        columns = pd.MultiIndex.from_product([self.columns, fields], names=[self.heading, None])
+        data = [[getattr(result, field) for result in row for field in fields] for row in self.rows.values()]
         frame = pd.DataFrame(data, index=index, columns=columns)
         return frame if self._has_groups else frame.droplevel(0)
 
@@ -152,7 +161,7 @@ class ResultsTable:
         titles = self._group_titles
         body = []
         for (group, agent), row in self.rows.items():
-            texts = [" ± ".join(_format_result(*pair)) or "-" for pair in zip(row, decimals, strict=True)]
+            texts = list(map(_format_text_entry, row, decimals))
             entries = [bold(text) if result.best else text for text, result in zip(texts, row, strict=True)]
             body.append([*map(escape, (titles[group], agent)[first_column:]), *entries])
         return [escape(text) for text in (*self.kinds, *self._headings)[first_column:]], body
@@ -171,11 +180,12 @@ def table(
 
     Bold type marks the best agent of each environment, and the agents that are not significantly worse by `compare` at
     alpha = 1 - level. Nothing is bold if the column's direction is unknown. A reference, such as `oracle` or
-    `centralised`, takes no part in the comparison.
+    `centralised`, takes no part in the comparison. Nor does a mean that lacks instances or failed
+    replications: a dagger marks it.
 
     Args:
         log: The log of the run.
-        against: A swept parameter whose values are the columns, such as ``environment.gap`` or ``agent.c``; by default
+        against: A coordinate whose values are the columns, such as ``gap`` or ``horizon``: see `pivot`; by default
             the columns are the environments. An agent without the parameter has the same entry in every column.
         at: Round, which must be a checkpoint; by default the horizon.
         column: Log column; the default comes from `Log.column`.
@@ -202,7 +212,11 @@ def table(
     sizes = {cell.key: cell.block * len(estimates[cell.key][0]) for cell in log.cells}
     means = {cell: float(interval.mean) for cell, (_, interval) in estimates.items()}
     contenders = log._without_references()
-    best = _find_best_cells(contenders, means, column, at, 1 - level)
+    partial = find_partial_means(log)
+    compared = contenders._without_cells(partial)
+    if against is not None:
+        compared = compared._split_by_horizon()
+    best = _find_best_cells(compared, means, column, at, 1 - level)
 
     headings: list[Any]
     if against is None:
@@ -214,7 +228,9 @@ def table(
         if cell is None:
             return Result()
         interval = estimates[cell.key][1]
-        return Result(means[cell.key], float(interval.high - interval.low) / 2, cell.key in best)
+        return Result(
+            means[cell.key], float(interval.high - interval.low) / 2, cell.key in best, partial.get(cell.key, "")
+        )
 
     results = {key: [make_result(row.get(head)) for head in headings] for key, row in rows.items()}
     table_cells = [cell for row in rows.values() for cell in row.values() if sizes[cell.key]]
@@ -225,6 +241,9 @@ def table(
     caption = _write_caption(table_cells, sizes, list(map(make_result, table_cells)), column, at, level)
     if best and (references := [agent for agent in log.agent_labels if agent not in contenders.agent_labels]):
         caption.append(f"References are never bold: {', '.join(references)}.")
+    caption += [f"† {line}" for line in describe_partial_means(log)]
+    if uncounted := dict.fromkeys(cell.agent for cell in table_cells if explain_uncounted_column(log, cell, column)):
+        caption.append(f"Not counted: the {column} of {', '.join(uncounted)}.")
     columns = round_labels(map(_format_heading, headings))
     if against is None:
         heading = kinds[0]
@@ -302,15 +321,12 @@ def _arrange_by_parameter(cells: Sequence[CellInfo], against: str) -> tuple[list
     """Arrange cells with a column per parameter value. Return the values, rows, and notes on the environments."""
     values, rows = arrange_sweep(cells, against)
     groups = list(dict.fromkeys(group for group, _ in rows))
-    table_environments = {cell.environment for row in rows.values() for cell in row.values()}
     titles, lines = shorten_labels(groups)
     if len(groups) == 1:
         titles = [""]
         lines = [f"{name_kind(cells, 'environment').capitalize()}: {groups[0]}."]
     rows = {(titles[groups.index(group)], agent): row for (group, agent), row in rows.items()}
-    if missing := [name for name in by_environment(cells) if name not in table_environments]:
-        lines.append(f"Not shown, as {against} does not vary: {', '.join(missing)}.")
-    return values, rows, lines
+    return values, rows, lines + describe_omitted_environments(cells, rows, against)
 
 
 def _find_best_cells(log: LogView, means: Mapping[str, float], column: str, at: int | None, alpha: float) -> set[str]:
@@ -366,12 +382,20 @@ def _format_result(result: Result, decimals: int) -> list[str]:
     return [f"{value:z,.{decimals}f}" for value in values]
 
 
+def _format_text_entry(result: Result, decimals: int) -> str:
+    text = " ± ".join(_format_result(result, decimals)) or "-"
+    return f"{text} †" if result.partial else text
+
+
 def _make_latex_entry(result: Result, decimals: int) -> latex.Entry:
     numbers = _format_result(result, decimals)
     if not numbers:
         return latex.Entry.of("\u2013")
     width = latex.text_width(" ± ".join(numbers).replace("-", "+")) - 0.38 * (len(numbers) - 1)  # thin spaces
     formula = r"\,{\pm}\,".join(text.replace(",", "{,}").replace("inf", r"\infty") for text in numbers)
+    if result.partial:
+        formula += r"^{\dagger}"
+        width += latex.text_width("+")
     if result.best:
         return latex.Entry.whole(f"$\\mathbf{{{formula}}}$", latex.BOLD * width)
     return latex.Entry.whole(f"${formula}$", width)

@@ -20,6 +20,7 @@ from ...errors import RunFolderError
 from ...version import _find_equivalent_release
 from .cells import CellInfo, Source
 from .grouping import group_by
+from .horizons import format_horizon
 from .versions import infer_versions
 
 
@@ -180,7 +181,7 @@ def _label_agent(cell: CellInfo, same_name_cells: Sequence[CellInfo]) -> CellInf
     if len(same_name_cells) == 1:
         return cell
     tags: list[Callable[[CellInfo], str]] = [
-        lambda cell: f"T = {cell.horizon:,}",
+        format_horizon,
         lambda cell: f"seed {cell.seed}",
         _get_run_name,
         lambda cell: cell.run,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import copy
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Container, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Self
@@ -12,6 +12,7 @@ from ...errors import BadParameter, NotLogged
 from ...text.labels import split_names
 from ..statistics.comparison import Comparison
 from .cells import CellInfo, choose, expand_instances
+from .horizons import split_by_horizon
 from .instances import average_instances
 from .pairs import comparisons
 from .records import Records
@@ -105,6 +106,12 @@ class LogView(Records):
         with suppress(NotLogged):  # no environment has two agents
             return comparisons(self, at, column=column, alpha=alpha, most=0)
         return []
+
+    def _split_by_horizon(self) -> Self:
+        return self._with_cells(split_by_horizon(self.cells), split_by_horizon(self._whole))
+
+    def _without_cells(self, keys: Container[str]) -> Self:
+        return self._with_cells([cell for cell in self.cells if cell.key not in keys], self._whole)
 
     def _without_weaker_bounds(self) -> Self:
         return self._with_cells([cell.drop_weaker_bounds() for cell in self.cells], self._whole)

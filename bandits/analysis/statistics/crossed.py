@@ -106,6 +106,11 @@ class Margins:
         above = np.hypot(rows.high - rows.mean, columns.high - columns.mean)
         return replace(rows, low=rows.mean - below, high=rows.mean + above)
 
+    def estimate_standard_error(self) -> FloatArray:
+        """Return the standard error of the mean, from both margins; NaN if a margin has fewer than two values."""
+        margins = [margin for margin in (self.values, self.fold_noise()) if margin is not None]
+        return np.asarray(np.sqrt(sum(compute_sd(margin) ** 2 / max(1, len(margin)) for margin in margins)))
+
     def find_p_value(self) -> float:
         """Return the two-sided p-value of mean 0, for values (N,): where the interval of level 1 - p ends at 0."""
         from scipy.optimize import brentq
@@ -123,6 +128,14 @@ class Margins:
         if overshoot(_LOG_LEAST_P) > 0:
             return math.exp(brentq(overshoot, _LOG_LEAST_P, 0.0))
         return 0.0
+
+
+def compute_sd(values: FloatArray) -> FloatArray:
+    """Return the sample standard deviation along the first axis; NaN for fewer than two values."""
+    if len(values) < 2:
+        return np.full(values.shape[1:], np.nan)
+    with np.errstate(invalid="ignore"):  # an agent's quantity may be infinite
+        return np.asarray(values.std(axis=0, ddof=1))
 
 
 @dataclass(frozen=True)

@@ -138,7 +138,7 @@ class Costly(Bernoulli):
 
 def test_column_of_an_environment_may_have_a_name_of_several_words():
     register_environment("costly")(Costly)
-    log = simulate(environment("costly"), agent("ucb1"), horizon=20, replications=5)
+    log = simulate(environment("costly"), agent("ucb1"), horizon=20, replications=5, goal={"side effects": "min"})
 
     assert list(log.summary(column="side effects")["side effects"]) == [20.0]
     assert list(log.pareto("side effects")["side effects"]) == [20.0]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import count
 from typing import TYPE_CHECKING, Any
 
@@ -13,11 +13,13 @@ from ....errors import BadParameter, NotLogged
 from ....numerics.arrays import FloatArray
 from ....text.labels import format_values
 from ...results.cells import name_quantities
-from ...results.families import Families, Point, families
+from ...results.coordinates import SIZES, make_value_key
+from ...results.families import Families, Point, families, format_sweep_values
 from ...results.tables import environment_notes
 from ...results.views import LogView
 from ...statistics.crossed import Margins
 from ..bands import check_band, draw_level, format_band_title, read_band_ratios, read_band_values, summarise_values
+from ..caveats import select_drawable
 from ..heights import limit_height
 from ..panels import Grid, format_log_ticks, format_omissions, format_round, require_replications, resolve_log_axes
 from ..style import get_style, line_style, marker, plain_text
@@ -61,8 +63,8 @@ def draw_against(
     of agents, each environment has a panel, and each combination of the other agent parameters has a curve. An agent
     that was not swept is a horizontal line. "auto" chooses logarithmic axes for positive values that span 1.5 decades.
 
-    The parameter is ``environment.gap`` or ``agent.c``, or ``gaussian.gap`` or ``ucb1.c`` for a single name. `draw`
-    explains the other choices. ``opened`` is the log of the run.
+    The parameter is ``environment.gap`` or ``agent.c``, or ``gaussian.gap`` or ``ucb1.c`` for a single name, or a size
+    such as ``horizon``. `draw` explains the other choices. ``opened`` is the log of the run.
 
     Raises:
         BadParameter: The parameter is unknown or constant, other swept parameters would need too many panels, the
@@ -75,9 +77,10 @@ def draw_against(
 
     selection = opened.select(agents, environments)
     column = "regret" if ratio else selection.column(column)
-    sweep = families(selection.cells, parameter)
-    points = [point for point in sweep.points if sweep.kind == "agent" or point.value is not None]
-    unswept_points = [point for point in sweep.points if sweep.kind == "environment" and point.value is None]
+    selection, notes = select_drawable(selection, column)
+    sweep = _set_none_apart(families(selection.cells, parameter))
+    points = [point for point in sweep.points if sweep.kind == "agent" or point.is_swept]
+    unswept_points = [point for point in sweep.points if sweep.kind == "environment" and not point.is_swept]
     missing = {point.facts.environment: f"{sweep.parameter} does not vary" for point in unswept_points}
     if ratio:
         without_ratio = {
@@ -124,7 +127,9 @@ def draw_against(
         bounds = [mark_conjecture(UNIT_RATIO_LABEL, cells)]
         subject += " over the asymptotic lower bound"
     x_label = sweep.parameter.rpartition(".")[2]
-    if not is_neural and x_label == sweep.parameter:
+    if sweep.is_size:
+        x_label = SIZES[sweep.parameter]
+    elif not is_neural and x_label == sweep.parameter:
         x_label += f" of {sweep.owner or f'the {sweep.kind}'}"
 
     grid = Grid.of(panels, [*curves, *bounds])
@@ -152,7 +157,20 @@ def draw_against(
     title = f"{subject}{round_text} against {sweep.parameter}"
     sizes = [len(values[cell.key]) * cell.block for cell in cells]
     title = format_band_title(title, band, max(sizes), "bars", cells, min(sizes))
-    return grid.finish(title, environment_notes(cells), missing)
+    return grid.finish(title, [*environment_notes(cells), *notes], missing)
+
+
+def _set_none_apart(sweep: Families) -> Families:
+    """Draw an agent whose parameter is None as a horizontal line, if the axis of the other values is then numeric."""
+    others = replace(sweep, values=[value for value in sweep.values if value is not None])
+    if sweep.kind != "agent" or len(others.values) < 2 or not others.numeric:
+        return sweep
+    points = []
+    for point in sweep.points:
+        if point.is_swept and point.value is None:
+            point = replace(point, curve=f"{point.curve}, {sweep.parameter} = None", is_swept=False)
+        points.append(point)
+    return replace(others, points=points)
 
 
 @dataclass
@@ -187,7 +205,7 @@ class _Panel:
         """Return the x coordinate of a point: the parameter's value, or the position of a non-numeric value."""
         if self.sweep.numeric:
             return float(point.value)
-        return float(self.sweep.values.index(point.value))
+        return float(list(map(make_value_key, self.sweep.values)).index(make_value_key(point.value)))
 
     def draw(self, curves: dict[str, int], band: str) -> None:
         """Draw curves, level lines and bounds."""
@@ -212,14 +230,14 @@ class _Panel:
         if log_y and self.curves and self.collect_heights().max() > 0:
             self.panel.set_yscale("log", nonpositive="mask")
             format_log_ticks(self.panel.yaxis, *self.panel.get_ylim())
-        elif self.curves and self.column == "regret":
+        elif self.curves and self.column in ("regret", "regret_per_learner"):
             min_top = 1.2 if self.ratio else 0.0
             limit_height(self.panel, self.curves, self.lower_maxima, least=min_top, upper=self.upper_maxima)
         self._set_x_axis(log_x)
 
     def _draw_curve(self, i: int, name: str, curve_points: list[Point], band: str) -> FloatArray:
         """Draw the i-th curve with error bars, and return its y values. An unswept agent is a horizontal line."""
-        if curve_points[0].value is None:
+        if not curve_points[0].is_swept:
             return np.array([draw_level(self.panel, self.values[curve_points[0].facts.key], band, i, name)])
 
         curve_points = sorted(curve_points, key=self.x)
@@ -237,7 +255,7 @@ class _Panel:
 
     def _draw_upper_bound(self, i: int, name: str, curve_points: list[Point]) -> None:
         """Draw the upper bound of the i-th curve at the points where a bound is known."""
-        if self.ratio or self.column != "regret" or curve_points[0].value is None:
+        if self.ratio or self.column != "regret" or not curve_points[0].is_swept:
             return
         curve_points = sorted(curve_points, key=self.x)
         constants = np.array([point.facts.upper_bound for point in curve_points], dtype=np.float64)  # None becomes NaN
@@ -259,7 +277,7 @@ class _Panel:
                 break
             level = {}
             for point, bound in point_bounds:
-                position = None if point.value is None else self.x(point)
+                position = self.x(point) if point.is_swept else None
                 level[position] = point.facts.bound_at(self.at, bound)
             least_certain = min((bound for _, bound in point_bounds), key=lambda bound: bound.status == "proved")
             options = bound_line(bound_name(least_certain, k, "T"), k)
@@ -278,7 +296,7 @@ class _Panel:
         values = self.sweep.values
         if not self.sweep.numeric:
             panel.set_xlim(-0.4, len(values) - 0.6)
-            panel.set_xticks(range(len(values)), [plain_text(text) for text in format_values(values)])
+            panel.set_xticks(range(len(values)), [plain_text(text) for text in format_sweep_values(values)])
             return
 
         ticks = np.array(values, dtype=np.float64)

@@ -14,7 +14,7 @@ from ....numerics.arrays import FloatArray, IntArray
 from ....text.numbers import number
 from ...results.cells import CellInfo
 from ...results.log import Log
-from ..bands import QUANTILE_BANDS, check_band, format_band_title, summarise_values
+from ..bands import SPREAD_BANDS, check_band, format_band_title, summarise_values
 from ..panels import Grid, format_omissions, format_round, require_replications
 from ..style import bar_style, get_style, plain_text
 from ..theory import mark_conjecture
@@ -63,7 +63,7 @@ def draw_allocation(
     check_band(band)
     selection = opened.select(agents, environments)
     cells = selection.cells
-    if band in QUANTILE_BANDS and any(cell.block > 1 for cell in cells):
+    if band in SPREAD_BANDS and any(cell.block > 1 for cell in cells):
         raise BadParameter("a summarised log has no plays of single replications: choose band t")
 
     pulls = {cell.key: opened.pulls(cell, at) for cell in cells}

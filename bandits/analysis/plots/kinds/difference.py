@@ -15,9 +15,10 @@ from ...results.log import Band, Log, band_of
 from ...results.tables import environment_notes
 from ...statistics.crossed import Margins
 from ...statistics.significance import gaps
-from ..bands import QUANTILE_BANDS, check_band, draw_bands, format_band_title
+from ..bands import SPREAD_BANDS, check_band, draw_bands, format_band_title
+from ..caveats import select_drawable
 from ..heights import limit_height
-from ..panels import Grid, resolve_log_axes, set_time_axis
+from ..panels import Grid, resolve_log_axes, set_time_axis, skip_flat_start
 from ..style import wrap_text
 from ..theory import is_stationary
 
@@ -60,6 +61,7 @@ def draw_difference(
     all_agents = opened.select(None, environments)
     column = all_agents.column(column)
     selected_keys = {cell.key for cell in all_agents.select(agents).cells}
+    all_agents, notes = select_drawable(all_agents, column)
 
     references: dict[str, CellInfo] = {}
     bands: dict[str, dict[str, Band]] = {}  # by environment and agent
@@ -87,7 +89,6 @@ def draw_difference(
 
     quantity = column.replace("_", " ")
     most_or_least = "largest" if choose_cost_sign(opened.cells, column) < 0 else "least"
-    notes = []
     if not reference:
         notes.append(f"Reference: the agent of {most_or_least} mean {quantity} at the end")
     notes += environment_notes(list(references.values()))
@@ -128,7 +129,7 @@ def _compute_difference_band(run_log: Log, cell: CellInfo, reference_cell: CellI
             f"{cell.agent} and {reference_cell.agent} were played with different seeds, so their replications are not "
             "paired. Run both with the same seed"
         )
-    if cell.block > 1 and kind in QUANTILE_BANDS:
+    if cell.block > 1 and kind in SPREAD_BANDS:
         raise BadParameter("a summarised log has no differences of single replications: choose band t")
     one_log = run_log.replays_log(cell, column) and run_log.replays_log(reference_cell, column)
     if one_log and kind == "median":
@@ -137,7 +138,7 @@ def _compute_difference_band(run_log: Log, cell: CellInfo, reference_cell: CellI
             "or quantiles"
         )
 
-    read = run_log.values if kind == "quantiles" else run_log.evidence
+    read = run_log.values if kind in ("quantiles", "sd") else run_log.evidence
     replications, values = read(cell, column)
     other_replications, other_values = read(reference_cell, column)
     common, i, j = np.intersect1d(replications, other_replications, assume_unique=True, return_indices=True)
@@ -176,3 +177,4 @@ def _draw_panel(
     if not any(np.nan_to_num(middle).any() for middle in centre_lines.values()):
         bottom = -1.0  # if all differences are 0, centre the lines so that the frame does not hide them
     limit_height(panel, centre_lines, least=-bottom, lowest=1.08 * bottom, wide=0.6)
+    skip_flat_start(panel, [(bands[agent].t, middle) for agent, middle in centre_lines.items()])

@@ -14,6 +14,7 @@ from ...results.goals import choose_cost_sign
 from ...results.log import Log
 from ...results.tables import environment_notes
 from ..bands import check_band, summarise_values
+from ..caveats import select_drawable
 from ..panels import (
     Grid,
     axis_name,
@@ -37,6 +38,7 @@ _MEAN_LABELS = {
     "t": "mean with 95 % interval",
     "normal": "mean with normal 95 % interval",
     "bootstrap": "mean with 95 % bootstrap-t interval",
+    "se": "mean ± one standard error",
     "none": "mean",
 }
 _QUANTILE_LABELS = ["all replications", "middle 90 %", "middle 50 %", "median"]
@@ -74,8 +76,9 @@ def draw_distribution(
         )
 
     selection = opened.select(agents, environments)
-    cells = selection.cells
     column = selection.column(column)
+    selection, notes = select_drawable(selection, column)
+    cells = selection.cells
     values = {cell.key: opened.singles(cell, column, cell.checkpoint(at))[1] for cell in cells}
     cells = [cell for cell in cells if len(values[cell.key])]
     require_replications(cells)
@@ -108,7 +111,7 @@ def draw_distribution(
     replications = name_units(cells, sample_size)
     if sample_size > 1:
         replications = f"each of {replications}"
-    return grid.finish(f"{quantity} of {replications}", environment_notes(cells))
+    return grid.finish(f"{quantity} of {replications}", [*environment_notes(cells), *notes])
 
 
 def _needs_log_scale(cells: list[CellInfo], values: dict[str, FloatArray]) -> bool:

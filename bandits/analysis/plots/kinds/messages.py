@@ -11,9 +11,10 @@ import numpy as np
 from ....errors import NotLogged
 from ....text.labels import as_call
 from ...results.cells import CellInfo, by_environment, varied
-from ...results.families import format_value
+from ...results.families import families, format_sweep_values, format_value
 from ...results.grouping import group_by
 from ...results.log import Log
+from ...results.partial_means import describe_partial_means
 from ...results.summaries import explain_uncounted_messages
 from ...statistics.crossed import Margins
 from ..bands import check_band, draw_level, format_band_title, read_band_values, summarise_values
@@ -33,12 +34,15 @@ def draw_messages(
     log: str = "auto",
     band: str = "t",
     at: int | None = None,
+    against: str | None = None,
 ) -> Figure:
     """Draw mean group regret against the mean number of messages, one point per agent.
 
     The sweep of a numeric parameter of one agent is one curve. The axis of messages is logarithmic, but linear near 0
     if an agent sends none. An agent with ``shares_outside_network = True`` is a horizontal line, because its
     messages are not counted. So is an agent without messages from an old run whose plug-in is not loaded.
+
+    With ``against``, such as the environment's ``budget``, each agent's points along that sweep are one curve.
 
     See `draw` for the options. ``opened`` is the log of the run.
 
@@ -47,7 +51,7 @@ def draw_messages(
         NotLogged: The run has no multi-agent environment.
         RunFolderError: No replication is finished yet.
     """
-    return _draw_communication("messages", opened, agents, environments, log, band, at)
+    return _draw_communication("messages", opened, agents, environments, log, band, at, against)
 
 
 def draw_bits(
@@ -58,12 +62,13 @@ def draw_bits(
     log: str = "auto",
     band: str = "t",
     at: int | None = None,
+    against: str | None = None,
 ) -> Figure:
     """Draw mean group regret against the mean number of bits sent, to compare messages of different sizes.
 
     See `draw_messages` for the rest. ``opened`` is the log of the run.
     """
-    return _draw_communication("bits", opened, agents, environments, log, band, at)
+    return _draw_communication("bits", opened, agents, environments, log, band, at, against)
 
 
 def _draw_communication(
@@ -74,6 +79,7 @@ def _draw_communication(
     log: str,
     band: str,
     at: int | None,
+    against: str | None,
 ) -> Figure:
     """Draw group regret against a log column that counts communication."""
     log_x, log_y = resolve_log_axes(log, "x")
@@ -91,7 +97,10 @@ def _draw_communication(
     require_replications(cells)
     mean_costs = {cell.key: float(messages[cell.key].mean()) for cell in cells if not uncounted_reasons[cell.key]}
 
-    series = {name: _group_into_series(group, uncounted_reasons) for name, group in by_environment(cells).items()}
+    if against is not None:
+        series = _join_sweep(cells, against, uncounted_reasons)
+    else:
+        series = {name: _group_into_series(group, uncounted_reasons) for name, group in by_environment(cells).items()}
     grid = Grid.of(list(series), [entry.label for group in series.values() for entry in group])
     colours: dict[str, int] = {}  # a sweep has the colour of its first agent
     for environment, panel in grid.panels.items():
@@ -111,10 +120,12 @@ def _draw_communication(
         grid.head(environment)
 
     replications = max(len(regret[cell.key]) * cell.block for cell in cells)
-    notes = []
+    notes = describe_partial_means(selection)
+    if against is not None:
+        notes.append(f"Curves run along {against}, whose values stand at their ends")
     if not get_style().titled:
         line_cells = [cell for cell in cells if uncounted_reasons[cell.key]]
-        notes = list(dict.fromkeys(f"{cell.agent} is a line ({uncounted_reasons[cell.key]})" for cell in line_cells))
+        notes += list(dict.fromkeys(f"{cell.agent} is a line ({uncounted_reasons[cell.key]})" for cell in line_cells))
     title = format_band_title(f"regret{format_round(cells, at)} against {cost}", band, replications, "bars", cells)
     return grid.finish(title, notes)
 
@@ -124,7 +135,7 @@ class _Series(NamedTuple):
 
     label: str
     cells: list[CellInfo]
-    values: Sequence[float] = ()
+    values: Sequence[str] = ()
 
 
 def _group_into_series(cells: Sequence[CellInfo], uncounted_reasons: Mapping[str, str | None]) -> list[_Series]:
@@ -134,12 +145,7 @@ def _group_into_series(cells: Sequence[CellInfo], uncounted_reasons: Mapping[str
     for (title, _), agent_cells in by_agent.items():
         parameter = _find_swept_parameter(agent_cells)
         if parameter is None or any(uncounted_reasons[cell.key] for cell in agent_cells):
-            for cell in agent_cells:
-                reason = uncounted_reasons[cell.key]
-                label = cell.agent
-                if reason and get_style().titled:  # in print, the caption gives the reason
-                    label += f" ({reason})"
-                series.append(_Series(label, [cell]))
+            series += [_make_single_series(cell, uncounted_reasons[cell.key]) for cell in agent_cells]
             continue
 
         other_parameters = [name.removeprefix("agent.") for name in varied(agent_cells) if name != f"agent.{parameter}"]
@@ -152,7 +158,33 @@ def _group_into_series(cells: Sequence[CellInfo], uncounted_reasons: Mapping[str
             span = f"{values[0]:g}"
             if len(group) > 1:
                 span += f" to {values[-1]:g}"
-            series.append(_Series(f"{as_call(title, settings)}, {parameter} = {span}", group, values))
+            series.append(
+                _Series(f"{as_call(title, settings)}, {parameter} = {span}", group, [f"{value:g}" for value in values])
+            )
+    return series
+
+
+def _make_single_series(cell: CellInfo, uncounted_reason: str | None) -> _Series:
+    if uncounted_reason and get_style().titled:  # in print, the caption gives the reason
+        return _Series(f"{cell.agent} ({uncounted_reason})", [cell])
+    return _Series(cell.agent, [cell])
+
+
+def _join_sweep(
+    cells: Sequence[CellInfo], against: str, uncounted_reasons: Mapping[str, str | None]
+) -> dict[str, list[_Series]]:
+    """Return the legend entries of each panel, with one curve for the cells that differ only in a coordinate."""
+    sweep = families(cells, against)
+    texts = format_sweep_values(sweep.values)
+    series: dict[str, list[_Series]] = {}
+    for (panel, curve), points in group_by(sweep.points, lambda point: (point.panel, point.curve)).items():
+        entries = series.setdefault(panel, [])
+        if any(uncounted_reasons[point.facts.key] or not point.is_swept for point in points):
+            entries += [_make_single_series(point.facts, uncounted_reasons[point.facts.key]) for point in points]
+            continue
+        points.sort(key=lambda point: sweep.values.index(point.value))
+        values = [texts[sweep.values.index(point.value)] for point in points]
+        entries.append(_Series(curve, [point.facts for point in points], values))
     return series
 
 
@@ -185,8 +217,8 @@ def _draw_series(
     if len(x) > 1:
         options |= line_style(i) | {"linewidth": get_style().line, "capsize": 2, "elinewidth": 0.6 * get_style().line}
         text = {"fontsize": get_style().sizes["small"], "color": options["color"], "textcoords": "offset points"}
-        for end in (0, -1):
-            panel.annotate(f"{series.values[end]:g}", (x[end], middle[end]), xytext=(3, 5), **text)
+        for end in (0, -1) if len(set(x)) > 1 else ():
+            panel.annotate(plain_text(series.values[end]), (x[end], middle[end]), xytext=(3, 5), **text)
     panel.errorbar(x, middle, yerr=error, label=plain_text(series.label), **options)
 
 

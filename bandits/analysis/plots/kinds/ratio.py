@@ -20,6 +20,7 @@ from ..bands import (
     scale_band,
     summarise_values,
 )
+from ..caveats import select_drawable
 from ..heights import limit_height
 from ..panels import Grid, format_omissions, require_replications, resolve_log_axes, set_time_axis
 from ..theory import UNIT_RATIO_LABEL, bound_line, explain_missing_ratio, mark_conjecture
@@ -61,7 +62,7 @@ def draw_ratio(
     log_t, log_y = resolve_log_axes(log, "x")
     check_band(band)
 
-    selection = opened.select(agents, environments)
+    selection, notes = select_drawable(opened.select(agents, environments), "regret")
     cells = selection.cells
     bands: dict[str, Band] = {}
     missing: dict[str, str] = {}
@@ -92,7 +93,7 @@ def draw_ratio(
 
     replications = max(curve.replications for curve in bands.values())
     title = format_band_title("regret over the asymptotic lower bound", band, replications, cells=drawn_cells)
-    return grid.finish(title, missing=missing)
+    return grid.finish(title, notes, missing)
 
 
 def _compute_ratio_band(run_log: Log, cell: CellInfo, kind: str) -> Band:

@@ -13,8 +13,9 @@ from ...results.log import Band
 from ...results.tables import environment_notes
 from ...results.views import LogView
 from ..bands import check_band, compute_band, draw_bands, format_band_title
+from ..caveats import select_drawable
 from ..heights import limit_height
-from ..panels import Grid, axis_name, require_replications, resolve_log_axes, set_time_axis
+from ..panels import Grid, axis_name, require_replications, resolve_log_axes, set_time_axis, skip_flat_start
 from ..theory import (
     all_bounds,
     bound_line,
@@ -47,7 +48,8 @@ def draw_regret(
     """Draw mean cumulative regret over the rounds, with a 95 % interval at each round, and the lower bound.
 
     With ``log="auto"`` the time axis is logarithmic if there is a lower bound. The regret of an optimal agent then
-    becomes a straight line with the slope of the bound. An agent's upper bound, if known, is a thin line.
+    becomes a straight line with the slope of the bound. An agent's upper bound, if known, is a thin line. A
+    logarithmic time axis starts where the curves rise.
 
     With ``against``, regret at one round is drawn against a parameter instead: see `draw_against`. The default column
     comes from `Log.column`. Bounds are drawn only for regret. A column that is logged per arm has a curve for each arm.
@@ -67,8 +69,9 @@ def draw_regret(
     check_band(band)
 
     selection = opened.select(agents, environments)
-    cells = selection.cells
     column = selection.column(column)
+    selection, notes = select_drawable(selection, column)
+    cells = selection.cells
     if count_logged_arms(selection, column):
         return draw_arms(selection, column, log, band)
 
@@ -93,7 +96,7 @@ def draw_regret(
     if column == "optimal":
         quantity = "share of optimal actions"
     title = format_band_title(quantity, band, max(sizes), cells=cells, fewest=min(sizes))
-    return grid.finish(title, environment_notes(cells))
+    return grid.finish(title, [*environment_notes(cells), *notes])
 
 
 def _select_upper_bounded(cells: Sequence[CellInfo], column: str) -> list[CellInfo]:
@@ -132,8 +135,11 @@ def _draw_panel(
     set_time_axis(panel, rounds, log_t)
     if log_y and any((middle > 0).any() for middle in centre_lines.values()):
         panel.set_yscale("log", nonpositive="mask")
-    elif centre_lines and column == "regret":
+    elif centre_lines and column in ("regret", "regret_per_learner"):
         limit_height(panel, centre_lines, lower_bounds, upper=upper_bounds)
+        skip_flat_start(
+            panel, [(cell.checkpoints, centre_lines[cell.agent]) for cell in cells if cell.agent in centre_lines]
+        )
     if cells[0].is_trial:
         panel.set_xlabel("step")
         clip_to_unit_interval(panel, (value for middle in centre_lines.values() for value in middle))

@@ -100,6 +100,7 @@
     if (!width) return;
     const numbers = numbersOf(panel), { top, leaving } = heightOf(panel, numbers);
     const logT = state.logT ?? (panel.ratio || panel.environment.log_t);
+    const start = logT && !state.logY && !state.whole && !panel.ratio ? panel.environment.start ?? 0 : 0; // where the curves rise
     const values = [...numbers.curves.flatMap((c) => c.mean), ...numbers.bounds.flatMap((b) => b.value)].filter((v) => v > 0);
     const lowest = (values.length ? Math.min(...values) : 0.1) / 1.15, highest = (values.length ? Math.max(...values) : 1) * 1.15;
     const fit = (values) => state.logY ? values.map((v) => v === null || v > 0 ? v : null) : values;
@@ -125,13 +126,13 @@
     panel.chart = new uPlot({
       width, height: HEIGHT, series, bands, legend: { show: false },
       scales: {
-        x: { time: false, distr: logT ? 3 : 1, range: (u, low, high) => low === high ? [low * 0.9, high * 1.1 || 1] : [low, high] },
+        x: { time: false, distr: logT ? 3 : 1, range: (u, low, high) => low === high ? [low * 0.9, high * 1.1 || 1] : [Math.max(low, start), high] },
         y: { distr: state.logY ? 3 : 1, range: (u, low, high) => state.logY
           ? [lowest, highest]
           : [Math.min(0, low ?? 0), Math.min(top, 1.05 * (high || 1))] },
       },
       axes: [
-        { ...axis, label: "round t", size: 36, space: 60, ...(logT ? decades(numbers.t[0], numbers.t.at(-1)) : { values: (u, splits) => splits.map(tick) }) },
+        { ...axis, label: "round t", size: 36, space: 60, ...(logT ? decades(Math.max(start, numbers.t[0]), numbers.t.at(-1)) : { values: (u, splits) => splits.map(tick) }) },
         { ...axis, label: panel.ratio ? "regret / bound" : panel.environment.axis, size: 56, ...(state.logY ? decades(lowest, highest) : { values: (u, splits) => splits.map(tick) }) },
       ],
       cursor: { y: false, drag: { x: true, y: false }, points: { show: false } },

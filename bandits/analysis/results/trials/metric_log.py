@@ -11,7 +11,7 @@ from typing import ClassVar
 
 import numpy as np
 
-from ....errors import NotLogged
+from ....errors import BadParameter, NotLogged
 from ....numerics.arrays import FloatArray, IntArray
 from ....text.labels import as_call, split_names
 from ...statistics.comparison import Comparison
@@ -75,6 +75,9 @@ class _CrossedValues(Margins):
             np.reshape([row[end] for row in rows], self.values.shape[1:]) for end in ("mean", "low", "high")
         )
         return Interval(mean, low, high, level, method, len(self))
+
+    def estimate_standard_error(self) -> FloatArray:
+        raise BadParameter("band se needs independent replications, but these share items or networks: choose band t")
 
 
 class MetricLog(LogView):

@@ -1,4 +1,4 @@
-"""Progress bar of an in-process simulation, shown only in a notebook or on a terminal."""
+"""Progress bar of work in this process, shown only in a notebook or on a terminal."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from importlib import import_module
 
-from ..text.html import html
-from ..text.wording import one_line
+from .html import html
+from .wording import one_line
 
 INITIAL_DELAY_S = 0.5  # a shorter wait needs no bar
 REDRAW_INTERVAL_S = 0.1  # minimum time between two redraws
 
-Show = Callable[[float, str], None]  # takes the share that is done, and the label of what is played
+Show = Callable[[float, str], None]  # takes the share that is done, and the label of the present step
 
 
 @contextmanager

@@ -1,0 +1,33 @@
+"""The cells that a figure of some column must leave out or flag."""
+
+from __future__ import annotations
+
+from typing import TypeVar
+
+from ...errors import NotLogged
+from ..results.partial_means import describe_partial_means
+from ..results.summaries import explain_uncounted_column
+from ..results.views import LogView
+
+View = TypeVar("View", bound=LogView)
+
+
+def select_drawable(log: View, column: str) -> tuple[View, list[str]]:
+    """Return the log without the agents whose messages or bits were not counted, and notes for the caption.
+
+    Raises:
+        NotLogged: No agent is left.
+    """
+    uncounted = {
+        cell.key: f"{cell.agent} ({reason})"
+        for cell in log.cells
+        if (reason := explain_uncounted_column(log, cell, column))
+    }
+    drawable = log._without_cells(uncounted)
+    notes = describe_partial_means(drawable)
+    if uncounted:
+        agents = "; ".join(dict.fromkeys(uncounted.values()))
+        if not drawable.cells:
+            raise NotLogged(f"there are no {column} to draw: {agents}")
+        notes.append(f"Not shown: {agents}")
+    return drawable, notes

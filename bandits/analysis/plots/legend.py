@@ -1,0 +1,76 @@
+"""Layout of a legend: entries are wrapped, and fill as many columns as fit the width."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from .style import get_style
+
+# Lengths in font sizes. All but the handle's length are matplotlib's defaults.
+HANDLE_LENGTH = 3.0
+_HANDLE_PAD = 0.8
+_COLUMN_PAD = 2.0
+_BORDERS = 1.8
+_MAX_COLUMNS = 6
+_HINTING = 1.05  # text in pixels can be this much wider than its outline
+
+_CHARACTER = r"\\\$|\$[^$]+\$|."  # an escaped dollar sign and a formula cannot be broken
+_WORD = rf"(?:(?! )(?:{_CHARACTER}))+ *| +"
+
+
+class LegendLayout(NamedTuple):
+    """The wrapped entries of a legend, its number of columns, and the number of lines in the longest column."""
+
+    entries: list[str]
+    n_columns: int
+    n_lines: int
+
+
+def lay_out_legend(entries: Sequence[str], inches: float, max_columns: int = _MAX_COLUMNS) -> LegendLayout:
+    """Fit a legend into a width. The entries are escaped already, by `plain_text`."""
+    room = 72 * inches / get_style().sizes["legend"] - _BORDERS
+    handle = HANDLE_LENGTH + _HANDLE_PAD
+
+    def fill_columns(n_columns: int, text_width: float) -> LegendLayout | None:
+        wrapped = [[part for line in entry.split("\n") for part in _wrap_line(line, text_width)] for entry in entries]
+        columns = [
+            [line for k in column for line in wrapped[k]] for column in np.array_split(range(len(entries)), n_columns)
+        ]
+        width = sum(handle + _COLUMN_PAD + max(map(_measure, lines), default=0) for lines in columns) - _COLUMN_PAD
+        if n_columns > 1 and width > room:
+            return None
+        return LegendLayout(["\n".join(lines) for lines in wrapped], n_columns, max(map(len, columns)))
+
+    counts = range(max(1, min(max_columns, len(entries))), 0, -1)
+    layout = next(layout for n in counts if (layout := fill_columns(n, room - handle)))
+    if layout.n_columns == 1 < max_columns < len(entries):  # one long entry need not force many into one column
+        halved = fill_columns(2, (room - _COLUMN_PAD) / 2 - handle)
+        if halved and halved.n_lines < layout.n_lines:
+            return halved
+    return layout
+
+
+def _wrap_line(line: str, width: float) -> list[str]:
+    """Break a line at spaces, and within a word only if the word alone is wider than ``width`` font sizes."""
+    if _measure(line) <= width:
+        return [line]
+    lines = [""]
+    for word in re.findall(_WORD, line):
+        for piece in [word] if _measure(word.rstrip()) <= width else re.findall(_CHARACTER, word):
+            if lines[-1] and _measure((lines[-1] + piece).rstrip()) > width:
+                lines.append("")
+            lines[-1] += piece
+    return [text.rstrip() for text in lines]
+
+
+def _measure(line: str) -> float:
+    """Return the width of a line in the style's font, in font sizes."""
+    from matplotlib.cbook import is_math_text
+    from matplotlib.font_manager import FontProperties
+    from matplotlib.textpath import text_to_path
+
+    return _HINTING * text_to_path.get_text_width_height_descent(line, FontProperties(size=1), is_math_text(line))[0]

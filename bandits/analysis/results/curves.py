@@ -1,0 +1,98 @@
+"""Mean curves as a wide table, for pgfplots and other plotting programs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, get_args
+
+import numpy as np
+
+from ...errors import BadParameter, NotLogged, warn_at_caller
+from ...numerics.arrays import FloatArray
+from ...text.labels import shorten_labels
+from .cells import CellInfo
+from .families import arrange_sweep, describe_omitted_environments, make_value_index
+from .partial_means import describe_partial_means
+from .records import BandKind, Records
+from .summaries import explain_uncounted_column
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+_SUFFIXES = ("", "_low", "_high")
+
+
+def curves(
+    log: Records, against: str | None = None, at: int | None = None, *, column: str | None = None, band: BandKind = "t"
+) -> pd.DataFrame:
+    """Return the curves of `plot` as a table for pgfplots: a row for each round, and three columns for each curve.
+
+    Args:
+        log: The log of the run.
+        against: A coordinate, as for `pivot`, whose values take the place of the rounds.
+        at: With ``against``, the round; by default the horizon.
+        column: Log column; the default comes from `Log.column`.
+        band: The kind of band, such as "t", "sd" or "se": see `Band`.
+
+    Returns:
+        Columns such as t, ucb1, ucb1_low and ucb1_high. Names have only letters, digits, dots, hyphens and underscores,
+        and begin with the environment if there are several. NaN stands where a curve has no point.
+    """
+    import pandas as pd
+
+    if band not in get_args(BandKind):
+        raise BadParameter(f"band must be {', '.join(get_args(BandKind))}, got '{band}'")
+    if at is not None and against is None:
+        raise BadParameter("at needs against: without it, the table has whole curves")
+    if not log.cells:
+        raise NotLogged(log.why_empty())
+    column = log.column(column)
+
+    notes = describe_partial_means(log)
+    points = {}
+    if against is None:
+        index = pd.Index(np.unique(np.concatenate([cell.checkpoints for cell in log.cells])), name="t")
+        for cell in log.cells:
+            heights = _read_band(log, cell, column, band)
+            points[cell.environment, cell.agent] = dict(zip(cell.checkpoints, heights, strict=True))
+    else:
+        values, rows = arrange_sweep(log.cells, against)
+        notes += describe_omitted_environments(log.cells, rows, against)
+        index = make_value_index(values, against.rpartition(".")[2])
+        for key, row in rows.items():
+            points[key] = {x: _read_band(log, cell, column, band)[cell.position(at)] for x, cell in row.items()}
+    for note in notes:
+        warn_at_caller(note)
+
+    missing = np.full(len(_SUFFIXES), np.nan)
+    table = np.hstack([[curve.get(x, missing) for x in index] for curve in points.values()])
+    return pd.DataFrame(table, index, _name_columns(list(points), index.name)).reset_index()
+
+
+def _read_band(log: Records, cell: CellInfo, column: str, kind: BandKind) -> FloatArray:
+    """Return the centre, lower end and upper end at each checkpoint, (C, 3)."""
+    if explain_uncounted_column(log, cell, column):
+        return np.full((cell.checkpoints.size, len(_SUFFIXES)), np.nan)
+    if kind == "t":  # a curve is read part by part, so the log need not fit into memory
+        curve = log.curve(cell, column)
+        return np.column_stack([curve.mean, curve.mean - curve.half_width, curve.mean + curve.half_width])
+    band = log.band(cell, kind, column)
+    return np.column_stack([band.middle, band.low, band.high])
+
+
+def _name_columns(keys: Sequence[tuple[str, str]], x_name: str) -> list[str]:
+    """Return distinct names for the curves of (environment, agent), without the characters that TeX would interpret."""
+    environments = list(dict.fromkeys(environment for environment, _ in keys))
+    short_labels = dict(zip(environments, shorten_labels(environments)[0], strict=True))
+    names = [x_name]
+    for environment, agent in keys:
+        label = agent if len(environments) == 1 else f"{short_labels[environment]} {agent}"
+        stem = re.sub(r"[^\w.-]+", "_", label.replace("...", "")).strip("_-") or "curve"
+        name = stem
+        number = 1
+        while any(name + suffix in names for suffix in _SUFFIXES):
+            number += 1
+            name = f"{stem}_{number}"
+        names += [name + suffix for suffix in _SUFFIXES]
+    return names[1:]

@@ -1,0 +1,31 @@
+"""Runs with different horizons, read as one log. Agents can be compared only at the same horizon."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from .cells import CellInfo, by_environment
+
+
+def format_horizon(cell: CellInfo) -> str:
+    """Return the text that tells the labels of different horizons apart."""
+    return f"T = {cell.horizon:,}"
+
+
+def label_without_horizon(cell: CellInfo) -> str:
+    """Return the agent's label without the horizon that `load` has appended."""
+    return cell.agent.removesuffix(f"({format_horizon(cell)})").rstrip()
+
+
+def split_by_horizon(cells: Sequence[CellInfo]) -> list[CellInfo]:
+    """Turn an environment that was played for several horizons into one environment for each, the shortest first."""
+    split = []
+    for environment, group in by_environment(cells).items():
+        if group[0].is_trial or len({cell.horizon for cell in group}) == 1:
+            split += group
+            continue
+        for cell in sorted(group, key=lambda cell: cell.horizon):
+            label = f"{environment}, {format_horizon(cell)}"
+            split.append(replace(cell, environment=label, agent=label_without_horizon(cell)))
+    return split
