@@ -10,6 +10,7 @@ from ..analysis.results.log import Log
 from ..errors import BadParameter, warn_at_caller
 from ..scheduler.settings import Settings
 from ..simulation.cell import format_skipped_pairs
+from ..simulation.checking.repeated_warnings import skip_repeated_warnings
 from ..simulation.declaring.memo import fixed_definitions
 from ..simulation.experiment import Experiment
 from ..simulation.job import make_jobs
@@ -91,6 +92,7 @@ def simulate(
 
 
 @fixed_definitions()
+@skip_repeated_warnings()
 def play_here(experiment: Experiment) -> Log:
     """Play the cells of an experiment one after another in this process, and return the log in memory."""
     cells, left_out = experiment.plan()

@@ -284,6 +284,7 @@ class Experiment:
         from ..numerics.compiled import forget_outdated_code
         from ..numerics.streams import Streams
         from .checking.footprint import check_memory
+        from .checking.repeated_warnings import warn_of_remarks
 
         self._check_size()
         warn_of_corrections(self.release)
@@ -306,6 +307,7 @@ class Experiment:
             if not env_spec.built_in:
                 for line in list_ignored_traits(env):
                     warn_at_caller(f"{env_spec.label}: {line}")
+            agents_by_remark: dict[str, list[str]] = {}
             kind = describe_problem_kind(env_spec, env.problem)
             for agent_spec in (spec for spec in self.agents if should_play(self.tied, env_spec, spec)):
                 cell = Cell(env_spec, agent_spec, *cell_fields, problem_kind=kind)
@@ -317,7 +319,7 @@ class Experiment:
                             ignored = _list_ignored_declarations(agent_spec, player)
                         inspected_ids.add(id(agent_spec))
                         for remark in [*ignored, *_collect_remarks(env, player)]:
-                            warn_at_caller(f"{cell.label}: {remark}")
+                            agents_by_remark.setdefault(remark, []).append(agent_spec.label)
                         check_memory(cell.label, env, player, min(workers, max_tasks))
                 except (UnsupportedProblem, *tolerated_errors) as error:
                     left_out.append(LeftOut(env_spec.label, agent_spec.label, str(error.__cause__ or error)))
@@ -330,6 +332,7 @@ class Experiment:
                     raise BadParameter(f"{cell.label} is declared twice: remove one, or change a parameter")
                 cell.keep_sample(env)
                 cells[cell.key] = cell
+            warn_of_remarks(env_spec.label, agents_by_remark)
 
         if not cells and not lenient:
             reason = "no agent and environment share a group, or a row of the joint sweep"
