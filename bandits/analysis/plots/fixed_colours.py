@@ -16,23 +16,28 @@ def choose_looks(log: LogView, colours: Mapping[str, Any]) -> tuple[Look, ...]:
     """Return the look of each agent in `Log.colour_order`.
 
     The position of a name in ``colours`` selects dashes and marker. Names that this run lacks keep their positions, so
-    one dict serves all figures. A label takes precedence over a name. Other agents get unused colours and positions.
+    one dict serves all figures. A label takes precedence over a name. Other agents keep their colour if it is free.
     """
     fixed = _convert_to_hex(colours)
     palette = get_style().colours
-    spare_looks = (Look(k, choose_colour(palette, k)) for k in count(len(fixed)))
     cells = {cell.agent: cell for cell in log._whole}
+    spare_patterns = count(len(fixed))
+    further_colours = (choose_colour(palette, len(cells) + k) for k in range(len(fixed)))
+    spare_colours = (colour for colour in further_colours if colour not in fixed.values())
 
     looks: list[Look] = []
-    for label, cell in cells.items():
+    for i, (label, cell) in enumerate(cells.items()):
         matches = [name for name in fixed if name in cell.list_names("agent")]
         if not matches:
-            looks.append(next(look for look in spare_looks if look.colour not in fixed.values()))
+            colour = choose_colour(palette, i)
+            if colour in fixed.values():
+                colour = next(spare_colours, colour)
+            looks.append(Look(next(spare_patterns), colour))
             continue
         name = label if label in fixed else max(matches, key=len)
         look = Look(list(fixed).index(name), fixed[name])
         if look in looks:  # a further setting of the same agent
-            look = Look(next(spare_looks).pattern, look.colour)
+            look = Look(next(spare_patterns), look.colour)
         looks.append(look)
 
     if fixed and not any(cell.list_names("agent") & fixed.keys() for cell in cells.values()):

@@ -15,7 +15,7 @@ from ...numerics.arrays import FloatArray, IntArray
 from ...text.labels import shorten_labels, shorten_paths
 from ...text.wording import count
 from ..results.cells import CellInfo, name_clock
-from .legend import HANDLE_LENGTH, lay_out_legend
+from .legend import COLUMN_PAD, HANDLE_LENGTH, lay_out_legend
 from .style import get_style, plain_text, wrap_text
 
 if TYPE_CHECKING:
@@ -27,6 +27,7 @@ _MAX_VERTICES = 40_000  # bands with more vertices are rasterised, which makes S
 _MAX_DECADES = 8  # with more decades, only some decades get a tick
 _VISIBLE_RISE = 0.03  # share of a panel's height; a curve below it looks flat
 _MIN_TIME_RATIO = 20  # of the ends of a shortened time axis, so that growth like ln t can be seen
+_MIN_HEIGHT = 2.1  # inches of all rows together, in print
 _MIN_PANEL_WIDTH = 2.2  # inches, in print
 _MIN_WIDTH_FOR_THREE = 4.7  # inches; three narrower panels are better than two rows with a hole
 
@@ -108,7 +109,7 @@ class Grid:
         columns = math.ceil(n_panels / rows)  # the fewest columns that keep the number of rows
         panel_width, panel_height = size or {1: (7.2, 4.1), 2: (5.8, 3.9), 3: (4.7, 3.4), 4: (4.3, 3.1)}[columns]
         if style.width is not None and size is None:
-            panel_height = min(panel_height, 0.5 + 0.55 * style.width / columns)
+            panel_height = min(panel_height, max(0.5 + 0.55 * style.width / columns, _MIN_HEIGHT / rows))
         elif style.width is not None:
             panel_height *= 0.7
         width = style.width or max(panel_width * columns, 7.2)
@@ -180,7 +181,7 @@ class Grid:
 
         if entries:
             layout = lay_out_legend(entries, width)
-            self.figure.legend(
+            legend = self.figure.legend(
                 [handles[entry] for entry in entries],
                 layout.entries,
                 loc="outside lower center",
@@ -188,8 +189,12 @@ class Grid:
                 frameon=False,
                 fontsize=style.sizes["legend"],
                 handlelength=HANDLE_LENGTH,
+                columnspacing=COLUMN_PAD,
                 labelspacing=0.5 * style.spacing / 1.2,
             )
+            for text in legend.get_texts():
+                if "\n" in text.get_text():
+                    text.set_linespacing(style.spacing)
 
         self.figure.set_label(". ".join(text.rstrip(".") for text in (title, *self.caption, *notes)) + ".")
         if style.titled:

@@ -319,7 +319,7 @@ def _label_families(same_name_cells: Sequence[CellInfo], coordinate: Coordinate)
     own_labels = {key: list({getattr(cell, coordinate.kind) for cell in family}) for key, family in members.items()}
     titles = {key: _find_shared_title(own_labels[key], name) for key in members}
     title_counts = Counter(titles.values())
-    labels = {}
+    labels: dict[str, str] = {}
     for key, family in members.items():
         label = titles[key]
         if coordinate.is_horizon and len(own_labels[key]) == 1:

@@ -481,7 +481,7 @@ def band_of(t: IntArray, values: FloatArray | Margins, kind: BandKind = "t", lev
         low, high = quantile_interval(values, 0.5, level)
         if margins.noise is not None:  # ranks need independent values
             low = high = np.full_like(middle, np.nan)
-    elif kind in ("sd", "se"):
+    elif kind == "sd" or kind == "se":
         middle = margins.estimate_mean().mean
         spread = compute_sd(values) if kind == "sd" else margins.estimate_standard_error()
         low, high = middle - spread, middle + spread

@@ -191,7 +191,7 @@ def test_tooltip_shows_value_and_interval_of_the_log(page, run_folder):
     assert high == pytest.approx(curve.mean[at] + curve.half_width[at], rel=1e-3)
 
     early = page.hover(0, 0.5).splitlines()
-    assert 25 <= int(early[0].removeprefix("t = ")) <= 40  # the middle of a logarithmic axis from 1 to 1000
+    assert 60 <= int(early[0].removeprefix("t = ")) <= 80  # the middle of a logarithmic axis from 5 to 1000
     assert any("bound" in line for line in early)
 
 
@@ -234,7 +234,7 @@ def test_switches_toggle_logarithmic_axes(page):
     def read_middle_round() -> int:
         return int(page.hover(0, 0.5).splitlines()[0].removeprefix("t = "))
 
-    assert read_middle_round() < 50
+    assert read_middle_round() < 100
 
     page.press("#switch-log-t")
     assert page.plots[0].get_attribute("data-t") == "linear"

@@ -47,7 +47,7 @@ def test_export_keeps_long_pull_vectors_and_infinite_values(tmp_path, bandits):
 
 def test_invalid_export_options_are_rejected(study, tmp_path, bandits):
     for options, message in (
-        (["--format", "xlsx"], "there is no format 'xlsx'. Choose from: csv, parquet, latex"),
+        (["--format", "xlsx"], "there is no format 'xlsx'. Choose from: csv, tsv, json"),
         (["--table", "sumary"], "there is no table 'sumary'. Did you mean 'summary'?"),
         (["--format", "parquet"], "give a file with --out"),
         (["--out", "t.xlsx"], "cannot write .xlsx files; spreadsheets open CSV: --out t.csv"),

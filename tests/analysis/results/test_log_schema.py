@@ -139,7 +139,7 @@ def make_runs(bandits, plugin):
     study = plugin(
         "from bandits import Experiment, agent, environment\n"
         "easy = environment('gaussian', means={'a': 1, 'b': 0}).named('easy').in_group('a')\n"
-        "E = Experiment(name='titled', environments=[easy],\n"
+        "E = Experiment(name='titled', environments=[easy], goal={'revenue': 'max'},\n"
         "    agents=[agent('ucb1').named('ours'), agent('moss').in_group('a')], horizon=30, replications=200)\n",
         "titled.py",
     )
@@ -172,7 +172,7 @@ def test_documented_files_match_the_run_folders(full_runs):
         assert any(pattern.fullmatch(file) for pattern in patterns.values()), f"{file} is not documented"
 
 
-OPAQUE_KEYS = ("parameters", "defaults", "types", "labels", "tied[][]")
+OPAQUE_KEYS = ("parameters", "defaults", "types", "labels", "goal", "tied[][]")
 JSON_TYPES = {str: "string", bool: "boolean", int: "integer", float: "number", dict: "object", type(None): "null"}
 
 

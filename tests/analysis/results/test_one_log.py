@@ -92,7 +92,8 @@ def test_tables_show_the_reward_where_regret_is_unknown(replayed):
     assert "reward at T = 400" in line
     assert "20 replays of one log" in line
     assert log.best()["chance_best_mean"].sum() == pytest.approx(1)
-    assert log.pareto("log_share")["reward"].notna().all()
+    with pytest.warns(UserWarning, match="direction of log_share"):
+        assert log.pareto("log_share")["reward"].notna().all()
 
     regret_queries = (log.slope, lambda: log.summary(column="regret"), lambda: log.plot("ratio"))
     for query in regret_queries:

@@ -42,6 +42,7 @@ _MEAN_LABELS = {
     "none": "mean",
 }
 _QUANTILE_LABELS = ["all replications", "middle 90 %", "middle 50 %", "median"]
+_LONGEST_LABEL_IN_THREE_PANELS = 20  # letters; longer row labels leave no room for three panels in a row
 _DARK_GREY = "0.25"
 
 
@@ -89,6 +90,8 @@ def draw_distribution(
     rows = max(map(len, groups.values()))
     bounds = [bound_name(bound, t="T") for cell in cells for bound in all_bounds(cell, column)[:1]]
     columns = min(default_columns(len(groups)), 3)
+    if len(groups) == 3 and max(len(cell.agent) for cell in cells) > _LONGEST_LABEL_IN_THREE_PANELS:
+        columns = 1
     size = ({1: 7.2, 2: 6.2, 3: 5.2}[columns], 0.9 + 0.36 * rows)
     grid = Grid.of(list(groups), [*_QUANTILE_LABELS, _MEAN_LABELS[band], *bounds], columns, size)
     default_log_axes = "x" if _needs_log_scale(cells, values) else ""

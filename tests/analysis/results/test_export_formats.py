@@ -1,0 +1,70 @@
+"""Exports follow the file's ending, also where cells have different columns."""
+
+from __future__ import annotations
+
+import json
+from functools import partial
+
+import numpy as np
+import pandas as pd
+import pytest
+from small_study import SERIAL
+
+from bandits import Experiment, environment, load, run
+
+READERS = {
+    "json": pd.read_json,
+    "jsonl": partial(pd.read_json, lines=True),
+    "tsv": pd.read_table,
+    "csv.gz": pd.read_csv,
+    "json.xz": pd.read_json,
+    "parquet": pd.read_parquet,
+    "txt": pd.read_csv,
+}
+
+
+@pytest.mark.parametrize("ending", READERS)
+def test_pandas_reads_what_the_ending_says(bandits, study, ending):
+    assert bandits("export", study, "--out", f"table.{ending}").code == 0
+
+    table = READERS[ending](f"table.{ending}")
+
+    np.testing.assert_allclose(table["regret"], load(study).summary()["regret"], rtol=1e-12)
+    assert table["n_arms"].tolist() == [cell.n_arms for cell in load(study).cells]
+
+
+def test_ending_of_another_format_is_refused(bandits, study):
+    assert "cannot write .pdf files" in bandits("export", study, "--out", "table.pdf").err
+
+
+def test_curves_have_plain_names_and_the_chosen_band(bandits, study):
+    log = load(study)
+    cell = log.cells[0]
+    options = ("--environment", cell.environment, "--label", f"{cell.agent}=A, 5 % #1", "--band", "sd")
+
+    assert bandits("export", study, "--table", "curves", *options, "--out", "curves.csv").code == 0
+
+    table = pd.read_csv("curves.csv")
+    regret = log.values(cell)[1]
+    np.testing.assert_array_equal(table["t"], cell.checkpoints)
+    np.testing.assert_allclose(table["A_5_1_high"], regret.mean(axis=0) + regret.std(axis=0, ddof=1))
+
+
+@pytest.mark.slow
+def test_cells_with_different_columns_share_one_table(bandits, tmp_path):
+    problems = [environment("bernoulli", means=[0.9, 0.3]), environment("channels", n_players=2, means=[0.9, 0.8, 0.3])]
+    study = Experiment(
+        name="mixed", environments=problems, agents=["uniform"], horizon=4, replications=1, extras=["trace", "pulls"]
+    )
+    log = run(study, tmp_path / "run", settings=SERIAL)
+
+    for table in ("log", "parameters"):
+        for ending in ("csv", "json", "parquet", "md", "tex"):
+            assert bandits("export", "run", "--table", table, "--out", f"{table}.{ending}").code == 0
+
+    assert pd.read_parquet("log.parquet")["action"].map(len).tolist() == [1] * 4 + [2] * 4
+    assert pd.read_csv("log.csv")["action"].map(json.loads).tolist() == pd.read_json("log.json")["action"].tolist()
+    with pytest.warns(UserWarning, match="lacks the column action"):
+        rows = log.dataset().to_table()
+    assert sorted(map(len, rows["pulls"].to_pylist())) == [2] * 4 + [3] * 4
+    assert set(rows["cell"].to_pylist()) == {cell.key for cell in log.cells}
