@@ -52,6 +52,10 @@ class ArrayEnvironment:
         means = [compute_means(self.case, spy.world, t) for spy in self.get_spies()]
         return stack(means), stack([spy.now.outcomes for spy in self.get_spies()])
 
+    def draw_graphs(self, t):
+        """Implement ``adjacency(t)``."""
+        return stack([spy.draw_graph({"t": t}) for spy in self.get_spies()])
+
     def take_step(self, t, action, reward=None):
         """Implement ``step(t, action, reward=None)``."""
         if reward is None and self.case.outcomes == "fee":
@@ -149,6 +153,8 @@ def make_array_environment(case):
         members["step"] = ArrayEnvironment.take_step_without_reward
     if case.graph == "adjacency":
         members["adjacency"] = lambda self: ADJACENCY
+    if case.graph == "each round":
+        members["adjacency"] = ArrayEnvironment.draw_graphs
     if case.environment_log:
         members["log"] = ArrayEnvironment.report_columns
     return type("Bandit", (ArrayEnvironment,), members)
@@ -157,6 +163,7 @@ def make_array_environment(case):
 def make_array_agent(case):
     """Return a class with the declarations and optional methods of a case."""
     members = {"case": case, "plays_lists": case.plays_lists, "reads_revealed": case.wrapper is None}
+    members["follows_graph"] = members["reads_revealed"]
     if case.counts_pending:
         members["played"] = ArrayAgent.count_play
     if case.answers:

@@ -12,8 +12,8 @@ OBJECT_KINDS = ("text", "dict", "ragged")
 # The arguments that a plain class can ask for. ``option`` stands for a user's own, which must keep its default.
 ARGUMENTS = {
     "agent": "n_arms rng seed horizon n_features observation_sd adjacency problem option",
-    "select": "t context arm_features available absent info option",
-    "update": "t arm arms reward context arm_features chosen_features observations costs info extra option",
+    "select": "t context arm_features available absent adjacency info option",
+    "update": "t arm arms reward context arm_features chosen_features observations adjacency costs info extra option",
     "answer": "t",
     "environment": "rng seed world_rng",
     "observe": "t option",
@@ -51,7 +51,7 @@ class Case:
     environment_log: str | None = feature("own columns", "estimate")
 
     # The layers
-    graph: str | None = feature("given", "named", "adjacency", "declared")
+    graph: str | None = feature("given", "named", "adjacency", "each round", "declared")
     structure: str | None = feature("bounds", "features")
     learners: str | None = feature("all", "one", "cyclic", "random")
     two_bandits: bool = feature(True, default=False)
@@ -66,6 +66,8 @@ class Case:
     wrapper: str | None = feature("each_observation", "gossip", "centralised", "fixed_budget")
     plays_lists: bool = feature(True, default=False)
     messages: str | None = feature("prompt", "late", "lossy", "server")
+    exchanges: int | None = feature(3)  # the limit; a learner sends 0 to 3 times in a round
+    drawn_network: bool = feature(True, default=False)
     idles: bool = feature(True, default=False)
     answers: bool = feature(True, default=False)
     counts_pending: bool = feature(True, default=False)
@@ -126,6 +128,8 @@ FEATURES = {item.name: item.metadata["choices"] for item in fields(Case) if item
 
 def complete(case):
     """Add the features that the other features of a case need."""
+    if case.exchanges or case.drawn_network:
+        case = replace(case, messages=case.messages or "prompt")
     if case.messages or case.idles:
         case = replace(case, agent="learner")
     if case.plays_lists:
@@ -162,6 +166,7 @@ def can_express(case):
         case.environment == "arrays" and (has_objects or case.info == "drawn"),
         case.agent != "learner" and (case.messages or case.idles),
         case.environment_log == "estimate" and (case.environment == "arrays" or case.action == "point"),
+        case.drawn_network and case.messages == "server",
         case.learners == "one" and case.two_bandits,
     )
     return not any(conflicts)

@@ -28,6 +28,9 @@ class Bandit:
     def outcomes(self):
         return self.means, self.means + self.rng.random(N_ARMS)
 
+    def adjacency(self, t):
+        return self.rng.random((N_ARMS, N_ARMS)) < 0.4
+
     def step(self, arm, reward):
         self.means[arm] -= reward / 16
         return reward - 1 / 64, self.means.max() - self.means[arm]
@@ -77,6 +80,7 @@ class Learner:
     def __init__(self, view):
         self.rng = view.rng
         self.total = 0.0
+        self.last_sent = 0
 
     def act(self, t):
         return int(1000 * (self.total + self.rng.random())) % N_ARMS
@@ -85,6 +89,9 @@ class Learner:
         self.total += (arm + 1) * reward
 
     def send(self, t):
+        if self.last_sent == t:
+            return None
+        self.last_sent = t
         return self.total
 
     def receive(self, t, sender, message):
@@ -106,7 +113,8 @@ def make_compilable(case):
         action=None,
         learners=case.learners or ("all" if case.is_team else None),
         own_share=None,
-        graph=case.graph and "given",
+        graph=case.graph if case.graph in (None, "each round") else "given",
+        exchanges=None if case.messages == "late" else case.exchanges,
         wrapper=None if case.wrapper == "fixed_budget" else case.wrapper,
         messages="prompt" if case.messages == "server" else case.messages,
     )

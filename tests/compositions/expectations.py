@@ -31,7 +31,9 @@ def expect_constructor(case, n_served):
     }
 
 
-def get_adjacency(case):
+def get_adjacency(case, play=None):
+    if case.graph == "each round":
+        return play and play.round.graph
     return {None: None, "empty": np.eye(N_ARMS, dtype=bool)}.get(case.graph, ADJACENCY)
 
 
@@ -44,7 +46,15 @@ def expect_round(case, play, t):
     arm_features = None
     if case.context_form == "by_arm":
         arm_features = context if case.agent == "learner" else context.T
-    return {"t": t, "context": context, "arm_features": arm_features, "info": play.round.info, "option": None}
+    adjacency = get_adjacency(case, play) if case.wrapper != "each_observation" else None
+    return {
+        "t": t,
+        "adjacency": adjacency,
+        "context": context,
+        "arm_features": arm_features,
+        "info": play.round.info,
+        "option": None,
+    }
 
 
 def expect_choices(case, play, t, order):
@@ -71,7 +81,7 @@ def expect_observations(case, play, reward):
     if case.graph:
         values = returned if case.graph == "declared" else play.round.outcomes
         hidden = [] if case.graph == "declared" else play.round.absent
-        neighbours = np.flatnonzero(get_adjacency(case)[play.action]).tolist()
+        neighbours = np.flatnonzero(get_adjacency(case, play)[play.action]).tolist()
         return {arm: rescale(case, values[arm]) for arm in neighbours if arm not in hidden}
     if case.action == "slate":
         return rescale(case, returned)

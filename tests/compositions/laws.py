@@ -7,7 +7,8 @@
 5. Each value reaches the right agent unchanged, once, and in the right round. Other arguments keep their defaults.
 """
 
-from collections import defaultdict
+import itertools
+from collections import Counter, defaultdict
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -17,7 +18,7 @@ from bandits import Streams
 from .expectations import expect_choices, expect_constructor, expect_updates, has_own_clock, rescale
 from .playing import MESSAGE_DELAY, SEED, count_learners
 from .signatures import list_offered
-from .spies import HORIZON, N_ARMS, Ledger, Play, compute_gaps, compute_means
+from .spies import HORIZON, N_ARMS, Ledger, Play, compute_gaps, compute_means, count_messages
 
 
 class Turn(NamedTuple):
@@ -271,20 +272,35 @@ def check_updates(case, spy, turns, rounds, order):
         yield "a lost update"
 
 
+def list_due_messages(case, agents, learner):
+    """Return the sender, the round and the content of each message to a learner."""
+    neighbours = agents.keys() - {learner}
+    if case.drawn_network:
+        neighbours = [i for i in neighbours if learner in agents[i].constructor_arguments["view"].neighbours]
+
+    due = []
+    for t, exchange in itertools.product(range(1, HORIZON + 1), range(case.exchanges or 1)):
+        sent = {i: spy.identity for i, spy in agents.items() if exchange < count_messages(case, spy.identity, t)}
+        if case.messages != "server":
+            due += [(sender, t, sent[sender]) for sender in neighbours if sender in sent]
+        elif sent:
+            due.append((len(agents), t, sum(sent.values())))
+    return due
+
+
 def check_messages(case, agents):
     if not case.messages or None in agents.values():
         return
 
     delay = MESSAGE_DELAY if case.messages == "late" else 0
-    identities = {learner: spy.identity for learner, spy in agents.items()}
-    if case.messages == "server":
-        identities = {len(agents): sum(identities.values())}
     for learner, spy in agents.items():
-        received = [given for given, _ in spy.calls["receive"]]
-        for given in received:
-            if not are_same(given["message"], [given["sender"], given["t"] - delay, identities.get(given["sender"])]):
-                yield "receive.message"
+        calls = [given for given, _ in spy.calls["receive"]]
+        if any(not are_same(given["message"][:2], [given["sender"], given["t"] - delay]) for given in calls):
+            yield "receive.sender"
 
-        senders = identities.keys() - {learner}
-        if case.messages != "lossy" and not case.answers and len(received) != len(senders) * (HORIZON - delay):
+        received = Counter(tuple(given["message"]) for given in calls)
+        due = Counter(message for message in list_due_messages(case, agents, learner) if message[1] + delay <= HORIZON)
+        if received - due:
+            yield "receive.message"
+        if case.messages != "lossy" and not case.answers and due - received:
             yield "the number of messages"

@@ -51,7 +51,7 @@ def register_spies(case, folder):
 def make_graph(case):
     """Return the parameter ``graph`` of the layer."""
     if case.graph != "named":
-        return {"given": ADJACENCY, "empty": np.eye(N_ARMS, dtype=bool), "adjacency": None}[case.graph]
+        return {"given": ADJACENCY, "empty": np.eye(N_ARMS, dtype=bool)}.get(case.graph)
 
     graph = nx.DiGraph()
     graph.add_nodes_from(sorted(ARM_NAMES, reverse=case.is_reversed))
@@ -79,7 +79,10 @@ def list_layers(case):
             "network": "server" if case.messages == "server" else "complete",
             "message_delay": MESSAGE_DELAY if case.messages == "late" else 0,
             "loss": 0.3 if case.messages == "lossy" else 0.0,
+            "max_exchanges": case.exchanges or 1,
         }
+    if case.drawn_network:
+        layers["multi_agent"] |= {"network": "erdos_renyi", "edge_probability": 0.7, "draw": "each"}
     return layers
 
 

@@ -55,6 +55,8 @@ def draw_parameters(case, method):
 
     required, forbidden = list_constraints(case, method, rng)
     parameters = {name: default for name, default in (parameters | required).items() if name not in forbidden}
+    if method != "agent" and "adjacency" in offered & parameters.keys():  # a default would be kept
+        parameters["adjacency"] = False
     items = reversed(parameters.items()) if case.is_reversed else parameters.items()
     return dict(sorted(items, key=lambda item: item[1]))
 
@@ -63,8 +65,9 @@ def list_constraints(case, method, rng):
     """Return the parameters that a method needs, each with whether it has a default, and those that it cannot have."""
     if method in ("agent", "environment"):
         source, other_source = rng.sample(["rng", "seed"], 2)
+        fixed_graph = ["observation_sd", "adjacency"] if case.graph == "each round" else []
         needs_problem = method == "agent" and case.reward_range == "rescaled"
-        return dict.fromkeys([source, *["problem"] * needs_problem], False), {other_source}
+        return dict.fromkeys([source, *["problem"] * needs_problem], False), {other_source, *fixed_graph}
 
     if method == "select" and "available" in list_offered(case):
         return {rng.choice(["available", "absent"]): False}, set()
@@ -103,6 +106,8 @@ def write_environment(case):
         source += write_method("log", draw_parameters(case, "log"), "report_columns({})")
     if case.graph == "adjacency":
         source += "\n    def adjacency(self):\n        return ADJACENCY\n"
+    if case.graph == "each round":
+        source += write_method("adjacency", {"t": False}, "draw_graph({})")
     return source
 
 

@@ -34,6 +34,7 @@ class Round:
     contexts: list[Any]  # one for each learner of a team
     info: dict[str, Any] | None
     outcomes: np.ndarray | None = None  # the rewards of all arms, once they are drawn
+    graph: np.ndarray | None = None  # from adjacency(t)
     given: dict[str, dict] = field(default_factory=dict)  # the arguments of each method
     n_calls: Counter = field(default_factory=Counter)
 
@@ -161,6 +162,12 @@ class EnvironmentSpy:
             return None
         return contexts if self.problem.context_per_learner else contexts[0]
 
+    def draw_graph(self, given):
+        """Implement ``adjacency(t)``."""
+        self.note_call("adjacency", given)
+        self.now.graph = (self.rng.random((N_ARMS, N_ARMS)) < 0.4) | np.eye(N_ARMS, dtype=bool)
+        return self.now.graph.copy()
+
     def draw_rewards(self):
         return compute_means(self.case, self.world, self.now.t) + self.draw_noise(N_ARMS)
 
@@ -228,6 +235,11 @@ def compute_gaps(means, absent):
     return np.delete(means, absent).max() - means
 
 
+def count_messages(case, identity, t):
+    """Return in how many exchanges of round t a learner sends."""
+    return (identity + t) % (case.exchanges + 1) if case.exchanges else 1
+
+
 class AgentSpy:
     """Chooses at random, steered by the rewards and contexts so far. A subclass sets ``case``.
 
@@ -244,6 +256,7 @@ class AgentSpy:
         self.identity = int(self.rng.integers(2**40))
         self.digest = 0.0
         self.counts = np.zeros(N_ARMS)
+        self.n_polls = Counter()
         self.outbox = np.zeros(3)
         self.calls = {method: [] for method in ("select", "update", "played", "receive")}
         self.constructor_arguments = given
@@ -290,12 +303,17 @@ class AgentSpy:
 
     def write_message(self, given):
         """Implement ``send``: the sender, the round and the sender's identity, always in the same array."""
+        self.n_polls[given["t"]] += 1
+        if self.case.exchanges:
+            self.digest += 2**-32  # so that a call too many changes the log of a twin
+            if self.n_polls[given["t"]] > count_messages(self.case, self.identity, given["t"]):
+                return None
         self.outbox[:] = self.constructor_arguments["view"].number, given["t"], self.identity
         return self.outbox
 
 
 class ServerSpy:
-    """Tells all learners the sum of the identities that it has heard in a round."""
+    """Tells all learners the sum of the identities that it has heard in an exchange."""
 
     def __init__(self, view):
         self.number = view.number
@@ -305,6 +323,8 @@ class ServerSpy:
         self.total += message[2]
 
     def send(self, t):
+        if not self.total:
+            return None
         message = np.array([self.number, t, self.total])
         self.total = 0.0
         return message

@@ -54,7 +54,15 @@ def play_and_resume(experiment):
         return load(path).to_pandas()
 
 
-RUNNERS = {"sweep": play_in_sweep, "resumed": play_and_resume}
+def play_on_ray(experiment):
+    """Play each replication as a batch of its own, on a local cluster."""
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, "run")
+        start(experiment, path, Settings(backend="ray", workers=1), batch=1)
+        return load(path).to_pandas()
+
+
+RUNNERS = {"on ray": play_on_ray, "sweep": play_in_sweep, "resumed": play_and_resume}
 
 
 def list_changed_columns(rows, twin_rows):

@@ -55,6 +55,15 @@ def test_slow_twin_has_the_same_log(twin, features, tmp_path):
     assert judge(complete(Case(twin=twin, **features)), tmp_path).kind == "right"
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("twin", ["larger batch", "on ray", *SLOW_TWINS])
+@pytest.mark.parametrize("drawn_network", [False, True])
+def test_changing_graphs_and_several_exchanges_have_the_same_log(twin, drawn_network, tmp_path):
+    case = Case(graph="each round", messages="lossy", exchanges=3, drawn_network=drawn_network, twin=twin)
+
+    assert judge(complete(case), tmp_path) == ("right", set())
+
+
 # --- The generator knows all that the engine offers
 
 
@@ -143,6 +152,12 @@ FAULTS = {
         "remind",
         lambda self, t, notes: notes[len(self._names) :],
         {"delay": 2, "context": "shared"},
+    ),
+    "a delay keeps the new graph": (
+        RoundState,
+        "remind",
+        lambda self, t, notes: notes[len(self._names) :],
+        {"delay": 2, "graph": "each round"},
     ),
     "a delayed slate asks twice": (
         SlateAgent,
