@@ -16,6 +16,7 @@ import numpy as np
 from numba.core.compiler_lock import global_compiler_lock
 from numba.core.registry import cpu_target
 
+from ...problem import Problem
 from .callback import BUILT_INS, perform
 from .cases import by_cases
 from .kinds import NONE, OBJECT, UNKNOWN, Kind, is_container, join, list_parts, strip_none, substitute
@@ -295,6 +296,11 @@ class ClassCompiler:
         owner = unwrap(owner)
         layout = self.records.get_layout(owner.kind)
         member = self._find_member(layout.cls, name, after)
+        if layout.cls is Problem and not inspect.isfunction(member):
+            argument = {"graph_at": "adjacency", "adjacency_at": "adjacency", "absent": "absent"}.get(name)
+            remedy = f"let the method take the argument {argument}" if argument else "leave out compiled=True"
+            raise NotCompilable(f"the call of problem.{name} is not compiled: {remedy}")
+
         layout.methods.add(name)
         if isinstance(member, staticmethod):
             return self.call_function(member.__func__, scope, *arguments, **keywords)

@@ -86,13 +86,24 @@ class Operations:
         return next((refusal for refusal in refusals if isinstance(refusal, NeedsWiderKind)), None)
 
     def list_obstacles(self) -> list[NotCompilable]:
-        """Return all obstacles, in the order of their lines."""
-        return sorted(self._refusals.values(), key=lambda refusal: refusal.location or ())
+        """Return all obstacles, in the order of their lines.
+
+        While a container lacks its kind, other refusals in its function may only follow from that, and are left out.
+        """
+        refusals = list(self._refusals.values())
+        unwidened = {_get_function(refusal) for refusal in refusals if isinstance(refusal, NeedsWiderKind)}
+        causes = [r for r in refusals if isinstance(r, NeedsWiderKind) or _get_function(r) not in unwidened]
+        return sorted(causes, key=lambda refusal: refusal.location or ())
 
     def forget_refusals(self, numbers: Iterable[int]) -> None:
         """Forget the refusals in a function that is compiled again."""
         for number in numbers:
             self._refusals.pop(number, None)
+
+
+def _get_function(refusal: NotCompilable) -> tuple[str, str] | None:
+    location = refusal.location
+    return None if location is None else (location.file, location.function)
 
 
 def _require_wide_number(result: Term) -> Term:

@@ -25,6 +25,8 @@ _REMEDIES = {
     "set": "use an array of bool",
     "map": "use a list comprehension",
     "filter": "use a list comprehension",
+    "deepcopy": "copy each array or list with its method copy()",
+    "float32": "compute with float64, or leave out compiled=True",
     "default_rng": "create the generator in the constructor",
 }
 

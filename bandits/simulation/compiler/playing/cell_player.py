@@ -134,7 +134,11 @@ class CellPlayer:
         self._seconds_per_round = (process_time() - starts[0]) / rounds
         self._played = {cls: _list_objects_of(cls, at_start) for cls in self._entries}
         late_classes = self._entries.keys() & map(type, adapters[len(at_start) :])
-        self._refuse(late_classes, "objects that are constructed during a run are not compiled")
+        self._refuse(
+            late_classes,
+            "the copy of an agent for an arriving learner is constructed during a run, which is not compiled: write a "
+            "class for one learner, whose constructor takes view",
+        )
 
         actual = self._play(partial(self._compiled, *check_run), is_check_run=True)
         if not _are_equal(expected, actual):

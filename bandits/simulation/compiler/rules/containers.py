@@ -93,7 +93,10 @@ def fit(value: Term, kind: Kind) -> Term:
 
 def request_widening(old: Kind, new: Kind) -> NeedsWiderKind:
     """Return the exception that makes the compiler create a container with a wider kind."""
-    reason = f"a {describe(old)} that becomes a {describe(new)} here is not compiled: create it with such items"
+    reason = (
+        f"this {describe(old)} becomes a {describe(new)}, which is not compiled after a tuple assignment or through a "
+        "second name: assign it in a statement of its own, or create it with such items"
+    )
     return NeedsWiderKind(reason, old, new)
 
 
