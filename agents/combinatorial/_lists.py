@@ -7,6 +7,7 @@ import numpy as np
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.text.recommendations import recommend
 
 from ..stochastic._index import update_means
 from ..stochastic._rewards import need_unit_interval
@@ -33,7 +34,7 @@ class ListPolicy:
     def __init__(self, problem: Problem, streams: Streams) -> None:
         if problem.n_places is None:
             raise UnsupportedProblem(
-                "needs an environment with slates, such as several_arms: for one arm per round, use ucb1"
+                f"needs an environment with slates, such as several_arms: for one arm a round, use {recommend('ucb1')}"
             )
         need_unit_interval(problem)
         self._problem = problem

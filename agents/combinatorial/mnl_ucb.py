@@ -29,6 +29,7 @@ from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
+from bandits.text.recommendations import recommend
 from bandits.theory.assortment import best_assortment
 
 from ._lists import ListPolicy
@@ -67,7 +68,9 @@ class MNLUCB(ListPolicy):
         checks.positive("c", c, "with c <= 0 it never explores")
         super().__init__(problem, streams)
         if problem.prices is None:
-            raise UnsupportedProblem("needs item prices, as in the environment assortment: without prices, use cucb")
+            raise UnsupportedProblem(
+                f"needs item prices, as in the environment assortment: without prices, use {recommend('cucb')}"
+            )
         self.c = c
         self._prices = problem.prices
         self.epochs = np.zeros_like(self.seen)

@@ -27,6 +27,7 @@ from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
+from bandits.text.recommendations import recommend
 
 from .._requirements import require_horizon
 from ._lists import ListPolicy
@@ -96,7 +97,9 @@ class TopRank(ListPolicy):
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         if problem.lists is not None:
-            raise UnsupportedProblem("needs every ranking to be allowed, got a restricted set of slates: use cucb")
+            raise UnsupportedProblem(
+                f"needs every ranking to be allowed, got a restricted set of slates: use {recommend('cucb')}"
+            )
         horizon = require_horizon(problem, "for its threshold", "use cascade_ucb1")
         super().__init__(problem, streams)
         self._horizon = float(horizon)

@@ -19,6 +19,7 @@ from bandits.numerics.capture import launch
 from bandits.numerics.kernels import inner_products, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Context, Feedback, FloatArray, IntArray, Problem
+from bandits.text.recommendations import recommend
 
 from .._policy import Tie
 from .._requirements import require_context
@@ -60,8 +61,8 @@ def resolve_models(problem: Problem, disjoint: bool | None) -> tuple[Context, in
         disjoint = not context.per_arm
     if not disjoint and not context.per_arm:
         raise UnsupportedProblem(
-            "needs features for each arm, got one vector for all arms: use an agent with one model per arm, "
-            "such as linucb_disjoint"
+            "needs features for each arm, got one vector for all arms: for one model per arm, "
+            f"use {recommend('linucb_disjoint')}"
         )
     if disjoint:
         return context, problem.n_arms

@@ -39,6 +39,7 @@ from bandits.neural.agents import TorchAgent
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, Problem
 from bandits.registry import register_agent
+from bandits.text.recommendations import recommend
 
 from ._self_tuning import SelfTuningUCB
 
@@ -103,7 +104,9 @@ class LoraLinUCB(TorchAgent):
         if table is None or not any(source.kind == "token" for source in table.sources):
             raise UnsupportedProblem("needs a table with text: use classification or scored, with an encoder")
         if problem.reward_range is None:
-            raise UnsupportedProblem("needs bounded rewards, but the problem has no reward_range: use linucb_auto")
+            raise UnsupportedProblem(
+                f"needs bounded rewards, but the problem has no reward_range: use {recommend('linucb_auto')}"
+            )
 
         super().__init__(problem, streams)
         import torch

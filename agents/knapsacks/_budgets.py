@@ -17,6 +17,7 @@ from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
+from bandits.text.recommendations import recommend
 from bandits.theory.spending import best_plan
 
 from .._estimates import average
@@ -41,7 +42,9 @@ class BudgetPolicy:
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
         if problem.budgets is None:
-            raise UnsupportedProblem("needs an environment with a budget, such as 'budget': without one, use ucb1")
+            raise UnsupportedProblem(
+                f"needs an environment with a budget, such as 'budget': without one, use {recommend('ucb1')}"
+            )
         low, self._most = reward_interval(problem)  # _most is the largest possible reward
         if low < 0:
             raise UnsupportedProblem(f"needs rewards of at least 0, got a lower limit of {low:g}")

@@ -15,6 +15,7 @@ from bandits.network import Plays
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
+from bandits.text.recommendations import recommend
 
 from .._policy import Family
 from ..stochastic._rewards import reward_scale
@@ -148,7 +149,7 @@ class LinearLearners(Family):
     def __init__(self, problem: Problem, streams: Streams, *, alpha: float | None, ridge: float) -> None:
         checks.at_least("alpha", alpha, 0, "it scales the confidence widths", optional=True)
         if problem.context is None:
-            raise UnsupportedProblem("needs contexts, but the environment has none: use sharing_ucb")
+            raise UnsupportedProblem(f"needs contexts, but the environment has none: use {recommend('sharing_ucb')}")
         self.scale = float(reward_scale(problem, None).max())
         self.alpha = self.scale if alpha is None else alpha
         self.ridge = checks.positive("ridge", ridge)

@@ -14,6 +14,7 @@ import numpy as np
 from bandits import checks
 from bandits.errors import NeedsUnitRewards, UnsupportedProblem
 from bandits.protocol import BoolArray, FloatArray, Problem
+from bandits.text.recommendations import recommend
 
 __all__ = [
     "NoiseLevel",
@@ -218,11 +219,11 @@ def _suggest_remedy(problem: Problem, remedy: str) -> str:
 def _name_suitable_agents(problem: Problem) -> str:
     """Name agents that need no more information on the rewards than the problem gives."""
     if problem.family is not None:
-        return "imed, kl_ucb or thompson_jeffreys"
+        return recommend("imed", "kl_ucb", "thompson_jeffreys")
     if problem.noise_sd is not None:
-        return "imed, kl_ucb or thompson_gaussian"
+        return recommend("imed", "kl_ucb", "thompson_gaussian")
     if problem.reward_range == (0.0, 1.0):
-        return "imed, kl_ucb or thompson_beta"
+        return recommend("imed", "kl_ucb", "thompson_beta")
     if problem.absent is not None or problem.n_places is not None:  # which rb_sda cannot play
-        return "epsilon_greedy" if problem.reward_range is None else "ucb_v"
-    return "rb_sda" if problem.reward_range is None else "rb_sda or ucb_v"
+        return recommend("epsilon_greedy" if problem.reward_range is None else "ucb_v")
+    return recommend("rb_sda") if problem.reward_range is None else recommend("rb_sda", "ucb_v")

@@ -27,6 +27,7 @@ from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
+from bandits.text.recommendations import recommend
 
 from .._requirements import require_horizon
 from ._index import CountingPolicy
@@ -67,10 +68,14 @@ class BayesOptimal(CountingPolicy):
 
     def __init__(self, problem: Problem, streams: Streams, *, a: float = 1.0, b: float = 1.0) -> None:
         if problem.n_arms > 2:
-            raise UnsupportedProblem(f"needs exactly 2 arms, got {problem.n_arms}: use ids or thompson_beta")
+            raise UnsupportedProblem(
+                f"needs exactly 2 arms, got {problem.n_arms}: use {recommend('ids', 'thompson_beta')}"
+            )
         horizon = require_horizon(problem, "to plan for", "use ids or thompson_beta")
         if horizon > MAX_HORIZON:
-            raise UnsupportedProblem(f"plans for at most {MAX_HORIZON} rounds, got {horizon}: use ids or thompson_beta")
+            raise UnsupportedProblem(
+                f"plans for at most {MAX_HORIZON} rounds, got {horizon}: use {recommend('ids', 'thompson_beta')}"
+            )
         super().__init__(problem, streams, a, b)
         self._prior = a, b
         _, self._second, self._start = plan(a, b, horizon)

@@ -50,6 +50,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 from bandits.structure import Structure
+from bandits.text.recommendations import recommend
 from bandits.theory.structured.pieces import (
     MAX_ARMS,
     PROJECTION_FAILED,
@@ -93,7 +94,9 @@ class StructuredIndex:
         self.c = checks.within("c", c, "[0, 1e6]", "it inflates the variance of a mean of few observations")
         n_arms, size = problem.n_arms, streams.size
         if n_arms > MAX_ARMS:
-            raise UnsupportedProblem(f"plays at most {MAX_ARMS} arms, got {n_arms:,}: use imed_ub, ckl_ucb or linucb")
+            raise UnsupportedProblem(
+                f"plays at most {MAX_ARMS} arms, got {n_arms:,}: use {recommend('imed_ub', 'ckl_ucb', 'linucb')}"
+            )
 
         self._problem = problem
         self._used = streams.used

@@ -38,7 +38,7 @@ def find_split_bandits(spec: Spec, seed: int, horizon: int) -> list[str]:
         if means is not None and other_means is not None and not np.array_equal(means, other_means, equal_nan=True):
             return [
                 f"the learners of a bandit play different bandits, because {spec.label} draws its means from rng or "
-                "seed, which is each learner's own. Draw what they share from world_rng"
+                "seed, which is each learner's own. Draw what they share from world_rng, unless the difference is meant"
             ]
 
         if t == 1 and means is None:

@@ -10,18 +10,14 @@ from contextlib import contextmanager, suppress
 from typing import Any
 
 from ...errors import warn_at_caller
-
-_MAX_NAMED_AGENTS = 5
+from ...text.wording import join_first_names
 
 
 def warn_of_remarks(environment: str, agents_by_remark: Mapping[str, Sequence[str]]) -> None:
     """Warn once of each remark of an environment, with the labels of the agents that the remark concerns."""
     for remark, agents in agents_by_remark.items():
-        names = ", ".join(agents[:_MAX_NAMED_AGENTS])
-        if len(agents) > _MAX_NAMED_AGENTS:
-            names += f" and {len(agents) - _MAX_NAMED_AGENTS} more"
         with suppress(UserWarning):  # a remark stops no run, even where warnings are errors
-            warn_at_caller(f"{names} on {environment}: {remark}")
+            warn_at_caller(f"{join_first_names(agents, 'and')} on {environment}: {remark}")
 
 
 @contextmanager

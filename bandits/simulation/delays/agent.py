@@ -95,7 +95,8 @@ class DelayedAgent:
         self._regret = np.full(streams.size, np.nan)  # agents must not read regret
         self._has_slates = problem.n_places is not None
         self._problem = problem
-        self._reads_revealed = problem.has_side_observations and Abilities.of(agent).reads_revealed
+        needs_lists = Abilities.of(agent).reads_revealed or problem.adjacency_at is not None
+        self._reads_revealed = problem.has_side_observations and needs_lists
         self._find_replaced_arms = renewed
         self._lane = np.arange(streams.size)
         self._arm_reset = None

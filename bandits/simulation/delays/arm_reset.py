@@ -15,6 +15,7 @@ from ...errors import UnsupportedProblem
 from ...interfaces import supports
 from ...numerics.arrays import IntArray
 from ...protocol import Abilities, Agent, Problem
+from ...text.recommendations import recommend
 from ..state import get_member, walk_state
 
 
@@ -45,7 +46,9 @@ class ArmReset:
         if supports(agent, SupportsInnerLearner):
             agent = agent._get_learner()
         if not Abilities.of(agent).changes_played_arm_only:
-            raise UnsupportedProblem("cannot reset its state for a replaced (mortal) arm: use ucb1 or thompson_beta")
+            raise UnsupportedProblem(
+                f"cannot reset its state for a replaced (mortal) arm: use {recommend('ucb1', 'thompson_beta')}"
+            )
         self.times = np.zeros((problem.n_arms, size), dtype=np.int64)
         self._pending_arms: list[IntArray] = []
         state = list(walk_state(agent))

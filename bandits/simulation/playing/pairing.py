@@ -32,6 +32,7 @@ from ...numerics.streams import Streams
 from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature, Layer, RoundValue
 from ...protocol import Abilities, Agent, Environment, IntArray, Problem, Traits
 from ...registry import Entry, entries, lookup
+from ...text.recommendations import recommend
 from ..declaring.memo import memoised
 from ..delays.agent import DelayedAgent
 from ..delays.inbox import RewardInbox
@@ -55,20 +56,22 @@ _FOR_ALL_AGENTS = (
     | {Feature.MULTI_AGENT, Feature.EPISODES, Feature.BUDGETS, Feature.SIDE_OBSERVATIONS, Feature.UNCERTAIN_GRAPH}
     | {Feature.ROUND_INFO}
 )
-_WHY_NOT_PLAYED = {
+_WHY_NOT_PLAYED = {  # each reason, and the agents to recommend in its braces
     Feature.ARRIVING_LEARNERS: (
-        "needs all learners to play in every round, but one arrives at a time: use dis_linucb, club, centralised or a "
-        "single-learner agent"
+        "needs all learners to play in every round, but one arrives at a time: use {}, or a single-learner agent",
+        ("dis_linucb", "club", "centralised"),
     ),
-    Feature.SLEEPING_ARMS: "does not support sleeping (absent) arms: use ucb1 or linucb",
-    Feature.SLATES: "chooses a single arm and cannot fill a slate: use cucb or ucb1",
-    Feature.FEASIBLE_SLATES: "chooses a single arm, but only certain slates are allowed: use cucb",
+    Feature.SLEEPING_ARMS: ("does not support sleeping (absent) arms: use {}", ("ucb1", "linucb")),
+    Feature.SLATES: ("chooses a single arm and cannot fill a slate: use {}", ("cucb", "ucb1")),
+    Feature.FEASIBLE_SLATES: ("chooses a single arm, but only certain slates are allowed: use {}", ("cucb",)),
     Feature.POINTS: (
-        "needs discrete arms, but the environment has a continuous search space: use cma, or a class with "
-        "chooses_points = True"
+        "needs discrete arms, but the environment has a continuous search space: use {}, or a class with "
+        "chooses_points = True",
+        ("cma",),
     ),
     Feature.SPARSE_CONTEXTS: (
-        "needs dense contexts, but these are sparse: use hashed_ucb, or a table of a few thousand features at most"
+        "needs dense contexts, but these are sparse: use {}, or a table of a few thousand features at most",
+        ("hashed_ucb",),
     ),
 }
 
@@ -264,7 +267,7 @@ def build_adapted_agent(agent: Spec, problem: Problem, streams: Streams) -> Agen
     if supports(player, SupportsPendingPlays):
         raise UnsupportedProblem(
             f"agent {agent.label}: needs a reward for every pull, but unexamined positions of a slate give none: "
-            "use cucb or ucb1"
+            f"use {recommend('cucb', 'ucb1')}"
         )
     return slate_agent.fill(player)
 
@@ -372,7 +375,7 @@ def _why_feedback_is_misread(problem: Problem, learns_from: tuple[str, ...]) -> 
             suitable = ["ucb1", "thompson_beta"]  # and nearly all others
         else:
             suitable = [entry.name for entry in entries("agent") if problem.feedback in entry.abilities.learns_from]
-        alternatives = f"{', '.join(suitable)}, or " if suitable else ""
+        alternatives = f"{recommend(*suitable)}, or " if suitable else ""
         return (
             f"learns from {' and '.join(learns_from)}, but the feedback here is a {problem.feedback}: "
             f"use {alternatives}an agent that declares learns_from = ('{problem.feedback}',)"
@@ -380,7 +383,7 @@ def _why_feedback_is_misread(problem: Problem, learns_from: tuple[str, ...]) -> 
     if learns_from and problem.unseen_rewards.size and "observations" not in learns_from:
         return (
             f"learns from rewards, but the reward of arm {problem.unseen_rewards[0]} is not observed when pulled: "
-            "use an agent that learns from side observations, such as pooled_ucb"
+            f"to learn from side observations, use {recommend('pooled_ucb', 'exp3_g')}"
         )
     return None
 
@@ -390,14 +393,13 @@ def _why_graph_is_misread(problem: Problem, abilities: Abilities) -> str | None:
     uses_graph = abilities.reads_revealed or "observations" in abilities.learns_from
     if not uses_graph or problem.why_graph_is_uncertain is None or _plays_uncertain_graph(problem, abilities):
         return None
-    suitable = [entry.name for entry in entries("agent") if _plays_uncertain_graph(problem, entry.abilities)]
-    alternatives = f"{', '.join(suitable)}, or " if suitable else ""
+    alternatives = recommend("information_index", "pooled_thompson", "pooled_ucb")
     declaration = "reads_revealed and follows_graph"
     if problem.graph_at is None:
         declaration = "reads_revealed"
     return (
         f"expects the same side observations from every play of an arm, but {problem.why_graph_is_uncertain}: use "
-        f"{alternatives}an agent that declares {declaration}"
+        f"{alternatives}, or an agent that declares {declaration}"
     )
 
 
@@ -423,10 +425,16 @@ def _list_supported_features(abilities: Abilities) -> set[Feature]:
 
 def _why_not_played(problem: Problem, abilities: Abilities) -> str | None:
     """Return the reason why the problem has an unsupported feature or lacks a required one; None if it fits."""
-    if reason := problem.why_unsupported(_list_supported_features(abilities), _WHY_NOT_PLAYED):
+    supported = _list_supported_features(abilities)
+    reasons = {
+        feature: text.format(recommend(*agents))
+        for feature, (text, agents) in _WHY_NOT_PLAYED.items()
+        if feature in problem.features and feature not in supported
+    }
+    if reason := problem.why_unsupported(supported, reasons):
         return reason
     if problem.box is None and abilities.chooses_points:
-        return "needs a continuous search space, but the environment has discrete arms: use ucb1"
+        return f"needs a continuous search space, but the environment has discrete arms: use {recommend('ucb1')}"
     if problem.n_learners is None and abilities.plays_population:
         return "needs a multi-agent environment, but this one has a single learner: run it on collaborative"
     return None
@@ -444,8 +452,9 @@ def _check_multi_agent_delays(agent: Spec, spec: Spec, player: object) -> None:
     if abilities.plays_population and not handles_delays:
         raise UnsupportedProblem(
             f"agent {agent.label}: needs each reward in the round of its play, but rewards are delayed: use "
-            "a single-learner agent, or one that declares takes_delayed_rewards. On a network, use clustered_thompson "
-            "or gossip; to delay its messages instead, replace delay by message_delay"
+            "a single-learner agent, or one that declares takes_delayed_rewards. On a network, use "
+            f"{recommend('clustered_thompson', 'gossip')}; to delay its messages instead, replace delay by "
+            "message_delay"
         )
 
 
@@ -483,7 +492,7 @@ def _check_delays(agent: Spec, spec: Spec, player: Agent, problem: Problem, hori
     if Abilities.of(player).needs_each_value:
         raise UnsupportedProblem(
             f"agent {agent.label}: needs the value of each point before it chooses the next one, but feedback is "
-            "delayed: use cma or tpe"
+            f"delayed: use {recommend('cma', 'tpe')}"
         )
 
     arrivals = spec.arrivals or Arrivals()

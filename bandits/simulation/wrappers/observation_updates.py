@@ -15,8 +15,7 @@ from ..delays.agent import find_learn_each
 from ..delays.masked_update import MaskedUpdate
 
 UNEQUAL_NOISE = (
-    "counts all observations of an arm alike, but their noise differs between edges: use an agent that weighs them, "
-    "such as pooled_ucb or information_index"
+    "counts all observations of an arm alike, but their noise differs between edges: use an agent that weighs them"
 )
 
 

@@ -1,0 +1,36 @@
+"""The reason why a pair is left out, in which every recommended agent was built on the same environment."""
+
+from __future__ import annotations
+
+import warnings
+from dataclasses import replace
+
+from ...errors import UnsupportedProblem
+from ...numerics.streams import Streams
+from ...protocol import Environment
+from ...text.recommendations import check_recommendations
+from ..cell import Cell
+from ..specs import agent
+
+
+def explain_refusal(cell: Cell, environment: Environment, refusal: BaseException) -> str:
+    """Return the text of a refusal, without the recommended agents that cannot play either.
+
+    The agent is built a second time. The first attempt tests no candidates, because the engine may still rescale.
+    """
+
+    def can_play(name: str) -> bool:
+        return _find_error(replace(cell, agent=agent(name)), environment) is None
+
+    if isinstance(refusal, UnsupportedProblem):
+        with check_recommendations(can_play), warnings.catch_warnings(action="ignore"):
+            refusal = _find_error(cell, environment) or refusal
+    return str(refusal.__cause__ or refusal)
+
+
+def _find_error(cell: Cell, environment: Environment) -> Exception | None:
+    try:
+        cell.build_agent(environment, Streams(cell.seed, 2))
+    except Exception as error:
+        return error
+    return None
