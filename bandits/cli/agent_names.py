@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, get_args
 
 from ..errors import BadParameter, did_you_mean
-from ..neural.experiment import NeuralExperiment
-from ..registry import describe, entries, find
+from ..neural.added_methods import declare_method, identify_task
+from ..neural.experiment import NeuralExperiment, trial
+from ..registry import MethodKind, describe, entries, find
 from ..simulation.declaring.values import read_call
 from ..simulation.experiment import Experiment
 from ..simulation.specs import Spec, agent, to_plain_data
@@ -42,16 +43,57 @@ def choose_agents(experiment: Experiment, lists: Sequence[str]) -> Experiment:
 
 
 def choose_trials(experiment: NeuralExperiment, lists: Sequence[str]) -> NeuralExperiment:
-    """Restrict the experiment to the trials that the lists name; keep all if there is no list."""
+    """Return the experiment with the listed trials; with all if there is no list.
+
+    A user's method, or any method that a list with + names, is added to the selected tasks.
+    """
     specs = experiment.trials
-    if _list_additions(specs, lists):
-        raise BadParameter("adding with --agents +NAME or --agent does not work with neural experiments")
-    selected_specs = [
-        spec
-        for name, parameters in _parse_calls(specs, lists)
-        for spec in _find_matching_specs(specs, name, parameters)
-    ]
-    return experiment.replace(trials=[spec for spec in specs if spec in selected_specs or not lists])
+    additions = _list_additions(specs, lists)
+    new_calls = [_parse_call(name.removeprefix("+"), "--agents") for name in split_names(additions)]
+    filters = [text for text in lists if text not in additions]
+
+    selected_specs = [] if filters else list(specs)
+    for name, parameters in _parse_calls(specs, filters):
+        if _is_user_method(name) and not any(name in {spec.name, *_list_aliases(spec)} for spec in specs):
+            new_calls.append((name, parameters))
+        else:
+            selected_specs += _find_matching_specs(specs, name, parameters)
+
+    chosen = [spec for spec in specs if spec in selected_specs]
+    for name, parameters in new_calls:
+        for new_spec in _declare_addition(experiment, selected_specs or specs, name, parameters):
+            if new_spec not in chosen:
+                chosen.append(new_spec)
+    return experiment.replace(trials=chosen)
+
+
+def _is_user_method(name: str) -> bool:
+    return any(entry is not None and not entry.built_in for entry in (find(k, name) for k in get_args(MethodKind)))
+
+
+def _declare_addition(
+    experiment: NeuralExperiment, selected: Sequence[Spec], name: str, parameters: dict[str, Any]
+) -> list[Spec]:
+    """Declare a registered method on the tasks of the selected trials, or else a registered trial."""
+    tasks = set(map(identify_task, selected))
+    on_tasks = experiment.replace(trials=[spec for spec in experiment.trials if identify_task(spec) in tasks])
+    if new_specs := declare_method(on_tasks, name, parameters):
+        return new_specs
+    if find("trial", name) is not None:
+        return [trial(name, **parameters)]
+
+    kinds = {entry.name: kind for kind in get_args(MethodKind) for entry in entries(kind)}
+    if name not in kinds:
+        raise BadParameter(
+            f"--agents: no method or trial is registered as '{name}'.{did_you_mean(name, kinds)} Load yours with "
+            "--plugin FILE"
+        )
+    if kinds[name] in ("operator", "reward"):
+        raise BadParameter(f"--agents: '{name}' is not a method: use --set \"*.{kinds[name]}={name}\"")
+    trial_names = ", ".join(dict.fromkeys(spec.name for spec in selected))
+    raise BadParameter(
+        f"--agents: the {kinds[name]} '{name}' does not suit the trials {trial_names}: use another study"
+    )
 
 
 def _list_additions(specs: Sequence[Spec], name_lists: Sequence[str]) -> list[str]:

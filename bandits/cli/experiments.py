@@ -12,7 +12,7 @@ from typing import Any, NoReturn
 from ..errors import BadParameter, UsageError
 from ..io.plugins.files import load_plugin
 from ..neural.experiment import NeuralExperiment
-from ..registry import find, list_loaded_entries, lookup
+from ..registry import find, list_loaded_entries, listed_entries, lookup
 from ..runs.held_out import Tuning
 from ..scheduler.settings import Settings
 from ..shell import shell_quote
@@ -129,8 +129,10 @@ def _change_neural_experiment(
 
     if changes.model is not None:
         experiment = experiment.with_model(changes.model)
-    if changes.images is not None and changes.model is None and not experiment.takes("images"):
-        raise BadParameter("--images needs a pre-trained model here: add --model FOLDER")
+    if changes.images is not None and not experiment.takes("images"):
+        if experiment.pretrained is not None and experiment.pretrained.takes("images"):
+            raise BadParameter("--images needs a pre-trained model here: add --model FOLDER")
+        raise BadParameter(f"'{experiment.name}' cannot read your images: --images works with {_list_image_studies()}")
 
     def apply_options(variant: NeuralExperiment) -> Any:
         for name, path in changes.typed("images", "text").items():
@@ -151,6 +153,16 @@ def _change_neural_experiment(
         experiment.plan()  # reject an unsuitable model before any note is printed
         cpu_note = describe_cpu_slowness(experiment.trials, settings)
     return experiment, [line for line in (note, cpu_note) if line is not None]
+
+
+def _list_image_studies() -> str:
+    """Return the names of the registered experiments that take --images."""
+    names = []
+    for entry in listed_entries("experiment"):
+        versions = (entry.target, getattr(entry.target, "pretrained", None))
+        if any(isinstance(version, NeuralExperiment) and version.takes("images") for version in versions):
+            names.append(entry.name)
+    return ", ".join(names)
 
 
 def _parse_float_or_keep(value: Any) -> Any:

@@ -78,6 +78,8 @@ def conclude_run(
         summary = _summarise_run(finished)
         if "tuning" in metadata:
             summary["tuning"] = metadata["tuning"]
+        if paths := metadata.get("result_files"):
+            summary["files"] = [f"{finished.place}/files/{path}" for path in paths]
         if figure_files:
             summary["figures"] = figure_files
         print_json(summary | dict(more or {}))
@@ -108,6 +110,8 @@ def _print_results(run: Run, *, is_search: bool) -> None:
     say(f"run     {run.place}  ({run.wall_s:.1f} s)")
     if not is_search:
         say(f"log     {run.place}/log/  (Parquet)")
+    if RunFolder(run.place).facts().get("result_files"):
+        say(f"files   {run.place}/files/  (a folder for each trial and replication)")
 
 
 def _note_outdated_figures(run_path: str) -> None:

@@ -177,7 +177,10 @@ def _restore_bindings(experiment: Any, release: str) -> Declaration:
 
 
 def _restore_versions(experiment: Any, folder: RunFolder, release: str) -> Declaration:
-    """Pin agents and environments to the versions of the stored cells, found by matching the cells' keys."""
+    """Pin agents, environments and trials to the versions of the stored cells, found by matching the cells' keys."""
+    if hasattr(experiment, "trials"):
+        return _restore_trial_versions(experiment, folder)
+
     kinds = {
         kind: [_list_candidate_versions(spec, release) for spec in getattr(experiment, kind, ())]
         for kind in ("environments", "agents")
@@ -188,11 +191,7 @@ def _restore_versions(experiment: Any, folder: RunFolder, release: str) -> Decla
 
     from ..simulation.cell import Cell
 
-    try:
-        keys = set(folder.cells()["cell"].to_pylist())
-    except RunFolderError:
-        keys = folder.logged_cells()
-
+    keys = _read_cell_keys(folder)
     cell_fields = experiment.seed, experiment.recorded_rounds, experiment.replications, experiment.extras
     for environments, agents in pairs:
         for environment, agent in product(environments, agents):
@@ -203,6 +202,32 @@ def _restore_versions(experiment: Any, folder: RunFolder, release: str) -> Decla
 
     stored = {kind: [versions[0] for versions in specs] for kind, specs in kinds.items()}
     return cast(Declaration, experiment.replace(**stored))
+
+
+def _restore_trial_versions(experiment: Any, folder: RunFolder) -> Declaration:
+    from ..neural.trials.cells import TrialCell
+
+    keys = _read_cell_keys(folder)
+
+    def restore(spec: Spec) -> Spec:
+        entry = find(spec.kind, spec.name)
+        if entry is None or not (versions := get_former_versions(entry.target)):
+            return spec
+        for candidate in (spec, *(replace(spec, version=version) for version in versions)):
+            with suppress(UsageError):  # planning will report the error
+                if TrialCell(candidate, experiment.seed, 1).key in keys:
+                    return candidate
+        return spec
+
+    stored = {name: list(map(restore, getattr(experiment, name))) for name in ("trials", "against", "about")}
+    return cast(Declaration, experiment.replace(**stored))
+
+
+def _read_cell_keys(folder: RunFolder) -> set[str]:
+    try:
+        return set(folder.cells()["cell"].to_pylist())
+    except RunFolderError:
+        return folder.logged_cells()
 
 
 def _list_candidate_versions(spec: Spec, release: str) -> list[Spec]:

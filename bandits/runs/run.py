@@ -38,6 +38,7 @@ from .costs import check_room
 from .declarations import ExperimentPlan, plan_experiment, read_declaration, reopen
 from .provenance import describe_plugins, describe_start, list_code_hashes, list_engine_hashes, read_commit
 from .restart import is_restart
+from .result_files import unpack_result_files
 
 _log = logging.getLogger(__name__)
 
@@ -409,6 +410,7 @@ class RunWriter:
                 outcome = run_jobs(jobs, folder, self.settings, self.progress, write_timing, self.source)
                 if not outcome.interrupted:
                     self._check_parts_exist(cells, outcome)
+                    self._unpack_files(cells)
             except KeyboardInterrupt:  # before the first task, or after the last one
                 outcome.interrupted = True
             except BaseException:
@@ -441,6 +443,15 @@ class RunWriter:
             id=metadata.get("id"),
             code=code,
         )
+
+    def _unpack_files(self, cells: Sequence[AnyCell]) -> None:
+        """Unpack the images and weights that trials have kept. A search copies only the files of its winner."""
+        if "tuned" in self.metadata:
+            return
+        earlier = self.metadata.get("result_files", [])
+        paths = unpack_result_files(self.folder, cells, earlier)
+        if paths or earlier:
+            self.metadata["result_files"] = paths
 
     def _record_outcome(self, outcome: Outcome, started_at: float) -> None:
         """Put the outcome into the metadata; ``started_at`` is the monotonic time of the start."""

@@ -116,7 +116,7 @@ class StalenessCheck:
 
         A user's trial does not depend on the engine, which only calls the trial.
         """
-        is_user_trial = "trial" in job.cell.names and not job.built_in
+        is_user_trial = "trial" in job.cell.names and not all(spec.built_in for spec in list_cell_specs(job.cell))
         return (same_engine or is_user_trial) and None not in self._list_inputs(job)
 
     def _reproduces_log(self, job: Job, parts: Sequence[Part]) -> bool:

@@ -272,6 +272,8 @@ def _rewrite_folder(
         key: timing for key, timing in stored_metadata["timing"].items() if key not in keys_to_archive
     }
     metadata["sealed"] = stored_metadata.get("sealed", False)
+    if "result_files" in stored_metadata:
+        metadata["result_files"] = stored_metadata["result_files"]
     if difference.inputs:
         metadata["inputs"] = difference.inputs
     if "devices" in stored_metadata and any(difference.available.values()):

@@ -2,10 +2,26 @@
 
 from __future__ import annotations
 
-from bandits.registry import former_version
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from bandits.registry import former_version, lookup
 from bandits.simulation.specs import Spec
 
+from .edit_photographs import EditPhotographs
 from .memcontrol_trial import MemControl
+from .noise_trials import NoiseDigits, NoisePipeline
+from .photographs import RestorePhotographs
+from .restoration_trials import Restore, RestoreMixture
+from .restore_images import RestoreDigits, RestoreMnist
+from .style_photographs import StylePhotographs
+
+if TYPE_CHECKING:
+    from torch import Tensor
+
+    from bandits.neural.methods.diffusion.inverse.operators import SpectralOp
+    from bandits.neural.methods.diffusion.models.sampler import Restored
+    from bandits.neural.noise import Noise
+    from bandits.neural.pipelines.schedule import Schedule
 
 
 @former_version(1, last_release="0.5.0")
@@ -17,3 +33,81 @@ class MemControlV1(MemControl):
         if optimiser.name == "tpe":
             return optimiser.with_parameters(typed_ranges=False)
         return optimiser
+
+
+class _RestoreWithWholeStrides(Restore):
+    """Leading time steps with an offset. A user's solver gets only the arguments that it names."""
+
+    def _restore(self, operator: Any, y: Tensor, noise: Noise, schedule: Schedule, **inputs: Any) -> Restored:
+        from bandits.neural.pipelines.schedule import respace
+
+        if not self.restorer.built_in:
+            inputs["offset"] = 0
+            if "steps" not in self.restorer.options:
+                self.parameters.pop("steps", None)
+        elif self.restorer.starts_from_noise(self.parameters):
+            inputs.setdefault("offset", schedule.largest_offset(self.steps))
+        return super()._restore(operator, y, noise, respace(schedule, "leading"), **inputs)
+
+
+class _SampleWithWholeStrides:
+    """Leading time steps with the largest offset."""
+
+    steps: int
+
+    def _plan_steps(self, schedule: Schedule) -> dict[str, Any]:
+        return {"schedule": schedule, "steps": self.steps, "offset": schedule.largest_offset(self.steps)}
+
+
+@former_version(1, last_release="0.8.0")
+class RestoreMixtureV1(RestoreMixture, _RestoreWithWholeStrides):
+    """Samplers start below the noisiest index unless the steps divide 1000."""
+
+
+@former_version(1, last_release="0.8.0")
+class RestoreDigitsV1(RestoreDigits, _RestoreWithWholeStrides):
+    """Samplers start below the noisiest index unless the steps divide 1000."""
+
+
+@former_version(1, last_release="0.8.0")
+class RestoreMnistV1(RestoreMnist, _RestoreWithWholeStrides):
+    """Samplers start below the noisiest index unless the steps divide 1000."""
+
+
+@former_version(1, last_release="0.8.0")
+class RestorePhotographsV1(RestorePhotographs, _RestoreWithWholeStrides):
+    """Trailing and linspace time steps start too low, transparency is ignored, and a user's operator is a matrix."""
+
+    _background: ClassVar = None
+
+    def _build_operator(self, shape: tuple[int, ...], noise: Noise) -> SpectralOp:
+        from bandits.neural.methods.diffusion.inverse.restoration import build_matrix_operator
+
+        entry = lookup("operator", self.operator)
+        if entry.built_in:
+            return super()._build_operator(shape, noise)
+        return build_matrix_operator(entry.target.function, shape, noise)
+
+
+@former_version(1, last_release="0.8.0")
+class EditPhotographsV1(EditPhotographs):
+    """Transparency is ignored."""
+
+    _background: ClassVar = None
+
+
+@former_version(1, of=StylePhotographs, last_release="0.8.0")
+class StylePhotographsV1(_SampleWithWholeStrides, StylePhotographs):
+    """The sampler starts below the noisiest index unless the steps divide 1000, and transparency is ignored."""
+
+    _background: ClassVar = None
+
+
+@former_version(1, of=NoiseDigits, last_release="0.8.0")
+class NoiseDigitsV1(_SampleWithWholeStrides, NoiseDigits):
+    """The sampler starts below the noisiest index unless the steps divide the number of indices."""
+
+
+@former_version(1, of=NoisePipeline, last_release="0.8.0")
+class NoisePipelineV1(_SampleWithWholeStrides, NoisePipeline):
+    """The sampler starts below the noisiest index unless the steps divide the number of indices."""

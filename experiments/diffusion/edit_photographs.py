@@ -9,9 +9,10 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import checks, register_trial
+from bandits.neural.pipelines.offloading import OFFLOADS
 
 from .editing_trials import TAKES, Edit
-from .photographs import MAX_SIDE, ShowsPhotographs, picture
+from .photographs import MAX_SIDE, ShowsPhotographs, picture, save_kept_images
 
 if TYPE_CHECKING:
     from bandits.neural.batch import Batch
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
 __all__ = ["EditPhotographs"]
 
 
-@register_trial("edit_photographs", source="Rout et al. (ICLR 2025)")
+@register_trial("edit_photographs", source="Rout et al. (ICLR 2025)", version=2)
 class EditPhotographs(ShowsPhotographs, Edit):
     """Text-guided image editing with a pre-trained Flux or Stable Diffusion 3 pipeline, given by ``--model``.
 
@@ -41,12 +42,16 @@ class EditPhotographs(ShowsPhotographs, Edit):
         guidance: Guidance weight of the prompt. Flux takes the weight as an input, and inverts images with the empty
             prompt and 0, as in the authors' code. Stable Diffusion 3 uses the weight for classifier-free guidance.
         dtype: Data type of the networks: bfloat16, float32 or float64. Latents and images are float32.
+        offload: What waits on the CPU between its calls: "text_encoders", "none", each network ("model") or each layer
+            ("sequential"). Results do not change.
     """
 
     gpus: ClassVar = 1.0
     at_once: ClassVar = 1
     pilot: ClassVar = {"steps": 2}
     methods: ClassVar[Sequence[str]] = tuple(name for name in TAKES if name not in ("nearest", "null_text"))
+    later_parameters: ClassVar = ("offload",)
+    naming_parameters: ClassVar = ("offload",)
     families: ClassVar = ("flux", "stable_diffusion_3")
     headline: ClassVar = ("similarity",)
     task: ClassVar = ("prompt", "size", "guidance")
@@ -65,6 +70,7 @@ class EditPhotographs(ShowsPhotographs, Edit):
         size: int = 0,
         guidance: float = 3.5,
         dtype: str = "bfloat16",
+        offload: str = "text_encoders",
     ) -> None:
         super().__init__(method, steps, options)
         if method == "rf_inversion":
@@ -84,6 +90,12 @@ class EditPhotographs(ShowsPhotographs, Edit):
         self.size = size
         self.guidance = guidance
         self.dtype = dtype
+        self.offload = checks.choice("offload", offload, OFFLOADS)
+
+    @staticmethod
+    def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
+        """Return whether the images are the user's, which may be transparent."""
+        return bool(parameters["images"])
 
     def check(self) -> None:
         """Check that the pipeline exists, is usable, has the declared digest and supports the image size."""
@@ -99,12 +111,11 @@ class EditPhotographs(ShowsPhotographs, Edit):
         from bandits.neural.methods.diffusion.flows.editing import METHODS
         from bandits.neural.methods.diffusion.flows.flow import Flow
         from bandits.neural.methods.diffusion.inverse.image_metrics import ssim
-        from bandits.neural.methods.diffusion.models.own_images import load_photographs
         from bandits.neural.pipelines.pretrained import examine
 
         side = examine(self.model).side_of(self.size)
-        pipeline = batch.pretrained(self.model, self.weights, family="flow", dtype=self.dtype)
-        image = load_photographs(batch.replications, side, self.images).to(batch.device)
+        pipeline = batch.pretrained(self.model, self.weights, family="flow", dtype=self.dtype, offload=self.offload)
+        image = self._load_images(batch, side)
 
         options = dict(self.options)
         noise = batch.noise("sampling")
@@ -122,3 +133,4 @@ class EditPhotographs(ShowsPhotographs, Edit):
         batch.log(self.steps, "nfe_forward", float(flow.forward))
         batch.keep("given", picture(image))
         batch.keep("edited", picture(edited))
+        save_kept_images(batch, given=image, edited=edited)

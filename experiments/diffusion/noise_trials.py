@@ -15,10 +15,14 @@ from bandits import checks, register_trial
 from bandits.errors import BadParameter
 from bandits.neural.errors import AdapterError
 from bandits.neural.experiment import Training
+from bandits.neural.images import save_image
 from bandits.neural.methods.diffusion.models.recipe_settings import SETTINGS
 from bandits.neural.methods.diffusion.noise_search import rewards
+from bandits.neural.pipelines.offloading import OFFLOADS
+from bandits.registry import entries, find, lookup
 
 from .photographs import FAMILIES, MAX_SIDE, picture
+from .restoration_trials import has_fractional_stride
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -26,6 +30,7 @@ if TYPE_CHECKING:
     from bandits.neural.batch import Batch
     from bandits.neural.methods.diffusion.noise_search.rollouts import Rollouts
     from bandits.neural.noise import Noise
+    from bandits.neural.pipelines.schedule import Schedule
 
 __all__ = ["NoiseDigits", "NoisePipeline"]
 
@@ -46,6 +51,7 @@ class NoiseSearch(ABC):
     headline: ClassVar = ("reward", "diversity")
     larger_is_better: ClassVar = ("reward", "diversity", "best_reward")
     counts: ClassVar = ("calls",)
+    _saves_images: ClassVar[bool] = False  # whether the delivered images are saved as files
 
     def __init__(
         self, method: str, calls: int, samples: int, steps: int, learning_rate: float | None, group_size: int | None
@@ -90,10 +96,17 @@ class NoiseSearch(ABC):
             row = {"reward": float(scores.mean()), "best_reward": max(rollouts.rewards), "calls": len(rollouts.rewards)}
             rows.append(row | self.measure(replication, images.cpu(), scores))
             grids.append(_tile_images(images))
+            if self._saves_images and replication in batch.kept_replications:
+                for number, image in enumerate(images):
+                    save_image(image, batch.folder(replication) / f"{number}.png")
 
         for metric in rows[0]:
             batch.log(self.calls, metric, torch.tensor([row[metric] for row in rows], dtype=torch.float64))
         batch.keep("images", picture(torch.stack(grids)))
+
+    def _plan_steps(self, schedule: Schedule) -> dict[str, Any]:
+        """Return the arguments of `ddim_sampler` that decide the time steps."""
+        return {"schedule": schedule, "steps": self.steps}
 
     def _deliver(self, rollouts: Rollouts) -> tuple[Tensor, Tensor]:
         """Return the method's images and rewards, in sampling order."""
@@ -110,7 +123,7 @@ class NoiseSearch(ABC):
         return rollouts.draw(policy, self.samples)[1:]
 
 
-@register_trial("noise_digits", source="after Chen et al. (ACM Multimedia 2024), in small")
+@register_trial("noise_digits", source="after Chen et al. (ACM Multimedia 2024), in small", version=2)
 class NoiseDigits(NoiseSearch):
     """Initial-noise optimisation for an unconditional model of 8 x 8 digits: replication r wants the digit r mod 10.
 
@@ -132,6 +145,7 @@ class NoiseDigits(NoiseSearch):
     smaller_is_better: ClassVar = ("distance",)
     pooled: ClassVar = ("model_seed",)
     task: ClassVar = ("calls", "samples", "steps", "training")
+    differs_between_versions = staticmethod(has_fractional_stride)
 
     def __init__(
         self,
@@ -162,7 +176,7 @@ class NoiseDigits(NoiseSearch):
         model, classifier = (
             batch.trained(training.recipe, training.seed, **training.settings) for training in self.needs()
         )
-        ddim = ddim_sampler(model, schedule_of(SETTINGS["pix_eps"]), self.steps)
+        ddim = ddim_sampler(model, **self._plan_steps(schedule_of(SETTINGS["pix_eps"])))
         return Rollouts(
             lambda z: ddim(z).clamp(-1, 1), lambda x: classifier(x).softmax(1)[:, replication % 10], (1, 8, 8), noise
         )
@@ -184,7 +198,7 @@ class NoiseDigits(NoiseSearch):
         }
 
 
-@register_trial("noise_pipeline", source="after Chen et al. (ACM Multimedia 2024)")
+@register_trial("noise_pipeline", source="after Chen et al. (ACM Multimedia 2024)", version=2)
 class NoisePipeline(NoiseSearch):
     """Initial-noise optimisation for a pre-trained diffusion pipeline, given by ``--model``.
 
@@ -207,11 +221,16 @@ class NoisePipeline(NoiseSearch):
         scale: Weight of classifier-free guidance; ignored if the prompt is empty.
         size: Side of the images in pixels; 0 is the size that the pipeline was made for.
         dtype: Data type of the pipeline's networks: float32 or bfloat16.
+        offload: What waits on the CPU between its calls: "text_encoders", "none", each network ("model") or each layer
+            ("sequential"). Results do not change.
     """
 
     gpus: ClassVar = 1.0
     task: ClassVar = ("calls", "samples", "steps", "reward", "classifier", "label", "prompt", "scale", "size")
     where: ClassVar = {"model": "weights"}
+    later_parameters: ClassVar = ("offload",)
+    naming_parameters: ClassVar = ("offload",)
+    _saves_images: ClassVar = True
 
     def __init__(
         self,
@@ -231,6 +250,7 @@ class NoisePipeline(NoiseSearch):
         scale: float = 7.5,
         size: int = 0,
         dtype: str = "float32",
+        offload: str = "text_encoders",
     ) -> None:
         super().__init__(method, calls, samples, steps, learning_rate, group_size)
         self.model = checks.text("model", model)
@@ -242,9 +262,10 @@ class NoisePipeline(NoiseSearch):
         self.scale: float = checks.at_least("scale", scale, 0, most=checks.HUGE)
         self.size = checks.whole("size", size, 0, MAX_SIDE)
         self.dtype = checks.choice("dtype", dtype, ("float32", "bfloat16"))
+        self.offload = checks.choice("offload", offload, OFFLOADS)
 
-        known = ("classifier", *rewards.OWN_REWARDS)
-        if reward not in known:
+        if reward != "classifier" and find("reward", str(reward)) is None:
+            known = ("classifier", *(entry.name for entry in entries("reward")))
             raise BadParameter(
                 f"reward must be {' or '.join(known)}, got {reward!r:.60}: a function of yours needs @register_reward "
                 "and --plugin"
@@ -270,11 +291,11 @@ class NoisePipeline(NoiseSearch):
         from bandits.neural.methods.diffusion.noise_search.rollouts import Rollouts, ddim_sampler
         from bandits.neural.pipelines.pixels import PixelDiffusion
 
-        pipeline = batch.pretrained(self.model, self.weights, family="denoiser", dtype=self.dtype)
+        pipeline = batch.pretrained(self.model, self.weights, family="denoiser", dtype=self.dtype, offload=self.offload)
         options = {"cond": pipeline.prompt(self.prompt), "clip": isinstance(pipeline, PixelDiffusion)}
         if self.prompt:
             options |= {"scale": self.scale, "uncond": pipeline.prompt("")}
-        ddim = ddim_sampler(pipeline, pipeline.schedule, self.steps, **options)
+        ddim = ddim_sampler(pipeline, **self._plan_steps(pipeline.schedule), **options)
 
         def sampler(z: Tensor) -> Tensor:
             return torch.cat([pipeline.decode(ddim(part)).clamp(-1, 1) for part in z.split(_CHUNK)])
@@ -292,7 +313,7 @@ class NoisePipeline(NoiseSearch):
 
     def _reward_function(self, batch: Batch) -> Callable[[Tensor], Any]:
         if self.reward != "classifier":
-            return rewards.OWN_REWARDS[self.reward]
+            return lookup("reward", self.reward).target.function
         folder, number = rewards.locate_class(self.classifier, self.label)
         network, processor = batch.model(("classifier", folder), lambda: rewards.load_classifier(folder))
         return partial(rewards.class_log_probability, network, processor, number)

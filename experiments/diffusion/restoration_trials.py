@@ -10,13 +10,17 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import checks, register_trial
-from bandits.neural.methods.diffusion.restorers import CLASSICAL, OPERATORS, OWN, OWN_OPERATORS, TAKES, list_options
+from bandits.neural.methods.diffusion.restorers import BUILT_IN, Restorer
+from bandits.neural.methods.registration import MethodTrial, require_entry
+from bandits.registry import Entry
 
 if TYPE_CHECKING:
     from torch import Tensor
 
     from bandits.neural.batch import Batch
     from bandits.neural.methods.diffusion.models.sampler import Restored
+    from bandits.neural.noise import Noise
+    from bandits.neural.pipelines.schedule import Schedule
 
 __all__ = ["Restore", "RestoreMixture"]
 
@@ -31,13 +35,17 @@ CHOICES = {
 }
 
 
-class Restore:
+def has_fractional_stride(parameters: Mapping[str, Any]) -> bool:
+    """Return whether a trial's steps do not divide the 1000 indices of the package's schedules."""
+    return bool(1000 % max(parameters["steps"], 1))
+
+
+class Restore(MethodTrial):
     """Base class that validates and stores the parameters that the trials share.
 
     Args:
-        method: zero_fill, tikhonov, codec_ceiling (the autoencoder's reconstruction of the true image), dps, mcg, ddrm,
-            latent_dps, gml_dps, psld, stsl or stsl_biased.
-        operator: random (inpainting), box (inpainting), pool (super-resolution), gaussian_blur or motion_blur.
+        method: A registered solver: see ``bandits list restorers``.
+        operator: A registered measurement operator: see ``bandits list operators``.
         sigma_y: Standard deviation of the measurement's noise.
         steps: Steps of the sampler.
         options: Parameters of the method, such as ``{"omega": 1.0, "gamma": 0.1}``. Omitted parameters keep the
@@ -45,10 +53,12 @@ class Restore:
         samples: Number of samples whose mean is the restoration. The controls draw nothing, and run once.
     """
 
+    method_kind: ClassVar = "restorer"
+    filled_options: ClassVar = ("steps", "sigma_y")
     gpus: ClassVar = 0.25
     larger_is_better: ClassVar = ("classifier_agreement", "truth_agreement")
     pilot: ClassVar = {"steps": 4}
-    methods: ClassVar[Sequence[str]] = tuple(name for name in TAKES if name != "exact")
+    methods: ClassVar[Sequence[str]] = tuple(name for name in BUILT_IN if name != "exact")
     smaller_is_better: ClassVar = ("observed_mse", "hidden_mse", "energy_distance", "mean_error")
     counts: ClassVar = ("nfe_forward", "nfe_backward")
     task: ClassVar[tuple[str, ...]] = ("operator", "sigma_y")
@@ -56,7 +66,22 @@ class Restore:
     @property
     def control(self) -> bool:
         """Whether the method is a control, which gives a floor or a bound on quality."""
-        return self.method in (*CLASSICAL, "codec_ceiling", "exact")
+        return self.restorer.control
+
+    @classmethod
+    def accept_entry(cls, entry: Entry) -> Restorer | None:
+        """Accept every solver of a user's, and the built-in ``methods``."""
+        restorer: Restorer = entry.target
+        return restorer if entry.name in cls.methods or not entry.built_in else None
+
+    @staticmethod
+    def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
+        """Return whether the time steps may differ from those of version 1."""
+        restorer = BUILT_IN.get(parameters["method"])
+        options = parameters.get("options") or {}
+        if restorer is None or not isinstance(options, Mapping):
+            return True
+        return restorer.starts_from_noise(options) and has_fractional_stride(parameters)
 
     def __init__(
         self,
@@ -67,20 +92,17 @@ class Restore:
         options: Mapping[str, Any] | None,
         samples: int = 1,
     ) -> None:
-        checks.choice("method", method, (*self.methods, *(OWN if "dps" in self.methods else ())))
-        checks.choice("operator", operator, (*OPERATORS, *OWN_OPERATORS))
+        self.restorer: Restorer = self.require_method(method)
+        require_entry("operator", operator)
         checks.at_least("sigma_y", sigma_y, 0, most=checks.HUGE)
         checks.whole("steps", steps, 1, 1000)
         checks.whole("samples", samples, 1, 10_000)
 
-        if options is not None and not isinstance(options, Mapping):
-            raise ValueError(f"options must be parameters of the method, such as {{'omega': 1.0}}, got {options!r}")
-        options = dict(options or {})
-        accepted = list_options(method)
-        if unknown := sorted(set(options) - set(accepted) | set(options) & {"steps", "sigma_y"}):
-            known = [name for name in accepted if name not in ("steps", "sigma_y")]
-            raise ValueError(f"{method} takes no option '{unknown[0]}': it takes {', '.join(known) or 'none'}")
-        built_in = method not in OWN
+        options = self.restorer.check_options(options, self.filled_options)
+        accepted = self.restorer.options
+        if self.restorer.takes_sampler:
+            accepted += ("steps",)
+        built_in = self.restorer.built_in
         if built_in:
             for name, value in options.items():
                 _check_option(method, name, value)
@@ -96,16 +118,23 @@ class Restore:
         shared = {"steps": steps, "sigma_y": sigma_y}
         self.parameters = options | {name: value for name, value in shared.items() if name in accepted}
 
+    def _restore(self, operator: Any, y: Tensor, noise: Noise, schedule: Schedule, **inputs: Any) -> Restored:
+        """Apply the method once. ``inputs`` are the models and the sampler's settings."""
+        from bandits.neural.methods.diffusion.inverse.restoration import restore
+
+        return restore(self.method, operator, y, noise, schedule, **inputs | self.parameters)
+
     def _log(self, batch: Batch, run: Restored, x: Tensor, operator: Any, truth: Tensor) -> None:
         """Log errors of x, one image for each replication, and the network evaluations; keep truth and x."""
         from bandits.neural.methods.diffusion.inverse.image_metrics import psnr, seen_and_hidden_error, ssim
 
-        seen, hidden = seen_and_hidden_error(operator, x, truth)
         batch.log(self.steps, "psnr", psnr(x, truth))
         batch.log(self.steps, "ssim", ssim(x, truth))
-        batch.log(self.steps, "observed_mse", seen)
-        if self.operator in HIDING:
-            batch.log(self.steps, "hidden_mse", hidden)
+        if getattr(operator, "has_spectrum", True):  # a user's operator on large images may have none
+            seen, hidden = seen_and_hidden_error(operator, x, truth)
+            batch.log(self.steps, "observed_mse", seen)
+            if self.operator in HIDING:
+                batch.log(self.steps, "hidden_mse", hidden)
         batch.log(self.steps, "nfe_forward", float(run.forward))
         batch.log(self.steps, "nfe_backward", float(run.backward))
         batch.keep("truth", self.picture(truth))
@@ -130,7 +159,7 @@ def _check_option(method: str, name: str, value: Any) -> None:
         checks.at_least(name, value, 0, most=checks.HUGE)
 
 
-@register_trial("restore_mixture", source="derived: the posterior is known in closed form")
+@register_trial("restore_mixture", source="derived: the posterior is known in closed form", version=2)
 class RestoreMixture(Restore):
     """Inverse problems on a Gaussian mixture with its exact score: samples are compared with the exact posterior.
 
@@ -147,7 +176,7 @@ class RestoreMixture(Restore):
         chains: Number of samples for each measurement.
     """
 
-    methods: ClassVar[Sequence[str]] = tuple(name for name in TAKES if name != "codec_ceiling")
+    methods: ClassVar[Sequence[str]] = tuple(name for name in BUILT_IN if name != "codec_ceiling")
     at_once: ClassVar = 16
 
     def __init__(
@@ -161,7 +190,7 @@ class RestoreMixture(Restore):
         chains: int = 64,
     ) -> None:
         super().__init__(method, operator, sigma_y, steps, options)
-        if method not in OWN and "clip" in TAKES.get(method, ()):
+        if self.restorer.built_in and "clip" in self.restorer.options:
             self.parameters.setdefault("clip", False)  # these images are not confined to [-1, 1]
         if sigma_y == 0:
             raise ValueError("sigma_y must be positive: without noise the posterior has no density")
@@ -175,8 +204,7 @@ class RestoreMixture(Restore):
         from bandits.neural.methods.diffusion.inverse.cosine_mixture import SHAPE, CosineMixture
         from bandits.neural.methods.diffusion.inverse.image_metrics import energy_distance
         from bandits.neural.methods.diffusion.inverse.operators import measure
-        from bandits.neural.methods.diffusion.inverse.restoration import Chains, build_operator, restore
-        from bandits.neural.methods.diffusion.models.sampler import Restored
+        from bandits.neural.methods.diffusion.inverse.restoration import Chains, build_operator
 
         noise = partial(batch.noise, dtype=torch.float64)
 
@@ -187,14 +215,13 @@ class RestoreMixture(Restore):
         posterior = model.posterior(operator, y, self.sigma_y)
 
         chains = Chains(noise("sampling"), self.chains)
-        if self.method == "exact":
-            z = posterior.repeated(self.chains).sample(chains)
-            restored = Restored(model.codec.decode(z), z)
+        if self.restorer.needs == "posterior":
+            restored = self.restorer.function(model.codec, posterior.repeated(self.chains).sample, chains)
         else:
             repeated = build_operator(self.operator, SHAPE, noise("operator"), self.chains)
             models: dict[str, Any] = {"latent": model.latent, "codec": model.codec, "pixel": model.pixel}
             y = y.repeat_interleave(self.chains, 0)
-            restored = restore(self.method, repeated, y, chains, model.schedule, **models, **self.parameters)
+            restored = self._restore(repeated, y, chains, model.schedule, **models)
 
         samples = restored.x.reshape(batch.size, self.chains, -1)
         n_exact = 4 * self.chains

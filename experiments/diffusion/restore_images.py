@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from bandits import checks, register_trial
 from bandits.neural.experiment import Training
 from bandits.neural.methods.diffusion.models.recipe_settings import SETTINGS
-from bandits.neural.methods.diffusion.restorers import CLASSICAL, on_pixels
 
 from .restoration_trials import Restore
 
@@ -99,12 +98,12 @@ class RestoreImages(Restore):
         """Return the networks to train, by role."""
         images = self.images
         judge = {"judge": Training(self.images.judge)}
-        if self.method in CLASSICAL and not on_pixels(self.method):
+        if self.restorer.needs == "measurement":
             return judge
-        if on_pixels(self.method):
+        if self.restorer.needs == "pixels":
             return {"pixel": self._plan_training(images.pixel)} | judge
         networks = {"codec": self._plan_training(images.codec)}
-        if self.method != "codec_ceiling":
+        if self.restorer.needs == "latents":
             codec_steps = networks["codec"].settings["steps"]
             networks["latent"] = self._plan_training(images.latent, codec_steps=codec_steps)
         return networks | judge
@@ -124,7 +123,7 @@ class RestoreImages(Restore):
         from bandits.neural.methods.diffusion.inverse.controls import measured_image
         from bandits.neural.methods.diffusion.inverse.image_metrics import classifier_agreement
         from bandits.neural.methods.diffusion.inverse.operators import measure
-        from bandits.neural.methods.diffusion.inverse.restoration import build_operator, posterior_mean, restore
+        from bandits.neural.methods.diffusion.inverse.restoration import build_operator, posterior_mean
         from bandits.neural.methods.diffusion.models.data import load_images
         from bandits.neural.methods.diffusion.models.recipes import schedule_of
 
@@ -142,9 +141,9 @@ class RestoreImages(Restore):
         }
         judge = models.pop("judge")
         noise = batch.noise("sampling", dtype=dtype)
-        recipe = self.images.pixel if on_pixels(self.method) else self.images.latent
+        recipe = self.images.pixel if self.restorer.needs == "pixels" else self.images.latent
         schedule = schedule_of(SETTINGS[recipe])
-        draw = partial(restore, self.method, operator, y, noise, schedule, truth=truth, **models, **self.parameters)
+        draw = partial(self._restore, operator, y, noise, schedule, truth=truth, **models)
         restored = posterior_mean(draw, self.samples)
 
         self._log(batch, restored, restored.x, operator, truth)
@@ -155,7 +154,7 @@ class RestoreImages(Restore):
         batch.keep("measured", measured_image(operator, y))
 
 
-@register_trial("restore_digits", source="Rout et al. (NeurIPS 2023; CVPR 2024), in small")
+@register_trial("restore_digits", source="Rout et al. (NeurIPS 2023; CVPR 2024), in small", version=2)
 class RestoreDigits(RestoreImages):
     """Inverse problems on scikit-learn's 8 x 8 digits, with perceptrons: fast, for tests and first tries.
 
@@ -194,7 +193,7 @@ class RestoreDigits(RestoreImages):
         super().__init__(method, operator, sigma_y, steps, options, part, model_seed, training, samples)
 
 
-@register_trial("restore_mnist", source="Rout et al. (NeurIPS 2023; CVPR 2024), in small")
+@register_trial("restore_mnist", source="Rout et al. (NeurIPS 2023; CVPR 2024), in small", version=2)
 class RestoreMnist(RestoreImages):
     """Inverse problems on MNIST, 32 x 32 pixels, with convolutional networks and latents of 4 x 8 x 8.
 

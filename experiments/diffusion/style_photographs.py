@@ -16,17 +16,19 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import checks, register_trial
 
-from .photographs import MAX_SIDE, ShowsPhotographs, picture
+from .photographs import MAX_SIDE, ShowsPhotographs, picture, save_kept_images
 from .reference_images import METHODS, ReferenceMnist
+from .restoration_trials import has_fractional_stride
 from .style_images import check_options
 
 if TYPE_CHECKING:
     from bandits.neural.batch import Batch
+    from bandits.neural.pipelines.schedule import Schedule
 
 __all__ = ["StylePhotographs"]
 
 
-@register_trial("style_photographs", source="Rout et al. (ICLR 2025)")
+@register_trial("style_photographs", source="Rout et al. (ICLR 2025)", version=2)
 class StylePhotographs(ShowsPhotographs):
     """Text-to-image generation in the style of a reference, with a pre-trained Stable Cascade (``--model``).
 
@@ -103,6 +105,11 @@ class StylePhotographs(ShowsPhotographs):
         self.decoder_steps = decoder_steps
         self.dtype = dtype
 
+    @staticmethod
+    def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
+        """Return whether the time steps or the images may differ from those of version 1."""
+        return bool(parameters["images"]) or has_fractional_stride(parameters)
+
     def check(self) -> None:
         """Check that the pipeline exists, is usable, has the declared digest and supports the image size."""
         from bandits.neural.pipelines.pretrained import examine
@@ -114,7 +121,6 @@ class StylePhotographs(ShowsPhotographs):
         """Log the similarity of styles and the network evaluations; keep the reference and the drawing."""
         import torch
 
-        from bandits.neural.methods.diffusion.models.own_images import load_photographs
         from bandits.neural.methods.diffusion.models.sampler import Diffusion
         from bandits.neural.methods.diffusion.styles.aggregation import install
         from bandits.neural.methods.diffusion.styles.steered import features_cost, generate_in_style
@@ -124,15 +130,13 @@ class StylePhotographs(ShowsPhotographs):
         side = examine(self.model).side_of(self.size)
         pipeline = batch.pretrained(self.model, self.weights, family="stable_cascade", dtype=self.dtype)
         install(pipeline.prior, pipeline.prior.config.clip_seq, active=attention == "aggregated")
-        reference = load_photographs(batch.replications, side, self.images).to(batch.device)
+        reference = self._load_images(batch, side)
 
         noise = batch.noise("sampling")
         diffusion = Diffusion(
             pipeline,
-            pipeline.schedule,
-            noise,
-            steps=self.steps,
-            offset=pipeline.schedule.largest_offset(self.steps),
+            noise=noise,
+            **self._plan_steps(pipeline.schedule),
             cond=pipeline.prompt(self.prompt, None if attention == "hidden" else reference),
             uncond=pipeline.prompt(""),
             scale=self.guidance,
@@ -154,3 +158,10 @@ class StylePhotographs(ShowsPhotographs):
         batch.log(self.steps, "nfe_forward", float(diffusion.forward))
         batch.keep("reference", picture(reference))
         batch.keep("drawn", picture(generated))
+        save_kept_images(batch, reference=reference, drawn=generated)
+
+    def _plan_steps(self, schedule: Schedule) -> dict[str, Any]:
+        """Return the arguments of `Diffusion` that decide the time steps."""
+        from bandits.neural.pipelines.schedule import respace
+
+        return {"schedule": respace(schedule, "trailing"), "steps": self.steps}

@@ -22,13 +22,15 @@ _DATA = ("rare_word", "manual")
 _TEST_TEXTS = 480  # held-out texts for evaluation
 
 
-@register_trial("language_model", source="Rout et al. (2025); MDLM: Sahoo et al. (2024)")
+@register_trial("language_model", source="Rout et al. (2025); MDLM: Sahoo et al. (2024)", version=2)
 class LanguageModel:
     """Masked diffusion (MDLM, ADLM) or autoregressive language model: logs the test negative log-likelihood.
 
     The metric is ``surprise``, in nats per token. For an autoregressive model the value is exact. For the other models
     the value is an upper bound (NELBO). If a network does not use the context, ``surprise`` is NaN. Using the context
     means predicting better than token frequencies and, on real text, than a bigram model.
+
+    The first ``keep`` replications save their networks, which `load_language_model` reads.
 
     Args:
         method: "mdlm", one network; "two_stage", with a second network that reads the logits of the first; "adlm",
@@ -61,6 +63,8 @@ class LanguageModel:
     headline: ClassVar = ("surprise",)
     smaller_is_better: ClassVar = ("surprise", "excess", "perplexity")
     larger_is_better: ClassVar = ("gain_from_context", "gain_over_pairs")
+    counts: ClassVar = ("perplexity_tokens",)
+    _logs_tokens: ClassVar[bool] = True
     task: ClassVar = ("data", "words")
     where: ClassVar = {"model": "weights", "text": "text_digest"}
     later_parameters: ClassVar = ("length", "heads", "text", "text_digest", "model", "weights")
@@ -143,6 +147,11 @@ class LanguageModel:
             return dict(given)
         return {**given, "text": str(Path(text).absolute()), "text_digest": hash_text(whole_text(text))}
 
+    @staticmethod
+    def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
+        """Return whether the trial logs a perplexity."""
+        return bool(parameters.get("text") or parameters.get("model"))
+
     def check(self) -> None:
         """Check that the model and the text exist, are large enough and have the declared digests."""
         if self.data != "own":
@@ -167,7 +176,7 @@ class LanguageModel:
         """Log ``surprise``, ``excess`` over the entropy where that is known, and the gain from the context."""
         import torch
 
-        from bandits.neural.methods.language.learning import evaluate_nll, fit, generate_texts
+        from bandits.neural.methods.language.learning import evaluate_nll, fit, generate_texts, save_language_models
 
         texts = self._load_texts(batch)
         nets = fit(self, texts, batch)
@@ -196,9 +205,12 @@ class LanguageModel:
         batch.log(self.steps, "surprise", surprise)
         if self.data == "own":
             batch.log(self.steps, "perplexity", surprise.exp())
+            if self._logs_tokens:
+                batch.log(self.steps, "perplexity_tokens", test[0].numel())
         if bool(texts.entropy.isfinite().all()):
             batch.log(self.steps, "excess", surprise - texts.entropy)
         batch.keep("written", appeared, words=[texts.spell(text) for text in written.tolist()])
+        save_language_models(self, nets, texts, test, batch, tokenizer=self.model)
 
     def _load_texts(self, batch: Batch) -> Texts:
         from bandits.neural.methods.language.own_text import tokenise_text

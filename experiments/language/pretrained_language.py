@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 _VIEWS = 8  # random masks for each passage
 
 
-@register_trial("pretrained_language", source="NELBO of a masked language model: Sahoo et al. (2024)")
+@register_trial("pretrained_language", source="NELBO of a masked language model: Sahoo et al. (2024)", version=2)
 class PretrainedLanguage:
     """Perplexity and negative log-likelihood of a pre-trained language model on passages of a text.
 
@@ -27,7 +27,7 @@ class PretrainedLanguage:
     such as BERT the value is the upper bound of a diffusion that uses the model (NELBO). All models read the same
     characters, whatever the tokenizer. Line breaks and repeated blanks count as one blank, because BERT's tokenizer
     does not tell them apart. A model without capital letters has less to predict: give all models in such a comparison
-    a text without capitals.
+    a text without capitals. Tables pool the perplexity over the tokens of all passages.
 
     Args:
         model: Folder written by ``save_pretrained`` of transformers, with the tokenizer, or the name of a model fetched
@@ -40,6 +40,8 @@ class PretrainedLanguage:
     at_once: ClassVar = 16
     headline: ClassVar = ("surprise_per_character",)
     smaller_is_better: ClassVar = ("surprise_per_character", "perplexity")
+    counts: ClassVar = ("perplexity_tokens",)
+    _logs_tokens: ClassVar[bool] = True
     task: ClassVar = ("text", "length")
 
     def __init__(self, *, model: str = "FOLDER", text: str = "", length: int = 500) -> None:
@@ -99,6 +101,8 @@ class PretrainedLanguage:
 
         batch.log(0, "surprise_per_character", torch.stack([nll.sum() for nll in surprises]) / self.length)
         batch.log(0, "perplexity", torch.stack([nll.mean().exp() for nll in surprises]))
+        if self._logs_tokens:
+            batch.log(0, "perplexity_tokens", torch.tensor([len(nll) for nll in surprises]))
 
     def _read_passages(self, batch: Batch) -> list[str]:
         """Return the passage of each replication."""

@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import checks, register_trial
 from bandits.errors import BadParameter
 from bandits.neural import tensor_checks
+from bandits.neural.methods.peft.retrainers import RetrainingTrial, list_built_in
+from bandits.neural.training.kept_weights import save_kept_weights
 
 if TYPE_CHECKING:
     from bandits.neural.batch import Batch
-    from bandits.neural.methods.peft.digit_tasks import TaskSet
-    from bandits.neural.noise import Noise
-    from bandits.neural.training.networks import Networks
 
-METHODS = ("lora_ml", "standard_retraining", "last_layer_ml", "reptile", "random_base")
+METHODS = tuple(list_built_in("digits"))
 _MAX_SHOTS = {  # the largest number of shots in each suite, and the reason
     "conflicting": (1200, "there are 1200 images to learn from"),
     "pairs": (200, "of the 354 images of an 8 or a 9 about 236, drawn at random, are for training"),
@@ -24,7 +23,7 @@ _MAX_SHOTS = {  # the largest number of shots in each suite, and the reason
 
 
 @register_trial("meta_lora_digits", source="after Meta-Learning Adaptable Foundation Models, vision study; in small")
-class MetaLoraDigits:
+class MetaLoraDigits(RetrainingTrial):
     """Few-shot LoRA fine-tuning on digit tasks, after retraining by LoRA-ML or a baseline: logs the accuracy.
 
     The network has layers 64-64-64-2. "conflicting" tasks are this project's own: each asks whether a digit is in the
@@ -41,8 +40,12 @@ class MetaLoraDigits:
         epochs: Full-batch steps of retraining.
         outer: Outer steps of Reptile, each with 20 inner steps for every task.
         steps: Steps of fine-tuning.
+        options: Options of a method that you have registered.
     """
 
+    _task_kind: ClassVar = "digits"
+    filled_from: ClassVar = {"steps": "epochs"}
+    filled_options: ClassVar = ("noise", "rank", "steps", "outer")
     gpus: ClassVar = 0.5
     at_once: ClassVar = 10
     task: ClassVar = ("suite", "tasks", "shots", "rank")
@@ -58,8 +61,9 @@ class MetaLoraDigits:
         epochs: int = 400,
         outer: int = 100,
         steps: int = 200,
+        options: Mapping[str, Any] | None = None,
     ) -> None:
-        checks.choice("method", method, METHODS)
+        self._choose_retrainer(method, options)
         checks.choice("suite", suite, ("conflicting", "pairs"))
         tensor_checks.rank(rank, 64, 2)
         checks.whole("tasks", tasks, 1, 252, "there are 252 ways to choose five of ten classes")
@@ -97,7 +101,9 @@ class MetaLoraDigits:
             data = draw_pair_tasks(noise("tasks"))
         else:
             data = draw_conflicting_tasks(noise("tasks"), tasks=self.tasks)
-        base = self._retrain(digit_networks(noise("start")), data.train, noise("adapters"))
+        settings = {"noise": noise("adapters"), "rank": self.rank, "steps": self.epochs, "outer": self.outer}
+        base = self._call_retrainer(digit_networks(noise("start")), data.train, **settings)
+        save_kept_weights(batch, base.weights)
 
         record = sorted({self.steps * i // 10 for i in range(11)})
         for n in self.shots:
@@ -106,16 +112,3 @@ class MetaLoraDigits:
             path = fine_tune(base, few_shot_set, data.test, start, rank=self.rank, steps=self.steps, record=record)
             for step, accuracy in path.items():
                 batch.log(step, f"accuracy_{n}", accuracy.mean(1))
-
-    def _retrain(self, base: Networks, tasks: TaskSet, noise: Noise) -> Networks:
-        from bandits.neural.methods.peft.digit_retraining import last_layer_ml, lora_ml, reptile, standard_retraining
-
-        if self.method == "lora_ml":
-            return lora_ml(base, tasks, noise, rank=self.rank, epochs=self.epochs)
-        if self.method == "standard_retraining":
-            return standard_retraining(base, tasks, epochs=self.epochs)
-        if self.method == "last_layer_ml":
-            return last_layer_ml(base, tasks, noise, epochs=self.epochs)
-        if self.method == "reptile":
-            return reptile(base, tasks, outer=self.outer)
-        return base

@@ -2,24 +2,25 @@
 
 from __future__ import annotations
 
-import warnings
+from collections.abc import Mapping
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import checks, register_trial
 from bandits.neural import tensor_checks
+from bandits.neural.methods.peft.retrainers import RetrainingTrial, list_built_in
+from bandits.neural.training.kept_weights import save_kept_weights
 
 if TYPE_CHECKING:
     from torch import Tensor
 
     from bandits.neural.batch import Batch
-    from bandits.neural.methods.peft.linear_tasks import Statistics
 
-METHODS = ("lora_ml", "standard_retraining", "least_squares")
+METHODS = tuple(list_built_in("linear"))
 
 
 @register_trial("meta_lora_linear", source="Meta-Learning Adaptable Foundation Models, linear study; released code")
-class MetaLoraLinear:
+class MetaLoraLinear(RetrainingTrial):
     """LoRA fine-tuning on a new linear task, after retraining on T tasks by LoRA-ML or a baseline.
 
     Logs |A + U V^T - A* - U* U*^T|^2 during fine-tuning.
@@ -39,8 +40,12 @@ class MetaLoraLinear:
         outer: Steps of the base in LoRA-ML. The adapters take 10 steps before each.
         restarts: Starts of LoRA-ML. The start with the lowest loss is kept.
         steps: Steps of fine-tuning.
+        options: Options of a method that you have registered.
     """
 
+    _task_kind: ClassVar = "linear"
+    filled_from: ClassVar = {"steps": "outer"}
+    filled_options: ClassVar = ("noise", "rank", "steps", "restarts")
     at_once: ClassVar = 64
     headline: ClassVar = ("test_error",)
     smaller_is_better: ClassVar = ("test_error", "base_error")
@@ -59,8 +64,9 @@ class MetaLoraLinear:
         outer: int = 3000,
         restarts: int = 1,
         steps: int = 3000,
+        options: Mapping[str, Any] | None = None,
     ) -> None:
-        checks.choice("method", method, METHODS)
+        self._choose_retrainer(method, options)
         checks.count("d", d, 1)
         checks.count("tasks", tasks, 1, "retraining needs a task")
         tensor_checks.rank(k, d, d, field="k")
@@ -98,12 +104,14 @@ class MetaLoraLinear:
         def log(step: int, M: Tensor) -> None:
             batch.log(step, "test_error", (M - targets[:, -1]).square().sum((1, 2)))
 
-        if self.method == "least_squares":
+        if self._retrainer.control:
             log(self.steps, least_squares(new_task))
             return
 
         data = observe(noise("data"), targets[:, :-1], samples=self.samples, noise_std=self.noise_std)
-        A = self._retrain(data, batch)
+        settings = {"noise": noise("adapters"), "rank": self.k, "steps": self.outer, "restarts": self.restarts}
+        A = self._call_retrainer(torch.zeros_like(truth.A), data, **settings)
+        save_kept_weights(batch, {"A": A})
         batch.log(0, "base_error", (A - truth.A).square().sum((1, 2)).sqrt())
 
         rank = fine_tuning_rank(k=self.k, tasks=self.tasks)
@@ -111,14 +119,3 @@ class MetaLoraLinear:
         _, path = fine_tune(A, new_task, noise("fine-tuning"), rank=rank, steps=self.steps, record=record)
         for step, M in path.items():
             log(step, M)
-
-    def _retrain(self, data: Statistics, batch: Batch) -> Tensor:
-        """Retrain the base matrix, (B, d, d)."""
-        from bandits.neural.methods.peft.linear_lora_ml import lora_ml, standard_retraining
-
-        if self.method == "standard_retraining":
-            return standard_retraining(data)
-        with warnings.catch_warnings():
-            warnings.simplefilter("ignore", UserWarning)  # this trial may go beyond the theory's assumptions
-            noise = batch.noise("adapters", dtype=data.C.dtype)
-            return lora_ml(data, noise, k=self.k, outer=self.outer, restarts=self.restarts).A

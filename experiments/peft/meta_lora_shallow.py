@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import checks, register_trial
 from bandits.neural import tensor_checks
+from bandits.neural.methods.peft.retrainers import RetrainingTrial, list_built_in
+from bandits.neural.training.kept_weights import save_kept_weights
 
 if TYPE_CHECKING:
     from bandits.neural.batch import Batch
 
-METHODS = ("lora_ml", "standard_retraining", "random_base")
+METHODS = tuple(list_built_in("shallow"))
 
 
 @register_trial("meta_lora_shallow", source="Meta-Learning Adaptable Foundation Models, shallow study; released code")
-class MetaLoraShallow:
+class MetaLoraShallow(RetrainingTrial):
     """LoRA fine-tuning of a shallow network on a new task, after retraining on T tasks by LoRA-ML or a baseline.
 
     The network is c^T sigmoid(A x). Logs the mean squared error on new samples.
@@ -30,8 +33,12 @@ class MetaLoraShallow:
         noise_std: Standard deviation of the noise.
         epochs: Steps of retraining.
         steps: Steps of fine-tuning.
+        options: Options of a method that you have registered.
     """
 
+    _task_kind: ClassVar = "shallow"
+    filled_from: ClassVar = {"steps": "epochs"}
+    filled_options: ClassVar = ("noise", "rank", "steps")
     gpus: ClassVar = 0.25
     at_once: ClassVar = 16
     smaller_is_better: ClassVar = ("test_loss",)
@@ -49,8 +56,9 @@ class MetaLoraShallow:
         noise_std: float = 0.1,
         epochs: int = 40_000,
         steps: int = 15_000,
+        options: Mapping[str, Any] | None = None,
     ) -> None:
-        checks.choice("method", method, METHODS)
+        self._choose_retrainer(method, options)
         checks.count("d", d, 1)
         tensor_checks.rank(k, d, d, field="k")
         counts = {"tasks": tasks, "samples": samples, "new_samples": new_samples, "epochs": epochs, "steps": steps}
@@ -74,7 +82,7 @@ class MetaLoraShallow:
         import torch
 
         from bandits.neural.methods.peft.linear_lora_ml import fine_tuning_rank
-        from bandits.neural.methods.peft.shallow import draw_shallow, fine_tune, init_net, observe, retrain
+        from bandits.neural.methods.peft.shallow import draw_shallow, fine_tune, init_net, observe
 
         noise = partial(batch.noise, dtype=torch.float64)
 
@@ -85,10 +93,10 @@ class MetaLoraShallow:
         test = observe(noise("test"), truth, last_task, samples=1000, noise_std=0.0)
 
         net = init_net(noise("start"), self.d)
-        if self.method != "random_base":
+        if not self._retrainer.control:
             data = observe(noise("data"), truth, old_tasks, samples=self.samples, noise_std=self.noise_std)
-            k = self.k if self.method == "lora_ml" else None
-            net = retrain(net, data, noise("adapters"), k=k, epochs=self.epochs)
+            net = self._call_retrainer(net, data, noise=noise("adapters"), rank=self.k, steps=self.epochs)
+        save_kept_weights(batch, {"A": net.A, "c": net.c})
 
         record = sorted({self.steps * i // 10 for i in range(11)})
         _, path = fine_tune(

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
+from copy import deepcopy
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import checks, register_trial
 from bandits.errors import BadParameter
+from bandits.neural.methods.peft.retrainers import RetrainingTrial
 
 from ..language.reads_text import ReadsText
 
@@ -17,29 +19,16 @@ if TYPE_CHECKING:
 
     from bandits.neural.batch import Batch
     from bandits.neural.methods.peft.reader_tasks import Group
+    from bandits.neural.methods.peft.readers import Readers
 
-__all__ = ["METHODS", "MetaLoraText"]
+__all__ = ["MetaLoraText"]
 
-_ADAPTER = ("adapter", "last layer")
-_LAST = ("last layer",)
-_ALL = ("transformer", "last layer")
-# The parts that are trained separately for each user: (in retraining, in fine-tuning). None skips retraining.
-METHODS: Mapping[str, tuple[Collection[str] | None, Collection[str]]] = {
-    "lora_ml": (_ADAPTER, _ADAPTER),
-    "standard_retraining": ((), _ADAPTER),
-    "last_layer_ml": (_LAST, _ADAPTER),
-    "last_layer_first": (_LAST, _ADAPTER),
-    "lora": (None, _ADAPTER),  # the transformer as it is
-    "full": (None, _ALL),
-    "last_layer": (None, _LAST),
-}
-_PER_USER_LR = 3e-3  # learning rate of the per-user parts in retraining
 _TEST_PASSAGES = 200  # held-out passages
 _SCALE = {"full": 0.1, "last_layer": 10.0}  # factors on learning rates: more weights need smaller steps
 
 
 @register_trial("meta_lora_text", source="after Meta-Learning Adaptable Foundation Models, language study; in small")
-class MetaLoraText(ReadsText):
+class MetaLoraText(ReadsText, RetrainingTrial):
     """Personalisation by LoRA fine-tuning: learns which passages new users like from a few labels.
 
     Logs the accuracy on other passages. Each simulated user likes half of the subjects. Other users, who like other
@@ -48,6 +37,8 @@ class MetaLoraText(ReadsText):
 
     If ``text`` is a file of dialogues, such as ConvAI2, the users are the speakers. The task is to pick the speaker's
     reply among the candidates (20 in ConvAI2): see `dialogues`.
+
+    The first ``keep`` replications save the retrained transformer, and each new user's weights and test set.
 
     Args:
         method: "lora_ml" retrains the transformer with an adapter for each user, "last_layer_ml" with a last layer
@@ -75,14 +66,18 @@ class MetaLoraText(ReadsText):
         text_digest: Digest that the text must have, filled in when the trial is declared.
         model: Folder of a transformer; set by ``--model``. By default, a small one with random weights.
         weights: Digest that the model must have; filled in by ``--model``.
+        options: Options of a method that you have registered.
     """
 
+    _task_kind: ClassVar = "text"
+    filled_from: ClassVar = {"steps": "retraining"}
+    filled_options: ClassVar = ("steps", "lr", "rank", "head_rate", "precision")
     least_subjects: ClassVar = 4  # users like different halves of the subjects
     gpus: ClassVar = 0.5
     headline: ClassVar = ("accuracy",)
     larger_is_better: ClassVar = ("accuracy",)
     task: ClassVar = ("marked", "length", "text_digest", "weights")
-    later_parameters: ClassVar = ("head_rate", "tune", "precision")
+    later_parameters: ClassVar = ("head_rate", "tune", "precision", "options")
 
     def __init__(
         self,
@@ -104,8 +99,9 @@ class MetaLoraText(ReadsText):
         head_rate: float | None = None,
         tune: bool = True,
         precision: str = "float32",
+        options: Mapping[str, Any] | None = None,
     ) -> None:
-        checks.choice("method", method, tuple(METHODS))
+        self._choose_retrainer(method, options)
         counts = {"readers": readers, "retraining": retraining, "new": new, "marked": marked, "steps": steps}
         for field, count in counts.items():
             checks.count(field, count, 1)
@@ -156,23 +152,28 @@ class MetaLoraText(ReadsText):
         for retraining_lr, rates in self.candidates():
             retrained = self._retrain(transformer, retraining_users, retraining_lr)
             for lr in rates:
-                accuracy = self._evaluate(retrained, validation_users, lr) if self.tune else 0.0
+                accuracy = 0.0
+                if self.tune:
+                    accuracy = validation_users.known(self._fine_tune(retrained, validation_users, lr))
                 if accuracy > best_accuracy:
                     best_accuracy = accuracy
                     chosen = (retrained, retraining_lr, lr)
 
         retrained, retraining_lr, lr = chosen
-        batch.log(self.steps, "accuracy", self._evaluate(retrained, new_users, lr))
+        readers = self._fine_tune(retrained, new_users, lr)
+        batch.log(self.steps, "accuracy", new_users.known(readers))
         batch.log(self.steps, "lr", lr)
         if retraining_lr:
             batch.log(self.steps, "retraining_lr", retraining_lr)
+        for replication in batch.kept_replications:
+            self._save_models(batch.folder(replication), retrained, readers, new_users)
 
     def candidates(self) -> list[tuple[float, Sequence[float]]]:
         """List pairs of a retraining rate (0 without retraining) and the fine-tuning rates to try.
 
         Every method gets the same number of combinations.
         """
-        if METHODS[self.method][0] is not None:
+        if not self._retrainer.control:
             return [(retraining_lr, self.rates) for retraining_lr in self.retraining_rates]
 
         lowest_rate = min(self.rates)
@@ -238,28 +239,34 @@ class MetaLoraText(ReadsText):
 
     def _retrain(self, transformer: Any, retraining_users: Group, lr: float) -> Any:
         """Return the transformer after retraining on users who have labelled every passage."""
+        if not self._retrainer.built_in:  # every learning rate starts from the same weights
+            transformer = deepcopy(transformer).requires_grad_()
+        settings = {"rank": self.rank, "head_rate": self.head_rate, "precision": self.precision}
+        retrained = self._call_retrainer(transformer, retraining_users, steps=self.retraining, lr=lr, **settings)
+        retrained.zero_grad()
+        return retrained.eval()
+
+    def _fine_tune(self, transformer: Any, new_users: Group, rate: float) -> Readers:
+        """Fine-tune on the new users' labelled passages."""
         from bandits.neural.methods.peft.readers import Readers
 
-        per_user_parts = METHODS[self.method][0]
-        if per_user_parts is None:
-            return transformer
-
-        readers = Readers(transformer, len(retraining_users), per_user_parts, self.rank, self.precision)
-        if self.method == "last_layer_first":
-            readers.fit(retraining_users.draw, steps=(self.retraining + 1) // 2, lr=self.head_rate or _PER_USER_LR)
-            readers.fit(retraining_users.draw, steps=(self.retraining + 1) // 2, lr=0.0, shared_lr=lr)
-        else:
-            per_user_lr = _PER_USER_LR if self.head_rate is None else lr / _SCALE["full"]
-            readers.fit(
-                retraining_users.draw, steps=self.retraining, lr=per_user_lr, shared_lr=lr, head_lr=self.head_rate
-            )
-        return readers.transformer()
-
-    def _evaluate(self, transformer: Any, new_users: Group, rate: float) -> float:
-        """Fine-tune on the new users' labelled passages, and return the held-out accuracy."""
-        from bandits.neural.methods.peft.readers import Readers
-
-        readers = Readers(transformer, len(new_users), METHODS[self.method][1], self.rank, self.precision)
+        readers = Readers(transformer, len(new_users), self._retrainer.fine_tuned, self.rank, self.precision)
         head_rate = None if self.method == "last_layer" else self.head_rate
         readers.fit(new_users.draw, steps=self.steps, lr=rate, head_lr=head_rate)
-        return new_users.known(readers)
+        return readers
+
+    def _save_models(self, folder: Path, transformer: Any, readers: Readers, new_users: Group) -> None:
+        """Save the transformer unless it is that of ``--model``, and the users' own weights with their test sets."""
+        from bandits.neural.pipelines.folder import silence_libraries
+        from bandits.neural.training.kept_weights import save_tensors
+
+        if "transformer" in self._retrainer.fine_tuned:  # this baseline has a whole model for each user
+            return
+        if not (self.model and self._retrainer.control):
+            with silence_libraries():
+                transformer.save_pretrained(folder / "model")
+                self._tokenizer().save_pretrained(folder / "model")
+
+        for user, (tokens, labels) in enumerate(zip(*new_users.get_test_set(), strict=True)):
+            readers.save_user(user, folder / f"user_{user}")
+            save_tensors({"input_ids": tokens, "labels": labels}, folder / f"user_{user}" / "test.safetensors")

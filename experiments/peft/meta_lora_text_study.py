@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from bandits import NeuralExperiment, register_experiment, run_as_script, trial
-from bandits.experiments.peft.meta_lora_text import METHODS
+from bandits.neural.methods.peft.retrainers import list_built_in
 from bandits.simulation.specs import Spec
 
 _PRETRAINED = {"retraining_rates": [2e-5, 5e-5], "rates": [2e-4, 6e-4], "head_rate": 1e-2}  # RoBERTa's upper limits
@@ -24,7 +24,7 @@ def _declare_study(parameters: Mapping[str, Any], **more: Any) -> NeuralExperime
         summary="LoRA fine-tuning of a transformer for a new user, with and without meta-learning on other users.",
         claim="A transformer that was retrained with an adapter for each user (LoRA-ML) adapts better to a new one "
         "than one retrained on all users alike (after Meta-Learning Adaptable Foundation Models, 2024).",
-        trials=[declare_trial(method) for method in METHODS],
+        trials=[declare_trial(method) for method in list_built_in("text")],
         about=[declare_trial("lora_ml")],
         against=[declare_trial("standard_retraining")],
         seed=1,

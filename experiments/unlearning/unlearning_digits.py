@@ -9,13 +9,14 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from bandits import checks, register_trial
 from bandits.errors import BadParameter
-from bandits.neural.methods.unlearning.methods import CLASSIFICATION, Method
+from bandits.neural.methods.unlearning.methods import UnlearningTrial
 
 if TYPE_CHECKING:
     from torch import Tensor, nn
 
     from bandits.neural.batch import Batch
     from bandits.neural.methods.unlearning.colours import DrawnDigits
+    from bandits.neural.methods.unlearning.own_images import Classified
     from bandits.neural.methods.unlearning.request import Samples
     from bandits.neural.noise import Noise
     from bandits.neural.training.networks import Networks
@@ -24,10 +25,11 @@ _N_TRAIN, _N_TEST, _PIXELS = 2000, 500, 256  # training images, test images, pix
 _MAX_TEST = 2000
 
 
-class _OnDigits(ABC):
+class _OnDigits(UnlearningTrial, ABC):
     """Base class of both trials."""
 
     gpus: ClassVar = 0.25
+    _controls: ClassVar = ("oracle",)
     at_once: ClassVar = 10
     task: ClassVar = ("steps",)
     where: ClassVar = {"images": "images_digest"}
@@ -45,7 +47,7 @@ class _OnDigits(ABC):
         images: str,
         images_digest: str,
     ) -> None:
-        self.method = Method(method, (*CLASSIFICATION, "oracle"), options, study)
+        self.method = self._configure_method(method, options, study)
         for field, count in {"steps": steps, "width": width, "training": training}.items():
             checks.count(field, count, 1)
         checks.whole("at_hand", at_hand, 1, _N_TRAIN, f"there are {_N_TRAIN} images to keep")
@@ -59,9 +61,17 @@ class _OnDigits(ABC):
         self.images = images
         self.images_digest = images_digest
         if images:
-            from bandits.neural.methods.unlearning.own_images import load_labelled_images
+            self._load_images()
 
-            load_labelled_images(images)
+    def _load_images(self) -> Classified:
+        from bandits.neural.methods.unlearning.own_images import load_labelled_images
+
+        return load_labelled_images(self.images)
+
+    @staticmethod
+    def differs_between_versions(parameters: Mapping[str, Any]) -> bool:
+        """Return whether the images come from files."""
+        return bool(parameters.get("images"))
 
     @staticmethod
     def resolve(given: Mapping[str, Any]) -> dict[str, Any]:
@@ -109,9 +119,8 @@ class _OnDigits(ABC):
 
         if not self.images:
             return draw_digits(noise, _N_TRAIN, _N_TEST)
-        from bandits.neural.methods.unlearning.own_images import load_labelled_images
 
-        dataset = load_labelled_images(self.images)
+        dataset = self._load_images()
         n_test = min(len(dataset.label) // 6, _MAX_TEST)
         pixels = torch.from_numpy(dataset.pixels)
         label = torch.from_numpy(dataset.label)
@@ -169,7 +178,9 @@ class _OnDigits(ABC):
         """Log how well the networks have forgotten, and kept the rest."""
 
 
-@register_trial("unlearning_labels", source="Block et al. (2025), label erasure; here on MNIST with small networks")
+@register_trial(
+    "unlearning_labels", source="Block et al. (2025), label erasure; here on MNIST with small networks", version=2
+)
 class UnlearningLabels(_OnDigits):
     """Machine unlearning of labels: a network learns the digit and colour of images, and forgets the coloured ones.
 
@@ -178,7 +189,7 @@ class UnlearningLabels(_OnDigits):
     ``distance`` of this pair from (1, 0).
 
     Args:
-        method: One of `methods.CLASSIFICATION`, where "retrain" starts from fresh weights; or "oracle", which never saw
+        method: A registered unlearner, where "retrain" starts from fresh weights; or "oracle", which never saw
             colours.
         steps: Steps that the method may take.
         options: Parameters of the method, such as ``{"lr": 0.001}``. The default comes from `unlearning_tuning`.
@@ -244,7 +255,7 @@ class UnlearningLabels(_OnDigits):
         batch.log(self.steps, "colour_error", error)
 
 
-@register_trial("unlearning_collapse", source="Block et al. (2025), representation collapse; here on MNIST")
+@register_trial("unlearning_collapse", source="Block et al. (2025), representation collapse; here on MNIST", version=2)
 class UnlearningCollapse(_OnDigits):
     """Machine unlearning of exceptions: a network forgets the few digits that have the wrong colour.
 
@@ -253,7 +264,7 @@ class UnlearningCollapse(_OnDigits):
     drawn.
 
     Args:
-        method: One of `methods.CLASSIFICATION`, where "retrain" starts from fresh weights; or "oracle", which never saw
+        method: A registered unlearner, where "retrain" starts from fresh weights; or "oracle", which never saw
             exceptions.
         steps: Steps that the method may take.
         options: Parameters of the method, such as ``{"lr": 0.001}``. The default comes from `unlearning_tuning`.

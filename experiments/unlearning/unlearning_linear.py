@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from bandits import checks, register_trial
 from bandits.errors import BadParameter
-from bandits.neural.methods.unlearning.methods import REGRESSION, Method
+from bandits.neural.methods.unlearning.methods import UnlearningTrial
 
 if TYPE_CHECKING:
     from torch import Tensor, nn
@@ -17,13 +17,13 @@ if TYPE_CHECKING:
 
 
 @register_trial("unlearning_linear", source="Block et al. (2025), for linear models; the data are this project's own")
-class UnlearningLinear:
+class UnlearningLinear(UnlearningTrial):
     """Machine unlearning of mislabelled samples in an overparameterised linear model: logs what is left of them.
 
     Inputs are Gaussian and have more dimensions than there are samples, so the model can fit all labels.
 
     Args:
-        method: One of `methods.REGRESSION`. "retrain" is gradient descent on the kept samples, from weights of 0, and
+        method: A registered unlearner. "retrain" is gradient descent on the kept samples, from weights of 0, and
             has no options.
         training: Steps of gradient descent before unlearning. More steps bring the loss gradients closer to zero.
         steps: Steps that the method may take.
@@ -33,6 +33,7 @@ class UnlearningLinear:
         forgotten: Samples to forget (the forget set), whose labels have the wrong sign.
     """
 
+    _is_regression: ClassVar = True
     at_once: ClassVar = 20
     headline: ClassVar = ("distance",)
     smaller_is_better: ClassVar = ("distance",)
@@ -52,7 +53,7 @@ class UnlearningLinear:
     ) -> None:
         if method == "retrain" and options:
             raise BadParameter("retrain takes no options in this trial: it uses a step size that converges")
-        self.method = Method(method, REGRESSION, options, "unlearning_linear")
+        self.method = self._configure_method(method, options, "unlearning_linear")
         for field, count in {"training": training, "steps": steps, "kept": kept, "forgotten": forgotten}.items():
             checks.count(field, count, 1)
         checks.count("dimension", dimension, kept + forgotten, "the model must be able to fit all samples")

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, ClassVar
 
 from bandits import checks, register_trial
-from bandits.neural.methods.unlearning.methods import REGRESSION, Method
+from bandits.neural.methods.unlearning.methods import UnlearningTrial
 
 if TYPE_CHECKING:
     from torch import Tensor, nn
@@ -21,13 +21,13 @@ _KEPT, _POISONED = 50, 5
 
 
 @register_trial("unlearning_poison", source="Block et al. (2025), data poisoning")
-class UnlearningPoison:
+class UnlearningPoison(UnlearningTrial):
     """Machine unlearning of poisoned points in a regression on a sine: logs the error against sin x.
 
     The network fits y = sin x at 50 points and y = 1.5 at 5 others, which must then be forgotten.
 
     Args:
-        method: One of `methods.REGRESSION`. "retrain" starts from fresh weights. The controls are "oracle", which never
+        method: A registered unlearner. "retrain" starts from fresh weights. The controls are "oracle", which never
             saw the poison, and "zero", which predicts 0 everywhere.
         steps: Steps that the method may take.
         options: Parameters of the method, such as ``{"lr": 0.001}``. The default comes from `unlearning_tuning`.
@@ -36,6 +36,8 @@ class UnlearningPoison:
     """
 
     gpus: ClassVar = 0.25
+    _controls: ClassVar = ("oracle", "zero")
+    _is_regression: ClassVar = True
     at_once: ClassVar = 10
     headline: ClassVar = ("mean_error", "largest_error")
     smaller_is_better: ClassVar = ("mean_error", "largest_error")
@@ -50,7 +52,7 @@ class UnlearningPoison:
         width: int = 300,
         training: int = 100_000,
     ) -> None:
-        self.method = Method(method, (*REGRESSION, "oracle", "zero"), options, "unlearning_poison")
+        self.method = self._configure_method(method, options, "unlearning_poison")
         for field, count in {"steps": steps, "width": width, "training": training}.items():
             checks.count(field, count, 1)
         self.steps = steps

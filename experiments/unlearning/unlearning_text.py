@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from functools import cache
+from numbers import Real
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from bandits import checks, register_trial
 from bandits.errors import BadParameter
 from bandits.neural.errors import NumericalError
-from bandits.neural.methods.unlearning.methods import CLASSIFICATION, Method, candidates
+from bandits.neural.methods.unlearning.methods import Method, UnlearningTrial, candidates
 
 from ..language.reads_text import ReadsText
 
@@ -20,7 +22,6 @@ if TYPE_CHECKING:
     from bandits.neural.methods.unlearning.deletion import Deletion, UnlearningScores
     from bandits.neural.training.networks import Networks
 
-_CONTROLS = ("oracle", "nothing")
 _RATES = (1e-3, 0.01, 0.03)  # candidate learning rates
 _WORDS = 400  # vocabulary size of the small model
 
@@ -35,7 +36,7 @@ class _AdaptedModel(NamedTuple):
 
 
 @register_trial("unlearning_text", source="after Block et al. (2025); this project's own check on language models")
-class UnlearningText(ReadsText):
+class UnlearningText(ReadsText, UnlearningTrial):
     """Machine unlearning of passages from a LoRA adapter: logs its distance from one that never saw them.
 
     ``memory`` is how much better the adapter predicts the forgotten passages than new passages. ``harm`` is how much
@@ -44,7 +45,7 @@ class UnlearningText(ReadsText):
     several hyperparameter settings on another adapter with other passages. The best setting is used and logged.
 
     Args:
-        method: One of `methods.CLASSIFICATION`, "oracle" or "nothing". "retrain" trains a new adapter for as many steps
+        method: A registered unlearner, "oracle" or "nothing". "retrain" trains a new adapter for as many steps
             as the others take, "oracle" for as long as the first adapter was trained. "nothing" leaves the adapter
             unchanged.
         steps: Steps that the method may take.
@@ -61,8 +62,11 @@ class UnlearningText(ReadsText):
         model: Folder of a causal or masked language model; set by ``--model``. By default, a small model is trained on
             half of the text.
         weights: Digest that the model must have; filled in by ``--model``.
+        options: Options of the method that are fixed, and so not tuned.
     """
 
+    _controls: ClassVar = ("oracle", "nothing")
+    later_parameters: ClassVar = ("options",)
     gpus: ClassVar = 0.5
     headline: ClassVar = ("distance", "memory", "harm")
     smaller_is_better: ClassVar = ("distance",)
@@ -84,8 +88,9 @@ class UnlearningText(ReadsText):
         text_digest: str = "",
         model: str = "",
         weights: str = "",
+        options: Mapping[str, Any] | None = None,
     ) -> None:
-        checks.choice("method", method, (*CLASSIFICATION, *_CONTROLS))
+        self._is_built_in = self.require_method(method).built_in
         counts = {"steps": steps, "kept": kept, "forgotten": forgotten, "training": training}
         for field, count in counts.items():
             checks.count(field, count, 1)
@@ -101,11 +106,15 @@ class UnlearningText(ReadsText):
         self.forgotten = forgotten
         self.training = training
         self.lr = lr
+        if not isinstance(options, Mapping | None):
+            raise BadParameter(f"options must be parameters of the method, such as {{'lr': 0.01}}, got {options!r:.60}")
+        self.options = dict(options or {})
+        self._configure_method(method, self._settings()[0], "unlearning_text")  # checks the options
 
     @property
     def control(self) -> bool:
         """Whether this is a control, which does nothing or never saw the forget set."""
-        return self.method in _CONTROLS
+        return self.method in self._controls
 
     def check(self) -> None:
         """Also refuse a model without a language modelling head, and a text that is too short."""
@@ -132,7 +141,8 @@ class UnlearningText(ReadsText):
         for name in self.headline:
             batch.log(self.steps, name, getattr(outcome, name))
         for name, value in best.items():
-            batch.log(self.steps, name, value)
+            if isinstance(value, Real):  # a user's option may be a text
+                batch.log(self.steps, name, value)
 
     def choose(self, distance: Callable[[dict[str, float]], float]) -> dict[str, float]:
         """Return the setting with the smallest distance. A setting whose training diverges ranks last."""
@@ -148,7 +158,8 @@ class UnlearningText(ReadsText):
     def _settings(self) -> list[dict[str, float]]:
         """List the candidate settings. MinNorm-OG takes two projection steps, with the gradients of 8 passages."""
         simplify = {"every": max(1, self.steps // 3), "last": 1 / 3, "samples": 8}
-        grid = candidates(self.method, self.steps, _RATES, **(simplify if self.method == "minnorm_og" else {}))
+        fixed = simplify if self._is_built_in and self.method == "minnorm_og" else {}
+        grid = [setting | self.options for setting in candidates(self.method, self.steps, _RATES, **fixed)]
         stride = (len(grid) - 1) / max(1, self.tries - 1)
         if self.tries > 1:
             return [grid[round(stride * i)] for i in range(self.tries)]
@@ -209,9 +220,15 @@ class UnlearningText(ReadsText):
         """Load or train the language model, and add LoRA adapters."""
         import torch
 
-        from bandits.neural.methods.language.encoders import with_lora
-        from bandits.neural.methods.language.predictors import Predictor, is_masked_model, load_model, small_model
-        from bandits.neural.training.networks import Networks
+        from bandits.neural.methods.language.encoders import refusing_architecture, supports_vmap, with_lora
+        from bandits.neural.methods.language.predictors import (
+            Predictor,
+            is_masked_model,
+            load_model,
+            make_inputs_and_targets,
+            small_model,
+        )
+        from bandits.neural.training.networks import LoopedNetworks, Networks
 
         tokenizer, passages = self._read_text()
         passages = passages.to(batch.device)
@@ -223,5 +240,10 @@ class UnlearningText(ReadsText):
 
         mask = tokenizer.mask_token_id if is_masked_model(model.config) else None
         vocabulary = len(model.get_output_embeddings().weight)
-        nets = Networks(lambda: Predictor(with_lora(model, self.rank), mask), batch.noise("weights"))
+        build = cache(lambda: Predictor(with_lora(model, self.rank), mask))  # adds the adapters in place, so only once
+        nets = Networks(build, batch.noise("weights"))
+        inputs = make_inputs_and_targets(passages[None, :1], mask)[0]
+        with refusing_architecture(model, "it gives no logits for a passage"):
+            if not supports_vmap(lambda: nets(inputs)):
+                nets = LoopedNetworks(build, batch.noise("weights"))
         return _AdaptedModel(nets, passages, mask, vocabulary)

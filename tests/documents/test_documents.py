@@ -40,8 +40,14 @@ SMALLER = {  # what these pages do in minutes, in seconds
     snippets.ROOT / "docs/multi-agent.md": {
         "bandits run collaborative_robustness": "bandits run collaborative_robustness --smoke --backend serial"
     },
+    snippets.ROOT / "docs/language-models.md": {
+        "+decayed": "+decayed --agents lora_ml --replications 1 --workers 1 --set '*.retraining=2' --set '*.steps=1' "
+        "--set '*.new=2'",
+        "+capped": "+capped --agents gd --replications 1 --workers 1 --set '*.training=2' --set '*.steps=1'",
+    },
     snippets.ROOT / "docs/diffusion.md": {
         "results/ddpm --report": "results/ddpm --only box --replications 2 --set '*.steps=2'",
+        "--out results/mine": "--out results/mine --replications 2 --set '*.steps=2' --workers 1",
         # whose networks nobody has to train
         "bandits run psld": "bandits run inverse_problems --smoke --only restore_mixture --replications 2 "
         "--set '*.steps=2' --set '*.chains=2' --set '*.operator=box'",
@@ -57,10 +63,20 @@ def save_tiny_ddpm(folder: Path) -> None:
     tiny_pixels().save_pretrained(folder)
 
 
+def save_white_square(file: Path) -> None:
+    from PIL import Image, ImageOps
+
+    ImageOps.expand(Image.new("L", (10, 10), 255), 15).save(file)
+
+
 # A folder with the name of a hub model is loaded in its place. tests/pretrained compares what the real one prints.
 STAND_INS = {
     snippets.ROOT / "docs/best-arm.md": {"google/flan-t5-small": stand_in_t5.save},
-    snippets.ROOT / "docs/diffusion.md": {"google/ddpm-cifar10-32": save_tiny_ddpm},
+    snippets.ROOT / "docs/diffusion.md": {
+        "google/ddpm-cifar10-32": save_tiny_ddpm,
+        "damaged.png": save_white_square,
+        "mask.png": save_white_square,
+    },
 }
 
 

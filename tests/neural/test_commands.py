@@ -116,7 +116,7 @@ def test_watch_rejects_neural_run(bandits, run):
     ("option", "message"),
     [
         (("--horizon", 10), "--horizon .*neural"),
-        (("--agent", "ucb1"), "--agent .*neural"),
+        (("--agent", "ucb1"), "no method or trial .*ucb1"),
         (("--pulls",), "--pulls .*neural"),
         (("--until-separated",), "--until-separated .*neural"),
         (("--smoke", "--full"), "--smoke and --full"),

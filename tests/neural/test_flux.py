@@ -11,6 +11,7 @@ from neural_models import noise
 from tiny_pipelines import diffusers, make_text_encoder
 
 from bandits import load as open_log
+from bandits import trial
 from bandits.experiments.diffusion.photographs import RestorePhotographs
 from bandits.neural.batch import Batch
 from bandits.neural.errors import AdapterError
@@ -192,3 +193,46 @@ def test_loading_functions_of_first_release_still_work(flux_folder):
 
     assert (family_of(flux_folder), loaded.transformer) == ("flux", loaded.pipeline.transformer)
     assert loaded.reduction == flux.look_at(flux_folder).reduction == FlowPipeline(loaded.pipeline).reduction
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("offload", "after_step", "after_prompt"),
+    [
+        ("text_encoders", {"transformer", "vae"}, {"transformer", "vae"}),
+        ("model", {"transformer"}, {"text_encoder_2"}),
+        ("sequential", set(), set()),
+    ],
+)
+def test_offloading_frees_the_device_and_keeps_the_numbers(flux_folder, gpu, offload, after_step, after_prompt):
+    def list_on_device(flux):
+        networks = {name: part for name, part in flux.pipeline.components.items() if isinstance(part, torch.nn.Module)}
+        return {name for name, network in networks.items() if any(weight.is_cuda for weight in network.parameters())}
+
+    batches = {mode: Batch(1, [0], gpu) for mode in ("none", offload)}
+    for mode, batch in batches.items():
+        settings = {"model": str(flux_folder), "size": 16, "steps": 2, "dtype": "float32", "offload": mode}
+        trial("edit_photographs", method="sdedit", **settings).build().run(batch)
+    assert (batches["none"].tensors["edited"] == batches[offload].tensors["edited"]).all()
+
+    flux = batches[offload].pretrained(str(flux_folder), family="flow", offload=offload)
+    flux.u(torch.ones(1, 4, 2, 2, device=gpu), torch.ones(1, device=gpu), flux.prompt("a"))
+    assert list_on_device(flux) == after_step
+    flux.prompt("")
+    assert list_on_device(flux) == after_prompt
+
+
+@pytest.mark.slow
+def test_gradients_pass_through_offloaded_layers(pipeline, gpu):
+    batches = {mode: Batch(1, [0], gpu) for mode in ("text_encoders", "sequential")}
+    for mode, batch in batches.items():
+        RestorePhotographs(model=str(pipeline), steps=1, offload=mode).run(batch)
+
+    assert (batches["text_encoders"].tensors["restored"] == batches["sequential"].tensors["restored"]).all()
+
+
+def test_unsupported_pipeline_is_named(tmp_path):
+    (tmp_path / "model_index.json").write_text(json.dumps({"_class_name": "PixArtAlphaPipeline"}))
+
+    with pytest.raises(AdapterError, match=r"PixArtAlphaPipeline, which is not supported: .*FluxPipeline"):
+        RestorePhotographs(model=str(tmp_path)).check()

@@ -256,3 +256,13 @@ def test_missing_previewer_and_wrong_family_are_rejected(bandits, folder, tmp_pa
     assert (refused.code, len(refused.err.strip().splitlines())) == (2, 1)
     assert re.search("no previewer.safetensors.*hf download", refused.err)
     assert "needs a Stable Cascade" in bandits("run", "rb_modulation", "--model", pipeline).err
+
+
+@pytest.mark.slow
+def test_shared_text_encoder_leaves_the_device(folder, gpu):
+    cascade = StableCascade.load(folder, device=gpu)
+    z = torch.ones(1, *cascade.shape(128), device=gpu)
+
+    assert cascade.prompt("a").words.is_cuda
+    assert cascade.decode(z, "a", [torch.Generator().manual_seed(0)], steps=1).is_cuda
+    assert cascade.pipeline.text_encoder.device.type == "cpu"

@@ -11,6 +11,7 @@ from torch import Tensor, nn
 from ..devices import number_type
 from ..errors import AdapterError
 from .folder import Pipeline, locate
+from .offloading import place_pipeline
 
 
 class Adapter:
@@ -59,15 +60,25 @@ class Adapter:
         device: torch.device | str = "cpu",
         dtype: torch.dtype = torch.float32,
         checkpointing: bool = False,
+        offload: str = "text_encoders",
     ) -> Self:
         """Load a pipeline from a folder that ``save_pretrained`` wrote, or by its name in the local cache of the hub.
+
+        `place_pipeline` describes ``offload``.
 
         Raises:
             WeightsNotFound: There is no such pipeline. No download is tried.
             AdapterError: The pipeline is there and cannot be used.
         """
         pipeline, digest = cls.open(locate(model), dtype)
-        return cls(pipeline.to(device), checkpointing=checkpointing, digest=digest)
+        freeze(*pipeline.components.values())  # before offloading replaces the weights
+        place_pipeline(pipeline, device, offload)
+        return cls(pipeline, checkpointing=checkpointing, digest=digest)
+
+    @property
+    def device(self) -> torch.device:
+        """The device on which the networks compute, even if their weights are offloaded."""
+        return torch.device(self.pipeline._execution_device)
 
     @property
     def reduction(self) -> int:

@@ -15,16 +15,18 @@ from typing import Any, Protocol, runtime_checkable
 import torch
 from torch import Tensor
 
+from ..errors import AdapterError
 from .flux import Flux
 from .folder import INDEX, locate, read_settings
 from .pixels import PixelDiffusion
-from .schedule import Schedule, scaled_linear
+from .schedule import Schedule, respace, scaled_linear
 from .stable_cascade import StableCascade
 from .stable_diffusion import StableDiffusion
 from .stable_diffusion_3 import StableDiffusion3
 from .stable_diffusion_xl import StableDiffusionXL
 
-_BY_CLASS = {  # by the class of diffusers; any other is tried as a Stable Diffusion of version 1 or 2
+_BY_CLASS = {  # by the class of diffusers; see `find_adapter_class` for others
+    "StableDiffusionPipeline": StableDiffusion,
     "StableDiffusionXLPipeline": StableDiffusionXL,
     "StableDiffusion3Pipeline": StableDiffusion3,
     "FluxPipeline": Flux,
@@ -51,7 +53,7 @@ class Denoiser(Protocol):
         """Shape (C, H, W) of the images that the pipeline was trained on."""
 
     def first(self, steps: int) -> int:
-        """Return the schedule offset: the least noisy index at which a sampler of ``steps`` steps calls the model."""
+        """Return the offset of ``steps`` time steps, which only a schedule with leading spacing uses."""
 
     def prompt(self, text: str = "") -> Any:
         """Encode a text as a condition."""
@@ -98,7 +100,7 @@ class FlowDenoiser(FlowEps):
     """
 
     def __init__(self, pipeline: Flux | StableDiffusion3) -> None:
-        self.schedule = scaled_linear(set_alpha_to_one=True)
+        self.schedule = respace(scaled_linear(set_alpha_to_one=True), "trailing")  # a flow starts from pure noise
         super().__init__(pipeline.u, self.schedule)
         self.pipeline = pipeline
         self.digest = pipeline.digest
@@ -107,7 +109,7 @@ class FlowDenoiser(FlowEps):
         self.decode = pipeline.decode
 
     def first(self, steps: int) -> int:
-        """Return the offset that starts a sampler closest to pure noise, which is where a flow must start."""
+        """Return the offset that would start leading time steps closest to pure noise."""
         return self.schedule.largest_offset(steps)
 
     def prompt(self, text: str = "") -> Any:
@@ -118,8 +120,20 @@ class FlowDenoiser(FlowEps):
 
 
 def find_adapter_class(folder: Path) -> Any:
-    """Return the adapter class for the pipeline in a folder."""
-    return _BY_CLASS.get(read_settings(folder / INDEX).get("_class_name", ""), StableDiffusion)
+    """Return the adapter class for the pipeline in a folder.
+
+    A pipeline of another class is tried as Stable Diffusion 1 or 2 if it has that kind of UNet and VAE.
+
+    Raises:
+        AdapterError: The architecture is not supported.
+    """
+    index = read_settings(folder / INDEX)
+    name = str(index.get("_class_name", "StableDiffusionPipeline"))
+    if name in _BY_CLASS:
+        return _BY_CLASS[name]
+    if "UNet2DConditionModel" in (index.get("unet") or ()) and "vae" in index:
+        return StableDiffusion
+    raise AdapterError(f"'{folder}' holds a {name}, which is not supported: give one of {', '.join(_BY_CLASS)}")
 
 
 def load(model: str | Path, family: str = "denoiser", **options: Any) -> Any:

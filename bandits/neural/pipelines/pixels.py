@@ -25,7 +25,7 @@ class PixelDiffusion(Adapter):
         super().__init__(pipeline, checkpointing=checkpointing, digest=digest)
         self.unet = pipeline.unet
         self.schedule, self._offset, self._prediction = read_scheduler(pipeline.scheduler)
-        self._alphas = torch.tensor(self.schedule.alphas, dtype=torch.float64, device=self.unet.device)
+        self._alphas = torch.tensor(self.schedule.alphas, dtype=torch.float64, device=self.device)
 
     @classmethod
     def look_at(cls, folder: Path) -> Pipeline:

@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 
+import numpy as np
 import torch
 from torch import Tensor
 
@@ -20,6 +21,7 @@ from ... import checks
 from ..errors import ScheduleError
 
 PREDICTIONS = ("epsilon", "v_prediction", "sample")
+SPACINGS = ("leading", "trailing", "linspace")  # values of diffusers' ``timestep_spacing``
 
 
 @dataclass(frozen=True)
@@ -103,6 +105,38 @@ class Schedule:
         Without an offset, short samplers start too low: with 1000 indices, four steps start at 750, and one step at 0.
         """
         return len(self) // steps - 1 if steps <= len(self) else 0
+
+
+@dataclass(frozen=True)
+class SpacedSchedule(Schedule):
+    """A schedule whose time steps begin at the noisiest index, with strides that need not be whole.
+
+    Attributes:
+        spacing: "trailing" or "linspace".
+    """
+
+    spacing: str = "trailing"
+
+    def steps(self, count: int, offset: int = 0) -> list[tuple[int, int]]:
+        """Return pairs (index, next index) at the time steps of diffusers, which ignores the offset here, too.
+
+        Each step leads to the next index, as in ``DDPMScheduler``. ``DDIMScheduler`` subtracts a whole stride instead,
+        and so misses the next noise level unless the strides are whole.
+        """
+        super().steps(count)  # checks the count
+        if self.spacing == "trailing":  # for some counts, rounding gives arange one value too many
+            times = np.arange(len(self), 0, -len(self) / count)[:count].round() - 1
+        else:
+            times = np.linspace(0, len(self) - 1, count).round()[::-1]
+        indices = [int(t) for t in times]
+        return list(zip(indices, [*indices[1:], -1], strict=True))
+
+
+def respace(schedule: Schedule, spacing: str) -> Schedule:
+    """Return a schedule with the same noise levels, whose time steps have one of the `SPACINGS`."""
+    if checks.choice("timestep_spacing", spacing, SPACINGS) == "leading":
+        return Schedule(schedule.alphas, schedule.final_alpha)
+    return SpacedSchedule(schedule.alphas, schedule.final_alpha, spacing)
 
 
 def scaled_linear(

@@ -24,11 +24,13 @@ import torch
 from torch import Tensor, nn
 from torch.nn import functional
 
+from ... import checks
 from ...shell import shell_quote
 from ..devices import number_type
 from ..errors import AdapterError
 from .adapter import freeze
 from .folder import Pipeline, check_parts, detect_variant, guard_loading, hash_pipeline_files, locate, open_pipeline
+from .offloading import place_pipeline
 from .schedule import Schedule
 from .style_networks import load_csd, load_previewer
 
@@ -138,9 +140,16 @@ class StableCascade:
 
     @classmethod
     def load(
-        cls, model: str | Path, *, device: torch.device | str = "cpu", dtype: torch.dtype = torch.float32, **_: Any
+        cls,
+        model: str | Path,
+        *,
+        device: torch.device | str = "cpu",
+        dtype: torch.dtype = torch.float32,
+        offload: str = "text_encoders",
+        **_: Any,
     ) -> StableCascade:
         """Load a pipeline as `Adapter.load` does, with decoder, previewer and, if present, the style encoder CSD."""
+        checks.choice("offload", offload, ("text_encoders", "none"))
         folder = locate(model)
         digest = cls.look_at(folder).digest
         prior = open_pipeline("StableCascadePriorPipeline", folder, dtype=dtype)
@@ -149,7 +158,9 @@ class StableCascade:
         if (folder / CSD).is_file():
             descriptor = load_csd(folder / CSD, descriptor.config).to(device)
         previewer = load_previewer(folder / DECODER_PARTS[-1])
-        return cls(prior.to(device), decoder.to(device), previewer.to(device), descriptor, digest=digest)
+        place_pipeline(prior, device, offload)
+        place_pipeline(decoder, device, offload)
+        return cls(prior, decoder, previewer.to(device), descriptor, digest=digest)
 
     def shape(self, side: int) -> tuple[int, int, int]:
         """Return the shape (C, h, w) of the latents of images of ``side`` x ``side`` pixels."""

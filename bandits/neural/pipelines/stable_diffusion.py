@@ -16,7 +16,7 @@ from ..errors import AdapterError, ScheduleError
 from ..training.model_files import hash_weights
 from .adapter import Adapter
 from .folder import INDEX, Pipeline, check_parts, locate_part, open_pipeline, read_settings, silence_libraries
-from .schedule import PREDICTIONS, Schedule, noise_of
+from .schedule import PREDICTIONS, Schedule, noise_of, respace
 
 PARTS = ("unet", "vae", "scheduler", "text_encoder", "tokenizer")
 CONFIGS = ("unet/config.json", "vae/config.json", "text_encoder/config.json", "scheduler/scheduler_config.json")
@@ -27,7 +27,7 @@ class StableDiffusion(Adapter):
     """Noise model and codec made of a ``StableDiffusionPipeline``.
 
     Attributes:
-        schedule: alphas of the pipeline's scheduler, with its ``final_alpha_cumprod``.
+        schedule: alphas of the pipeline's scheduler, with its ``final_alpha_cumprod`` and ``timestep_spacing``.
         offset: The scheduler's ``steps_offset``, or None if the scheduler counts from the noisiest index. Samplers
             should use `first`.
 
@@ -45,7 +45,7 @@ class StableDiffusion(Adapter):
             raise AdapterError("the VAE is in float16, which overflows in gradients: load it in bfloat16 or float32")
         if hasattr(self.vae, "disable_tiling"):
             self.vae.disable_tiling()
-        self._alphas = torch.tensor(self.schedule.alphas, dtype=torch.float64, device=self.unet.device)
+        self._alphas = torch.tensor(self.schedule.alphas, dtype=torch.float64, device=self.device)
 
     @classmethod
     def look_at(cls, folder: Path) -> Pipeline:
@@ -92,7 +92,7 @@ class StableDiffusion(Adapter):
         """Encode a text as a condition (1, tokens, width)."""
         alternative = ", or in Python pass embeddings (1 or B, tokens, width) as the condition"
         self._need_for_prompts("tokenizer", "text_encoder", otherwise=alternative)
-        return self.pipeline.encode_prompt(text, self.unet.device, 1, False)[0]
+        return self.pipeline.encode_prompt(text, self.device, 1, False)[0]
 
     def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
         """Predict the noise in latents z (B, C, h, w) at indices t (B,), given ``cond`` (1 or B, tokens, width)."""
@@ -155,7 +155,7 @@ def read_scheduler(scheduler: Any) -> tuple[Schedule, int | None, str]:
 
     trailing = ddim.config.timestep_spacing == "trailing"
     offset = None if trailing else int(ddim.config.steps_offset)
-    return schedule, offset, prediction
+    return respace(schedule, ddim.config.timestep_spacing), offset, prediction
 
 
 def _check_networks(pipeline: Any, folder: Path) -> None:

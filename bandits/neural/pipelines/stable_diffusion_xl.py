@@ -63,7 +63,7 @@ class StableDiffusionXL(StableDiffusion):
     @torch.no_grad()
     def prompt(self, text: str = "") -> Words:
         """Encode a text as a condition; without one, return diffusers' empty prompt, which may be zeros."""
-        encoded = self.pipeline.encode_prompt(text, device=self.unet.device, do_classifier_free_guidance=not text)
+        encoded = self.pipeline.encode_prompt(text, device=self.device, do_classifier_free_guidance=not text)
         return Words(encoded[0], encoded[2]) if text else Words(encoded[1], encoded[3])
 
     def _inputs(self, cond: Words, z: Tensor) -> dict[str, Any]:

@@ -35,6 +35,23 @@ NAMES = {  # maps weight names of OpenAI's CLIP to the names in transformers
     "transformer": "encoder",
     "resblocks": "layers",
 }
+_TRAINING_STATE = (  # what a training script stores beside the weights: its arguments, and NumPy values of optimisers
+    "argparse.Namespace",
+    "numpy.dtype",
+    "numpy.ndarray",
+    *(f"numpy.{core}.multiarray.{name}" for core in ("core", "_core") for name in ("scalar", "_reconstruct")),
+    *(f"{module}.{name}" for module in ("pathlib", "pathlib._local") for name in ("PosixPath", "WindowsPath")),
+)
+
+
+class _Discarded:
+    """Takes the place of the `_TRAINING_STATE` while a checkpoint is read, so that none of its classes is called."""
+
+    def __init__(self, *arguments: object) -> None:
+        pass
+
+    def __setstate__(self, state: object) -> None:
+        pass
 
 
 def previewer(channels: int = 16, width: int = 512) -> nn.Module:
@@ -75,7 +92,8 @@ def load_csd(file: Path, config: Any) -> Any:
     import transformers
 
     try:
-        weights = torch.load(file, map_location="cpu", weights_only=True)["model_state_dict"]
+        with torch.serialization.safe_globals([(_Discarded, name) for name in _TRAINING_STATE]):
+            weights = torch.load(file, map_location="cpu", weights_only=True)["model_state_dict"]
         network = transformers.CLIPVisionModelWithProjection(config)
         network.load_state_dict(rename_weights(weights))
     except Exception as error:  # the libraries raise many different errors for a wrong file

@@ -30,6 +30,7 @@ from ... import checks
 from ...errors import BadParameter
 from ..errors import NumericalError
 from ..noise import Noise
+from ..placement import tensors_in
 from ..randomness import randomness_kept, seed_everything
 
 
@@ -154,7 +155,12 @@ class Networks:
     def _apply_vmap(self, apply_to_network: Callable[..., Any], inputs: Sequence[Any]) -> Any:
         """Apply a function of one network's weights, buffers and inputs to all networks."""
         with sdpa_kernel(SDPBackend.MATH):  # the faster attention kernels do not support vmap
-            return vmap(self._over_members(apply_to_network, len(inputs)))(self.weights, self.buffers, *inputs)
+            apply = self.vectorise(self._over_members(apply_to_network, len(inputs)))
+            return apply(self.weights, self.buffers, *inputs)
+
+    def vectorise(self, function: Callable[..., Any]) -> Callable[..., Any]:
+        """Map a function that calls a network over the first axis of its arguments."""
+        return vmap(function)
 
     def _over_members(self, apply_to_network: Callable[..., Any], n_inputs: int) -> Callable[..., Any]:
         """Vectorise a function of one network over the members of an ensemble, if there is an ensemble."""
@@ -222,6 +228,27 @@ class Networks:
         """Return a copy of one network as an ordinary module. Index an ensemble as ``nets[b, member]``."""
         tensors = self.tensors()
         return copy_with_tensors(self._skeleton, lambda name, _: tensors[name][index].detach().clone(), self._shared)
+
+
+class LoopedNetworks(Networks):
+    """Networks that run in a loop, for models that vmap cannot run. Their tensors keep their devices and dtypes."""
+
+    def _place(self, module: nn.Module, noise: Noise) -> nn.Module:
+        return module
+
+    def vectorise(self, function: Callable[..., Tensor]) -> Callable[..., Tensor]:
+        """Map a function over the first axis of tensors and of dicts of tensors."""
+
+        def select(argument: Any, row: int) -> Any:
+            if isinstance(argument, Tensor):
+                return argument[row]
+            return {name: tensor[row] for name, tensor in argument.items()}
+
+        def apply(*arguments: Any) -> Tensor:
+            rows = range(len(next(tensors_in(arguments))))
+            return torch.stack([function(*(select(argument, row) for argument in arguments)) for row in rows])
+
+        return apply
 
 
 class Holder(nn.Module):

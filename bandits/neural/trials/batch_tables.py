@@ -61,9 +61,9 @@ def build_tensor_table(batches: list[Batch], keep: int) -> pa.Table | None:
                 rows.append(row | {"words": words})
 
     files = [
-        {"replication": batch.replications[0], "name": name, "file": path.read_bytes()}
+        {"replication": replication, "name": name, "file": path.read_bytes()}
         for batch in batches
-        for name, path in _list_files(batch).items()
+        for (replication, name), path in _list_files(batch).items()
     ]
     if files:
         schema = _TENSORS.append(pa.field("file", pa.large_binary()))
@@ -91,8 +91,14 @@ def set_large_folders_aside(batches: list[Batch]) -> list[str]:
     return warnings
 
 
-def _list_files(batch: Batch) -> dict[str, Path]:
-    """Return the files in a batch's folder, by relative path; empty if the batch was stopped."""
+def _list_files(batch: Batch) -> dict[tuple[int, str], Path]:
+    """Return the files in a batch's folder, by replication and relative path; empty if the batch was stopped."""
     if (root := batch.scratch) is None or batch.stopped:
         return {}
-    return {path.relative_to(root).as_posix(): path for path in sorted(root.rglob("*")) if path.is_file()}
+
+    files = {}
+    for replication in batch.replications:
+        folder = root if batch.size == 1 else root / str(replication)
+        for path in filter(Path.is_file, sorted(folder.rglob("*"))):
+            files[replication, path.relative_to(folder).as_posix()] = path
+    return files

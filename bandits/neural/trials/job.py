@@ -27,7 +27,7 @@ from ...scheduler.gpu_state import garbage_freed, suggest_memory_remedy
 from ...scheduler.gpus import DEFAULT_KERNELS, Kernels
 from ...scheduler.jobs import Estimate, Output, Replayed
 from ...scheduler.replay import compare_rows
-from ...simulation.declaring.definitions import SpecifiedJob
+from ...simulation.declaring.definitions import SpecifiedJob, list_user_methods
 from ...text.wording import shorten_text
 from ..devices import configure_torch, describe, deterministic, torch_device
 from ..global_state import global_state_kept
@@ -85,8 +85,8 @@ class TrialJob(SpecifiedJob):
 
     @property
     def built_in(self) -> bool:
-        """Whether the trial comes with the package."""
-        return self.cell.trial.built_in
+        """Whether the trial, and the methods that it plays, come with the package."""
+        return self.cell.trial.built_in and not list_user_methods(self.cell.trial)
 
     @cached_property
     def at_once(self) -> int:
@@ -164,8 +164,11 @@ class TrialJob(SpecifiedJob):
 
         tensors = outputs[0].tensors
         batches = -(-self.replications // size)
+        batches_with_files = batches
+        if self.cell.trial.built_in and self.cell.keep:
+            batches_with_files = min(batches, -(-self.cell.keep // size))
         row_bytes = len(encode(outputs[0].rows)) - len(encode(outputs[0].rows.slice(0, 1)))
-        file_bytes = 0  # bytes of the files, which every batch saves
+        file_bytes = 0  # bytes of one batch's files
         tensor_bytes = 0  # bytes of the tensors, which only the first replications keep
         if tensors is not None:
             file_bytes = tensors["file"].nbytes if "file" in tensors.column_names else 0
@@ -180,7 +183,7 @@ class TrialJob(SpecifiedJob):
             grain=self.at_once,
             measured=bool(self.cell.attribute("pilot", None)),  # a real run can time only a trial with a pilot
             warm_up=max(0.0, times[1] - start - seconds),
-            size=((row_bytes + file_bytes) * batches + tensor_bytes) / self.replications,
+            size=(row_bytes * batches + file_bytes * batches_with_files + tensor_bytes) / self.replications,
         )
 
     def run(self, first: int, count: int) -> Output:
@@ -229,6 +232,8 @@ class TrialJob(SpecifiedJob):
             facts["seeds"] = {str(batch.replications[0]): batch.used_seeds for batch in batches}
         if shared_weights := sorted({key for batch in batches for key in batch.shared_weights}):
             facts["shared_weights"] = shared_weights
+        if self.cell.trial.built_in and any(batch.scratch for batch in batches):
+            facts["result_files"] = True
         if replaced:
             facts["warnings"] = replaced
         if self.cell.libraries:
@@ -379,6 +384,7 @@ class TrialJob(SpecifiedJob):
             kept=checkpoint,
             tell=report,
             parameters=self.cell.trial.declared,
+            n_kept=self.cell.keep,
         )
 
         try:

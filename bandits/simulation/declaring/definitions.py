@@ -6,13 +6,13 @@ import re
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, get_args
 
 from ...errors import UsageError
 from ...io.plugins.callables import Reference, find_code
 from ...io.plugins.files import plugins
 from ...io.plugins.sources import is_installed
-from ...registry import find, list_loaded_entries
+from ...registry import Entry, MethodKind, find, list_loaded_entries
 from ...scheduler.declaration import Declaration
 from ...scheduler.jobs import AnyCell, Job
 from .specification import Spec
@@ -78,7 +78,7 @@ def find_definitions(specs: Iterable[Spec]) -> dict[Name, UserDefinition]:
         entries = [outer_entry]
         with suppress(UsageError):
             entries = spec.entries
-        for entry in entries:
+        for entry in (*entries, *list_user_methods(spec)):
             if not entry.built_in:
                 definitions[entry.kind, entry.name] = UserDefinition(entry.target, entry.origin)
         if spec.kind == "trial":  # a trial may ask for any trained model
@@ -94,6 +94,18 @@ def find_definitions(specs: Iterable[Spec]) -> dict[Name, UserDefinition]:
                 if not is_installed(module):
                     definitions[CLASS, f"{reference.module}.{reference.label}"] = UserDefinition(code, module)
     return definitions
+
+
+def list_user_methods(spec: Spec) -> list[Entry]:
+    """Return the user's neural methods, operators and rewards that the parameters of a trial name."""
+    if spec.kind != "trial":
+        return []
+    parameters = spec.given
+    with suppress(UsageError):
+        parameters = spec.parameters
+    names = [value for value in parameters.values() if isinstance(value, str)]
+    found = (find(kind, name) for kind in get_args(MethodKind) for name in names)
+    return [entry for entry in found if entry is not None and not entry.built_in]
 
 
 def _find_references(spec: Spec) -> Iterator[Reference]:

@@ -181,7 +181,10 @@ def test_sampler_and_reward_match_diffusers_and_transformers(models):
 
 @pytest.mark.slow
 def test_latent_pipeline_is_searched_in_latent_space(pipeline, monkeypatch):
-    monkeypatch.setitem(rewards.OWN_REWARDS, "brightness", lambda images: images.mean((1, 2, 3)))
+    @rewards.register_reward
+    def brightness(images):
+        return images.mean((1, 2, 3))
+
     trial = NoisePipeline(model=str(pipeline), reward="brightness", prompt="abc", size=8, **SMALL)
 
     assert trial.rollouts(Batch(1, [0], CPU, MODELS), 0, Noise(0, [0])).prior.mean.shape == (4, 4, 4)
@@ -208,7 +211,6 @@ def test_label_classifier_or_prompt_that_does_not_fit_is_rejected(models, monkey
 
 @pytest.mark.slow
 def test_plug_in_gives_the_reward_and_a_bad_one_fails_the_run(bandits, plugin, models, tmp_path, monkeypatch):
-    monkeypatch.setattr(rewards, "OWN_REWARDS", {})
     command = ("run", "find", "--model", models / "pixels", "--plugin", plugin(REWARD_PLUGIN), "--backend", "serial")
 
     result = bandits(*command, "--set", "*.reward=brightness", "--set", "*.steps=1", "--out", "run")

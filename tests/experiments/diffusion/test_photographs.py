@@ -29,7 +29,7 @@ from bandits.experiments.diffusion.psld_study import EXPERIMENT as PSLD
 from bandits.experiments.diffusion.stsl_study import EXPERIMENT as STSL
 from bandits.neural.batch import Batch
 from bandits.neural.experiment import TrialCell
-from bandits.neural.methods.diffusion.inverse import restoration
+from bandits.neural.methods.diffusion.inverse import degradations, restoration
 from bandits.neural.methods.diffusion.inverse.restoration import photograph_operator
 from bandits.neural.methods.diffusion.models.data import PHOTOGRAPHS, photographs
 from bandits.neural.methods.diffusion.models.own_images import load_photographs
@@ -208,7 +208,7 @@ def test_box_loss_weights_match_the_authors_code():
 @pytest.mark.parametrize(("side", "size"), [(512, 121), (256, 61), (768, 183), (16, 5)])
 def test_kernels_have_the_sizes_of_the_authors_code(side, size, monkeypatch):
     kernels = []
-    monkeypatch.setattr(restoration, "Blur", lambda kernel, shape: kernels.append(kernel))
+    monkeypatch.setattr(degradations, "Blur", lambda kernel, shape: kernels.append(kernel))
 
     for name in ("gaussian_blur", "motion_blur"):
         photograph_operator(name, (3, side, side), noise(0))

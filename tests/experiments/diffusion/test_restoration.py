@@ -33,7 +33,7 @@ from bandits.neural.methods.diffusion.inverse.restoration import Chains, build_o
 from bandits.neural.methods.diffusion.models.analytic import GMMEps
 from bandits.neural.methods.diffusion.models.data import load_digits
 from bandits.neural.methods.diffusion.models.sampler import Restored
-from bandits.neural.methods.diffusion.restorers import OWN, OWN_OPERATORS, TAKES, register_restorer
+from bandits.neural.methods.diffusion.restorers import list_options, register_operator, register_restorer
 from bandits.neural.pipelines.schedule import scaled_linear
 
 pytestmark = pytest.mark.usefixtures("in_brief")
@@ -258,31 +258,23 @@ def test_plugin_restorer_gets_the_same_images_and_measurements():
     def fainter(model, operator, y, noise, schedule, *, steps, by=1.0):
         return Restored(operator.At(y) / by, y, forward=steps)
 
-    try:
-        settings = {"steps": 3, "chains": 2}
-        unscaled, zero_fill = (
-            run_trial(RestoreMixture(method=m, **settings), [0, 1]) for m in ("fainter", "zero_fill")
-        )
-        np.testing.assert_array_equal(unscaled["psnr"], zero_fill["psnr"])
-        assert (unscaled["nfe_forward"].max(), zero_fill["nfe_forward"].max()) == (3, 0)
-        half = run_trial(RestoreMixture(method="fainter", options={"by": 2.0}, **settings), [0, 1])
-        assert (half["psnr"] != zero_fill["psnr"]).all()
-        with pytest.raises(ValueError, match=r"fainter .*'omega'.* by"):
-            RestoreMixture(method="fainter", options={"omega": 1.0})
-    finally:
-        del OWN["fainter"]
+    settings = {"steps": 3, "chains": 2}
+    unscaled, zero_fill = (run_trial(RestoreMixture(method=m, **settings), [0, 1]) for m in ("fainter", "zero_fill"))
+    np.testing.assert_array_equal(unscaled["psnr"], zero_fill["psnr"])
+    assert (unscaled["nfe_forward"].max(), zero_fill["nfe_forward"].max()) == (3, 0)
+    half = run_trial(RestoreMixture(method="fainter", options={"by": 2.0}, **settings), [0, 1])
+    assert (half["psnr"] != zero_fill["psnr"]).all()
+    with pytest.raises(ValueError, match=r"fainter .*'omega'.* by"):
+        RestoreMixture(method="fainter", options={"omega": 1.0})
 
 
 def test_plugin_restorer_replaces_the_built_in_of_the_same_name():
     def mcg(model, operator, y, noise, schedule, *, steps):
         return Restored(operator.At(y), y, forward=77)
 
-    try:
-        with pytest.warns(UserWarning, match="your method 'mcg' replaces"):
-            register_restorer(mcg)
-        assert run_trial(RestoreMixture(method="mcg", steps=3, chains=2), [0])["nfe_forward"].max() == 77
-    finally:
-        del OWN["mcg"]
+    with pytest.warns(UserWarning, match="your restorer 'mcg' replaces"):
+        register_restorer(mcg)
+    assert run_trial(RestoreMixture(method="mcg", steps=3, chains=2), [0])["nfe_forward"].max() == 77
 
 
 def test_custom_linear_operator_works_with_every_method(monkeypatch, tmp_path_factory):
@@ -295,7 +287,7 @@ def test_custom_linear_operator_works_with_every_method(monkeypatch, tmp_path_fa
         return images**2
 
     for function in (mirrored, squared):
-        monkeypatch.setitem(OWN_OPERATORS, function.__name__, function)
+        register_operator(function)
 
     operator = build_operator("mirrored", (1, 8, 8), noise(3))
 
@@ -332,7 +324,7 @@ def test_zero_fill_leaves_zero_where_nothing_was_seen():
         (RestoreDigits, {"method": "pslt"}, "method .*psld.*, got 'pslt'. Did you mean 'psld'"),
         (RestoreDigits, {"method": "exact"}, "method must be one of"),
         (RestoreMixture, {"method": "codec_ceiling"}, "method must be one of"),
-        (RestoreDigits, {"operator": "crop"}, "operator .*random, box, pool"),
+        (RestoreDigits, {"operator": "crop"}, "operator .*box, .*pool, random"),
         (RestoreDigits, {"sigma_y": -1.0}, "sigma_y .*least 0"),
         (RestoreMixture, {"sigma_y": 0.0}, "without noise"),
         (RestoreDigits, {"steps": 0}, "steps .*1 to 1,000"),
@@ -392,7 +384,7 @@ def test_methods_have_equal_tuning_budgets_on_validation_images():
 def test_noise_of_the_sampler_is_tuned_wherever_there_is_some():
     for method in CONTENDERS.values():
         noises = {candidate.get("eta_d") for candidate in method.grid}
-        assert noises == ({None} if "eta_d" not in TAKES[method.name] else {0.0, 1.0})
+        assert noises == ({None} if "eta_d" not in list_options(method.name) else {0.0, 1.0})
 
 
 def test_tuned_parameters_come_from_the_grids():
@@ -426,14 +418,14 @@ def test_methods_of_one_curve_call_the_network_about_equally_often(monkeypatch, 
 # --- the mean of several samples ---
 
 
-def test_restoration_averages_clipped_samples_and_counts_all_evaluations(own_cache, monkeypatch):
+def test_restoration_averages_clipped_samples_and_counts_all_evaluations(own_cache):
     drawn = []
 
     def guess(model, operator, y, noise, schedule, *, steps):
         drawn.append(noise.normal(*operator.in_shape))
         return Restored(drawn[-1], drawn[-1], forward=steps, backward=1)
 
-    monkeypatch.setitem(OWN, "guess", guess)
+    register_restorer(guess)
     batches = {samples: Batch(1, [0, 1], torch.device("cpu")) for samples in (1, 3)}
 
     for samples, batch in batches.items():

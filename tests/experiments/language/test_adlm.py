@@ -213,7 +213,7 @@ def test_networks_read_the_tokens_of_a_pretrained_model(bandits, models, tmp_pat
     assert result.code == 0, result.err
 
     log = load(tmp_path / "run").to_pandas()
-    assert set(log.metric) == {"surprise", "perplexity", "gain_over_pairs"}
+    assert set(log.metric) == {"surprise", "perplexity", "perplexity_tokens", "gain_over_pairs"}
     assert log.groupby("metric").size().tolist() == [4, 4, 4]
 
     (tmp_path / "text").write_text("the value " * 20)

@@ -13,11 +13,12 @@ from bandits.neural.noise import Noise
 
 pytest.importorskip("peft", reason="peft is not installed: the extra neural has it")
 
-from bandits.experiments.peft.meta_lora_text import METHODS, MetaLoraText
+from bandits.experiments.peft.meta_lora_text import MetaLoraText
 from bandits.neural.methods.language.encoders import small_transformer, word_tokenizer
 from bandits.neural.methods.peft.dialogues import draw_speakers, questions, speakers
 from bandits.neural.methods.peft.reader_tasks import draw_readers
 from bandits.neural.methods.peft.readers import Readers
+from bandits.neural.methods.peft.retrainers import list_built_in
 
 pytestmark = pytest.mark.slow
 
@@ -176,7 +177,8 @@ def test_hidden_files_and_byte_order_marks_are_ignored(text_folder):
 
 def test_every_method_tries_as_many_learning_rates_from_the_same_range():
     rates = {
-        method: [lr for _, rates in MetaLoraText(method=method).candidates() for lr in rates] for method in METHODS
+        method: [lr for _, rates in MetaLoraText(method=method).candidates() for lr in rates]
+        for method in list_built_in("text")
     }
 
     assert {len(tried) for tried in rates.values()} == {6}

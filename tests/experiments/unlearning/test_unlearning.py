@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import math
+import pkgutil
 
 import numpy as np
 import pytest
@@ -15,7 +16,7 @@ from bandits import load, trial
 from bandits.errors import BadParameter
 from bandits.neural.experiment import TrialCell
 from bandits.neural.methods.unlearning import baselines, minnorm_og
-from bandits.neural.methods.unlearning.methods import METHODS, Method
+from bandits.neural.methods.unlearning.methods import BUILT_IN, Method
 from bandits.neural.methods.unlearning.minnorm_og import output_gradients, simplify
 from bandits.neural.methods.unlearning.request import Labels, Numbers, Request, steps_before, unlearn
 from bandits.neural.methods.unlearning.resnet import ResNet
@@ -123,10 +124,9 @@ def test_noise_is_added_to_the_gradient():
 
 
 def test_declared_options_match_the_function_signatures():
-    for name, (function, options) in METHODS.items():
-        if function:
-            module = minnorm_og if name == "minnorm_og" else baselines
-            assert tuple(inspect.signature(getattr(module, function)).parameters)[2:] == tuple(options)
+    for unlearner in BUILT_IN.values():
+        function = pkgutil.resolve_name(unlearner.function.address)
+        assert tuple(inspect.signature(function).parameters)[2:] == unlearner.options
 
 
 def test_resnet_has_the_published_size_and_treats_images_independently():

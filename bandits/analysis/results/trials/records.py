@@ -16,6 +16,7 @@ from ....io.store.run_folder import SCHEMA, RunFolder
 from ....numerics.arrays import FloatArray, IntArray
 from ....text.labels import round_labels
 from ...statistics.direction import Goal
+from .perplexity import PERPLEXITY, TOKENS, linearise_perplexity
 from .variants import TrialFacts, Values, Variant, group_variants
 
 
@@ -179,9 +180,18 @@ class TrialRecords:
     def variant_values(self, variant: Variant, metric: str, at: int | None = None) -> Values:
         """Return a variant's metric at a step, by default the last. Trials without the metric are left out.
 
+        A perplexity with its numbers of tokens is linearised, so that the mean is the pooled perplexity.
+
         Raises:
             NotLogged: No trial of the variant has the metric, or not at that step.
         """
+        sample = self._collect_values(variant, metric, at)
+        if metric != PERPLEXITY or TOKENS not in self.metrics(variant.first):
+            return sample
+        tokens = self._collect_values(variant, TOKENS, at).values
+        return replace(sample, values=linearise_perplexity(sample.values, tokens), logged=sample.values)
+
+    def _collect_values(self, variant: Variant, metric: str, at: int | None) -> Values:
         trials = [trial for trial in variant.trials if metric in self.metrics(trial)] or [variant.first]
         steps, numbers, trial_values = zip(*(self.values(trial, metric, at) for trial in trials), strict=True)
         step = max(steps)

@@ -120,6 +120,7 @@ class Values:
         values: The metric's values, (N,).
         items: Item index of each value, (N,), if items or networks are shared; None in plain trials.
         networks: Network index of each value, (N,); None without networks.
+        logged: The values in the log, if ``values`` are linearised; else None.
     """
 
     step: int
@@ -127,6 +128,7 @@ class Values:
     values: FloatArray
     items: IntArray | None = None
     networks: IntArray | None = None
+    logged: FloatArray | None = None
 
     def sample(self, agent: str, noise: str) -> Sample:
         """Return the values as a sample for paired tests."""
@@ -151,11 +153,12 @@ class Values:
             items = estimate.items
             networks = estimate.networks
 
+        logged = self.values if self.logged is None else self.logged
         sd = median = np.nan
         if len(self.values) > 1:
-            sd = float(self.values.std(ddof=1))
+            sd = float(logged.std(ddof=1))
         if len(self.values):
-            median = float(np.median(self.values))
+            median = float(np.median(logged))
 
         return {
             "replications": n,

@@ -1,82 +1,149 @@
-"""Registry of methods for inverse problems: their parameters, and how a plug-in adds a method or an operator.
-
-Nothing here needs torch.
-"""
+"""Solvers and measurement operators of inverse problems in the registry. Nothing here needs torch."""
 
 from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, TypeVar
+from dataclasses import dataclass
+from typing import Any, Literal, TypeVar
 
 from bandits.errors import BadParameter
-from bandits.registry import warn_of_shadowing
+from bandits.registry import find, lookup
 
-if TYPE_CHECKING:
-    from torch import Tensor
-
-    from .models.sampler import Restored
-
+from ..registration import (
+    LazyFunction,
+    RegisteredMethod,
+    accepts_arguments,
+    list_loaded_targets,
+    name_function,
+    register_method,
+)
 
 F = TypeVar("F", bound=Callable[..., Any])
+Needs = Literal["pixels", "latents", "measurement", "truth", "posterior"]
 
-_GUIDED = ("steps", "omega", "loss", "eta_d")
-_STSL = (*_GUIDED, "start_from", "projection")
-TAKES: Mapping[str, tuple[str, ...]] = {  # the parameters of each method
-    "zero_fill": ("projection", "as_measured"),
-    "tikhonov": ("weight", "order", "chroma"),
-    "codec_ceiling": (),
-    "exact": (),
-    "dps": (*_GUIDED, "clip", "spacing"),
-    "mcg": (*_GUIDED, "clip", "projection", "spacing"),
-    "ddrm": ("steps", "eta", "eta_b", "sigma_y", "spacing"),
-    "latent_dps": _GUIDED,
-    "gml_dps": (*_GUIDED, "gamma"),
-    "psld": (*_GUIDED, "gamma", "projection", "renoise_prediction", "sigma_y", "paste"),
-    "stsl": (*_STSL, "eta", "inner", "trace_mode", "trace_weight"),
-    "stsl_biased": _STSL,
-}
-PIXEL = ("dps", "mcg", "ddrm")
-CLASSICAL = ("zero_fill", "tikhonov")  # controls that need no network
-OWN: dict[str, Callable[..., Restored]] = {}  # methods of plug-ins, all on pixels
-OPERATORS = ("random", "box", "pool", "gaussian_blur", "motion_blur")
-OWN_OPERATORS: dict[str, Callable[[Tensor], Tensor]] = {}  # registered by plug-ins
+
+@dataclass(frozen=True, kw_only=True)
+class Restorer(RegisteredMethod):
+    """A solver of inverse problems.
+
+    Attributes:
+        needs: A model of "pixels", or of "latents" with its codec. Controls need only the "measurement", or the codec
+            and the "truth", or the codec and the exact "posterior".
+    """
+
+    needs: Needs
+
+    @property
+    def takes_sampler(self) -> bool:
+        """Whether the solver has ``**sampler``, for the keyword arguments of `Diffusion`."""
+        return not self.control and (self.built_in or self.takes_any_option)
+
+    def starts_from_noise(self, options: Mapping[str, Any]) -> bool:
+        """Return whether the solver runs the study's sampler from pure noise.
+
+        STSL starts from the measurement. With few steps it restores better with leading time steps, which start lower.
+        """
+        if self.built_in and "start_from" in self.options:
+            return bool(options.get("start_from") == "gaussian")
+        return self.takes_sampler
 
 
 def register_restorer(function: F) -> F:
-    """Register a restoration method, so that the image trials can select it by the function's name.
+    """Register a solver of inverse problems under the function's name, for ``bandits run STUDY --agents +NAME``.
 
-    The method is called as ``function(model, operator, y, noise, schedule, steps=100, **options)`` and returns
-    `Restored`, as `inverse.dps.dps` does. The options are the function's keyword-only parameters.
+    A solver on pixels takes ``(model, operator, y, noise, schedule)``, and a solver on latents takes
+    ``(model, codec, operator, y, noise, schedule)``. The trial fills the keyword-only parameters ``steps`` and
+    ``sigma_y``, and all others are options. With ``**sampler``, passed on to `Diffusion`, a solver has the time steps
+    and the guidance of the built-in solvers.
+
+    Args:
+        function: The solver, which returns `Restored`.
+
+    Returns:
+        The function, unchanged.
     """
-    if function.__name__ in ("zero_fill", "codec_ceiling"):
-        raise BadParameter(f"'{function.__name__}' is a control of every study: give your method another name")
-    if function.__name__ in TAKES and function.__name__ not in OWN:
-        warn_of_shadowing("method", function.__name__)
-    OWN[function.__name__] = function
+    name = name_function("restorer", function)
+    if name in ("zero_fill", "codec_ceiling", "exact"):
+        raise BadParameter(f"'{name}' is a control of every study: give your method another name")
+
+    needs: Needs
+    if accepts_arguments(function, 5):
+        needs = "pixels"
+    elif accepts_arguments(function, 6) and "steps" not in list(inspect.signature(function).parameters)[:6]:
+        needs = "latents"
+    else:
+        raise BadParameter(
+            f"{name} must take (model, operator, y, noise, schedule), or on latents (model, codec, operator, y, noise, "
+            "schedule): put steps and other options after a *"
+        )
+    register_method("restorer", Restorer(name=name, function=function, needs=needs))
     return function
 
 
 def register_operator(function: F) -> F:
     """Register a linear measurement operator, which the image trials select as ``operator="function_name"``.
 
-    The function maps images (B, C, H, W) to measurements (B, ...), and works with every method. Its matrix is built
-    from one evaluation per pixel, so images should be small.
+    Args:
+        function: Maps images (B, C, H, W) to measurements (B, ...). For large images, autograd gives the adjoint.
+
+    Returns:
+        The function, unchanged.
     """
-    if function.__name__ in OPERATORS and function.__name__ not in OWN_OPERATORS:
-        warn_of_shadowing("operator", function.__name__)
-    OWN_OPERATORS[function.__name__] = function
+    register_method("operator", RegisteredMethod(name=name_function("operator", function), function=function))
     return function
+
+
+def get_restorer(method: str) -> Restorer:
+    """Return the registered solver of this name."""
+    restorer: Restorer = lookup("restorer", method).target
+    return restorer
 
 
 def on_pixels(method: str) -> bool:
     """Return whether a method uses the network on pixels, and no codec."""
-    return method in PIXEL or method in OWN
+    return find("restorer", method) is not None and get_restorer(method).needs == "pixels"
 
 
 def list_options(method: str) -> tuple[str, ...]:
     """Return the parameters of a method."""
-    if method not in OWN:
-        return TAKES[method]
-    parameters = inspect.signature(OWN[method]).parameters.values()
-    return tuple(parameter.name for parameter in parameters if parameter.kind is parameter.KEYWORD_ONLY)
+    return get_restorer(method).options
+
+
+def _register_solver(address: str, needs: Needs, options: str, summary: str) -> None:
+    function = LazyFunction(f"{__package__}.inverse.{address}", tuple(options.split()), summary)
+    name = name_function("restorer", function)
+    is_control = needs not in ("pixels", "latents")
+    register_method("restorer", Restorer(name=name, function=function, needs=needs, control=is_control))
+
+
+def _register_degradation(name: str, builder: str, summary: str) -> None:
+    """Register a function that builds an operator with known singular values."""
+    function = LazyFunction(f"{__package__}.inverse.degradations:{builder}", (), summary)
+    register_method("operator", RegisteredMethod(name=name, function=function))
+
+
+_GUIDED = "steps omega loss eta_d"
+_PSLD = f"{_GUIDED} gamma projection renoise_prediction sigma_y paste"
+_STSL = f"{_GUIDED} start_from projection"
+
+_register_solver("controls:zero_fill", "measurement", "projection as_measured", "Control: zero filling.")
+_register_solver("tikhonov:tikhonov", "measurement", "weight order chroma", "Control: Tikhonov regularisation.")
+_register_solver("controls:codec_ceiling", "truth", "", "Control: the autoencoder's reconstruction of the truth.")
+_register_solver("controls:exact", "posterior", "", "Control: samples of the exact posterior.")
+_register_solver("dps:dps", "pixels", f"{_GUIDED} clip spacing", "DPS: diffusion posterior sampling.")
+_register_solver("mcg:mcg", "pixels", f"{_GUIDED} clip projection spacing", "MCG: manifold constrained gradient.")
+_register_solver("ddrm:ddrm", "pixels", "steps eta eta_b sigma_y spacing", "DDRM: denoising diffusion restoration.")
+_register_solver("latent_dps:latent_dps", "latents", _GUIDED, "Latent DPS: DPS through the decoder.")
+_register_solver("gml_dps:gml_dps", "latents", f"{_GUIDED} gamma", "GML-DPS: latent DPS towards codec fixed points.")
+_register_solver("psld:psld", "latents", _PSLD, "PSLD: posterior sampling with latent diffusion.")
+_register_solver("stsl:stsl", "latents", f"{_STSL} eta inner trace_mode trace_weight", "STSL: second-order Tweedie.")
+_register_solver("stsl:stsl_biased", "latents", _STSL, "STSL without the second-order term and inner steps.")
+
+_register_degradation("random", "build_random_inpainting", "Inpainting of 30 to 70 % of the pixels.")
+_register_degradation("box", "build_box_inpainting", "Inpainting of a central square.")
+_register_degradation("pool", "build_pooling", "Super-resolution from the means of blocks.")
+_register_degradation("gaussian_blur", "build_gaussian_blur", "Deblurring of a Gaussian kernel.")
+_register_degradation("motion_blur", "build_motion_blur", "Deblurring of a random path.")
+
+BUILT_IN: dict[str, Restorer] = list_loaded_targets("restorer")  # the solvers that the package's studies compare

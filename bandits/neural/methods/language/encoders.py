@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from typing import Any
 
 import torch
 from torch import Tensor, nn
+
+from bandits.errors import BanditsError, in_one_line
+from bandits.neural.errors import AdapterError
 
 WIDTH = 32  # hidden size of small transformers
 PADDING = -1  # in place of a token, after the end of a text
@@ -78,4 +82,33 @@ def with_lora(transformer: Any, rank: int) -> Any:
 
     transposed = any(isinstance(layer, Conv1D) for layer in transformer.modules())  # GPT-2 stores weights transposed
     config = LoraConfig(r=rank, lora_alpha=2 * rank, target_modules="all-linear", fan_in_fan_out=transposed)
-    return get_peft_model(transformer, config)
+    with refusing_architecture(transformer, "peft cannot add LoRA to all its linear layers"):
+        return get_peft_model(transformer, config)
+
+
+@contextmanager
+def refusing_architecture(model: Any, problem: str) -> Iterator[None]:
+    """Turn an error of the libraries at a model's first use into one line that names the architecture."""
+    try:
+        yield
+    except (BanditsError, torch.cuda.OutOfMemoryError):
+        raise
+    except (AttributeError, IndexError, RuntimeError, TypeError, ValueError) as error:
+        if "memory" in str(error):
+            raise
+        name = getattr(getattr(model, "config", None), "model_type", type(model).__name__)
+        raise AdapterError(
+            f"this {name} model is not supported: {problem} ({in_one_line(error, 120)}). Give a model like BERT, GPT-2 "
+            "or Llama"
+        ) from error
+
+
+def supports_vmap(call: Callable[[], object]) -> bool:
+    """Try a call that uses vmap, which refuses operations such as the routing in a mixture of experts."""
+    try:
+        call()
+    except RuntimeError as error:
+        if any(word in str(error) for word in ("vmap", "functorch", "Batching rule", "doesn't have storage")):
+            return False
+        raise
+    return True

@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Callable, Iterator
 from itertools import count
+from pathlib import Path
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any, Protocol
 
 import torch
 from torch import Tensor
 from torch.optim import Adam
 
+from bandits.errors import BadParameter
 from bandits.neural.noise import Noise
+from bandits.neural.training.kept_weights import WEIGHTS_FILE, save_kept_weights, save_tensors
 from bandits.neural.training.networks import Networks, descend
 
 from .anchored import Anchored, anchored_loss, rare_tokens, warm_up_gamma
@@ -79,6 +84,42 @@ def fit(trial: TrainingConfig, texts: Texts, batch: Batch) -> Networks:
         if steps:
             descend(compute_batch_loss, optimiser, steps, parts)
     return nets
+
+
+def save_language_models(
+    trial: TrainingConfig, nets: Networks, texts: Texts, test: Tensor, batch: Batch, *, tokenizer: str
+) -> None:
+    """Save the networks of the kept replications, each with its config.json and its test texts, of (B, N, L).
+
+    The configuration names the ``tokenizer``, or without one lists the vocabulary. The last token is the mask.
+    """
+    config = {name: getattr(trial, name) for name in ("method", "data", "width", "blocks", "heads")}
+    config |= {"tokens": texts.tokens, "length": test.shape[-1]}
+    if tokenizer:
+        config["tokenizer"] = tokenizer
+    else:
+        config["vocabulary"] = texts.spell(range(texts.tokens - 1))
+
+    save_kept_weights(batch, nets.weights)
+    for i, replication in enumerate(batch.kept_replications):
+        folder = batch.folder(replication)
+        (folder / "config.json").write_text(json.dumps(config), encoding="utf-8")
+        save_tensors({"input_ids": test[i]}, folder / "test.safetensors")
+
+
+def load_language_model(folder: str | Path) -> torch.nn.Module:
+    """Load a network that the trial ``language_model`` has saved, from ``RUN/files/TRIAL/REPLICATION``.
+
+    The network maps tokens (N, L) to logits (N, L, K). ADLM returns those of the denoiser and of the anchor network.
+    """
+    from safetensors.torch import load_file
+
+    if not Path(folder, "config.json").is_file():
+        raise BadParameter(f"{folder} has no config.json: give a folder RUN/files/TRIAL/REPLICATION of an ADLM study")
+    config = SimpleNamespace(**json.loads(Path(folder, "config.json").read_text(encoding="utf-8")))
+    network = _build_network(config, config.tokens, config.length)
+    network.load_state_dict(load_file(Path(folder, WEIGHTS_FILE)))
+    return network.eval()
 
 
 def evaluate_nll(method: str, nets: Networks, x: Tensor, masks: Noise) -> Tensor:

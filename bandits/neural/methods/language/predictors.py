@@ -39,7 +39,8 @@ class Predictor(nn.Module):
     def forward(self, tokens: Tensor) -> Tensor:
         """Return the logits at the K target positions, (N, K, vocabulary)."""
         if self.mask is None:
-            return self.model(input_ids=tokens, use_cache=False).logits
+            # Prompt tuning puts virtual tokens before the text.
+            return self.model(input_ids=tokens, use_cache=False).logits[:, -tokens.shape[1] :]
         logits: Tensor = self.model(input_ids=tokens).logits.unflatten(1, (-1, _MASK_STRIDE))
         first = (tokens == self.mask).int().argmax(-1)
         return logits.take_along_dim(first[:, None, None, None], 2)[:, :, 0]

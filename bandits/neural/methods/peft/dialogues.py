@@ -67,6 +67,10 @@ class Replies:
             scores = torch.stack([readers(turn) for turn in self.asked.unbind(1)], 1)
         return float((scores[..., 0] > scores[..., 1:].amax(-1)).double().mean())
 
+    def get_test_set(self) -> tuple[Tensor, Tensor]:
+        """Return the held-out questions (T, N, C, L), and the index of each right reply (T, N)."""
+        return self.asked, self.asked.new_zeros(self.asked.shape[:2])
+
 
 def speakers(text: str) -> list[list[Turn]]:
     """Read the turns of each speaker from a file. Speakers with the most turns come first.

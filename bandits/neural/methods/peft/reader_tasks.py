@@ -32,6 +32,9 @@ class Group(Protocol):
     def known(self, readers: Readers) -> float:
         """Return the accuracy of these users' models on held-out texts."""
 
+    def get_test_set(self) -> tuple[Tensor, Tensor]:
+        """Return each user's held-out texts (T, N, ...) and labels (T, N)."""
+
 
 class Marks(NamedTuple):
     """The labels that T users give to passages.
@@ -83,9 +86,14 @@ class Likes:
 
     def known(self, readers: Readers) -> float:
         """Return the accuracy of the users' models on the held-out passages."""
+        tokens, labels = self.get_test_set()
         with torch.no_grad():
-            predicted = readers(self.asked.tokens.expand(len(self), *self.asked.tokens.shape)) > 0
-        return float((predicted == self.marks.answers(self.asked.subject).bool()).double().mean())
+            predicted = readers(tokens) > 0
+        return float((predicted == labels.bool()).double().mean())
+
+    def get_test_set(self) -> tuple[Tensor, Tensor]:
+        """Return the held-out passages (T, N, L), and whether each user likes them (T, N)."""
+        return self.asked.tokens.expand(len(self), *self.asked.tokens.shape), self.marks.answers(self.asked.subject)
 
 
 def draw_readers(noise: Noise, subjects: int, passages: int, groups: Sequence[tuple[int, int]]) -> list[Marks]:

@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Collection
 from copy import deepcopy
+from pathlib import Path
 from typing import Any
 
 import torch
@@ -24,8 +25,15 @@ from torch.nn.functional import binary_cross_entropy_with_logits
 from torch.optim import AdamW
 
 from bandits import checks
-from bandits.neural.methods.language.encoders import PADDING, Classifier, with_lora
-from bandits.neural.training.networks import descend
+from bandits.neural.methods.language.encoders import (
+    PADDING,
+    Classifier,
+    refusing_architecture,
+    supports_vmap,
+    with_lora,
+)
+from bandits.neural.training.kept_weights import save_tensors
+from bandits.neural.training.networks import copy_with_tensors, descend
 
 PARTS = ("transformer", "adapter", "last layer")
 
@@ -48,6 +56,7 @@ class Readers:
         body = deepcopy(transformer)
         self._adapted = "adapter" in own
         self._mixed = precision == "bfloat16"
+        self._can_vmap: bool | None = None  # unknown until the first call
         self._model = Classifier(with_lora(body, rank) if self._adapted else body).to(transformer.device)
         self._model.requires_grad_(False)
         self.own = {
@@ -58,14 +67,48 @@ class Readers:
 
     def __call__(self, passages: Tensor) -> Tensor:
         """Return each user's logits (T, N) for that user's passages (T, N, L)."""
-        with torch.autocast(passages.device.type, torch.bfloat16, enabled=self._mixed):
-            if (passages == PADDING).any():  # one user at a time, truncated to that user's longest text
-                per_user = [({name: w[user] for name, w in self.own.items()}, x) for user, x in enumerate(passages)]
-                logits = torch.stack([functional_call(self._model, weights, (x, True)) for weights, x in per_user])
-            else:
-                with sdpa_kernel(SDPBackend.MATH):  # the faster attention kernels do not support vmap
-                    logits = vmap(lambda weights, x: functional_call(self._model, weights, (x,)))(self.own, passages)
-        return logits[..., 0]
+        with (
+            torch.autocast(passages.device.type, torch.bfloat16, enabled=self._mixed),
+            refusing_architecture(self._model.transformer, f"it cannot embed {passages.shape[-1]} tokens"),
+        ):
+            return self._compute_logits(passages)[..., 0]
+
+    def _compute_logits(self, passages: Tensor) -> Tensor:
+        if not (passages == PADDING).any():
+            if self._can_vmap is None:
+                probe = copy_with_tensors(self._model, lambda _, tensor: tensor, ())  # a failure can corrupt a model
+                self._can_vmap = supports_vmap(lambda: self._map_over_users(probe, passages[:, :1]))
+            if self._can_vmap:
+                return self._map_over_users(self._model, passages)
+
+        # One user at a time, truncated to that user's longest text.
+        per_user = [(self._get_weights(user), x) for user, x in enumerate(passages)]
+        return torch.stack([functional_call(self._model, weights, (x, True)) for weights, x in per_user])
+
+    def _map_over_users(self, model: nn.Module, passages: Tensor) -> Tensor:
+        with sdpa_kernel(SDPBackend.MATH):  # the faster attention kernels do not support vmap
+            logits: Tensor = vmap(lambda weights, x: functional_call(model, weights, (x,)))(self.own, passages)
+        return logits
+
+    def _get_weights(self, user: int) -> dict[str, Tensor]:
+        return {name: weight[user] for name, weight in self.own.items()}
+
+    def save_user(self, user: int, folder: Path) -> None:
+        """Save a user's last layer as head.safetensors, and the adapter for ``PeftModel.from_pretrained``."""
+        from peft import get_peft_model_state_dict
+
+        weights = self._get_weights(user)
+        save_tensors({name: weights[f"last.{name}"] for name in ("weight", "bias")}, folder / "head.safetensors")
+        if not self._adapted:
+            return
+
+        adapted: Any = self._model.transformer
+        state = {name.removeprefix("transformer."): weight for name, weight in weights.items()}
+        adapter = get_peft_model_state_dict(adapted, state, save_embedding_layers=False)
+        save_tensors(adapter, folder / "adapter_model.safetensors")
+        config = deepcopy(adapted.active_peft_config)
+        config.base_model_name_or_path = None  # that name would load the weights from before the retraining
+        config.save_pretrained(str(folder))
 
     def fit(
         self,

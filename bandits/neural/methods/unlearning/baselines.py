@@ -101,7 +101,8 @@ def salun(request: Request, t: int, *, weight: float = 1.0) -> Tensor:
 def _freeze_non_salient(request: Request) -> None:
     """Zero all future gradients of the weights whose absolute gradient of J_f is below their network's median."""
     weights = request.nets.parameters()
-    sizes = [gradient.abs() for gradient in torch.autograd.grad(request.loss(request.forgotten).sum(), weights)]
+    gradients = torch.autograd.grad(request.loss(request.forgotten).sum(), weights, materialize_grads=True)
+    sizes = [gradient.abs() for gradient in gradients]
     median = torch.cat([size.flatten(1) for size in sizes], 1).median(1).values
     for weight, size in zip(weights, sizes, strict=True):
         salient = size >= median.reshape(-1, *[1] * (size.ndim - 1))

@@ -26,7 +26,6 @@ from collections.abc import Callable, Iterator, Mapping
 
 import torch
 from torch import Tensor
-from torch.func import vmap
 
 from bandits import checks
 
@@ -112,11 +111,12 @@ def output_gradients(request: Request, x: Tensor) -> Tensor:
     }
 
     def outputs(net: Callable[..., Tensor], copies: Mapping[str, Tensor], x: Tensor) -> Tensor:
-        y: Tensor = vmap(lambda weights, row: request.readout.outputs(net(row[None], weights=weights)))(copies, x)
+        of_samples = request.nets.vectorise(lambda own, row: request.readout.outputs(net(row[None], weights=own)))
+        y: Tensor = of_samples(copies, x)
         return y
 
     columns = []
     for output in request.nets.each(outputs, copies, x).unbind(2):
-        parts = torch.autograd.grad(output.sum(), list(copies.values()), retain_graph=True)
+        parts = torch.autograd.grad(output.sum(), list(copies.values()), retain_graph=True, materialize_grads=True)
         columns.append(torch.cat([part.reshape(B, N, -1) for part in parts], 2).mT)
     return torch.cat(columns, 2)

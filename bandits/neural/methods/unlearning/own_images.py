@@ -3,16 +3,23 @@
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Callable
 from functools import lru_cache
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from bandits.errors import BadParameter
+from bandits.neural.images import is_hidden, read_image
 
 from .colours import PALETTE
+
+if TYPE_CHECKING:
+    from PIL.Image import Image
+
+Reader = Callable[[Path, int], "Image"]  # as `read_image`
 
 SIDE = 32
 _MIN_IMAGES = 20  # images of each class
@@ -34,7 +41,7 @@ class Classified(NamedTuple):
     digest: str
 
 
-def load_labelled_images(folder: str) -> Classified:
+def load_labelled_images(folder: str, read: Reader = read_image) -> Classified:
     """Read the images of a folder, in grey and scaled to 32 x 32: the studies add their own colours.
 
     Raises:
@@ -43,13 +50,14 @@ def load_labelled_images(folder: str) -> Classified:
     if not Path(folder).is_dir():
         raise BadParameter(f"images: there is no folder {folder}")
     files = sorted((str(path), path.stat().st_mtime_ns) for path in Path(folder).rglob("*"))
-    return _read_folder(folder, hash(tuple(files)))
+    return _read_folder(folder, hash(tuple(files)), read)
 
 
-@lru_cache(maxsize=1)
-def _read_folder(folder: str, state: int) -> Classified:
+@lru_cache(maxsize=2)
+def _read_folder(folder: str, state: int, read: Reader) -> Classified:
     """Read a folder of classified images, cached as long as no file changes."""
-    by_class = {entry.name: _read_class(entry) for entry in sorted(Path(folder).iterdir()) if entry.is_dir()}
+    subfolders = [entry for entry in sorted(Path(folder).iterdir()) if entry.is_dir() and not is_hidden(entry.name)]
+    by_class = {entry.name: _read_class(entry, read) for entry in subfolders}
     if not 2 <= len(by_class) <= len(PALETTE):
         raise BadParameter(
             f"images: {folder} has {len(by_class)} subfolders, expected 2 to {len(PALETTE)}: make one for each class"
@@ -65,15 +73,11 @@ def _read_folder(folder: str, state: int) -> Classified:
     return Classified((pixels / 255).astype(np.float32), label, len(by_class), digest)
 
 
-def _read_class(folder: Path) -> NDArray[np.uint8]:
+def _read_class(folder: Path, read: Reader) -> NDArray[np.uint8]:
     """Read the images of a class, (n, 1024)."""
-    from PIL import Image, UnidentifiedImageError
-
-    pixels = []
-    for path in sorted(path for path in folder.rglob("[!.]*") if path.is_file()):
-        try:
-            with Image.open(path) as image:
-                pixels.append(np.asarray(image.convert("L").resize((SIDE, SIDE)), dtype=np.uint8).reshape(-1))
-        except (UnidentifiedImageError, OSError) as error:
-            raise BadParameter(f"images: {path} cannot be read as an image") from error
+    pixels = [
+        np.asarray(read(path, 1).resize((SIDE, SIDE)), dtype=np.uint8).reshape(-1)
+        for path in sorted(folder.rglob("*"))
+        if path.is_file() and not any(map(is_hidden, path.relative_to(folder).parts))
+    ]
     return np.stack(pixels) if pixels else np.empty((0, SIDE**2), np.uint8)

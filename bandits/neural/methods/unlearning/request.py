@@ -196,5 +196,12 @@ def unlearn(
         return
 
     step = count()
+
+    def compute_loss() -> Tensor:
+        loss = method(request, next(step), **options)
+        if not isinstance(loss, Tensor) or not loss.requires_grad:
+            raise BadParameter(f"an unlearning method must return a loss with gradients, shape (B,), got {loss!r:.60}")
+        return loss
+
     optimiser = AdamW(request.nets.parameters(), lr=lr, weight_decay=weight_decay, fused=True)
-    descend(lambda: method(request, next(step), **options), optimiser, request.steps)
+    descend(compute_loss, optimiser, request.steps)

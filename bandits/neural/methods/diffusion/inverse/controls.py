@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import torch
 from torch import Tensor
+
+from bandits.neural.noise import Noise
 
 from ..models.interfaces import Codec, LinearOp
 from ..models.sampler import Projection, Restored, projector
@@ -36,3 +40,9 @@ def codec_ceiling(codec: Codec, x: Tensor) -> Restored:
     with torch.no_grad():
         z = codec.encode(x)
         return Restored(codec.decode(z), z)
+
+
+def exact(codec: Codec, sample_posterior: Callable[[Noise], Tensor], noise: Noise) -> Restored:
+    """Return decoded samples of a posterior of latents that is known in closed form."""
+    z = sample_posterior(noise)
+    return Restored(codec.decode(z), z)

@@ -1,8 +1,9 @@
-"""Masks and kernels of inverse problems, drawn for each image from its own stream."""
+"""The built-in degradations of images. Masks and kernels are drawn for each image from its own stream."""
 
 from __future__ import annotations
 
 import math
+from dataclasses import dataclass
 
 import torch
 from torch import Tensor
@@ -10,6 +11,52 @@ from torch import Tensor
 from bandits.errors import BadParameter
 from bandits.neural.errors import ShapeError
 from bandits.neural.noise import Noise
+
+from .operators import AveragePool, Blur, Inpainting
+
+
+@dataclass(frozen=True)
+class Sizes:
+    """The sizes from which a built-in operator is built.
+
+    Attributes:
+        shape: Shape (C, H, W) of an image.
+        factor: Factor of super-resolution.
+        kernel: Side of a blur's kernel, in pixels.
+        sd: Standard deviation of the Gaussian blur, in pixels.
+        repeats: Number of chains that share each random mask or kernel.
+    """
+
+    shape: tuple[int, ...]
+    factor: int
+    kernel: int
+    sd: float
+    repeats: int = 1
+
+
+def build_random_inpainting(sizes: Sizes, noise: Noise) -> Inpainting:
+    """Hide random pixels."""
+    return Inpainting(random_mask(noise, sizes.shape).repeat_interleave(sizes.repeats, 0), sizes.shape)
+
+
+def build_box_inpainting(sizes: Sizes, noise: Noise) -> Inpainting:
+    """Hide a central square of half the image's side."""
+    return Inpainting(box_mask(sizes.shape, min(sizes.shape[1:]) // 2).to(noise.device), sizes.shape)
+
+
+def build_pooling(sizes: Sizes, noise: Noise) -> AveragePool:
+    """Average blocks of pixels."""
+    return AveragePool(sizes.factor, sizes.shape)
+
+
+def build_gaussian_blur(sizes: Sizes, noise: Noise) -> Blur:
+    """Blur with a Gaussian kernel."""
+    return Blur(gaussian_kernel(sizes.kernel, sizes.sd).to(noise.device, noise.dtype), sizes.shape)
+
+
+def build_motion_blur(sizes: Sizes, noise: Noise) -> Blur:
+    """Blur along a random path."""
+    return Blur(motion_kernel(noise, sizes.kernel).repeat_interleave(sizes.repeats, 0), sizes.shape)
 
 
 def random_mask(noise: Noise, in_shape: tuple[int, ...], low: float = 0.3, high: float = 0.7) -> Tensor:

@@ -10,27 +10,20 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from bandits.neural.errors import OperatorError
+from bandits.errors import BadParameter
+from bandits.neural.errors import OperatorError, ShapeError
 from bandits.neural.noise import Noise
-from bandits.neural.pipelines.schedule import Schedule
+from bandits.neural.pipelines.schedule import Schedule, respace
+from bandits.registry import lookup
 
 from ..models.interfaces import Codec, EpsModel
 from ..models.sampler import Restored
-from ..restorers import OWN, OWN_OPERATORS
-from .controls import codec_ceiling, zero_fill
-from .ddrm import ddrm
-from .degradations import box_mask, gaussian_kernel, motion_kernel, random_mask
-from .dps import dps
-from .gml_dps import gml_dps
-from .latent_dps import latent_dps
-from .mcg import mcg
-from .operators import AveragePool, Blur, Inpainting, Matrix, SpectralOp
-from .psld import psld
-from .stsl import stsl, stsl_biased
-from .tikhonov import tikhonov
+from ..restorers import get_restorer
+from .autograd_operator import MAX_MATRIX_SIDE, AutogradOperator, is_differentiable
+from .degradations import Sizes
+from .operators import Matrix, SpectralOp
 
-LATENT = {"latent_dps": latent_dps, "gml_dps": gml_dps, "psld": psld, "stsl": stsl, "stsl_biased": stsl_biased}
-PIXEL = {"dps": dps, "mcg": mcg, "ddrm": ddrm}
+_SMALL_IMAGE = 2**12  # values of an image up to which a matrix, with its exact singular values, takes only seconds
 
 
 def build_operator(name: str, shape: tuple[int, ...], noise: Noise, repeats: int = 1, factor: int = 2) -> SpectralOp:
@@ -39,19 +32,26 @@ def build_operator(name: str, shape: tuple[int, ...], noise: Noise, repeats: int
     Each image's random mask or kernel is repeated for ``repeats`` chains. ``factor`` is the super-resolution factor.
     """
     side = min(shape[1:])
-    if name in OWN_OPERATORS:
-        return build_matrix_operator(OWN_OPERATORS[name], shape, noise)
-    if name == "random":
-        return Inpainting(random_mask(noise, shape).repeat_interleave(repeats, 0), shape)
-    if name == "box":
-        return Inpainting(box_mask(shape, side // 2).to(noise.device), shape)
-    if name == "pool":
-        return AveragePool(factor, shape)
+    kernel = side // 2 + 1 - side // 2 % 2
+    return _build_registered_operator(name, Sizes(shape, factor, kernel, side / 8, repeats), noise)
 
-    size = side // 2 + 1 - side // 2 % 2
-    if name == "gaussian_blur":
-        return Blur(gaussian_kernel(size, side / 8).to(noise.device, noise.dtype), shape)
-    return Blur(motion_kernel(noise, size).repeat_interleave(repeats, 0), shape)
+
+def _build_registered_operator(name: str, sizes: Sizes, noise: Noise) -> SpectralOp:
+    entry = lookup("operator", name)
+    function = entry.target.function
+    if entry.built_in:
+        operator: SpectralOp = function(sizes, noise)
+        return operator
+
+    n_values = math.prod(sizes.shape)
+    if n_values > _SMALL_IMAGE and is_differentiable(function, sizes.shape, noise):
+        return AutogradOperator(function, sizes.shape, noise)
+    if n_values > MAX_MATRIX_SIDE:
+        raise OperatorError(
+            f"autograd cannot follow {name}, and images of shape {sizes.shape} are too large for a matrix: write the "
+            "operator with torch alone"
+        )
+    return build_matrix_operator(function, sizes.shape, noise)
 
 
 def build_matrix_operator(function: Callable[[Tensor], Tensor], shape: tuple[int, ...], noise: Noise) -> Matrix:
@@ -75,14 +75,8 @@ def photograph_operator(name: str, shape: tuple[int, ...], noise: Noise, factor:
     standard deviation of 3 pixels, and the path of the motion turns with the intensity 0.5.
     """
     side = min(shape[1:])
-    size = max(3, round(121 * side / 512) | 1)
-    if name == "pool":
-        return AveragePool(factor, shape)
-    if name == "gaussian_blur":
-        return Blur(gaussian_kernel(size, min(3.0, side / 8)).to(noise.device, noise.dtype), shape)
-    if name == "motion_blur":
-        return Blur(motion_kernel(noise, size, intensity=0.5), shape)
-    return build_operator(name, shape, noise)
+    kernel = max(3, round(121 * side / 512) | 1)
+    return _build_registered_operator(name, Sizes(shape, factor, kernel, min(3.0, side / 8)), noise)
 
 
 def restore(
@@ -100,27 +94,43 @@ def restore(
 ) -> Restored:
     """Apply the method of that name, with the models that it needs; ``codec_ceiling`` alone sees the truth.
 
-    Unless ``offset`` is given, samplers that start from noise do so at the noisiest index. STSL starts from the
-    measurement, and with few steps restores better without an offset, which starts about one step lower.
+    Unless ``offset`` is given, samplers that start from noise have trailing time steps, from the noisiest index.
+
+    Raises:
+        BadParameter: The method does not return `Restored` with an image for each measurement.
     """
-    if method == "zero_fill":
-        return zero_fill(operator, y, **parameters)
-    if method == "tikhonov" and method not in OWN:
-        return tikhonov(operator, y, **parameters)
-    if method == "codec_ceiling":
-        assert codec is not None and truth is not None
-        return codec_ceiling(codec, truth)
+    restorer = get_restorer(method)
+    if "offset" not in parameters and restorer.starts_from_noise(parameters):
+        schedule = respace(schedule, "trailing")
+    if parameters.get("offset") == 0:  # the default, which a user's solver need not know
+        del parameters["offset"]
 
-    from_measurement = method in ("stsl", "stsl_biased") and parameters.get("start_from") != "gaussian"
-    if "steps" in parameters and not from_measurement and method not in OWN:
-        parameters.setdefault("offset", schedule.largest_offset(parameters["steps"]))
+    arguments = {
+        "measurement": (operator, y),
+        "truth": (codec, truth),
+        "pixels": (pixel, operator, y, noise, schedule),
+        "latents": (latent, codec, operator, y, noise, schedule),
+    }
+    restored = restorer.function(*arguments[restorer.needs], **parameters)
 
-    if method in PIXEL or method in OWN:
-        assert pixel is not None
-        restored: Restored = (PIXEL | OWN)[method](pixel, operator, y, noise, schedule, **parameters)
-        return restored
-    assert latent is not None and codec is not None
-    return LATENT[method](latent, codec, operator, y, noise, schedule, **parameters)
+    if not isinstance(restored, Restored):
+        raise BadParameter(f"{method} must return Restored(x, z, forward, backward), got {type(restored).__name__}")
+    expected = (len(y), *operator.in_shape)
+    if restored.x.shape != expected:
+        raise ShapeError(f"{method} returns images of shape {tuple(restored.x.shape)}, expected {expected}")
+    return restored
+
+
+class PromptedModel:
+    """A noise predictor whose condition defaults to the study's prompt."""
+
+    def __init__(self, model: EpsModel, cond: Any) -> None:
+        self._model = model
+        self._cond = cond
+
+    def eps(self, z: Tensor, t: Tensor, cond: Any = None) -> Tensor:
+        """Predict the noise in ``z`` (B, ...) at the indices ``t`` (B,)."""
+        return self._model.eps(z, t, self._cond if cond is None else cond)
 
 
 def posterior_mean(draw: Callable[[], Restored], samples: int) -> Restored:

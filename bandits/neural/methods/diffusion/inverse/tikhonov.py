@@ -47,7 +47,7 @@ def tikhonov(operator: LinearOp, y: Tensor, *, weight: float = 0.01, order: int 
         brightness = rough.mean(1, keepdim=True)
         return operator.At(operator.A(x)) + weight * (brightness + chroma * (rough - brightness))
 
-    x = _conjugate_gradients(apply_normal_matrix, operator.At(y), _ITERATIONS * max(operator.in_shape))
+    x = solve_by_conjugate_gradients(apply_normal_matrix, operator.At(y), _ITERATIONS * max(operator.in_shape))
     return Restored(x, x)
 
 
@@ -57,17 +57,19 @@ def _laplacian(x: Tensor) -> Tensor:
     return 4 * x - padded[..., 2:, 1:-1] - padded[..., :-2, 1:-1] - padded[..., 1:-1, 2:] - padded[..., 1:-1, :-2]
 
 
-def _conjugate_gradients(apply_matrix: Callable[[Tensor], Tensor], right: Tensor, iterations: int) -> Tensor:
+def solve_by_conjugate_gradients(
+    apply_matrix: Callable[[Tensor], Tensor], right: Tensor, iterations: int, tolerance: float = _TOLERANCE
+) -> Tensor:
     """Solve ``apply_matrix(x) = right`` for each image. A converged image is not updated further."""
 
     def dot(a: Tensor, b: Tensor) -> Tensor:
-        return (a * b).sum((1, 2, 3), keepdim=True)
+        return (a * b).sum(tuple(range(1, a.dim())), keepdim=True)
 
     x = torch.zeros_like(right)
     residual = right
     direction = right
     squared_norm = dot(right, right)
-    threshold = _TOLERANCE**2 * squared_norm
+    threshold = tolerance**2 * squared_norm
 
     for _ in range(iterations):
         active = squared_norm > threshold

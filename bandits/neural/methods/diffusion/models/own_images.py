@@ -7,7 +7,6 @@ come from. A digest does not depend on the location.
 from __future__ import annotations
 
 import hashlib
-import io
 import zipfile
 from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property, lru_cache
@@ -19,7 +18,8 @@ import torch
 from numpy.typing import NDArray
 from torch import Tensor
 
-from bandits.errors import BadParameter, in_one_line
+from bandits.errors import BadParameter
+from bandits.neural.images import decode_image, infer_range, is_hidden, normalise_image, open_image, quantise, to_tensor
 
 from .data import photographs
 from .data_sets import is_data_set, read_images, resolve_single_split
@@ -77,21 +77,12 @@ class Encoded:
         Raises:
             BadParameter: The file is not an image, or is truncated.
         """
-        image = self._open(number, self._read(number) or b"")
-        try:
-            image.load()
-        except OSError as error:
-            raise BadParameter(f"images: {self._names[number]} is truncated: {in_one_line(error, 150)}") from error
-        return image
+        return decode_image(self._open(number, self._read(number) or b""), self._names[number])
 
     def _open(self, number: int, data: bytes) -> Image:
-        from PIL import Image, UnidentifiedImageError
-
-        try:
-            image = Image.open(io.BytesIO(data))
-        except (UnidentifiedImageError, OSError) as error:
-            raise BadParameter(f"images: {self._names[number]} cannot be read as an image") from error
-        if (pages := getattr(image, "n_frames", 1)) > 1:
+        image = open_image(data, self._names[number])
+        pages = getattr(image, "n_frames", 1)
+        if pages > 1 and image.format != "MPO":  # cameras append previews and depth maps to a JPEG
             raise BadParameter(f"images: {self._names[number]} holds {pages} images: save each in a file of its own")
         return image
 
@@ -110,7 +101,7 @@ class Stacked:
 
     def __init__(self, values: NDArray[Any], name: str) -> None:
         self._values = _move_channels_last(values, name)
-        self._lowest, self._highest = _infer_range(values, name)
+        self._lowest, self._highest = infer_range(values, name)
 
     def __len__(self) -> int:
         """Return the number of images."""
@@ -130,8 +121,7 @@ class Stacked:
 
         values = self._values[number]
         if values.dtype != np.uint8:
-            share = (values.astype(np.float64) - self._lowest) / (self._highest - self._lowest)
-            values = (255 * share).round().astype(np.uint8)
+            values = quantise(values, self._lowest, self._highest)
         return Image.fromarray(values[..., 0] if values.shape[-1] == 1 else values)
 
 
@@ -153,23 +143,6 @@ def _move_channels_last(values: NDArray[Any], name: str) -> NDArray[Any]:
     return values if channels_last else np.moveaxis(values, 1, 3)
 
 
-def _infer_range(values: NDArray[Any], name: str) -> tuple[float, float]:
-    """Infer the values that represent black and white."""
-    if values.dtype == np.uint8:
-        return 0, 255
-    if values.dtype.kind != "f":
-        raise BadParameter(f"images: {name} holds {values.dtype}: expected uint8, or floats")
-
-    lowest, highest = float(values.min()), float(values.max())
-    black = 0.0 if lowest > -0.5 else -1.0  # values slightly below 0 are an overshoot of the range [0, 1]
-    if not black <= lowest <= highest <= 1:
-        raise BadParameter(
-            f"images: {name} has values from {lowest:.3g} to {highest:.3g}: expected floats from 0 to 1 or from -1 to "
-            "1, or uint8"
-        )
-    return black, 1.0
-
-
 def open_images(location: str = "") -> Pictures:
     """Open the images at a location, by default `photographs`. The result is cached until the files change.
 
@@ -180,7 +153,7 @@ def open_images(location: str = "") -> Pictures:
     if not location:
         return _open_files(photographs())
     path = resolve_single_split(Path(location))
-    files = sorted(path.iterdir()) if path.is_dir() else [path]
+    files = sorted(file for file in path.iterdir() if not is_hidden(file.name)) if path.is_dir() else [path]
     if not path.exists():
         raise BadParameter(f"images: there is no folder or file {location}")
     stats = ((file, file.stat()) for file in files if file.is_file())
@@ -259,8 +232,12 @@ def _read_arrays(path: Path) -> Mapping[str, NDArray[Any]]:
     return {name: (x.float() if x.dtype == torch.bfloat16 else x).numpy() for name, x in tensors.items()}
 
 
-def load_photographs(numbers: Sequence[int], side: int, location: str = "", channels: int = 3) -> Tensor:
+def load_photographs(
+    numbers: Sequence[int], side: int, location: str = "", channels: int = 3, *, background: str | None = "white"
+) -> Tensor:
     """Load images by index, cropped to the central square and resized to side x side. Indices wrap around.
+
+    `normalise_image` describes ``background``.
 
     Returns:
         Images (N, C, side, side) in [-1, 1], in colour or, with one channel, grey.
@@ -273,13 +250,6 @@ def load_photographs(numbers: Sequence[int], side: int, location: str = "", chan
     source = open_images(location)
     images = []
     for number in numbers:
-        upright = ImageOps.exif_transpose(source.picture(number % len(source)))
-        if upright.mode.startswith("I"):  # 16 bits, which Pillow would cut off at 255
-            upright = Image.fromarray((np.asarray(upright) / 257).round().clip(0, 255).astype(np.uint8))
-        if upright.mode == "F":  # floats, as microscopes write them
-            upright = Stacked(np.asarray(upright)[None], f"image {number}").picture(0)
-
-        upright = upright.convert("RGB" if channels == 3 else "L")
-        square = ImageOps.fit(upright, (side, side), Image.Resampling.LANCZOS)
-        images.append(torch.from_numpy(np.atleast_3d(np.array(square))).permute(2, 0, 1))
-    return torch.stack(images).float() / 127.5 - 1
+        image = normalise_image(source.picture(number % len(source)), f"image {number}", channels, background)
+        images.append(to_tensor(ImageOps.fit(image, (side, side), Image.Resampling.LANCZOS)))
+    return torch.cat(images)

@@ -74,8 +74,8 @@ class Diffusion:
         schedule: The model's noise schedule.
         noise: One stream per sample.
         steps: Number of steps.
-        offset: Lowest, least noisy index at which the model is evaluated. Only for even spacing.
-        spacing: Spacing of the indices: "even", or "quadratic", which spends more steps at little noise.
+        offset: Lowest, least noisy index at which the model is evaluated. Only for a schedule with leading steps.
+        spacing: Spacing of the indices: "even" as in the schedule, or "quadratic", with more steps at little noise.
         eta_d: Share of fresh noise in each step: 0 deterministic, 1 ancestral.
         cond: What the model is conditioned on.
         uncond: The empty condition; only needed where ``scale`` is not 1.

@@ -13,12 +13,13 @@ from bandits.errors import BadParameter, did_you_mean
 from bandits.neural.errors import AdapterError, RangeError, ShapeError
 from bandits.neural.pipelines.folder import from_transformers, guard_loading, locate, read_settings
 
+from ...registration import RegisteredMethod, name_function, register_method
+
 if TYPE_CHECKING:
     from torch import Tensor
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-OWN_REWARDS: dict[str, Callable[[Tensor], Any]] = {}  # registered by plug-ins
 _CONFIG = "config.json"  # configuration file of a transformers model
 
 
@@ -27,7 +28,7 @@ def register_reward(function: F) -> F:
 
     The function maps images (n, C, H, W) in [-1, 1] to n numbers, where more is better, and need not be differentiable.
     """
-    OWN_REWARDS[function.__name__] = function
+    register_method("reward", RegisteredMethod(name=name_function("reward", function), function=function))
     return function
 
 

@@ -10,7 +10,7 @@ from torch import Tensor
 from torch.distributions import Normal
 
 from bandits.neural.noise import Noise
-from bandits.neural.pipelines.schedule import Schedule
+from bandits.neural.pipelines.schedule import Schedule, respace
 
 from ..models.interfaces import EpsModel
 from ..models.sampler import Diffusion, play
@@ -56,9 +56,13 @@ def normal(mean: Tensor, sd: Tensor) -> Normal:
 
 
 def ddim_sampler(model: EpsModel, schedule: Schedule, steps: int, **options: Any) -> Callable[[Tensor], Tensor]:
-    """Return deterministic DDIM from the noisiest index, as a function of the noise; options go to `Diffusion`."""
+    """Return deterministic DDIM as a function of the noise; options go to `Diffusion`.
+
+    Unless ``offset`` is given, the time steps are trailing, and so begin at the noisiest index.
+    """
     no_noise = Noise(0, [])
-    diffusion = Diffusion(model, schedule, no_noise, steps=steps, offset=schedule.largest_offset(steps), **options)
+    schedule = respace(schedule, "leading" if "offset" in options else "trailing")
+    diffusion = Diffusion(model, schedule, no_noise, steps=steps, **options)
 
     def update(z: Tensor, t: int, earlier: int) -> Tensor:
         eps, clean = diffusion.denoise(z, t)

@@ -1,0 +1,193 @@
+"""Neural methods in the registry, and the base class of trials that play them. Nothing here needs torch."""
+
+from __future__ import annotations
+
+import inspect
+import pkgutil
+import sys
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, ClassVar
+
+from bandits.errors import BadParameter, did_you_mean
+from bandits.registry import Entry, MethodKind, add_entry, entries, find, list_loaded_entries
+
+
+@dataclass(frozen=True)
+class LazyFunction:
+    """A function that is imported at its first call, because its module imports torch.
+
+    Attributes:
+        address: Module and name, as ``package.module:function``.
+        options: Names of the keyword arguments that a study may set.
+        summary: One line for ``bandits list``.
+    """
+
+    address: str
+    options: tuple[str, ...]
+    summary: str
+
+    def __call__(self, *arguments: Any, **options: Any) -> Any:
+        """Import the function and call it."""
+        return pkgutil.resolve_name(self.address)(*arguments, **options)
+
+
+@dataclass(frozen=True, kw_only=True)
+class RegisteredMethod:
+    """A function that trials select by name.
+
+    Attributes:
+        name: The registered name.
+        function: The implementation.
+        control: Whether the method is only a reference for the competing methods.
+        shared_options: Options of all methods of a kind, which the function does not get, such as an optimiser's.
+    """
+
+    name: str
+    function: Callable[..., Any]
+    control: bool = False
+    shared_options: ClassVar[tuple[str, ...]] = ()
+
+    @property
+    def built_in(self) -> bool:
+        """Whether the method comes with the package."""
+        return isinstance(self.function, LazyFunction)
+
+    @property
+    def options(self) -> tuple[str, ...]:
+        """Names of the function's keyword-only parameters."""
+        if isinstance(self.function, LazyFunction):
+            return self.function.options
+        return tuple(parameter.name for parameter in self._list_parameters(inspect.Parameter.KEYWORD_ONLY))
+
+    @property
+    def takes_any_option(self) -> bool:
+        """Whether the function has a parameter such as ``**options``."""
+        return bool(self._list_parameters(inspect.Parameter.VAR_KEYWORD))
+
+    def _list_parameters(self, kind: object) -> list[inspect.Parameter]:
+        if isinstance(self.function, LazyFunction):
+            return []
+        parameters = inspect.signature(self.function).parameters.values()
+        return [parameter for parameter in parameters if parameter.kind is kind]
+
+    def check_options(self, options: Mapping[str, Any] | None, filled: Collection[str] = ()) -> dict[str, Any]:
+        """Return the options as a dict, if the function takes them and needs no others.
+
+        Args:
+            options: The user's options.
+            filled: The keyword arguments that the trial supplies, and the user therefore cannot.
+        """
+        if options is not None and not isinstance(options, Mapping):
+            raise BadParameter(f"options must be parameters of the method, as in {{'name': 1.0}}, got {options!r:.60}")
+        options = dict(options or {})
+
+        known = [name for name in (*self.shared_options, *self.options) if name not in filled]
+        for name in options:
+            if name in filled or not (name in known or self.takes_any_option):
+                hint = f"{did_you_mean(name, known)} It takes {', '.join(known) or 'none'}"
+                raise BadParameter(f"{self.name} takes no option '{name}'.{hint}")
+
+        for parameter in self._list_parameters(inspect.Parameter.KEYWORD_ONLY):
+            if parameter.default is parameter.empty and parameter.name not in (*options, *filled):
+                raise BadParameter(f"{self.name} needs the option '{parameter.name}': give a value or a default")
+        return options
+
+    def list_candidates(self, parameters: Mapping[str, Any]) -> Sequence[Mapping[str, Any]]:
+        """List the options that a tuning study tries in a trial with these parameters."""
+        return [{}]
+
+
+class MethodTrial:
+    """Base of trials whose parameters ``method`` and ``options`` select a registered method.
+
+    ``bandits run --agents +NAME`` adds a method to the tasks of such trials.
+
+    Attributes:
+        method_kind: The kind of the methods in the registry.
+        filled_options: Keyword arguments of a method that the trial supplies.
+        filled_from: The trial's parameter behind each of the ``filled_options``, where the names differ.
+    """
+
+    method_kind: ClassVar[MethodKind]
+    filled_options: ClassVar[tuple[str, ...]] = ()
+    filled_from: ClassVar[Mapping[str, str]] = {}
+
+    @classmethod
+    def accept_entry(cls, entry: Entry) -> RegisteredMethod | None:
+        """Return the method of a registry entry, or None if the trial cannot play that method."""
+        raise NotImplementedError
+
+    @classmethod
+    def find_method(cls, name: object) -> RegisteredMethod | None:
+        """Return the method of this name, or None if the trial can play no such method."""
+        entry = find(cls.method_kind, name) if isinstance(name, str) else None
+        return None if entry is None else cls.accept_entry(entry)
+
+    @classmethod
+    def require_method(cls, name: str) -> Any:
+        """Return the method of this name, or raise `BadParameter` with the methods that the trial can play."""
+        if method := cls.find_method(name):
+            return method
+        known = (entry.name for entry in entries(cls.method_kind) if cls.accept_entry(entry))
+        raise describe_unknown("method", cls.method_kind, name, known)
+
+
+def require_entry(kind: MethodKind, name: str) -> Entry:
+    """Return the entry that a trial's parameter, such as ``operator``, names. Raise `BadParameter` if there is none."""
+    if isinstance(name, str) and (entry := find(kind, name)):
+        return entry
+    raise describe_unknown(kind, kind, name, (entry.name for entry in entries(kind)))
+
+
+def describe_unknown(parameter: str, kind: MethodKind, name: object, known: Iterable[str]) -> BadParameter:
+    """Return the error for a parameter whose value is not among the known names."""
+    names = list(known)
+    return BadParameter(
+        f"{parameter} must be one of {', '.join(names)}, got {name!r:.60}.{did_you_mean(str(name), names)} A function "
+        f"of yours needs @register_{kind} and --plugin"
+    )
+
+
+def name_function(kind: MethodKind, function: object) -> str:
+    """Return the name under which a decorator registers a function."""
+    if isinstance(function, LazyFunction):
+        return function.address.partition(":")[2]
+    if not callable(function) or not hasattr(function, "__name__"):
+        raise BadParameter(f"@register_{kind} needs a function, whose name it uses, got {function!r:.60}")
+    return str(function.__name__)
+
+
+def accepts_arguments(function: Callable[..., Any], count: int) -> bool:
+    """Return whether a function can be called with this number of positional arguments."""
+    signature = inspect.signature(function)
+    keywords = [name for name, parameter in signature.parameters.items() if parameter.kind is parameter.KEYWORD_ONLY]
+    try:
+        signature.bind(*range(count), **dict.fromkeys(keywords))
+    except TypeError:
+        return False
+    return True
+
+
+def register_method(kind: MethodKind, method: RegisteredMethod, target: object = None) -> None:
+    """Add a method to the registry. The entry holds ``target`` if given, and otherwise the method."""
+    if isinstance(method.function, LazyFunction):
+        summary = method.function.summary
+    else:
+        summary = (inspect.getdoc(method.function) or "").partition("\n")[0]
+    add_entry(Entry(method.name, kind, target or method, "", summary, _find_registering_module()))
+
+
+def _find_registering_module() -> str:
+    """Return the module that applies a decorator: the nearest caller that is not a function of this package."""
+    frame = sys._getframe()
+    while True:
+        module = str(frame.f_globals.get("__name__", ""))
+        if frame.f_back is None or frame.f_code.co_name == "<module>" or not module.startswith("bandits."):
+            return module
+        frame = frame.f_back
+
+
+def list_loaded_targets(kind: MethodKind) -> dict[str, Any]:
+    """Return the targets of one kind by name, in order of registration, without loading any plug-in."""
+    return {entry.name: entry.target for entry in list_loaded_entries() if entry.kind == kind}

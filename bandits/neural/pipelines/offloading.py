@@ -1,0 +1,75 @@
+"""Device placement of a diffusers pipeline, with offloading of its networks to the CPU."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from ... import checks
+
+if TYPE_CHECKING:
+    import torch
+    from torch import nn
+
+OFFLOADS = ("text_encoders", "none", "model", "sequential")
+
+
+def place_pipeline(pipeline: Any, device: torch.device | str, offload: str = "text_encoders") -> None:
+    """Prepare a pipeline that lies on the CPU to compute on a device.
+
+    Args:
+        pipeline: The diffusers pipeline.
+        device: The device of all computations.
+        offload: With "text_encoders", each text encoder is on the device only during its calls. "model" and
+            "sequential" are diffusers' offloading, with one network or one layer on the device at a time. "model"
+            allows no gradients through several networks. "none" moves everything to the device.
+    """
+    import torch
+
+    checks.choice("offload", offload, OFFLOADS)
+    if torch.device(device).type == "cpu":
+        return
+
+    if offload == "model":
+        pipeline.enable_model_cpu_offload(device=device)
+        _offload_others_before_calls(pipeline)
+    elif offload == "sequential":
+        pipeline.enable_sequential_cpu_offload(device=device)
+    else:
+        for name, part in pipeline.components.items():
+            if not isinstance(part, torch.nn.Module):
+                continue
+            if offload == "text_encoders" and name.startswith("text_encoder"):
+                _move_during_calls(part, device)
+            else:
+                part.to(device)
+
+
+def _move_during_calls(network: nn.Module, device: torch.device | str) -> None:
+    from accelerate.utils import send_to_device
+
+    def move_to_device(module: nn.Module, arguments: Any, keywords: Any) -> Any:
+        module.to(device)
+        return send_to_device((arguments, keywords), device)  # diffusers has put the tokens where the weights were
+
+    def move_to_cpu(module: nn.Module, *_: object) -> None:
+        module.to("cpu")
+
+    network.register_forward_pre_hook(move_to_device, with_kwargs=True)
+    network.register_forward_hook(move_to_cpu, always_call=True)
+
+
+def _offload_others_before_calls(pipeline: Any) -> None:
+    """Keep one network on the device in any order of calls.
+
+    In diffusers, a network offloads only its predecessor in a text-to-image call. A second prompt would then load the
+    text encoders beside the denoiser.
+    """
+    hooks = pipeline._all_hooks
+
+    def offload_others(module: nn.Module, *_: object) -> None:
+        for hook in hooks:
+            if hook.model is not module and hook.model.device.type != "cpu":
+                hook.offload()
+
+    for hook in hooks:
+        hook.model.register_forward_pre_hook(offload_others)

@@ -1,0 +1,60 @@
+"""Images and weights of built-in trials, unpacked from the log to ``RUN/files/TRIAL/REPLICATION/``.
+
+The log holds the checksummed originals, which also arrive from a cluster. The unpacked copies are for other programs.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from pathlib import PurePosixPath
+
+from ..errors import RunFolderError
+from ..io.store.run_folder import RunFolder
+from ..scheduler.jobs import AnyCell
+
+_MAX_LABEL = 60  # characters of a trial's label in the name of its folder; Windows limits the length of paths
+
+
+def unpack_result_files(folder: RunFolder, cells: Sequence[AnyCell], earlier: Sequence[str]) -> list[str]:
+    """Write the files of the cells, and return their paths below ``files/``.
+
+    Args:
+        folder: The run folder.
+        cells: The cells of the run.
+        earlier: The paths of the last unpacking. Files that the log no longer has are removed.
+    """
+    paths = []
+    for cell in cells:
+        for path, content in _read_files(folder, cell):
+            folder.write(_locate(folder, path), content)
+            paths.append(path)
+
+    for path in set(earlier) - set(paths):
+        folder.remove(_locate(folder, path))
+    folder.settle()
+    return paths
+
+
+def _read_files(folder: RunFolder, cell: AnyCell) -> Iterator[tuple[str, bytes]]:
+    """Yield the path and the content of each file of a cell, one part of the log at a time."""
+    if "trial" not in cell.names:
+        return
+    words = re.findall(r"[A-Za-z0-9_]+", cell.label.replace("(method=", " "))
+    trial_folder = f"{'-'.join(words)[:_MAX_LABEL].rstrip('-')}-{cell.key[:8]}"
+
+    for part in folder.parts(cell.key):
+        if not folder.read_part_metadata(part).get("result_files"):
+            continue
+        table = folder.read_tensors(part)
+        if table is None or "file" not in table.column_names:
+            continue
+        for replication, name, content in zip(table["replication"], table["name"], table["file"], strict=True):
+            if content.is_valid:
+                yield f"{trial_folder}/{replication}/{name}", content.as_py()
+
+
+def _locate(folder: RunFolder, path: str) -> str:
+    if ".." in PurePosixPath(path).parts or "\\" in path:  # a run folder is untrusted input
+        raise RunFolderError(f"{folder.place} has a file that lies outside its folder, {path}: start a new run")
+    return f"files/{path}"

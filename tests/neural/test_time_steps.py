@@ -1,0 +1,80 @@
+"""Time steps against diffusers, and the versions of the trials that use them."""
+
+import pytest
+import torch
+from tiny_pipelines import diffusers, tiny_pixels
+
+from bandits import NeuralExperiment, trial
+from bandits.neural.batch import Batch
+from bandits.neural.methods.diffusion.noise_search.rollouts import ddim_sampler
+from bandits.neural.pipelines.schedule import SPACINGS, linear
+from bandits.neural.pipelines.stable_diffusion import read_scheduler
+
+
+@pytest.mark.parametrize("spacing", SPACINGS)
+@pytest.mark.parametrize("indices", [1000, 77])
+def test_time_steps_match_diffusers_for_every_count(spacing, indices):
+    scheduler = diffusers.DDIMScheduler(num_train_timesteps=indices, timestep_spacing=spacing, steps_offset=1)
+    schedule, offset, _ = read_scheduler(scheduler)
+
+    for count in range(1, indices + 1):
+        scheduler.set_timesteps(count)
+        expected = [t for t in scheduler.timesteps.tolist() if t >= 0]  # rounding can give diffusers a step at -1
+        if expected[0] == indices:  # diffusers' offset leaves the schedule
+            expected = [t - 1 for t in expected]
+
+        times, targets = map(list, zip(*schedule.steps(count, schedule.offset(count, offset)), strict=True))
+        assert times == expected
+        assert targets[:-1] == expected[1:]
+
+
+def test_600_steps_reach_the_mean_of_a_gaussian():
+    schedule = linear()
+
+    class GaussianAroundThree:
+        def eps(self, z, t, cond=None):
+            alpha = schedule.alpha(int(t[0]))
+            return (1 - alpha) ** 0.5 * (z - 3 * alpha**0.5)
+
+    assert ddim_sampler(GaussianAroundThree(), schedule, 600)(torch.zeros(1, 1)).item() == pytest.approx(3, abs=0.03)
+
+
+@pytest.mark.parametrize(("release", "start"), [(None, 999), ("0.8.0", 979)])
+def test_photographs_start_at_the_index_of_their_release(tmp_path, monkeypatch, release, start):
+    asked = []
+
+    def record(self, sample, timestep, **_):
+        asked.append(int(timestep[0]))
+        return (0 * sample,)
+
+    tiny_pixels(diffusers.DDIMScheduler(timestep_spacing="trailing")).save_pretrained(tmp_path)
+    monkeypatch.setattr(diffusers.UNet2DModel, "forward", record)
+
+    spec = trial("restore_photographs", method="ddrm", model=str(tmp_path), steps=28).pin(release)
+    spec.build().run(Batch(1, [0], torch.device("cpu")))
+
+    assert asked[0] == start
+
+
+@pytest.mark.parametrize(("method", "steps", "same"), [("dps", 4, True), ("dps", 7, False), ("stsl", 7, True)])
+def test_key_changes_exactly_where_the_numbers_change(method, steps, same):
+    specs = [trial("restore_mixture", method=method, steps=steps, chains=2).pin(release) for release in (None, "0.8.0")]
+    batches = [Batch(1, [0], torch.device("cpu")) for _ in specs]
+    for spec, batch in zip(specs, batches, strict=True):
+        spec.build().run(batch)
+
+    assert (specs[0].identity == specs[1].identity) == same
+    assert (batches[0].tensors["restored"] == batches[1].tensors["restored"]).all() == same
+
+
+@pytest.mark.slow
+def test_stored_trial_reopens_in_its_version(tmp_path, no_workers):
+    from bandits.runs import reopen, start
+
+    spec = trial("restore_mixture", method="dps", steps=7, chains=2)
+    experiment = NeuralExperiment(name="old", trials=[spec], replications=1)
+    run = start(experiment.replace(release="0.8.0"), out=tmp_path / "run")
+    folder, metadata, _ = reopen(run.place)
+    folder.write_facts(metadata | {"experiment": experiment.as_json()})  # as that release has stored it
+
+    assert reopen(run.place)[2].cells()[0].key == run.cells[0].key != experiment.cells()[0].key
