@@ -87,8 +87,8 @@ class TrialChanges:
         list[str],
         Option(
             metavar="NAME,...",
-            help="Play these agents (or trials), such as 'moss,ucb1(c=1.0)'. With + before the list, play them "
-            "beside the experiment's own: +my_agent.",
+            help="Play these agents (or trials, or neural methods), such as 'moss,ucb1(c=1.0)'. With + before the "
+            "list, play them beside the experiment's own: +my_agent.",
         ),
     ] = field(default_factory=list)
     seed: Annotated[int | None, Option(help="Seed of all randomness.")] = None
@@ -130,7 +130,7 @@ class TrialChanges:
     ] = None
     keep: Annotated[
         int | None,
-        Option(min=0, help="For neural trials: save the images of this many replications."),
+        Option(min=0, help="For neural trials: save the images and weights of this many replications."),
     ] = None
     release: Annotated[
         str | None,

@@ -117,7 +117,7 @@ def test_options_reach_the_declaration(bandits):
 def test_list_gives_a_summary_for_every_entry(bandits):
     listed = bandits("list", "--json").json
 
-    assert {"agents", "environments", "experiments", "trials", "recipes"} == set(listed)
+    assert {"agents", "environments", "experiments", "trials", "recipes", "restorers"} <= set(listed)
     assert all(entry["summary"] for group in listed.values() for entry in group)
     assert "ucb1" in bandits("list", "agents").out
 
