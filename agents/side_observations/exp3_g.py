@@ -134,4 +134,4 @@ def _spread_exploration(gamma: float, dominating: list[int], n_arms: int) -> Flo
     """Return ``gamma u``, (K,), where u is uniform on a dominating set, or without one on all arms."""
     if not dominating:
         return np.full(n_arms, gamma / n_arms)
-    return np.bincount(dominating, minlength=n_arms) * (gamma / len(dominating))
+    return np.where(np.isin(np.arange(n_arms), dominating), gamma / len(dominating), 0.0)
