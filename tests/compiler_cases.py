@@ -377,6 +377,35 @@ CASES = (
     + UNCOVERED
 )
 
+# Assignments whose two sides share memory. NumPy buffers those of the first list, or needs no buffer.
+SAFE_OVERLAPS = [
+    "S[:, k] = S[k]; S",
+    "A[:, 0] = A[:, k]; A",
+    "v[:-1] = v[1:]; v",
+    "v[:] = v[::-1]; v",
+    "v[:] = v[-1:]; v",
+    "S[:] = S.T; S",
+    "S[:] = S[:, k]; S",
+    "S[:, 1] += S[k]; S",
+    "v[np.arange(len(v))[::-1]] = v; v",
+    "S[np.arange(len(S))[::-1]] = S; S",
+    "S[mask] = S[: mask.sum()]; S",
+    "S[1, mask] = S[1, : mask.sum()]; S",
+    "A[:2] = [v, w]; A",
+    "v[mask] = v[mask][::-1]; v",
+]
+UNBUFFERED_OVERLAPS = [
+    "S[:, 3] = S[1]; S[:, 1] = S[3]; S",
+    "S[k] = S[:, 1]; S",
+    "S[:, k] = S[1:2]; S",
+    "v[::2] = v[: (len(v) + 1) // 2]; v",
+    "v[1 : 1 + len(v[::2])] = v[::2]; v",
+    "A[:2] = [A[1], A[0]]; A",
+    "A[:2] = A[1], A[0]; A",
+    "v[mask] = v[: mask.sum()]; v",
+    "mask[mask[::-1]] = False; mask",
+]
+
 # Forms for which Python mostly raises, or whose result depends on whether a number is NumPy's
 MOSTLY_STOPPING = [
     "np.exp(A[:, ::-1])",

@@ -14,7 +14,7 @@ from unittest.mock import patch
 
 import numpy as np
 import pytest
-from compiler_cases import CASES, MOSTLY_STOPPING, QUICK_CASES
+from compiler_cases import CASES, MOSTLY_STOPPING, QUICK_CASES, SAFE_OVERLAPS, UNBUFFERED_OVERLAPS
 from compiler_harness import MODULES, Cases, draw_operands
 from compiler_refusals import OBSTACLES, REFUSALS, Unusual
 
@@ -93,6 +93,13 @@ def test_each_rule_stops_or_has_the_bits_of_python_in_a_quick_case():
 @pytest.mark.parametrize("cases", split_into_methods(CASES))
 def test_operations_stop_or_have_the_bits_of_python(cases):
     assert compare_with_python(cases, N_SEEDS) == []
+
+
+@slow
+def test_overlapping_assignments_stop_or_have_the_bits_of_python():
+    stopping = compare_with_python(SAFE_OVERLAPS + UNBUFFERED_OVERLAPS, N_SEEDS)
+
+    assert set(stopping) <= set(UNBUFFERED_OVERLAPS)
 
 
 @slow

@@ -9,12 +9,12 @@ from numba import types
 
 from ....numerics.kernels import inline, kernel
 from ..kinds import BOOL, INT, MAX_AXES, NONE, NUMBERS, Kind, describe
-from ..memory import arrange, check_writeable, get_shape
+from ..memory import arrange, check_writeable, get_shape, pad_axes
 from ..refusal import NotCompilable
-from ..subset import listed, unwrap
+from ..subset import apply, listed, unwrap
 from ..terms import NOTHING, Term, as_term, call, in_order, require_equal, split, tag
 from . import strided
-from .arrays import allocate, as_numeric, assign, cast_items, find_nonzero, transpose
+from .arrays import SEQUENCES, allocate, as_numeric, assign, cast_items, find_nonzero, transpose
 from .numbers import check_whole
 from .strided import Array
 
@@ -60,6 +60,8 @@ def _write_items(a: Term, index: Term, value: Term) -> Term | None:
     drops_unit_axes = selection.positions is None and value.family == "ndarray"  # elsewhere NumPy may raise
     if as_numeric(value).ndim > view.ndim and not drops_unit_axes:
         return None
+    for check in _list_overlap_checks(view, index, value, selection):
+        view = in_order(check, view)
     if selection.positions is None:
         return assign(view, value)
 
@@ -70,6 +72,26 @@ def _write_items(a: Term, index: Term, value: Term) -> Term | None:
     if selection.axis:
         view, values = transpose(view), transpose(values)
     return call(_put_rows, _pad_rows(view), selection.positions, _pad_rows(values))
+
+
+def _list_overlap_checks(view: Term, index: Term, value: Term, selection: _Selection) -> list[Term]:
+    """Return the checks for the assignments in which NumPy may read what it has just written.
+
+    These assign a vector to a vector, a list of rows to an array, or anything to a vector through a mask.
+    """
+    target = pad_axes(view)
+    if selection.positions is None:
+        if value.family == "ndarray" and view.ndim == 1:
+            return [call(strided.check_overlap, pad_axes(value), target)]
+        if value.family in SEQUENCES and as_numeric(value).ndim > 1:
+            return [call(strided.check_rows_apart, apply(list, value), target)]
+        return []
+
+    parts = [unwrap(part) for part in split(index)] if index.family == "tuple" else [index]
+    if len(parts) > 1 or view.ndim > 1 or parts[0].family == "range" or parts[0].dtype != BOOL:
+        return []
+    arrays = [x for x in (parts[0], value) if x.family == "ndarray" and x.dtype == view.dtype]
+    return [call(strided.check_apart, pad_axes(array), target) for array in arrays]
 
 
 def _read_index(a: Term, index: Term) -> _Selection:

@@ -20,6 +20,7 @@ Shape = tuple[int, ...]
 
 BOTH_SIGNS = 3  # of `list_signs_of_zeros`
 _UNUSUAL_ORDER = "an array whose axes are reversed or lie in an unusual order (use a .copy())"
+_OVERLAP = "an assignment between overlapping views (assign a .copy())"
 _MISMATCH = "shapes that do not match"
 _BUFFER_ITEMS = 8192  # some versions of NumPy split a longer sum
 _REUSED_BYTES = 256 * 1024  # from this size, NumPy may write a result into a temporary operand
@@ -91,11 +92,18 @@ def is_c_contiguous(a: Array) -> bool:
 @inline
 def _find_extent(a: Array) -> tuple[int, int]:
     low = high = get_address(a)
-    for axis in range(3):
+    for axis in range(a.ndim):
         reach = a.strides[axis] * (a.shape[axis] - 1)
         low += reach * (reach < 0)
         high += reach * (reach > 0)
     return low, high
+
+
+@kernel
+def _may_overlap(a: Array, b: Array) -> bool:
+    a_low, a_high = _find_extent(a)
+    b_low, b_high = _find_extent(b)
+    return a_low <= b_high and b_low <= a_high
 
 
 @kernel
@@ -120,11 +128,40 @@ def copy(a: Array, dtype: Kind, keeps_order: bool) -> Array:
 def separate(source: Array, target: Array, dtype: Kind) -> Array:
     """Return the source, or a copy if writing to the target could change items that are still to be read."""
     is_same = get_address(source) == get_address(target) and get_steps(source) == get_steps(target)
-    source_low, source_high = _find_extent(source)
-    target_low, target_high = _find_extent(target)
-    if is_same or source_high < target_low or target_high < source_low:
+    if is_same or not _may_overlap(source, target):
         return source
     return copy(source, dtype, False)
+
+
+@kernel
+def check_overlap(source: Array, target: Array) -> None:
+    """Stop if two vectors share an item at different positions, and step in one direction by different strides.
+
+    NumPy assigns such vectors without a buffer, so the result depends on the order of its loop.
+    """
+    source_step = get_steps(source)[2]
+    target_step = get_steps(target)[2]
+    if source_step == target_step or source_step * target_step <= 0 or not _may_overlap(source, target):
+        return
+    for k in range(target.shape[2]):
+        position, remainder = divmod(get_address(target) + k * target_step - get_address(source), source_step)
+        if remainder == 0 and position != k and 0 <= position < source.shape[2]:
+            raise ValueError(_OVERLAP)
+
+
+@kernel
+def check_apart(source: Array, target: Array) -> None:
+    """Stop if two arrays may have an item in common."""
+    if _may_overlap(source, target):
+        raise ValueError(_OVERLAP)
+
+
+@kernel
+def check_rows_apart(rows: list[Array], target: Array) -> None:
+    """Stop if one of some arrays may have an item in common with the target."""
+    for row in rows:
+        if _may_overlap(row, target):
+            raise ValueError(_OVERLAP)
 
 
 @kernel
