@@ -39,6 +39,10 @@ class Since:
     def __get__(self, behaviour: Behaviour | None, owner: type) -> Since | bool:
         if behaviour is None:
             return self
+        return self.holds_for(behaviour)
+
+    def holds_for(self, behaviour: Behaviour) -> bool:
+        """Return whether the release of a behaviour has this row."""
         return not behaviour.is_up_to(self.last_without)
 
     @property
@@ -69,6 +73,14 @@ class Behaviour:
     tables_have_revised_readers = Since("0.5.0")
     tables_have_multi_hot_columns = Since("0.6.0")  # before, "a|b" was one category, and a user's id a quantity
     parameters_keep_types = Since("0.6.0")  # before, a user's class got plain data, such as a tuple for an array
+    labels_match_by_name = Since("0.8.0")  # before, Series and frames went by position, except beside a built-in graph
+    number_files_are_tables = Since("0.8.0")  # with titles, totals, columns of names, and thousands separators
+    edge_lists_find_their_ends = Since("0.8.0")  # before, the first two columns, except for a few headings
+    counts_stay_features = Since("0.9.0")  # before, a feature such as "nodes" named the rows
+    column_of_means_is_one_bandit = Since("0.9.0")  # before, each row of the table was a bandit of `collaborative`
+
+    # Layers
+    layers_refuse_lost_values = Since("0.8.0")  # such as the calls of played() under `each_observation`
 
     # Plain classes
     calls_further_hooks = Since("0.7.0", binding=True)  # such as answer(), propensities() and begin()
@@ -107,8 +119,8 @@ class Behaviour:
     @property
     def binding(self) -> Behaviour:
         """One behaviour for all releases that bind plain classes alike, so that these releases share their adapters."""
-        rows = {name: row for name, row in vars(Behaviour).items() if isinstance(row, Since) and row.binding}
-        changes = [row.release for name, row in rows.items() if getattr(self, name)]
+        rows = [row for row in vars(Behaviour).values() if isinstance(row, Since)]
+        changes = [row.release for row in rows if row.binding and row.holds_for(self)]
         return Behaviour(max(changes, key=_to_numbers, default=Behaviour.calls_further_hooks.last_without))
 
     @property

@@ -7,12 +7,12 @@ from contextlib import suppress
 from typing import Any
 
 from bandits.errors import BanditsError
-from bandits.labels.alignment import LABELS, align
+from bandits.labels.alignment import LABELS, align, has_dicts
 from bandits.labels.matching import Labels, to_distinct_labels
 from bandits.numerics.streams import Streams
 from bandits.simulation.specs import Spec
 
-__all__ = ["align_parameters", "find_arm_labels", "has_dicts", "make_resolve"]
+__all__ = ["align_parameters", "find_arm_labels", "make_resolve"]
 
 
 def align_parameters(
@@ -48,9 +48,3 @@ def find_arm_labels(environment: Spec) -> Labels | None:
         if names := environment.build(Streams(0, 2)).problem.arm_names:
             return to_distinct_labels(names)
     return environment.arm_labels
-
-
-def has_dicts(value: object) -> bool:
-    """Return whether a value is a dict, or a list with one."""
-    rows = value if isinstance(value, list | tuple) else [value]
-    return any(isinstance(row, Mapping) for row in rows)

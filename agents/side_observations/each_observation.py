@@ -17,6 +17,8 @@ References:
 
 from __future__ import annotations
 
+from bandits.active_pin import applies
+from bandits.behaviour import Behaviour
 from bandits.errors import UnsupportedProblem
 from bandits.interfaces import SupportsPendingPlays, supports
 from bandits.numerics.streams import Streams
@@ -51,7 +53,8 @@ class EachObservation(ObservationUpdates):
         graph = problem.feedback_graph
         if graph is None:
             raise UnsupportedProblem(
-                "needs side observations: put the environment into graph_feedback(of=..., graph=...)"
+                "needs side observations along a feedback graph, which observations from step do not declare: put the "
+                "environment into graph_feedback, with graph=... or a method adjacency(t)"
             )
         if (graph.sd != graph.own_sd[graph.seen]).any():
             raise UnsupportedProblem(UNEQUAL_NOISE)
@@ -67,8 +70,9 @@ class EachObservation(ObservationUpdates):
         else:
             abilities = Abilities.of(agent)
         _refuse(learner, _why_declared_unsuitable(abilities))
-        if supports(agent, SupportsPendingPlays):  # only the objects of a plain class show that
-            _refuse(learner, _COUNTS_PLAYS)
+        counts_plays = supports(agent, SupportsPendingPlays)  # only the objects of a plain class show that
+        if counts_plays and applies(Behaviour.layers_refuse_lost_values):
+            _refuse(learner, f"{_COUNTS_PLAYS}. If played() counts nothing, rename that method")
         is_declared = bool(abilities.learns_any_arm)
         _refuse(learner, find_reason_to_refuse(learner, agent, problem_without_graph, streams.size, is_declared))
 

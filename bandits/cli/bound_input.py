@@ -12,14 +12,16 @@ from ..feedback_graph import FeedbackGraph
 from ..io.graphs.graph import Nodes
 from ..io.graphs.read import read_graph
 from ..io.tables.cells import is_word
-from ..io.tables.labelled_numbers import find_columns, read_column, read_rows
+from ..io.tables.labelled_numbers import read_column, read_rows
 from ..io.tables.matrices import make_square_matrix, read_cells
 from ..labels.alignment import ARM, align, get_arm_labels
 from ..labels.frames import is_identifier_heading
+from ..labels.left_out import share_tables
 from ..labels.matching import Labels, to_distinct_labels, to_label, to_names
 from ..numerics.streams import Streams
 from ..simulation.specs import environment
 from ..structure import FACT_AXES
+from ..text.headings import find_columns
 from .typed_numbers import complete_noise, name_option, names_a_file, read_means, read_numbers
 
 _MAX_ARMS = 200_000
@@ -49,6 +51,13 @@ def read_instance(
     Raises:
         BadParameter: An option cannot be read, or the names in two files overlap in part.
     """
+    with share_tables([means, sigma, *filter(None, facts.values())]):
+        return _read_options(means, sigma, graph, graph_options, facts)
+
+
+def _read_options(
+    means: str, sigma: str, graph: str | None, graph_options: Mapping[str, Any], facts: Mapping[str, str | None]
+) -> Instance:
     inputs: dict[str, Any] = {}
     if graph is not None:
         arm_means, noise, labels = _read_graph_instance(graph, means, sigma, graph_options)

@@ -15,8 +15,10 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from ..active_pin import applies, rely_on
+from ..behaviour import Behaviour
 from ..errors import BadParameter, warn_at_caller
-from .frames import index_by_names, is_data_frame
+from .frames import Columns, index_by_names, is_data_frame
 from .matching import (
     Labels,
     are_whole,
@@ -28,6 +30,7 @@ from .matching import (
     to_distinct_labels,
     to_label,
     to_names,
+    warn_of_leftover_index,
     warn_of_numbered_names,
 )
 
@@ -75,6 +78,11 @@ def align(
     """
     aligner = _Aligner(fixed or {}, record or {})
     aligned = dict(values)
+    if any(_has_only_names(values.get(name), shapes) for name, shapes in axes.items()):
+        rely_on(Behaviour.labels_match_by_name)
+    elif any(has_labels(values.get(name)) for name in axes) and not applies(Behaviour.labels_match_by_name):
+        return Aligned(aligned, aligner.record)
+
     for name, shapes in axes.items():
         value = values.get(name)
         if shapes == TREE:
@@ -90,6 +98,12 @@ def has_labels(value: object) -> bool:
     if isinstance(value, list | tuple):
         return any(map(_is_labelled, value))
     return _is_labelled(value)
+
+
+def has_dicts(value: object) -> bool:
+    """Return whether a value is a dict, or a list with one."""
+    rows = value if isinstance(value, list | tuple) else [value]
+    return any(isinstance(row, Mapping) for row in rows)
 
 
 def get_arm_labels(record: Record) -> Labels | None:
@@ -112,6 +126,7 @@ class _Aligner:
         self._references = {axis: (labels, f"the {axis}s") for axis, labels in fixed.items() if labels}
         self._unlabelled = {axis for axis, labels in fixed.items() if not labels}
         self._orders: dict[tuple[str, str, Labels], list[int] | None] = {}  # so that all rows together warn once
+        self._warned: set[str] = set()  # the parameters that need no further warning of an index
 
     def convert_array(self, name: str, value: Any, shapes: str) -> Any:
         """Return a vector or matrix as lists in the common order. A value of another shape is left to type checks."""
@@ -120,11 +135,15 @@ class _Aligner:
         if axes is None or (isinstance(value, Mapping) and len(axes) > 1 and axes[0] != ARM):
             return value
 
+        if has_dicts(value):  # its keys are no leftover
+            self._warned.add(name)
         recorded = self.record.pop(name, {})
         if ARM in recorded:  # the entry behind the arms has no label
             recorded[f"{ARM}+"] = (*recorded[ARM], "")
         labels = [tuple(recorded[axis]) if axis in recorded else None for axis in axes]
-        return self._convert_axes(name, value, axes, labels, is_new=not recorded)
+        converted = self._convert_axes(name, value, axes, labels, is_new=not recorded)
+        _warn_of_undone_permutation(name, value, converted)
+        return converted
 
     def _convert_axes(
         self, name: str, value: Any, axes: Sequence[str], defaults: Sequence[Labels | None], *, is_new: bool
@@ -132,7 +151,7 @@ class _Aligner:
         """Order the first axis of a value, and then the others. ``defaults`` are the labels of plain lists, by axis."""
         default, *later_labels = defaults
         if is_data_frame(value) and later_labels:
-            frame = index_by_names(value, name)
+            frame = index_by_names(value, name, _name_columns(axes))
             labels, later_labels[0] = self._read_frame_labels(frame, axes)
             entries = frame.to_numpy().tolist()
         else:
@@ -221,12 +240,12 @@ class _Aligner:
             )
 
         reference, owner = self._references.setdefault(axis, (labels, name))
-        order = match_labels(labels, reference, name, owner)
-        if is_new and order is not None and (to_names(labels) is None) != (to_names(reference) is None):
-            warn_at_caller(
-                f"{name} and {owner} have the index 0, 1, 2, ... in different orders, and are matched by index. To "
-                f"match them by position, drop the index of {name}."
-            )
+        other = "its first row" if owner == name else owner
+        order = match_labels(labels, reference, name, other)
+        is_reordered = order is not None and labels != reference
+        if is_new and is_reordered and are_whole(labels) and name not in self._warned:
+            self._warned.add(name)
+            warn_of_leftover_index(name, other, "give both one order, as .reindex() does")
 
         if order is None and to_names(reference) is None:  # these are the first names of the axis
             self._references[axis] = (labels, name)
@@ -236,10 +255,34 @@ class _Aligner:
         return order
 
 
+def _has_only_names(value: Any, shapes: str) -> bool:
+    """Return whether a value cannot be read by position: a dict, a graph, edges between names, a frame with words."""
+    if is_data_frame(value):
+        return not hasattr(value, "to_numpy") or any(isinstance(cell, str) for cell in value.to_numpy()[:1].flat)
+    if shapes == TREE:
+        return is_graph_object(value) or any(isinstance(pair[0], str) for pair in _list_pairs(value, TREE) or ())
+    return has_dicts(value)
+
+
 def _is_labelled(value: object) -> bool:
     if isinstance(value, int | float | str | list):  # a short cut for long lists
         return False
     return isinstance(value, Mapping) or hasattr(value, "iloc") or is_data_frame(value)
+
+
+def _warn_of_undone_permutation(name: str, rows: Any, converted: Any) -> None:
+    """Warn if named rows such as ``[rates, rates[::-1]]``, which were meant to differ, have become equal."""
+    if not isinstance(rows, list | tuple) or not all(hasattr(row, "iloc") and row.ndim == 1 for row in rows):
+        return
+    for k in range(1, len(rows)):
+        is_undone = converted[k] == converted[k - 1] and rows[k].tolist() != rows[k - 1].tolist()
+        if is_undone and not are_whole(map(to_label, rows[k].index)):  # whole numbers have had their warning
+            warn_at_caller(
+                f"{name}[{k}] is {name}[{k - 1}] in another order, and both are matched by name unless pinned to "
+                "0.7.0, so they are equal. To confirm that, give both one order; to permute the values, drop the "
+                "index with .to_numpy()."
+            )
+            return
 
 
 def _split_labels_off(value: Any, default: Labels | None) -> tuple[Labels | None, Any]:
@@ -256,6 +299,13 @@ def _split_labels_off(value: Any, default: Labels | None) -> tuple[Labels | None
         value = value.tolist()
     fits = isinstance(value, list | tuple) and default is not None and len(value) == len(default)
     return (default if fits else None), value
+
+
+def _name_columns(axes: Sequence[str]) -> Columns:
+    """Return what the columns of a table with these axes are."""
+    if axes[1] == "feature" or axes[:2] == [ARM, "-"]:
+        return "features"
+    return "arms" if axes[0] != ARM and axes[1] == ARM else None
 
 
 def _count_dimensions(value: Any) -> int:

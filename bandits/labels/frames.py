@@ -6,16 +6,23 @@ import math
 import re
 from collections import Counter
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 import numpy as np
 
-from ..errors import BadParameter
+from ..active_pin import applies
+from ..behaviour import Behaviour
+from ..errors import BadParameter, warn_at_caller
 from ..text.headings import ID_NAME, ROW_NUMBER_NAME, normalise_heading
+from .left_out import warn_of_left_out
 from .matching import Labels, are_whole, counts_rows, sort_labels, to_distinct_labels, to_label
 
 if TYPE_CHECKING:
     import pandas as pd
+
+Columns = Literal["features", "arms"] | None  # what the columns of data are, if that matters
+
+_NO_HEADINGS = ("", "Unnamed: 0")  # of a saved index
 
 # These match the `normalise_heading` of a name.
 _SUFFIX = r"s?(?: ?(?:name|label|id|no|nr|num|number|index))?"
@@ -32,12 +39,14 @@ class RowNames(NamedTuple):
         order: The rows in the order in which they count: sorted if a column such as "arm" numbers them from 0 or 1.
         labels: The names of the rows in that order; None if a saved index repeats its entries.
         is_index: Whether the labels are a saved index, and not a column of the user's.
+        heading: The heading of the labels.
     """
 
     columns: list[int]
     order: list[int]
     labels: Labels | None
     is_index: bool
+    heading: Any
 
 
 def is_data_frame(value: object) -> bool:
@@ -57,31 +66,41 @@ def is_index_heading(heading: object) -> bool:
     return heading in ("", "#") or bool(ROW_NUMBER_NAME.fullmatch(normalise_heading(heading)))
 
 
-def index_by_names(table: Any, parameter: str) -> pd.DataFrame:
+def index_by_names(table: Any, parameter: str, holds: Columns = None) -> pd.DataFrame:
     """Return a table as a pandas frame, with its column of names or numbers, if any, as the index."""
     import pyarrow as pa
 
     frame: pd.DataFrame = table if hasattr(table, "iloc") else pa.table(table).to_pandas()
-    names = find_row_names(frame.columns.tolist(), [frame.iloc[:, c] for c in range(frame.shape[1])], parameter)
+    columns = [frame.iloc[:, c] for c in range(frame.shape[1])]
+    names = find_row_names(frame.columns.tolist(), columns, parameter, holds)
     if names is None:
         return frame
     frame = frame.iloc[names.order, [c for c in range(frame.shape[1]) if c not in names.columns]]
     return frame if names.labels is None else frame.set_axis(list(names.labels))
 
 
-def find_row_names(headings: Sequence[Any], columns: Sequence[Any], parameter: str) -> RowNames | None:
+def find_row_names(
+    headings: Sequence[Any], columns: Sequence[Any], parameter: str, holds: Columns = None
+) -> RowNames | None:
     """Find the columns that identify the rows: the first column of words, or a column with a heading such as "arm".
 
     Args:
         headings: The heading of each column.
         columns: The cells of each column.
         parameter: The table's name in messages.
+        holds: What the other columns are.
 
     Raises:
         BadParameter: A name repeats, or several columns may name the rows.
     """
     found: dict[int, Labels] = {}
     for c, (heading, cells) in enumerate(zip(headings, columns, strict=True)):
+        if holds == "features" and _is_quantity(heading, cells) and applies(Behaviour.counts_stay_features):
+            warn_at_caller(
+                f"{parameter}: the column '{heading}' is read as data unless pinned to 0.8.0. To confirm that, rename "
+                "the column; if it names the rows, make it the index."
+            )
+            continue
         is_named = any(not is_index_heading(headings[k]) for k in found)
         may_be_names = c == len(found) or is_identifier_heading(heading) or not is_named
         if may_be_names and (names := _read_names(heading, cells, parameter, is_leading=c == len(found))):
@@ -97,12 +116,61 @@ def find_row_names(headings: Sequence[Any], columns: Sequence[Any], parameter: s
         first, second = (headings[c] for c in naming[:2])
         raise BadParameter(f"{parameter}: the columns '{first}' and '{second}' may both name the rows: keep only one")
 
+    _warn_of_naming_columns(parameter, headings, naming[0], found, holds)
     names = found[naming[0]]
     is_index = is_index_heading(headings[naming[0]])
     order = list(range(len(names)))
     if not is_index and counts_rows(sort_labels(names)):
         order.sort(key=lambda row: int(names[row]))
-    return RowNames(list(found), order, to_distinct_labels(names[row] for row in order), is_index)
+    return RowNames(list(found), order, to_distinct_labels(names[row] for row in order), is_index, headings[naming[0]])
+
+
+def warn_of_arms_in_rows(table: str, heading: Any) -> None:
+    """Warn if the column of names is called "arm" in a table whose columns are read as the arms."""
+    if re.fullmatch(rf"arm{_SUFFIX}", normalise_heading(heading)):
+        warn_at_caller(
+            f"{table}: each column is read as an arm, although '{heading}' names the rows. If the rows are the arms, "
+            "transpose the table; if not, rename that column."
+        )
+
+
+def _warn_of_naming_columns(
+    table: str, headings: Sequence[Any], naming: int, found: dict[int, Labels], holds: Columns
+) -> None:
+    """Name the ``found`` columns that may be data: all but the ``naming`` one, and that one if it may be a feature."""
+    headed = [c for c in found if headings[c] not in _NO_HEADINGS]
+    warn_of_left_out(table, (headings[c] for c in headed if c != naming), f"'{headings[naming]}' names the rows")
+    if holds == "features" and naming in headed and all(map(_MAY_BE_NUMBER.fullmatch, found[naming])):
+        reason = (
+            "it names the rows. To confirm that, make the column the index, which in a file comes first and has no "
+            "heading; if it is a feature, rename it."
+        )
+        warn_of_left_out(table, [headings[naming]], reason)
+    if holds == "arms":
+        warn_of_arms_in_rows(table, headings[naming])
+
+
+def _is_quantity(heading: Any, cells: Any) -> bool:
+    """Return whether a column of numbers is a feature, although its heading is one of names.
+
+    Fractions and repeated values name nothing, and a plural counts something, unless its values number the rows::
+
+        node    ARM    items        but not:    node    items
+        0.1     1      8                        8       0
+        0.8     0      2                        2       1
+        0.2     1      4                        4       2
+    """
+    words = normalise_heading(heading)
+    names_arms = bool(_ARM_NAME.fullmatch(words))
+    if not names_arms and not _ROW_NAME.fullmatch(words):
+        return False
+
+    values = tuple(map(to_label, cells))
+    if not all(map(_MAY_BE_NUMBER.fullmatch, values)):
+        return False
+    if not are_whole(values) or to_distinct_labels(values) is None:
+        return names_arms  # no release has taken the other headings for names here
+    return words.endswith("s") and not counts_rows(sort_labels(values))
 
 
 def _read_names(heading: Any, cells: Any, parameter: str, *, is_leading: bool) -> Labels | None:
@@ -112,7 +180,7 @@ def _read_names(heading: Any, cells: Any, parameter: str, *, is_leading: bool) -
     if getattr(cells, "dtype", np.dtype(object)).kind in "biuf" and not _may_head_numbers(heading):
         return None  # a short cut for the columns of a large frame
     names = tuple("" if isinstance(cell, float) and math.isnan(cell) else to_label(cell) for cell in cells)
-    if heading in ("", "Unnamed: 0"):
+    if heading in _NO_HEADINGS:
         return names
 
     words = normalise_heading(heading)

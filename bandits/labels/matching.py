@@ -22,7 +22,7 @@ def match_labels(labels: Labels, reference: Labels, parameter: str, other: str) 
     """Match the labels of one input with the labels that fix the order.
 
     Equal sets are matched by name. The plain numbering 0..n-1 is otherwise no set of names, and goes by position. So do
-    sets without a common name, with a warning.
+    other sets whose common names, if any, have the same positions, with a warning.
 
     Args:
         labels: The labels of the input.
@@ -34,14 +34,14 @@ def match_labels(labels: Labels, reference: Labels, parameter: str, other: str) 
         The position in ``labels`` of each label of the reference; None if the input is matched by position.
 
     Raises:
-        BadParameter: The sets overlap in part, or a label repeats so that the match is not unique.
+        BadParameter: The sets overlap in part and in other positions, or a label repeats.
     """
     if labels == reference:
         return list(range(len(labels)))
     position = {label: k for k, label in enumerate(labels)}
     if position.keys() != set(reference) and (to_names(labels) is None or to_names(reference) is None):
         return None
-    if len(labels) == len(reference) and position.keys().isdisjoint(reference):
+    if agree_by_position(labels, reference):
         warn_of_positions(labels, reference, parameter, other)
         return None
 
@@ -49,6 +49,14 @@ def match_labels(labels: Labels, reference: Labels, parameter: str, other: str) 
     check_distinct(reference, other)
     check_labels(labels, reference, parameter, other)
     return [position[label] for label in reference]
+
+
+def agree_by_position(labels: Sequence[str], reference: Sequence[str]) -> bool:
+    """Return whether two sequences have one length, and each name that both have stands at the same position."""
+    if len(labels) != len(reference):
+        return False
+    common = set(labels) & set(reference)
+    return all(label == other for label, other in zip(labels, reference, strict=True) if common & {label, other})
 
 
 def check_distinct(labels: Sequence[str], parameter: str) -> None:
@@ -75,10 +83,20 @@ def check_labels(
 
 
 def warn_of_positions(labels: Sequence[str], reference: Sequence[str], parameter: str, other: str) -> None:
-    """Say that two inputs without a common name are matched by position."""
+    """Say that two inputs with different names are matched by position."""
+    relation = "have no name in common" if set(labels).isdisjoint(reference) else "differ in some names"
+    (label, counterpart), *further = (pair for pair in zip(labels, reference, strict=False) if pair[0] != pair[1])
     warn_at_caller(
-        f"{parameter} and {other} have no name in common, and are matched by position: '{labels[0]}' is "
-        f"'{reference[0]}', and so on. Give both the same names to match them by name."
+        f"{parameter} and {other} {relation}, and are matched by position: '{label}' is '{counterpart}'"
+        f"{', and so on' if further else ''}. Give both the same names to match them by name."
+    )
+
+
+def warn_of_leftover_index(parameter: str, other: str, remedy: str) -> None:
+    """Say that an index of whole numbers, as sorting or filtering leaves one behind, has reordered values."""
+    warn_at_caller(
+        f"{parameter} and {other} have whole numbers as labels, in different orders, and are matched by index unless "
+        f"pinned to 0.7.0. To confirm that, {remedy}; to match by position, drop the index with .to_numpy()."
     )
 
 

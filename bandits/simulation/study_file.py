@@ -15,7 +15,7 @@ import re
 import tomllib
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import fields, replace
+from dataclasses import fields
 from pathlib import Path
 from typing import Any
 
@@ -154,7 +154,7 @@ class _StudyFile:
         try:
             spec = read_spec(kind, value)
             release = self._data.get("release")
-            self._check_parameters(replace(spec, release=release) if release else spec)
+            self._check_parameters(spec.pin(release) if release else spec)
         except UsageError as error:
             table = value if isinstance(value, dict) else {}
             parameter = error.parameter if isinstance(error, BadParameter) else None

@@ -1,8 +1,9 @@
-"""The words in the heading of a column, and the headings of identifiers."""
+"""The words in the heading of a column, and the headings of identifiers and parameters."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 
 # These match the `normalise_heading` of a name.
 ID_NAME = re.compile(
@@ -10,6 +11,15 @@ ID_NAME = re.compile(
     r"|(?:row|user|customer|client|patient|passenger|subject|sample|record|order|item|product|session)id"
 )
 ROW_NUMBER_NAME = re.compile(r"row ?(?:names?|number|num|no|nr|index)|index|idx|level 0|unnamed 0(?: \d+)?|sl? no")
+
+# The words by which the column of a parameter is found among several
+PARAMETER_HEADINGS = {
+    "means": {"mean", "means", "mu"},
+    "sigma": {"sigma", "sd", "std"},
+    "positions": {"position", "positions"},
+    "low": {"low"},
+    "high": {"high"},
+}
 
 
 def split_name(name: str) -> list[str]:
@@ -20,3 +30,26 @@ def split_name(name: str) -> list[str]:
 def normalise_heading(name: object) -> str:
     """Return the words of a name in lower case, separated by spaces."""
     return " ".join(split_name(str(name))).casefold()
+
+
+def find_columns(header: Sequence[str] | None, parameter: str) -> list[int]:
+    """Return the columns that are named after a parameter."""
+    words = PARAMETER_HEADINGS.get(parameter, set())
+    return [c for c, heading in enumerate(header or ()) if words & set(normalise_heading(heading).split())]
+
+
+def find_column_of_means(header: Sequence[str]) -> int | None:
+    """Return the column of means in a table that describes one bandit; None if each column may be an arm.
+
+    That is the only column beside any noise levels, or the one called "mean". A longer heading, such as "mean reward",
+    counts only beside noise levels: "mean reversion" may be an arm.
+    """
+    means = find_columns(header, "means")
+    noise = find_columns(header, "sigma")
+    if len(header) == 1:
+        return 0
+    if len(means) == 1 and (noise or normalise_heading(header[means[0]]) in PARAMETER_HEADINGS["means"]):
+        return means[0]
+    if len(header) == 2 and normalise_heading(header[1]) in PARAMETER_HEADINGS["sigma"]:
+        return 0
+    return None

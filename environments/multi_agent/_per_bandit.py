@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from bandits.labels.alignment import ARM, LABELS, align, has_labels
+from bandits.labels.alignment import ARM, LABELS, align, has_dicts, has_labels
 from bandits.labels.matching import Labels
 from bandits.simulation.specs import Spec, to_plain_data
 
-from .._labels import find_arm_labels, has_dicts
+from .._labels import find_arm_labels
 
 __all__ = ["store_per_bandit"]
 

@@ -29,8 +29,6 @@ from typing import Any, Literal
 import numpy as np
 
 from bandits import checks
-from bandits.io.tables.labelled_numbers import read_rows
-from bandits.io.tables.matrices import is_matrix_file
 from bandits.network.adversary import Attack
 from bandits.network.schedule import ActiveLinks
 from bandits.numerics.streams import Streams
@@ -39,6 +37,7 @@ from bandits.registry import register_environment
 from .._labels import align_parameters
 from ._bandit_means import build_named_means, check_instance, check_means, draw_means, reference_means
 from ._gossip_matrix import DEFAULT_N_LEARNERS, Weights, resolve
+from ._means_table import read_bandit_means
 from ._stationary import StationaryBandits
 from ._team import Draw, Team, assign_learners
 
@@ -118,11 +117,8 @@ class Collaborative(Team):
                 f"message_delay, stored as delay, must be a whole number of rounds, got {delay!r:.60}. To delay "
                 "rewards, use multi_agent(of=bernoulli(...), delay=...)"
             )
-        file = parameters.get("means", ())
-        if is_matrix_file(file):
-            numbers = read_rows(file, "means")
-            numbers.require_values(file)
-            parameters = {**parameters, "means": numbers.to_pandas()}
+        if "means" in parameters:
+            parameters = {**parameters, "means": read_bandit_means(parameters["means"])}
         return resolve(align_parameters(cls, parameters, {"means": "- arm"}), default_size)
 
     @staticmethod

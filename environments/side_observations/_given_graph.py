@@ -15,6 +15,8 @@ from typing import Any, Literal, get_args
 
 import numpy as np
 
+from bandits.active_pin import applies
+from bandits.behaviour import Behaviour
 from bandits.io.graphs.graph import Graph, Nodes
 from bandits.io.graphs.names import (
     check_node_names,
@@ -32,12 +34,15 @@ from bandits.io.tables.matrices import is_matrix_file, make_square_matrix, read_
 from bandits.labels.alignment import ARM, LABELS
 from bandits.labels.matching import (
     Labels,
+    agree_by_position,
     are_whole,
     check_labels,
     make_number_labels,
     match_labels,
+    sort_labels,
     to_distinct_labels,
     to_names,
+    warn_of_leftover_index,
     warn_of_numbered_names,
     warn_of_positions,
 )
@@ -126,7 +131,8 @@ def resolve(
     if means_by_name is not None:
         names = names or keys_as_names(means_by_name)
         normalised["means"] = values_in_order(means_by_name, names or make_number_labels(len(means_by_name)), "means")
-    if names is None and (means_by_name is not None or has_default_index(means)):  # a layer may match by these numbers
+    has_numbers = names is None and (means_by_name is not None or has_default_index(means))
+    if has_numbers and applies(Behaviour.labels_match_by_name):  # a layer may match by these numbers
         normalised[LABELS] = {"means": {ARM: make_number_labels(len(normalised["means"]))}}
     normalised.pop("arm_names", None)
     if names is not None:
@@ -209,15 +215,29 @@ def _is_matched_by_name(graph: Graph, source: Any, labels: Labels) -> bool:
             warn_of_numbered_names(labels, "graph")
         return False
     if is_subset:
+        if not is_list and _moves_numbered_nodes(graph, labels):  # a list has named its nodes by texts
+            warn_of_leftover_index("the graph", "the arms", "pass the index of the means as arm_names")
         return True
 
     if not graph.lists_nodes and set(graph.labels) <= set(make_number_labels(len(labels))):
         return False
-    if not set(graph.labels).isdisjoint(labels) and graph.names is not None:
+    has_order = graph.lists_nodes or are_whole(graph.labels)
+    is_numbered = graph.labels == make_number_labels(len(labels), first=1)
+    fits_positions = is_numbered or (has_order and agree_by_position(graph.labels, labels))
+    if not set(graph.labels).isdisjoint(labels) and graph.names is not None and not fits_positions:
         check_labels(graph.labels, labels, "the graph", "the arms")
-    if graph.names is not None and (graph.lists_nodes or are_whole(graph.labels)):
+    if graph.names is not None and has_order:
         warn_of_positions(graph.labels, labels, "the graph", "the arms")
     return False
+
+
+def _moves_numbered_nodes(graph: Graph, labels: Labels) -> bool:
+    """Return whether arms with whole numbers as labels get other nodes by these labels than by their positions."""
+    if not are_whole(labels):
+        return False
+    if set(graph.labels) <= set(make_number_labels(len(labels))):
+        return any(labels[int(node)] != node for node in graph.labels)
+    return labels != sort_labels(labels)
 
 
 def _load_noise_matrix(
@@ -244,8 +264,13 @@ def _load_noise_matrix(
     labels = to_distinct_labels(header or ())
     if not labels or (to_names(labels) is None and not is_frame(source)):
         return levels, names
+    is_other_kind = to_names(labels) is None or set(order or labels) != set(labels)
+    if known and known != labels and is_other_kind and not applies(Behaviour.labels_match_by_name):
+        return levels, names
     if known and match_labels(labels, known, "sigma", "the arms") is None:
         return levels, names or (to_names(labels) if order else None)
+    if names is None and order not in (None, labels) and are_whole(labels):
+        warn_of_leftover_index("sigma", "the arms", "pass the index of the means as arm_names")
 
     order = order or labels
     position = {label: k for k, label in enumerate(labels)}

@@ -11,11 +11,15 @@ from typing import Any
 
 import numpy as np
 
+from bandits.active_pin import applies
+from bandits.behaviour import Behaviour
 from bandits.errors import warn_at_caller
 from bandits.labels.alignment import ARM, LABELS
 from bandits.labels.matching import (
     Labels,
+    agree_by_position,
     are_whole,
+    counts_rows,
     is_reordering,
     make_number_labels,
     match_labels,
@@ -43,7 +47,9 @@ def fit_to_arms(parameters: Mapping[str, Any], of: Spec, inner: Environment) -> 
     # The key of an outer layer includes ``arm_names``. So where arms had no names up to release 0.7.0, that
     # parameter still holds only what the user or the graph says.
     if isinstance(inner, AnyArms | RewardSequence) or (of.arm_labels is not None and not isinstance(inner, Scored)):
-        labels = of.arm_labels or to_distinct_labels(names or ()) or None
+        labels = of.arm_labels
+        if labels is None and names and applies(Behaviour.labels_match_by_name):
+            labels = to_distinct_labels(names)
         if of.arm_labels is None and is_reordering(list(map(to_label, arguments.get("arm_names", ()))), labels or ()):
             warn_at_caller(
                 f"{_describe_conflict(arguments['arm_names'], labels)}: nodes and columns are matched by position. To "
@@ -90,6 +96,8 @@ def follow_labels(parameters: Mapping[str, Any], labels: Labels | None) -> dict[
     nodes = to_distinct_labels(names) if isinstance(names, list | tuple | np.ndarray) else None
     if not labels or not nodes or set(nodes).isdisjoint(labels):
         return arguments
+    if set(nodes) != set(labels) and (counts_rows(nodes) or agree_by_position(nodes, labels)):
+        return arguments  # as for names without any in common
     order = match_labels(nodes, labels, "the graph", "the arms")
     if order is None or nodes == labels:
         return arguments

@@ -10,6 +10,7 @@ from bandits.runs import start
 from bandits.scheduler import Settings
 
 COINS = environment("bernoulli", means=[0.3, 0.7, 0.5])
+CYCLE = environment("bernoulli_side_observations", means=[0.2, 0.5, 0.7, 0.4], graph="cycle")
 
 
 class Commit:
@@ -47,11 +48,32 @@ class Tutor:
         return passed / self.n_learners, self.rates.max() - self.rates[action]
 
 
+class Noting:
+    """A greedy agent that notes its last arm."""
+
+    def __init__(self, n_arms, seed):
+        self.pulls = np.ones(n_arms)
+        self.totals = np.ones(n_arms)
+
+    def select_arm(self):
+        return (self.totals / self.pulls).argmax()
+
+    def played(self, arm):
+        self.last = arm
+
+    def update(self, arm, reward):
+        self.pulls[arm] += 1
+        self.totals[arm] += reward
+
+
 def declare_studies(**options):
     sizes = {"horizon": 40, "replications": 3, "checkpoints": [20, 40], **options}
     return [
         Experiment(name="commit", environments=[COINS], agents=[agent(Commit)], **sizes),
         Experiment(name="tutor", environments=[environment(Tutor)], agents=[agent("ucb1")], **sizes),
+        Experiment(
+            name="noting", environments=[CYCLE], agents=[agent("each_observation", learner=agent(Noting))], **sizes
+        ),
     ]
 
 

@@ -1,18 +1,21 @@
 """Pins, stored runs and saved policies keep the binding of their release. Another binding has another key."""
 
 import runpy
+import shutil
 import tarfile
 from pathlib import Path
 
 import pytest
 
 from bandits import Policy, agent, environment, load, simulate
-from bandits.runs import reopen, verify
+from bandits.runs import reopen, resume, verify
 from bandits.scheduler import Settings
 from bandits.simulation.cell import Cell
 
 HERE = Path(__file__).parent
-STUDIES = ("commit", "tutor")
+STUDIES = ("commit", "tutor", "noting")
+
+pytestmark = pytest.mark.filterwarnings("ignore:Noting.played is ignored")  # under the rules of 0.6.0
 
 
 @pytest.fixture(scope="module")
@@ -58,6 +61,15 @@ def test_stored_run_keeps_its_key_and_its_numbers(stored, program, release, stud
     assert not finding.differing
 
 
+def test_stored_cell_that_a_layer_refuses_today_is_resumed(stored, program, tmp_path):
+    run = shutil.copytree(stored / "0.7.0/noting", tmp_path / "noting")
+    shutil.rmtree(run / "log")
+
+    resume(run, settings=Settings(backend="serial"))
+
+    assert read_regrets(load(run)) == read_regrets(load(stored / "0.7.0/noting"))
+
+
 @pytest.mark.parametrize(("release", "answer"), [("0.6.0", None), ("0.7.0", 0)])
 def test_saved_policy_keeps_its_binding_when_saved_again(stored, program, release, answer, tmp_path):
     Policy.load(stored / release / "commit.npz").save(tmp_path / "again.npz")
@@ -70,7 +82,7 @@ def test_saved_policy_keeps_its_binding_when_saved_again(stored, program, releas
 
 
 def test_each_binding_has_its_own_key(stored, program):
-    commit, tutor = program["declare_studies"]()
+    commit, tutor, _ = program["declare_studies"]()
 
     def compute_key(study, release):
         return Cell(study.environments[0].pin(release), study.agents[0].pin(release), 0, (20, 40), 3).key

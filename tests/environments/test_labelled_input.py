@@ -108,7 +108,8 @@ def test_matrix_with_only_its_rows_labelled_is_matched_by_these():
 def test_column_that_numbers_the_arms_orders_the_rows_and_is_no_feature(column):
     features = pd.DataFrame({"x": [0.3, 0.1, 0.2], **column, "y": [1, 0, 2]})
 
-    assert environment("linear", features=features).parameters["features"] == [[0.1, 0], [0.2, 2], [0.3, 1]]
+    with pytest.warns(UserWarning, match=f"left out the column '{min(column)}'"):
+        assert environment("linear", features=features).parameters["features"] == [[0.1, 0], [0.2, 2], [0.3, 1]]
 
 
 @pytest.mark.parametrize(

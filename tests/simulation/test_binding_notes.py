@@ -139,10 +139,30 @@ def test_horizon_that_the_user_sets_stays_a_parameter_with_its_key():
     for given in ({}, {"horizon": 20}, {"horizon": 12}):
         rows, notes = play(COINS, agent(timed, **given))
         rounds[given.get("horizon")] = rows["regret"][0] / 0.625
-        assert not notes
+        assert ["pass horizon=20" in note for note in notes] == [True] * (not given)
         assert (compute_key(agent(timed, **given)) == compute_key(agent(timed, **given), "0.7.0")) == bool(given)
 
     assert rounds == {None: 2, 20: 5, 12: 3}
+
+
+def test_overridden_default_and_reset_warn_only_without_a_pin():
+    timed = make_timed(reset=lambda self: None)
+
+    default_note, reset_note = play(COINS, agent(timed))[1]
+
+    assert "not its default 20" in default_note
+    assert "calls reset()" in reset_note
+    assert play(COINS, agent(timed), release="0.8.0")[1] == []
+
+
+def test_default_of_none_and_own_call_of_reset_need_no_warning():
+    class Tidy(Agent):
+        def __init__(self, n_arms, rng, horizon=None):
+            self.reset()
+
+        def reset(self): ...
+
+    assert play(COINS, agent(Tidy))[1] == []
 
 
 @pytest.mark.parametrize(("is_helper", "release", "n_calls"), [(False, None, 1), (False, "0.7.0", 0), (True, None, 0)])

@@ -6,9 +6,12 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
+from ...active_pin import applies
+from ...behaviour import Behaviour
 from ...errors import warn_at_caller
 from ...labels.frames import is_index_heading
-from ...labels.matching import counts_rows, make_number_labels, to_label
+from ...labels.left_out import warn_of_left_out
+from ...labels.matching import are_whole, counts_rows, make_number_labels, to_label
 from ...text.headings import ID_NAME, normalise_heading
 from ..tables.cells import is_word
 from ..tables.margins import Line
@@ -28,7 +31,16 @@ _END_HEADINGS = [
         ("id1", "id2"),
     )
 ]
+_BASIC_ENDS = {  # found under every pin
+    ("source", "target"),
+    ("from", "to"),
+    ("src", "dst"),
+    ("fromnodeid", "tonodeid"),
+    ("node1", "node2"),
+    ("id1", "id2"),
+}
 _LINK_HEADING = re.compile(r"(?:link|edge|arc)(?:id|no|nr|number|name)?|(?:road|line|segment)(?:id|no|nr|number)|no|nr")
+_FRACTION = re.compile(r"-?\d*[.,]0*[1-9]\d*")
 
 _SAMPLE_ROWS = 5000
 _MIN_SIMPLE_SHARE = 0.95  # real networks have a few loops and parallel edges
@@ -45,7 +57,9 @@ def find_end_columns(header: Sequence[Any]) -> tuple[int, int] | None:
     keys = [join_heading(name) for name in header]
     for patterns in _END_HEADINGS:
         sources, targets = ([c for c, key in enumerate(keys) if pattern.fullmatch(key)] for pattern in patterns)
-        if sources and targets:
+        if not sources or not targets:
+            continue
+        if (keys[sources[0]], keys[targets[0]]) in _BASIC_ENDS or applies(Behaviour.edge_lists_find_their_ends):
             return sources[0], targets[0]
     return None
 
@@ -77,6 +91,13 @@ def drop_link_numbers(table: Cells) -> Cells:
     is_matrix = not set(header[1:]).isdisjoint(to_label(row[0]) for _, row in table.lines)
     if is_matrix or (table.is_square and join_heading(header[0]) in ("no", "nr")):  # "no" is then a node
         return table
+    has_fractions = any(_FRACTION.fullmatch(to_label(cell)) for _, row in table.lines for cell in row[2:3])
+    has_whole_nodes = are_whole(to_label(cell) for _, row in table.lines for cell in row[:2])
+    if (has_fractions and has_whole_nodes) or not applies(Behaviour.edge_lists_find_their_ends):
+        return table  # as in index,neighbour,distance
+
+    reason = "it numbers the edges. To confirm that, or to choose other ends, name them source and target"
+    warn_of_left_out(table.name, filter(None, header[:1]), reason)
     return drop_link_numbers(table._replace(header=header[1:], lines=[(r, row[1:]) for r, row in table.lines]))
 
 
@@ -101,7 +122,7 @@ def check_first_columns(table: Cells, lines: Sequence[Line], *, weighted: bool) 
     headings = [join_heading(name) for name in table.header or ()]
     later = [c for c in range(1, min(width - 1, 3)) if "weight" not in headings[c : c + 2]]
     for c in later:
-        if _look_like_ends(columns, c):
+        if _look_like_ends(columns, c) and applies(Behaviour.edge_lists_find_their_ends):
             names = table.header or make_number_labels(width, first=1)
             raise ValueError(
                 f"{table.name}: are the ends of the edges in the columns {names[0]} and {names[1]}, or in {names[c]} "

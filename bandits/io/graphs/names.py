@@ -6,7 +6,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from ...active_pin import applies
+from ...behaviour import Behaviour
 from ...labels.matching import (
+    agree_by_position,
     are_whole,
     check_distinct,
     check_labels,
@@ -71,7 +74,7 @@ def restore_zeros(graph: Graph, names: Sequence[str]) -> Graph:
     padded = {name.lstrip("0") or "0": name for name in names if name.isdecimal() and name.startswith("0")}
     for name in names:
         padded.pop(name, None)
-    if graph.form != "edges" or not padded:
+    if graph.form != "edges" or not padded or not applies(Behaviour.labels_match_by_name):
         return graph
     return replace(graph, names=tuple(padded.get(label, label) for label in graph.labels))
 
@@ -101,7 +104,8 @@ def match_nodes(graph: Graph, nodes: Nodes, names: Sequence[str] | None, paramet
             return graph.reindex(sort_labels(keys))
         return _apply_names(graph, sort_labels(keys) if isinstance(values, Mapping) else keys, parameter)
 
-    if graph.names and hasattr(values, "iloc") and not set(graph.names).isdisjoint(map(to_label, values.index)):
+    has_names = hasattr(values, "iloc") and not set(graph.names or ()).isdisjoint(map(to_label, values.index))
+    if has_names and applies(Behaviour.labels_match_by_name):
         check_distinct([*map(to_label, values.index)], parameter)  # a repeated name has made the Series a list
     if not graph.lists_nodes and are_whole(graph.labels):
         return _add_isolated_nodes(graph, nodes)
@@ -124,7 +128,7 @@ def _apply_names(graph: Graph, names: Sequence[str], parameter: str) -> Graph:
         return replace(graph.reindex(positions), names=tuple(names))
 
     has_order = graph.lists_nodes or are_whole(graph.labels)
-    if has_order and graph.n == len(names) and set(graph.labels).isdisjoint(names):
+    if has_order and graph.labels != tuple(names) and agree_by_position(graph.labels, names):
         warn_of_positions(names, graph.labels, parameter, "the nodes")
         return replace(graph, names=tuple(names))
     check_labels(names, graph.labels, parameter, "the nodes", allow_extra=not graph.lists_nodes)

@@ -11,6 +11,9 @@ import unicodedata
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
+from ...active_pin import applies
+from ...behaviour import Behaviour
+from ...errors import warn_at_caller
 from ...labels.matching import to_label
 from ...text.wording import escape_controls
 
@@ -112,11 +115,11 @@ def parse_numbers(cells: Iterable[str]) -> dict[str, Number] | None:
     return numbers
 
 
-def find_decimal_mark(cells: Iterable[object], separator: str) -> str | None:
+def find_decimal_mark(cells: Iterable[object], separator: str, file: str) -> str | None:
     """Return the decimal mark for the ambiguous numbers among some cells, such as 1.200; None if the user must say.
 
     As in a table, the other cells decide, and else the separator of the columns. Beside semicolons, both marks are
-    usual.
+    usual, so a point counts as the decimal mark only if every number has one, and with a warning.
 
     Raises:
         ValueError: The numbers differ in their unit, such as 980 and 1.2 k.
@@ -132,13 +135,26 @@ def find_decimal_mark(cells: Iterable[object], separator: str) -> str | None:
     if marks:
         return marks.pop() if len(marks) == 1 else None
     has_unclear_comma = any(number.unclear and "," in number.digits for number in numbers.values())
-    return None if separator == ";" or has_unclear_comma else "."
+    if has_unclear_comma:
+        return None
+    ambiguous = {text for text in texts if AMBIGUOUS.fullmatch(text.lstrip("+-"))}
+    if separator != ";" or not ambiguous:
+        return "."
+    if any(_PLAIN.fullmatch(text) and float(text) for text in texts - ambiguous):  # as 950 beside 1.200
+        return None
+
+    example = min(ambiguous)
+    warn_at_caller(
+        f"{file}: {example!r} is read as {float(example):g}. To confirm that, add a decimal digit; if the points "
+        "separate thousands, delete them."
+    )
+    return "."
 
 
 def _check_units(numbers: Mapping[str, Number], *, has_plain: bool) -> None:
     examples = {number.unit: text for text, number in sorted(numbers.items()) if number.unit not in ("", "%")}
     is_partly_scaled = has_plain and any(unit.lower() in FACTORS for unit in examples)
-    if len(examples) > 1 or is_partly_scaled:
+    if (len(examples) > 1 or is_partly_scaled) and applies(Behaviour.number_files_are_tables):
         found = " and ".join(map(quote_cell, [*examples.values()][:2]))
         raise ValueError(f"its numbers have different units, as in {found}: write all in one unit")
 

@@ -8,10 +8,20 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from ...active_pin import applies
+from ...behaviour import Behaviour
 from ...errors import warn_at_caller
-from ...labels.frames import find_row_names, is_identifier_heading
+from ...labels.frames import (
+    Columns,
+    RowNames,
+    find_row_names,
+    is_identifier_heading,
+    warn_of_arms_in_rows,
+)
+from ...labels.left_out import warn_of_left_out
 from ...labels.matching import (
     Labels,
     are_whole,
@@ -22,7 +32,7 @@ from ...labels.matching import (
     to_label,
     to_names,
 )
-from ...text.headings import normalise_heading
+from ...text.headings import PARAMETER_HEADINGS, find_column_of_means, find_columns
 from ...text.wording import count
 from .cells import is_missing, is_word, normalise_number, quote_cell
 from .layout import FIRST_YEAR, is_total
@@ -32,14 +42,6 @@ from .matrices import Cells, parse_entries, read_unsplit_cells
 if TYPE_CHECKING:
     import pandas as pd
 
-# The words by which the column of a parameter is found among several
-_HEADINGS = {
-    "means": {"mean", "means", "mu"},
-    "sigma": {"sigma", "sd", "std"},
-    "positions": {"position", "positions"},
-    "low": {"low"},
-    "high": {"high"},
-}
 _SUMMARIES = {"all", "overall", "average", "avg", "mean", "mittelwert", "moyenne"}
 _WITH_DECIMAL_COMMA = re.compile(r"[-+]?\d+(,\d+([eE][-+]?\d+)?)?")
 
@@ -107,7 +109,7 @@ def read_column(
     Raises:
         ValueError: A cell is no number, a name repeats, or several columns may hold the numbers.
     """
-    table, is_index = _read_labelled_cells(file, size, is_name)
+    table, names = _read_labelled_cells(file, size, is_name)
     columns = find_columns(table.header, parameter)
     if len(table.lines) == 1 and len(columns) != 1:
         (row,) = parse_entries(table)
@@ -115,18 +117,24 @@ def read_column(
         return _drop_summaries(Numbers([[value] for value in row], labels, is_row=True), table.name, is_name)
 
     chosen = _choose_column(table, columns, parameter, is_name)
-    is_index = is_index and chosen.row_labels is table.row_labels
+    is_index = (names is None or names.is_index) and chosen.row_labels is table.row_labels
     numbers = Numbers(parse_entries(chosen), _list_labels(chosen), is_index=is_index)
     return _drop_summaries(numbers, table.name, is_name)
 
 
 def read_rows(file: str | os.PathLike[str], parameter: str, size: int | None = None) -> Numbers:
     """Read a row of numbers for each arm, bandit or constraint. See `read_column` for arguments and errors."""
-    table, is_index = _read_labelled_cells(file, size, None)
+    holds: Columns = "features" if parameter in ("features", "positions") else None
+    table, names = _read_labelled_cells(file, size, None, holds)
+    is_index = names is None or names.is_index
+    if parameter == "means" and (bandit := _read_one_bandit(table)):
+        return bandit
+    if parameter == "means" and names:
+        warn_of_arms_in_rows(table.name, names.heading)
     if parameter == "positions" and find_columns(table.header, "means"):  # one file has all that is known of the arms
-        known = {c for name in _HEADINGS for c in find_columns(table.header, name)}
+        known = {c for name in PARAMETER_HEADINGS for c in find_columns(table.header, name)}
         others = [c for c in range(len(table.header or ())) if c not in known]
-        table = _select_columns(table, find_columns(table.header, parameter) or others or sorted(known))
+        table = _keep_columns(table, find_columns(table.header, parameter) or others or sorted(known), parameter)
 
     numbers = Numbers(parse_entries(table), _list_labels(table), _to_names(table.header), is_index)
     numbers = _drop_summaries(numbers, table.name, None)
@@ -144,11 +152,30 @@ def read_rows(file: str | os.PathLike[str], parameter: str, size: int | None = N
     return numbers
 
 
+def _read_one_bandit(table: Cells) -> Numbers | None:
+    """Return a column of means as one row; None if the rows are bandits, whose last column may be their mean."""
+    width = len(table.lines[0][1])
+    column = find_column_of_means(table.header or make_number_labels(width))
+    if column is None:
+        return None
+    if column == width - 1 > 1:
+        with suppress(ValueError):  # a column of words is no arm
+            if all(summarises(row[-1], row[:-1]) for row in parse_entries(table)):
+                return None
+    if not applies(Behaviour.column_of_means_is_one_bandit):
+        return None
+
+    means = Numbers(parse_entries(_keep_columns(table, [column], "means")), _list_labels(table))
+    return _drop_summaries(means, table.name, None).transpose()
+
+
 # --- header and labels
 
 
-def _read_labelled_cells(file: str | os.PathLike[str], size: int | None, is_name: IsName | None) -> tuple[Cells, bool]:
-    """Return the cells of a file without its header and names, and whether the names are only a saved index."""
+def _read_labelled_cells(
+    file: str | os.PathLike[str], size: int | None, is_name: IsName | None, holds: Columns = None
+) -> tuple[Cells, RowNames | None]:
+    """Return the cells of a file without its header and names, and the columns that had the names."""
     table = read_unsplit_cells(file)
     if table.in_file:
         table = _join_decimal_commas(table)
@@ -168,13 +195,13 @@ def _read_labelled_cells(file: str | os.PathLike[str], size: int | None, is_name
 
     headings = table.header or [f"column {c + 1}" for c in range(width)]
     columns = [[normalise_number(row[c]) for _, row in table.lines] for c in range(width)]
-    names = find_row_names(headings, columns, table.name)
+    names = find_row_names(headings, columns, table.name, holds)
     if names is None:  # Parquet and arrays always have an index
         has_names = to_names(table.row_labels or ()) is not None
-        return table._replace(row_labels=table.row_labels if has_names else None), True
+        return table._replace(row_labels=table.row_labels if has_names else None), None
 
     table = table._replace(lines=[table.lines[k] for k in names.order], row_labels=list(names.labels or ()) or None)
-    return _select_columns(table, [c for c in range(width) if c not in names.columns]), names.is_index
+    return _select_columns(table, [c for c in range(width) if c not in names.columns]), names
 
 
 def _trim_cells(table: Cells) -> Cells:
@@ -287,26 +314,27 @@ def _is_default_header(table: Cells, below: Sequence[Sequence[str]], width: int,
 # --- columns and rows
 
 
-def find_columns(header: Sequence[str] | None, parameter: str) -> list[int]:
-    """Return the columns that are named after a parameter."""
-    words = _HEADINGS.get(parameter, set())
-    return [c for c, heading in enumerate(header or ()) if words & set(normalise_heading(heading).split())]
-
-
 def _choose_column(table: Cells, columns: Sequence[int], parameter: str, is_name: IsName | None) -> Cells:
     """Keep the only column of numbers, or the one with the parameter's name. The first of two may label the rows."""
     width = len(table.lines[0][1])
     numeric = [c for c in range(width) if not all(is_word(to_label(row[c])) for _, row in table.lines)]
     chosen = columns if len(columns) == 1 else numeric or range(width)
 
-    is_quantity = any(0 in find_columns(table.header, name) for name in _HEADINGS)
+    is_quantity = any(0 in find_columns(table.header, name) for name in PARAMETER_HEADINGS)
     if width == 2 and 1 in chosen and not is_quantity and to_names(table.row_labels or ()) is None:
         labels = to_distinct_labels(normalise_number(row[0]) for _, row in table.lines)
         if labels and (len(chosen) == 1 or _are_names(table, labels, is_name)):
             return _select_columns(table, [1])._replace(row_labels=list(labels))
 
     if len(chosen) == 1:
-        return _select_columns(table, chosen)
+        return _keep_columns(table, chosen, parameter)
+    if parameter == "means" and (labels := _read_first_of_two_columns(table)):
+        first, second = map(quote_cell, table.header or ("column 1", "column 2"))
+        warn_at_caller(
+            f"{table.name}: {first} is read as the names of the arms, and {second} as their means. To confirm that, "
+            "or to choose the other column, name the column of means 'mean'."
+        )
+        return _select_columns(table, [1])._replace(row_labels=list(labels))
     if table.header is not None:
         found = quote_labels([table.header[c] for c in chosen])
         raise ValueError(
@@ -318,12 +346,25 @@ def _choose_column(table: Cells, columns: Sequence[int], parameter: str, is_name
     )
 
 
+def _read_first_of_two_columns(table: Cells) -> Labels | None:
+    """Return the first of two columns of numbers, if it may name the arms, as the prices in ``price,rate`` do."""
+    if len(table.lines[0][1]) != 2 or to_names(table.row_labels or ()) or _may_have_decimal_commas(table):
+        return None
+    if find_columns(table.header, "sigma") or find_columns(table.header, "means"):
+        return None
+    return to_distinct_labels(row[0] for _, row in table.lines)
+
+
+def _may_have_decimal_commas(table: Cells) -> bool:
+    return table.header is None and table.separator == "," and all(row[1].isdecimal() for _, row in table.lines)
+
+
 def _are_names(table: Cells, labels: Labels, is_name: IsName | None) -> bool:
     """Return whether the first of two columns of numbers names the arms. Without a header, 1,5 may be one number."""
     has_codes = any(is_word(label) or re.match(r"0\d", label) for label in labels)
     if has_codes or (is_name is not None and all(map(is_name, labels))):
         return True
-    is_doubtful = table.header is None and table.separator == "," and all(row[1].isdecimal() for _, row in table.lines)
+    is_doubtful = _may_have_decimal_commas(table)
     if is_doubtful and counts_rows(labels):
         warn_at_caller(
             f"{table.name}: each row is read as an arm's number and its value. If the comma is a decimal mark, write "
@@ -331,6 +372,15 @@ def _are_names(table: Cells, labels: Labels, is_name: IsName | None) -> bool:
         )
         return True
     return are_whole(labels) and not is_doubtful
+
+
+def _keep_columns(table: Cells, columns: Sequence[int], parameter: str) -> Cells:
+    """Select the columns of a parameter, and name the other columns in a warning."""
+    numbers = table.column_numbers or range(1, len(table.lines[0][1]) + 1)
+    headings = table.header or [str(number) for number in numbers]
+    reason = f"the values of {parameter} are in {quote_labels([headings[c] for c in columns])}"
+    warn_of_left_out(table.name, (heading for c, heading in enumerate(headings) if c not in columns), reason)
+    return _select_columns(table, columns)
 
 
 def _select_columns(table: Cells, columns: Sequence[int]) -> Cells:

@@ -13,6 +13,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
+from ...active_pin import applies
+from ...behaviour import Behaviour
 from ...errors import in_one_line
 from ...labels.matching import to_label
 from .cells import find_decimal_mark, is_missing, is_word
@@ -96,15 +98,16 @@ class Cells(NamedTuple):
     def find_decimal_mark(self, cells: Iterable[object]) -> str | None:
         """Return the decimal mark that these cells of the table show: see `cells.find_decimal_mark`."""
         try:
-            return find_decimal_mark(cells, self.separator)
+            return find_decimal_mark(cells, self.separator, self.name)
         except ValueError as error:
             raise ValueError(f"{self.name}: {error}") from error
 
     def label_by(self, names: Sequence[str]) -> Cells:
         """Label the columns of a square table like its rows, if only the rows have these names of the nodes."""
         rows = self.row_labels or ()
-        if self.is_square and sorted(rows) == sorted(names) and set(rows).isdisjoint(self.header or rows):
-            return self if _is_range(list(rows)) else self._replace(header=self.row_labels)
+        has_names = self.is_square and sorted(rows) == sorted(names) and set(rows).isdisjoint(self.header or rows)
+        if has_names and not _is_range(list(rows)) and applies(Behaviour.labels_match_by_name):
+            return self._replace(header=self.row_labels)
         return self
 
 
@@ -222,7 +225,9 @@ def split_labels_off(table: Cells, size: int | None) -> Cells:
 
 def make_square_matrix(table: Cells) -> Matrix:
     """Return the numbers of a table whose rows and columns are nodes. A crosstab is padded to all nodes."""
-    table = _drop_totals(table)
+    without_totals = _drop_totals(table)
+    if without_totals is not table and applies(Behaviour.number_files_are_tables):
+        table = without_totals
     if not table.is_crosstab:
         return _align_matrix(table)
     index = table.row_labels or []

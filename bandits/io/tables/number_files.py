@@ -6,6 +6,8 @@ import os
 from contextlib import suppress
 from typing import Any
 
+from ...active_pin import applies
+from ...behaviour import Behaviour
 from ...errors import in_one_line
 from .cells import AMBIGUOUS, convert_to_float, find_decimal_mark, parse_numbers, quote_cell
 from .files import content_of
@@ -27,7 +29,7 @@ def read_numbers(file: str | os.PathLike[str]) -> list[list[float | None]]:
     content = content_of(os.fspath(file))
     try:
         rows, separator = split_raw_rows(content)
-        decimal = find_decimal_mark((cell for _, row in rows for cell in row), separator)
+        decimal = find_decimal_mark((cell for _, row in rows for cell in row), separator, os.fspath(file))
     except Exception as error:
         raise ValueError(f"cannot read {file}: {in_one_line(error)}") from error
     if not rows:
@@ -57,7 +59,7 @@ def parse_cell(cell: Any, location: str, rule: str, decimal: str | None = ".") -
     if cell is None or cell == "":
         return None
 
-    if not isinstance(cell, str) or decimal == "." or not AMBIGUOUS.fullmatch(cell.lstrip("+-")):
+    if not isinstance(cell, str) or not _may_have_thousands(cell, decimal):
         with suppress(TypeError, ValueError, OverflowError):
             return float(cell)
     numbers = parse_numbers([cell]) if isinstance(cell, str) else None
@@ -72,3 +74,8 @@ def parse_cell(cell: Any, location: str, rule: str, decimal: str | None = ".") -
             "or add a decimal digit"
         )
     return convert_to_float(number, decimal or ".")
+
+
+def _may_have_thousands(cell: str, decimal: str | None) -> bool:
+    is_ambiguous = decimal != "." and AMBIGUOUS.fullmatch(cell.lstrip("+-")) is not None
+    return is_ambiguous and applies(Behaviour.number_files_are_tables)

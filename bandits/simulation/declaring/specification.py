@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import dataclasses
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 from inspect import isfunction
 from typing import TYPE_CHECKING, Any, Literal
 
+from ...active_pin import get_pin, under_pin
 from ...behaviour import Behaviour
 from ...errors import BadParameter, BanditsError, UsageError, location_of, with_location
 from ...interfaces import SupportsLogExport, SupportsRecommendation, supports
@@ -18,6 +20,7 @@ from ...labels.matching import Labels, to_names
 from ...numerics.streams import Streams
 from ...problem import Problem
 from ...registry import Entry, find, lookup
+from ...version import __version__
 from ..delays.schedule import Arrivals
 from . import releases
 from .class_names import name_class
@@ -35,6 +38,7 @@ from .parameters import (
     restore_value,
     store_given,
 )
+from .readings import Reading, Readings, collect_readings, select_reading
 from .spec_texts import advise_on_attribute, format_call, format_value
 from .typed_values import Form, Typed, list_forms, split_value
 from .values import format_for_label, format_parameters, read_call, to_json_data, to_plain_data
@@ -67,6 +71,7 @@ class Spec:
             in no key.
         stored_by: For a plain class that a release up to 0.7.0 has stored, that release. Its binding then applies,
             whatever ``release`` says, and is not part of the key.
+        readings: The given parameters as each release reads them, for `pin`; None before they are read.
     """
 
     kind: SpecKind
@@ -83,6 +88,7 @@ class Spec:
     keeps_types: bool = field(default=False, compare=False)
     labels: Record = field(default_factory=dict, compare=False)
     stored_by: str | None = None
+    readings: Readings | None = field(default=None, compare=False)
 
     def __post_init__(self) -> None:
         """Replace files and third-party objects by their contents, so that later changes to them have no effect.
@@ -94,8 +100,11 @@ class Spec:
             BadParameter: Agents or environments are nested more than `MAX_NESTING` deep.
         """
         if find(self.kind, self.name) is not None:  # a trial may be declared before its own file is imported
-            with suppress(UsageError):
+            original = self._reading
+            with under_pin(self.release) as dependence, suppress(UsageError):
                 self._store_given()
+            if self.readings is None:
+                self._store_readings(partial(self._declare_again, original), original["given"], dependence.releases)
         if _measure_nesting(self) > MAX_NESTING:
             nested = "environments" if self.inner_environment else "agents"
             raise BadParameter(f"{self.kind} '{self.name}' nests {nested} more than {MAX_NESTING} deep: use fewer")
@@ -131,12 +140,49 @@ class Spec:
     def _store_given(self) -> None:
         """Turn the given values into data and forms, and nested agents and environments into specifications."""
         entry = self._entry
-        nested = {name: _read_nested_spec(entry, name, self.given[name]) for name in _list_nested(entry, self.given)}
         labels = {LABELS: self.labels} if self.labels else {}
-        stored = store_given(entry, {**self.given, **nested, **labels}, {**self.types, **dict.fromkeys(nested)})
+        with under_pin(self.release):
+            names = _list_nested(entry, self.given)
+            nested = {name: _read_nested_spec(entry, name, self.given[name]) for name in names}
+            stored = store_given(entry, {**self.given, **nested, **labels}, {**self.types, **dict.fromkeys(nested)})
         vars(self)["labels"] = stored.pop(LABELS, Typed({})).data
         vars(self)["given"] = {name: value.data for name, value in stored.items()}
         vars(self)["types"] = {**self.types, **{name: value.form for name, value in stored.items()}}
+
+    @property
+    def _reading(self) -> Reading:
+        return {"given": self.given, "types": self.types, "labels": self.labels}
+
+    def _read_as(self, release: str) -> Spec:
+        """Return a copy that has no pin, and only the reading of a release."""
+        return dataclasses.replace(self, release=None, readings={}, **select_reading(self.readings or {}, release))
+
+    def _declare_again(self, original: Reading, release: str, values: Mapping[str, Any]) -> Spec:
+        return dataclasses.replace(self, release=None, readings={}, **{**original, "given": values})
+
+    def _store_readings(
+        self, declare: Callable[[str, Mapping[str, Any]], Spec], values: Mapping[str, Any], differing: Iterable[str]
+    ) -> None:
+        """Fill `readings`.
+
+        Args:
+            declare: Makes this specification again, from a release and the values.
+            values: The values that the user has just given.
+            differing: The releases that may read the parameters differently, apart from nested specifications.
+        """
+        nested = {name: value for name, value in values.items() if isinstance(value, Spec) and value.readings}
+        used_up = {name: self.given.get(name) for name, value in values.items() if isinstance(value, Iterator)}
+
+        def read(release: str) -> Reading:
+            spec = declare(release, {**values, **used_up} | {name: s._read_as(release) for name, s in nested.items()})
+            spec._store_given()  # raises a deferred error
+            return spec._reading
+
+        differing = set(differing).union(*(spec.readings or () for spec in nested.values()))
+        pin = self.release or get_pin()
+        known = {} if pin else {__version__: self._reading}
+        readings = collect_readings(read, differing, known)
+        vars(self).update(select_reading(readings, pin), readings=readings)
 
     def _store_new_values(self) -> None:
         """Store the values of a user's class that was registered after the declaration, or raise a deferred error."""
@@ -202,7 +248,10 @@ class Spec:
         """Return a copy that is pinned to a release, or to no release for None."""
         if release == self.release:
             return self
-        return dataclasses.replace(self, release=release, former_key=False, keeps_types=False, stored_by=None)
+        reading = select_reading(self.readings or {}, release)
+        return dataclasses.replace(
+            self, release=release, former_key=False, keeps_types=False, stored_by=None, **reading
+        )
 
     def mark_stored(self, release: str) -> Spec:
         """Return the spec with the binding that its plain classes had in the release that has stored the spec."""
@@ -458,6 +507,15 @@ class Spec:
         A parameter among the ``alternatives`` of the class replaces the other alternatives. A name with a dot, such as
         ``of.n_arms``, is a parameter of a nested environment or agent.
         """
+        with under_pin(self.release) as dependence:
+            copy = self._change_parameters(changes)
+        differing = dependence.releases.union(self.readings or ())
+        copy._store_readings(
+            lambda release, values: self._read_as(release)._change_parameters(values), changes, differing
+        )
+        return copy
+
+    def _change_parameters(self, changes: Mapping[str, Any]) -> Spec:
         alternatives = set(self._get_class_attribute("alternatives"))
         replaced = alternatives if alternatives & changes.keys() else set()
         replaced |= {name for alias, name in self._aliases.items() if alias in changes}
@@ -467,12 +525,14 @@ class Spec:
         remaining = {name: value for name, value in self.given.items() if name not in replaced}
         types = {name: form for name, form in self.types.items() if name not in {*changes, *replaced}}
         labels = {name: axes for name, axes in self.labels.items() if name not in {*changes, *replaced}}
-        copy = dataclasses.replace(self, given=self._apply_changes(remaining, changes), types=types, labels=labels)
+        given = self._apply_changes(remaining, changes)
+        copy = dataclasses.replace(self, given=given, types=types, labels=labels, readings={})
 
         if self._is_user_defined:
             changes = {name: outline_value(value) for name, value in changes.items()}
         else:  # the text of a function has its address, so show the data that `resolve` has made of the function
-            changes |= {name: copy.given.get(name, value) for name, value in changes.items() if isfunction(value)}
+            functions = {name: copy.given.get(name, value) for name, value in changes.items() if isfunction(value)}
+            changes = {**changes, **functions}
         vars(copy)["changed"] = {**self.changed, **changes}
         if self.title:
             base_title = self.title.removesuffix(f"({format_parameters(self.changed)})")
@@ -519,7 +579,8 @@ class Spec:
         entry = self._entry
         parameters = make_arguments(entry, self._resolved.values)
         try:
-            return _name_arms(entry.target(*arguments, **parameters), self.arm_labels)
+            with under_pin(self.stored_by or self.release):
+                return _name_arms(entry.target(*arguments, **parameters), self.arm_labels)
         except BanditsError as error:
             raise type(error)(f"{self.kind} {self.label}: {error}") from error
         except (ValueError, TypeError) as error:
@@ -578,7 +639,7 @@ class Spec:
         types = dict.fromkeys(data["parameters"]) | data.get("types", {})
         optional = {name: data[name] for name in copied_fields if name in data}
         optional["keeps_types"] = "release" in data and not data.get("plain_parameters")
-        spec = Spec(kind, data["name"], data["parameters"], types=types, **optional)
+        spec = Spec(kind, data["name"], data["parameters"], types=types, readings={}, **optional)
         if data.get("groups"):
             spec = spec.in_group(*data["groups"])
         if data.get("title") is None:

@@ -7,12 +7,13 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import partial
 
+from ...active_pin import get_pin
 from ...errors import BindingWarning, warn_at_caller
 from ...text.wording import join_names
 from ..checking.used_names import is_own_helper
-from .binding import Binding, read_initialize
+from .binding import Binding, read_constructor, read_initialize
 from .calls import Call, find_method, format_signature, is_required, list_parameters
-from .helpers import has_helper_answer
+from .helpers import IMPLIED_BY_KEYS, has_helper_answer
 from .offers import EXTRA
 from .roles import ALIASES, VIEW_FIELDS, list_roles
 
@@ -62,6 +63,28 @@ def list_notes(binding: Binding, instance: object, unoffered: Collection[str] = 
         yield f"{name}: the engine reads {readings}. Use these names, or rename what means something else"
     for line in (*_list_constructor_exceptions(binding, instance, unoffered), *_list_exceptions(binding, instance)):
         yield f"{name}: {line}"
+    if get_pin() is None and binding.form != "learner":
+        yield from (f"{name}: {line}" for line in _list_overrides(binding, instance, unoffered))
+
+
+def _list_overrides(binding: Binding, instance: object, unoffered: Collection[str]) -> Iterator[str]:
+    """Yield a line for each value of the user's that the engine overrides, and that a former release left alone."""
+    former = read_constructor(binding.make, binding.form, IMPLIED_BY_KEYS, binding.given)
+    filled = binding.constructor.call.names.values()
+    for parameter in former.parameters:
+        name = parameter.name
+        if name in filled and name not in unoffered and not is_required(parameter) and parameter.default is not None:
+            default = f"{parameter.default!r:.40}"
+            yield (
+                f"'{name}' of {format_signature(binding.make)} gets the run's value, and not its default {default}. "
+                f"For the run's value, remove the default; for your own value, pass {name}={default}"
+            )
+
+    if binding.constructor.is_in_order and binding.calls_reset(instance):
+        yield (
+            "the engine calls reset() after the constructor. If a new object needs that, end the constructor with "
+            "self.reset(); to keep what the constructor has set, rename the method"
+        )
 
 
 def _list_guesses(binding: Binding, instance: object) -> Iterator[str]:
@@ -106,6 +129,8 @@ def _list_exceptions(binding: Binding, instance: object) -> Iterator[str]:
 
         if "t" in unfilled:
             yield f"'t' of {signature} keeps its default. To get the round, remove the default"
+        if "adjacency" in unfilled and key != "step":
+            yield f"'adjacency' of {signature} keeps its default. To get the round's feedback graph, remove the default"
         if binding.form == "learner" and "arms" in unfilled:
             yield f"'arms' of {signature} keeps its default. To show learners all arms, return these in the extras"
         if binding.form == "learner" and "arm_features" in method.call.names.values():

@@ -282,7 +282,7 @@ def _build_checked_agent(agent: Spec, problem: Problem, streams: Streams) -> Age
 
     player = build_batched_agent(agent, problem, streams.for_agent())
     if not agent.entries[0].built_in or agent.entries[0].is_plain:
-        check_carried(agent.label, player, problem)
+        check_carried(agent, player, problem)
     return player
 
 

@@ -59,7 +59,7 @@ NAMED_MEANS = {
     "parquet": (MEANS.to_frame("mean").to_parquet, None),
     "one row": ("oak,ash,yew\n0.25,1200,-3.5\n", None),
     "names last": ("mean,tree\n0.25,oak\n1200,ash\n-3.5,yew\n", None),
-    "further columns": ("no,arm,sd,mean,note\n1,oak,1,0.25,ok\n2,ash,2,1200,ok\n3,yew,3,-3.5,ok\n", None),
+    "further columns": ("no,arm,sd,mean,note\n1,oak,1,0.25,ok\n2,ash,2,1200,ok\n3,yew,3,-3.5,ok\n", "'sd', 'note'"),
     "decimal commas": ("arm;mean\noak;0,25\nash;1.200\nyew;-3,5\n", None),
     "thousands commas": ('arm,mean\noak,0.25\nash,"1,200"\nyew,(3.5)\n', None),
     "hint for Excel": ("sep=;\narm;mean\noak;0.25\nash;1200\nyew;-3.5\n", None),
@@ -171,6 +171,7 @@ def test_numbers_with_leading_zeros_name_the_same_nodes_in_both_files():
         "arm,mean,x,y\na,1,0.25,7\nb,2,1200,0.5\nc,3,-3.5,2\n",
     ],
 )
+@pytest.mark.filterwarnings("ignore:.*left out the column '(arm|node_id|#|id|mean)',")
 def test_names_and_row_numbers_are_no_positions(content):
     assert read_rows(save(content), "positions", 3).rows == PLACES.to_numpy().tolist()
 
@@ -199,8 +200,8 @@ def write_edges(header, line, footer=""):
     [
         ("from;to;weight\n1;2;0,5\n2;3;1.200\n3;1;12,25\n3;4;3\n4;2;1\n", None),
         (write_edges("link_id,from_node,to_node,weight", "{k},{i},{j},{w}"), None),
-        (write_edges("link,a,b,weight", "{k},{i},{j},{w}"), None),
-        (write_edges("index,a,b,weight", "{k},{i},{j},{w}"), None),
+        (write_edges("link,a,b,weight", "{k},{i},{j},{w}"), "left out the column 'link'"),
+        (write_edges("index,a,b,weight", "{k},{i},{j},{w}"), "left out the column 'index'"),
         (write_edges("weight,Init node,Term node", "{w},{i},{j}"), None),
         (write_edges("source,target,weight", "{i},{j},{w}", "Total,,1216.75"), "left out line 7, 'Total'"),
         (write_edges("Roads,,\na,b,weight", "{i},{j},{w}", "\nSource: our survey"), "left out line 1, 'Roads'"),
