@@ -6,9 +6,12 @@ from collections.abc import Sequence
 
 from ..results.cells import CellInfo
 from ..results.coordinates import Coordinate, make_value_key
-from ..results.families import list_swept_coordinates
+from ..results.families import families, list_swept_coordinates
 from ..results.grouping import group_by
 from ..results.instances import is_index_name
+from ..results.log import Log
+
+_MAX_LEVELS = 4  # horizontal lines of unswept agents; the bands of more would hide the sweep
 
 
 def list_report_axes(cells: Sequence[CellInfo]) -> list[str]:
@@ -26,6 +29,15 @@ def list_report_axes(cells: Sequence[CellInfo]) -> list[str]:
         if drawable:
             axes.append(drawable[0].name)
     return axes
+
+
+def select_for_sweep(log: Log, against: str) -> Log:
+    """Return the part of a log to draw against a coordinate: without the unswept agents, if there are many."""
+    sweep = families(log.cells, against)
+    levels = {point.facts.key: point.curve for point in sweep.points if not point.is_swept}
+    if sweep.kind == "agent" and len(set(levels.values())) > _MAX_LEVELS:
+        return log._without_cells(levels)
+    return log
 
 
 def is_horizon_swept(cells: Sequence[CellInfo]) -> bool:

@@ -18,7 +18,7 @@ from ..results.log import Log, load
 from ..results.trial_log import NeuralLog
 from .charts import MOST_AGENTS, select_best_agents
 from .page import build_page
-from .sweeps import is_horizon_swept, list_report_axes
+from .sweeps import is_horizon_swept, list_report_axes, select_for_sweep
 from .trials import build_neural_page, neural_figures
 
 INTERACTIVE = ("regret", "ratio", "difference")  # kinds that the script draws, or the comparison matrix shows
@@ -78,14 +78,14 @@ def _build_report(log: Log, show: Show) -> tuple[Html, dict[str, str]]:
     summary = by_horizon.summary(column=column)
     figure_log = select_best_agents(by_horizon, summary)
 
-    sweeps, sweep_omissions = _draw_sweeps(log, lambda share, step: show((1 + share) / 4, step))
+    sweeps, sweep_omissions = _draw_sweeps(log, by_horizon, lambda share, step: show((1 + share) / 4, step))
     figures, omissions = _draw_static_figures(figure_log, lambda share, step: show((2 + share) / 4, step))
     show(3 / 4, "comparing the agents")
     page = build_page(by_horizon, summary, figure_log, figures, [*sweep_omissions, *omissions], sweeps=sweeps)
     return page, sweeps | figures
 
 
-def _draw_sweeps(log: Log, show: Show) -> tuple[dict[str, str], list[str]]:
+def _draw_sweeps(log: Log, by_horizon: Log, show: Show) -> tuple[dict[str, str], list[str]]:
     """Return the SVG of the result against each swept coordinate, and a note on each figure that cannot be drawn."""
     svg_by_name = {}
     omissions = []
@@ -93,11 +93,12 @@ def _draw_sweeps(log: Log, show: Show) -> tuple[dict[str, str], list[str]]:
     for k, against in enumerate(axes):
         show(k / len(axes), f"drawing against {against}")
         try:
-            if len({point.curve for point in families(log.cells, against).points}) > MOST_AGENTS:
+            drawn = select_for_sweep(log if against == "horizon" else by_horizon, against)
+            if len({point.curve for point in families(drawn.cells, against).points}) > MOST_AGENTS:
                 omissions.append(f"No figure against {against}: it would have more than {MOST_AGENTS} curves.")
                 continue
             name = sanitise_file_name(f"{log.column()}-against-{against}")
-            svg_by_name[name] = as_svg(draw(log, against=against, over="none"))
+            svg_by_name[name] = as_svg(draw(drawn, against=against, over="none"))
         except DamagedPart:
             raise
         except RunFolderError:  # nothing is finished: the page says so at each environment

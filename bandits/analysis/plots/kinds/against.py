@@ -228,8 +228,9 @@ class _Panel:
     def scale_axes(self, log_x: bool, log_y: bool) -> None:
         """Set the scales and limits of both axes."""
         if log_y and self.curves and (self.collect_heights() > 0).any():
-            self.panel.set_yscale("log", nonpositive="mask")
             heights = self.collect_heights()
+            # A mask would hide the whole error bar if its lower end is negative.
+            self.panel.set_yscale("log", nonpositive="clip" if (heights > 0).all() else "mask")
             # An error bar that ends near 0 would stretch the axis over empty decades.
             self.panel.set_ylim(bottom=max(self.panel.get_ylim()[0], heights[heights > 0].min() / 4))
             format_log_ticks(self.panel.yaxis, *self.panel.get_ylim())
