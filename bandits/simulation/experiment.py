@@ -283,6 +283,7 @@ class Experiment:
         """
         from ..numerics.compiled import forget_outdated_code
         from ..numerics.streams import Streams
+        from .cells.refusals import explain_refusal
         from .checking.footprint import check_memory
         from .checking.repeated_warnings import warn_of_remarks
 
@@ -322,7 +323,7 @@ class Experiment:
                             agents_by_remark.setdefault(remark, []).append(agent_spec.label)
                         check_memory(cell.label, env, player, min(workers, max_tasks))
                 except (UnsupportedProblem, *tolerated_errors) as error:
-                    left_out.append(LeftOut(env_spec.label, agent_spec.label, str(error.__cause__ or error)))
+                    left_out.append(LeftOut(env_spec.label, agent_spec.label, explain_refusal(cell, env, error)))
                     continue
                 except BanditsError:
                     raise
