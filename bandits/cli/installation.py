@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 def list_(
     what: Annotated[
         str | None,
-        Argument(help="agents, environments, experiments, trials, recipes or all; or a name; default: an overview."),
+        Argument(help="A kind, such as agents, environments, experiments or all; or a name; default: an overview."),
     ] = None,
     name: Annotated[
         str | None,
@@ -39,7 +39,7 @@ def list_(
 
     Example: bandits list agents knapsack
     """
-    from ..registry import Kind, describe, entries, find, listed_entries
+    from ..registry import Kind, MethodKind, describe, entries, find, listed_entries
     from .catalogue import group_by_setting, print_overview, search_entries
 
     if source:
@@ -57,6 +57,9 @@ def list_(
         if not groups_with_name:
             search = f"To search them: bandits list all {shell_quote(what)}"
             raise BadParameter(f"cannot list '{what}': expected {', '.join(kinds)}, all or a name. {search}")
+        # A study goes before the method of the same name, as in: bandits list psld
+        other_groups = [group for group in groups_with_name if kinds[group] not in get_args(MethodKind)]
+        groups_with_name = other_groups or groups_with_name
         name = what
         what = groups_with_name[0] if len(groups_with_name) == 1 else "all"
     if name is not None and what != "all" and (entry := find(kinds[what], name)):
@@ -110,7 +113,7 @@ def _explain_entry(entry: Entry, as_json: bool) -> None:
     """Print an entry's documentation: the docstrings of module (if built in) and class, parameters and versions."""
     documented: list[object] = []
     defaults = {}
-    if entry.origin.startswith("bandits."):
+    if entry.built_in and not entry.origin.startswith("bandits.neural.methods."):  # methods share their modules
         documented.append(sys.modules.get(entry.origin))
     if inspect.isclass(entry.target):
         documented.append(entry.target)
