@@ -50,6 +50,7 @@ def copy_source(entry: Entry) -> str:
     source = _apply_edits(source, _rewrite_decorators(ast.parse(source), entry))
     source = _apply_edits(source, _remove_fast_paths(ast.parse(source), source.splitlines(keepends=True)))
     source = _apply_edits(source, _remove_unused_definitions(ast.parse(source)))
+    source = _apply_edits(source, _share_named_tuples(ast.parse(source)))
     source = _apply_edits(source, _rewrite_imports(ast.parse(source), entry.origin.rpartition(".")[0]))
 
     source = re.sub(r"(?m)^# ---.*\n+(?=# ---|\Z)", "", source)  # the titles of sections that are now empty
@@ -129,6 +130,17 @@ def _evaluate_in_copy(condition: ast.expr) -> bool | None:
             deciding_value = isinstance(operator, ast.Or)
             return deciding_value if deciding_value in map(_evaluate_in_copy, operands) else None
     return False if ast.unparse(condition) in _FALSE_IN_COPIES else None
+
+
+def _share_named_tuples(module: ast.Module) -> Iterator[_Edit]:
+    """Use the original's records of arrays, because numba confuses two named tuples of equal name and fields."""
+    for node in module.body:
+        if not isinstance(node, ast.ClassDef) or list(map(ast.unparse, node.bases)) != ["NamedTuple"]:
+            continue
+        if not any(isinstance(member, ast.FunctionDef) for member in node.body):
+            fields = ", ".join(ast.unparse(member.target) for member in node.body if isinstance(member, ast.AnnAssign))
+            comment = textwrap.fill(f"A NamedTuple of {fields}. For other fields, define your own.", _LINE_LENGTH - 2)
+            yield _replace_node(node, f"{textwrap.indent(comment, '# ')}\n{node.name} = built_in.{node.name}\n")
 
 
 def _list_defined_names(node: ast.stmt) -> set[str]:

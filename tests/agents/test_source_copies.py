@@ -63,7 +63,9 @@ def test_copy_registers_one_name_and_defines_all_that_it_uses(plugin, entry):
 @pytest.mark.slow
 @pytest.mark.parametrize("entry", AGENTS, ids=lambda entry: entry.name)
 def test_copy_of_an_agent_has_the_numbers_of_the_original(plugin, entry):
-    parameters = getattr(entry.target, "examples", [{}])[0]
+    parameters = next(iter(getattr(entry.target, "examples", [{}])), None)
+    if parameters is None:
+        pytest.skip("the agent needs a trained model")
     horizon = 20 if entry.name == "bayes_optimal" else 60
     problem, original = play_first_example(agent(entry.name, **parameters), entry.folder, horizon)
 
