@@ -6,10 +6,14 @@ from dataclasses import replace
 from functools import partial
 
 from ..errors import BadParameter
+from ..numerics.streams import Streams
+from ..protocol import Traits
 from ..runs.held_out import Tuning, tune_and_run
 from ..runs.update import Request
+from ..simulation.declaring.goals import check_goal_has_metric, resolve_goals
 from ..simulation.declaring.sweeps import should_play
 from ..simulation.experiment import Experiment
+from ..simulation.plain.unbatched import build_batched_environment
 from .experiments import apply_changes, list_study_files
 from .options import Changes, Display, Execution, TrialChanges
 from .run_end import conclude_run
@@ -37,11 +41,16 @@ def tune_agents(
 
 
 def state_goal(experiment: Experiment, metric: str | None, goal: str) -> Experiment:
-    """Return the experiment with the direction of --goal: for a metric, or else for the ``leading_metric``."""
-    if metric is None:
-        return experiment.replace(goal=goal)
-    stated = experiment.goal if isinstance(experiment.goal, dict) else {}
-    return experiment.replace(goal=stated | {metric: goal})
+    """Add the direction of --goal to the experiment's own goals: for a metric, or else for the ``leading_metric``."""
+    given = goal if metric is None else {metric: goal}
+    if not experiment.goal:
+        return experiment.replace(goal=given)
+
+    environments = (build_batched_environment(spec, Streams(experiment.seed, 2)) for spec in experiment.environments)
+    leading_metrics = [Traits.of(environment).leading_metric for environment in environments]
+    check_goal_has_metric(given, leading_metrics)
+    goals = resolve_goals(experiment.goal, leading_metrics) | resolve_goals(given, leading_metrics)
+    return experiment.replace(goal=goals)
 
 
 def _divide_budget(budget: int, experiment: Experiment) -> int:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ..results.cells import CellInfo
-from ..results.coordinates import Coordinate, make_value_key
+from ..results.coordinates import Coordinate, is_number, list_coordinates, make_value_key
 from ..results.families import families, list_swept_coordinates
 from ..results.grouping import group_by
 from ..results.instances import is_index_name
@@ -55,4 +55,27 @@ def _partition_cells(cells: Sequence[CellInfo], coordinate: Coordinate) -> froze
 def _is_drawable(cells: Sequence[CellInfo], coordinate: Coordinate) -> bool:
     if is_index_name(coordinate.path):
         return False
-    return not any(isinstance(coordinate.read(cell), list | dict) for cell in cells)
+    if any(isinstance(coordinate.read(cell), list | dict) for cell in cells):
+        return False
+    if coordinate.kind == "agent" or coordinate.is_horizon:
+        return True
+    swept = [point for point in families(cells, coordinate.name).points if point.is_swept]
+    panels = group_by(swept, lambda point: point.panel).values()
+    return any(_are_related([point.facts for point in points], coordinate) for points in panels)
+
+
+def _are_related(cells: Sequence[CellInfo], coordinate: Coordinate) -> bool:
+    """Return whether environments form a series, and are not unrelated instances that happen to differ in a coordinate.
+
+    In a series, nothing else changes; or there are three or more values, and only numbers or lists change with them.
+    """
+    positions = [coordinate.read(cell) for cell in cells]
+    is_long = len(set(map(make_value_key, positions))) > 2
+    for other in list_coordinates(cells):
+        values = [other.read(cell) for cell in cells]
+        is_layer = set(other.path.split(".")) == {"of"}  # its own parameters are listed, too
+        if other.kind == "agent" or other.is_size or is_layer or values == positions:
+            continue
+        if not (is_long and all(is_number(value) or isinstance(value, list) for value in values)):
+            return False
+    return True

@@ -194,3 +194,10 @@ def test_graphs_have_short_distinct_labels():
     assert list(log.pivot("network").columns) == ["[9 x 9] #1", "[9 x 9] #2"]
     assert "network=[9 x 9] #2" in log.cells[1].environment
     assert len(log.select(environments=[log.cells[1].declared_as["environment"]]).cells) == 1
+
+
+@pytest.mark.parametrize(("sizes", "axes"), [((2, 5), []), ((2, 5, 9), ["n_arms"])])
+def test_report_takes_two_unrelated_instances_for_no_sweep(sizes, axes):
+    log = play([environment("gaussian", means=list(range(k))) for k in sizes])
+
+    assert list_report_axes(log.cells) == axes

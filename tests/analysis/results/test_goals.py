@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from bandits import Experiment, agent, environment, load, run, simulate
+from bandits.cli.tune_agents import state_goal
 from bandits.errors import BadParameter, RunFolderError
 from bandits.runs import resume
 from bandits.scheduler import Settings
@@ -120,3 +121,10 @@ def test_tune_command_takes_a_goal(bandits):
 
     assert answer.code == 0, answer.err
     assert load("worst").agent_labels == ["ucb1(c=50)"]
+
+
+def test_goal_of_the_command_joins_the_goals_of_the_study():
+    expected = {"revenue": "max", "waste": "min"}
+
+    assert state_goal(declare("max"), "waste", "min").goal == expected
+    assert state_goal(declare({"waste": "min"}), None, "max").goal == expected
