@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, MutableMapping
+from functools import partial
 from typing import Any
 
 from .. import registry
@@ -24,8 +25,9 @@ class _UserFunctions(MutableMapping[str, Any]):
         return self._read()[name]
 
     def __setitem__(self, name: str, function: Any) -> None:
-        function.__name__ = name
-        self._register(function)
+        named: Any = partial(function)
+        named.__name__ = name
+        self._register(named)
 
     def __delitem__(self, name: str) -> None:
         del registry._entries[self._kind][name]

@@ -100,7 +100,7 @@ class Restore(MethodTrial):
 
         options = self.restorer.check_options(options, self.filled_options)
         accepted = self.restorer.options
-        if self.restorer.takes_sampler:
+        if self.restorer.takes_steps:
             accepted += ("steps",)
         built_in = self.restorer.built_in
         if built_in:

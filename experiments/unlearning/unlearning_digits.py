@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from abc import ABC, abstractmethod
+from abc import abstractmethod
 from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -25,7 +25,7 @@ _N_TRAIN, _N_TEST, _PIXELS = 2000, 500, 256  # training images, test images, pix
 _MAX_TEST = 2000
 
 
-class _OnDigits(UnlearningTrial, ABC):
+class _OnDigits(UnlearningTrial):
     """Base class of both trials."""
 
     gpus: ClassVar = 0.25

@@ -8,7 +8,8 @@ from bandits import trial
 from bandits.experiments.attention import attention_regression
 from bandits.experiments.diffusion import noise_trials, reference_images
 from bandits.experiments.diffusion.constrained_series import METHOD_NAMES as ON_SERIES
-from bandits.experiments.diffusion.restoration_trials import OPERATORS, RestoreMixture
+from bandits.experiments.diffusion.inverse_problems import OPERATORS
+from bandits.experiments.diffusion.restoration_trials import RestoreMixture
 from bandits.experiments.diffusion.restore_images import RestoreDigits
 from bandits.experiments.peft import meta_lora_digits, meta_lora_linear, meta_lora_shallow
 from bandits.experiments.representations import infonce_images, multitask_digits, multitask_directions

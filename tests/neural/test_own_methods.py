@@ -4,12 +4,13 @@ import numpy as np
 import pytest
 import torch
 
-from bandits import load, trial
+from bandits import load, load_plugin, trial
 from bandits.cli.agent_names import choose_trials
 from bandits.errors import BadParameter
 from bandits.neural.batch import Batch
 from bandits.neural.methods.diffusion.inverse.dps import dps
 from bandits.neural.methods.diffusion.inverse.psld import psld
+from bandits.neural.methods.diffusion.models.sampler import Restored
 from bandits.neural.methods.diffusion.restorers import register_restorer
 from bandits.neural.methods.peft import digit_retraining
 from bandits.neural.methods.peft.retrainers import register_retrainer
@@ -76,6 +77,32 @@ def test_copy_of_a_method_gives_its_numbers(copies, name, method, parameters):
 def test_latent_solver_gets_the_prompt_and_the_guidance(copies, pipeline):
     parameters = {"model": str(pipeline), "steps": 2, "prompt": "a cat", "scale": 3.0}
     assert_copy_logs_the_same("restore_photographs", "psld", parameters)
+
+
+def test_options_for_another_library_get_no_settings_of_the_sampler(tmp_path):
+    from tiny_pipelines import make_ddim_scheduler, tiny_pixels
+
+    received = []
+
+    @register_restorer
+    def external(model, operator, y, noise, schedule, steps=100, **options):
+        received.append((steps, options))
+        return Restored(y, y)
+
+    tiny_pixels(make_ddim_scheduler()).save_pretrained(tmp_path)  # whose offset is 1
+    for release in (None, "0.8.0"):
+        spec = trial("restore_photographs", method="external", model=str(tmp_path), steps=7).pin(release)
+        spec.build().run(Batch(1, [0], torch.device("cpu")))
+
+    assert received == [(7, {}), (100, {})]
+
+
+def test_later_plugin_replaces_a_solver_of_the_same_name(tmp_path):
+    for name in ("first.py", "second.py"):
+        (tmp_path / name).write_text(PLUGIN)
+        module = load_plugin(tmp_path / name)
+
+    assert lookup("restorer", "mine").target.function is module.mine
 
 
 def test_added_solver_has_the_tasks_networks_and_steps_of_the_reference(copies):

@@ -23,11 +23,12 @@ from bandits.neural.methods.diffusion.constrained.unconstrained import unconstra
 from bandits.neural.methods.diffusion.inverse.cosine_mixture import SHAPE
 from bandits.neural.methods.diffusion.inverse.degradations import box_mask, gaussian_kernel
 from bandits.neural.methods.diffusion.inverse.operators import AveragePool, Blur, Inpainting, Matrix
-from bandits.neural.methods.diffusion.inverse.restoration import LATENT, PIXEL, restore
+from bandits.neural.methods.diffusion.inverse.restoration import restore
 from bandits.neural.methods.diffusion.models import faults, sampler
 from bandits.neural.methods.diffusion.models.codecs import Autoencoder
 from bandits.neural.methods.diffusion.models.networks import EpsMLP, EpsUNet
 from bandits.neural.methods.diffusion.models.sampler import Diffusion, play
+from bandits.neural.methods.diffusion.restorers import BUILT_IN
 from bandits.neural.noise import Noise
 from bandits.neural.pipelines.schedule import linear
 
@@ -71,7 +72,7 @@ OPERATORS = {  # one of each kind, with samples of its own where it has any
 
 
 @pytest.mark.parametrize("operator", OPERATORS)
-@pytest.mark.parametrize("method", [*LATENT, *PIXEL])
+@pytest.mark.parametrize("method", [name for name, restorer in BUILT_IN.items() if not restorer.control])
 def test_sampler_steps_do_not_synchronise_with_device(waits, method, operator):
     pixel = EpsUNet(1, 8) if operator == "box" else EpsMLP(64, 8, 1)
     models = {"codec": Autoencoder(SHAPE, 4, 8, 1), "latent": EpsMLP(4, 8, 1), "pixel": pixel}

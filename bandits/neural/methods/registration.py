@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import pkgutil
 import sys
+from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar
@@ -98,7 +99,7 @@ class RegisteredMethod:
         return [{}]
 
 
-class MethodTrial:
+class MethodTrial(ABC):
     """Base of trials whose parameters ``method`` and ``options`` select a registered method.
 
     ``bandits run --agents +NAME`` adds a method to the tasks of such trials.
@@ -114,9 +115,9 @@ class MethodTrial:
     filled_from: ClassVar[Mapping[str, str]] = {}
 
     @classmethod
+    @abstractmethod
     def accept_entry(cls, entry: Entry) -> RegisteredMethod | None:
         """Return the method of a registry entry, or None if the trial cannot play that method."""
-        raise NotImplementedError
 
     @classmethod
     def find_method(cls, name: object) -> RegisteredMethod | None:

@@ -45,11 +45,11 @@ def place_pipeline(pipeline: Any, device: torch.device | str, offload: str = "te
 
 
 def _move_during_calls(network: nn.Module, device: torch.device | str) -> None:
-    from accelerate.utils import send_to_device
+    from ..placement import on_device
 
     def move_to_device(module: nn.Module, arguments: Any, keywords: Any) -> Any:
         module.to(device)
-        return send_to_device((arguments, keywords), device)  # diffusers has put the tokens where the weights were
+        return on_device((arguments, keywords), device)  # diffusers has put the tokens where the weights were
 
     def move_to_cpu(module: nn.Module, *_: object) -> None:
         module.to("cpu")

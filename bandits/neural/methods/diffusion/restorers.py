@@ -39,6 +39,18 @@ class Restorer(RegisteredMethod):
         """Whether the solver has ``**sampler``, for the keyword arguments of `Diffusion`."""
         return not self.control and (self.built_in or self.takes_any_option)
 
+    @property
+    def takes_steps(self) -> bool:
+        """Whether the solver accepts the study's number of steps."""
+        return self.takes_sampler or "steps" in inspect.signature(self.function).parameters
+
+    @property
+    def takes_offset(self) -> bool:
+        """Whether the solver gets a scheduler's offset. On pixels, ``**options`` may be meant for another library."""
+        if self.built_in or self.needs == "latents":
+            return self.takes_sampler
+        return self.takes_sampler and "sampler" in inspect.signature(self.function).parameters
+
     def starts_from_noise(self, options: Mapping[str, Any]) -> bool:
         """Return whether the solver runs the study's sampler from pure noise.
 
@@ -64,7 +76,7 @@ def register_restorer(function: F) -> F:
         The function, unchanged.
     """
     name = name_function("restorer", function)
-    if name in ("zero_fill", "codec_ceiling", "exact"):
+    if name in ("zero_fill", "codec_ceiling"):
         raise BadParameter(f"'{name}' is a control of every study: give your method another name")
 
     needs: Needs

@@ -111,9 +111,9 @@ def restore(
         "pixels": (pixel, operator, y, noise, schedule),
         "latents": (latent, codec, operator, y, noise, schedule),
     }
-    restored = restorer.function(*arguments[restorer.needs], **parameters)
+    restored: Restored = restorer.function(*arguments[restorer.needs], **parameters)
 
-    if not isinstance(restored, Restored):
+    if not hasattr(restored, "x"):
         raise BadParameter(f"{method} must return Restored(x, z, forward, backward), got {type(restored).__name__}")
     expected = (len(y), *operator.in_shape)
     if restored.x.shape != expected:
