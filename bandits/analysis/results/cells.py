@@ -77,7 +77,7 @@ class CellInfo:
         arm_names: The name of each arm; empty if the arms have only numbers.
         n_features: Number of features d; None without contexts, or if the run does not say.
         goals: "min" or "max" for each metric whose direction the experiment states.
-        assumptions: Notes on the agent's assumptions that the instance breaks.
+        assumptions: Notes on the agent's assumptions that the instance breaks, by the name of the assumption.
     """
 
     is_trial: ClassVar[bool] = False
@@ -121,7 +121,7 @@ class CellInfo:
     arm_names: tuple[str, ...] = field(default=(), kw_only=True)
     n_features: int | None = field(default=None, kw_only=True)
     goals: Mapping[str, str] = field(default_factory=dict, kw_only=True)
-    assumptions: tuple[str, ...] = field(default=(), kw_only=True)
+    assumptions: Mapping[str, str] = field(default_factory=dict, kw_only=True)
 
     @property
     def key(self) -> str:
@@ -315,7 +315,7 @@ def read_facts(table: pa.Table, timing: Mapping[str, Any], run: str = "", stream
                 n_arms=row.get("n_arms"),
                 arm_names=_read_arm_names(row),
                 n_features=_read_n_features(row),
-                assumptions=tuple(row.get("assumptions") or ()),
+                assumptions=json.loads(row.get("assumptions") or "{}"),
                 environment_versions=json.loads(row.get("environment_versions") or "{}"),
                 agent_versions=json.loads(row.get("agent_versions") or "{}"),
             )

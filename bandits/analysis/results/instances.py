@@ -273,7 +273,7 @@ def _average_cells(label: str, instances: dict[int, CellInfo], differing: Collec
         n_learners=n_learners,
         n_arms=_find_common_value(cell.n_arms for cell in cells),
         n_features=_find_common_value(cell.n_features for cell in cells),
-        assumptions=tuple({note.partition(", but ")[0]: note for cell in cells for note in cell.assumptions}.values()),
+        assumptions={name: note for cell in cells for name, note in cell.assumptions.items()},
         arm_names=_find_common_value(cell.arm_names for cell in cells) or (),
         assignment=first.assignment if n_learners else (),
         note=_find_common_value(cell.note for cell in cells) or _summarise_notes(cells),

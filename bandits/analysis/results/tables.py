@@ -198,11 +198,11 @@ def environment_notes(cells: Sequence[CellInfo]) -> list[str]:
 
 def list_assumption_notes(cells: Sequence[CellInfo]) -> list[str]:
     """Return a line for each agent and each of its assumptions that an environment breaks."""
-    notes = [(cell, note) for cell in cells for note in cell.assumptions]
+    breaches = [(cell, name) for cell in cells for name in cell.assumptions]
     lines = []
-    for (cell, note), *others in group_by(notes, lambda pair: (pair[0].agent, pair[1].partition(", but ")[0])).values():
+    for (cell, name), *others in group_by(breaches, lambda breach: (breach[0].agent, breach[1])).values():
         more = f" (and {len(others)} more)" if others else ""
-        lines.append(f"Note: {cell.agent} on {cell.environment}{more} {note}.")
+        lines.append(f"Note: {cell.agent} on {cell.environment}{more} {cell.assumptions[name]}.")
     return lines
 
 

@@ -78,8 +78,9 @@ def test_title_reaches_tables_figures_and_report_and_survives_resume(bandits, ru
     page = (tmp_path / "r/report.html").read_text()
     assert "<h2>star &lt;b&gt;&amp; $hub$</h2>" in page
     assert "star <b>" not in page
-    assert page.count("data:image/svg+xml") == 2
-    assert sorted(path.name for path in tmp_path.glob("r/figures/*.svg")) == ["allocation.svg", "distribution.svg"]
+    assert page.count("data:image/svg+xml") == 3
+    figures = sorted(path.stem for path in tmp_path.glob("r/figures/*.svg"))
+    assert figures == ["allocation", "distribution", "regret-against-environment.graph"]
     assert "ucb1: alone" in page
 
 
@@ -96,7 +97,7 @@ def test_plot_and_report_without_pulls_suggest_the_flag(bandits, run_study, tmp_
     assert bandits("report", "r").code == 0
 
     page = (tmp_path / "r/report.html").read_text()
-    assert page.count("data:image/svg+xml") == 1, "the distribution"
+    assert page.count("data:image/svg+xml") == 2, "the sweep of the graph, and the distribution"
     assert expected in page
 
 
