@@ -28,7 +28,7 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
 from ..adversarial._adversarial import DrawnArm, add_estimate
 from ..stochastic._rewards import need_unit_interval
-from ._side_information import Edges
+from ._side_information import Edges, check_subclass_follows_graph
 
 __all__ = ["GraphLossEstimator", "compute_independence_number", "find_dominating_set"]
 
@@ -104,10 +104,11 @@ class GraphLossEstimator(DrawnArm):
     follows_graph = True
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
+        check_subclass_follows_graph(self, problem)
         if problem.edge_probability < 1.0:
             raise UnsupportedProblem(
-                f"needs a graph whose edges always fire, but they fire with probability {problem.edge_probability:g}: "
-                "draw the edges of each round in adjacency(t), under graph_feedback"
+                "expects the same side observations from every play of an arm in a graph, but edges fire with "
+                f"probability {problem.edge_probability:g}: draw the edges in adjacency(t), under graph_feedback"
             )
 
         graph = problem.feedback_graph

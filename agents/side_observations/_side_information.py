@@ -9,16 +9,19 @@ from typing import NamedTuple
 import numpy as np
 
 from bandits.errors import UnsupportedProblem
+from bandits.fast_paths import is_built_in
 from bandits.feedback_graph import MAX_DENSE_ARMS, FeedbackGraph
 from bandits.numerics.kernels import HUGE, inline, kernel
 from bandits.numerics.streams import Streams
-from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
+from bandits.protocol import Agent, BoolArray, FloatArray, IntArray, Problem
+from bandits.simulation.checking.used_names import is_package_code
 from bandits.text.wording import file_size
 
 __all__ = [
     "MANY_ARMS",
     "Edges",
     "SideInformation",
+    "check_subclass_follows_graph",
     "comes_before",
     "compute_precision",
     "compute_precisions",
@@ -72,6 +75,18 @@ def get_feedback_graph(problem: Problem) -> FeedbackGraph:
         )
     arms = np.arange(problem.n_arms)
     return FeedbackGraph.of_edges(problem.n_arms, arms, arms, problem.noise_sd)
+
+
+def check_subclass_follows_graph(agent: Agent, problem: Problem) -> None:
+    """Refuse a time-varying graph for a user's ``update``, unless a user's class itself declares ``follows_graph``."""
+    if problem.graph_at is None or is_built_in(agent.update):
+        return
+    owner = next(cls for cls in type(agent).__mro__ if "follows_graph" in vars(cls))
+    if is_package_code(owner):
+        raise UnsupportedProblem(
+            f"has an update of its own, and {problem.why_graph_is_uncertain}: if update counts only the arms of "
+            "feedback.revealed, declare follows_graph = True"
+        )
 
 
 def read_noise(problem: Problem) -> tuple[FeedbackGraph, float, float]:

@@ -28,7 +28,7 @@ from bandits.registry import register_agent
 
 from ..stochastic._information import CELLS, REACH, compute_spread, draw_from_best_mixture, weigh_best
 from ._pooled import PooledPolicy
-from ._side_information import compute_precisions, warn_of_dense_cost
+from ._side_information import check_subclass_follows_graph, compute_precisions, warn_of_dense_cost
 
 __all__ = ["PooledIDS"]
 
@@ -41,6 +41,7 @@ class PooledIDS(PooledPolicy):
     _opens_along_varying_edges = False
 
     def __init__(self, problem: Problem, streams: Streams) -> None:
+        check_subclass_follows_graph(self, problem)
         super().__init__(problem, streams)
         warn_of_dense_cost(problem.n_arms, "information-directed sampling", shared=2, per_replication=0)
         self._precision = self.side.precision

@@ -10,7 +10,7 @@ is O(log T), and the constant a sum over a clique cover of the feedback graph ra
 For Bernoulli rewards ``scale`` is 1, as in [1]. For Gaussian rewards, which [1] does not have, ``scale`` is the largest
 noise level with which the arm may be observed, so that the bonus holds for all of its observations; where there is only
 one level this is `pooled_ucb`. An arm that does not observe itself is handled as in `pooled_ucb`. If the noise
-level of an edge differs between rounds, ``scale`` counts the edge's lowest level.
+level of an edge differs between rounds, ``scale`` counts the edge's lowest level, with a warning.
 
 References:
     [1] Caron, Kveton, Lelarge and Bhagat, "Leveraging Side Observations in Stochastic Bandits", UAI 2012.
@@ -21,14 +21,15 @@ from __future__ import annotations
 import numpy as np
 
 from bandits import checks
+from bandits.errors import warn_at_caller
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.feedback_graph import FeedbackGraph
 from bandits.numerics.streams import Streams
-from bandits.protocol import FloatArray, Problem
+from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._policy import Tie
-from ._side_information import compute_precisions
+from ._side_information import check_subclass_follows_graph, compute_precisions
 from .pooled_ucb import PooledUCB
 
 __all__ = ["UCBN"]
@@ -51,7 +52,22 @@ class UCBN(PooledUCB):
     def __init__(self, problem: Problem, streams: Streams, *, scale: float | None = None, tie: Tie = "first") -> None:
         checks.within("scale", scale, "[1e-75, 1e75]", "it is the standard deviation of one observation", optional=True)
         self.scale = 1.0 if scale is None and _is_in_unit_interval(problem) else scale
+        check_subclass_follows_graph(self, problem)
         super().__init__(problem, streams, tie=tie)
+        self._noise_may_rise = self.scale is None and problem.adjacency_at is None
+
+    def choose(self, t: int) -> IntArray:
+        if self._problem.graph_at is not None and self._noise_may_rise:
+            self._warn_of_noisier_edges(self._problem.graph_at(t))
+        return super().choose(t)
+
+    def _warn_of_noisier_edges(self, graph: FeedbackGraph) -> None:
+        """Warn once if an edge of the round is noisier than the scale of the arm that it reveals."""
+        largest = np.zeros(self.n_arms)
+        np.maximum.at(largest, self.side.graph.seen, self.side.graph.sd)
+        if (graph.sd > largest[graph.seen]).any():
+            self._noise_may_rise = False
+            warn_at_caller("ucb_n explores too little, because an edge is noisier in some rounds: pass scale=")
 
     def weigh_edges(self) -> FloatArray:
         """Return the weight ``scale^-2`` of each edge, (E,). An arm's weights are equal, so its mean is unweighted."""

@@ -1,7 +1,7 @@
 """UCB1 in plain NumPy: a template for your own agent, and a check of the compiled one.
 
 The same index as `bandits.agents.UCB1`, written on arrays of shape (K, B) and nothing else; the same rewards give
-the same actions, to the bit. The file imports only public names, so a copy works as a plug-in: give the copy another
+the same actions, to the bit. The file has no relative imports, so a copy works as a plug-in: give the copy another
 name in ``register_agent``.
 
 References:
@@ -17,7 +17,7 @@ from typing import Any
 import numpy as np
 
 from bandits import Feedback, Problem, Streams, register_agent
-from bandits.kernels import log
+from bandits.numerics.kernels import log
 from bandits.protocol import FloatArray, IntArray
 
 __all__ = ["UCB1NumPy"]

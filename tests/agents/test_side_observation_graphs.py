@@ -22,7 +22,7 @@ AGENTS = {
 }
 DENSE = {"atsidakou", "lp_tracking", "ossb", "pooled_ids", "wgs"}
 NEED_EVERY_EDGE = {"epsilon_greedy_lp", "exp3_g", "exp3_set", "ucb_lp"}
-FOLLOW_GRAPHS = {"greedy", "information_index", "pooled_thompson", "pooled_ucb"}
+FOLLOW_GRAPHS = {"greedy", "information_index", "pooled_ids", "pooled_thompson", "pooled_ucb", "ucb_n"}
 
 
 def make_gaussian(**parameters) -> Spec:
@@ -171,6 +171,8 @@ CHANGING = make_gaussian(means=MEANS, graphs=["star", "cycle", "standard"], sigm
 @pytest.mark.parametrize("name", sorted(AGENTS))
 @pytest.mark.parametrize("env_spec", [RANDOM_EDGES, CHANGING], ids=["random edges", "changing"])
 def test_agent_pools_the_revealed_observations_or_rejects_the_graph(name, env_spec):
+    if env_spec is CHANGING and name.startswith("exp3"):
+        pytest.skip("pools no means: test_changing_graphs.py checks its estimates")
     if name in NEED_EVERY_EDGE or (env_spec is CHANGING and name not in FOLLOW_GRAPHS):
         with pytest.raises(UnsupportedProblem, match="expects the same side observations"):
             simulate_regrets(env_spec, AGENTS[name], 10, 2)

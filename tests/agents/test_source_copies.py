@@ -3,6 +3,7 @@
 import builtins
 import dis
 import inspect
+import re
 import sys
 from contextlib import suppress
 
@@ -58,6 +59,17 @@ def test_copy_registers_one_name_and_defines_all_that_it_uses(plugin, entry):
     assert inspect.signature(copy.target).parameters.keys() == inspect.signature(entry.target).parameters.keys()
     used = list_globals(compile(copy_source(entry), "copy", "exec"))
     assert used <= {*vars(sys.modules[copy.origin]), *vars(builtins)}
+    assert copy_source(entry).isascii()  # and so valid UTF-8 from a console of any code page
+
+
+@pytest.mark.slow
+def test_update_beside_a_shortcut_uses_no_helper_whose_edit_copy_of_would_miss():
+    with_update = [entry for entry in AGENTS if "update" in vars(entry.target) and "@copy_of" in copy_source(entry)]
+
+    assert with_update
+    for entry in with_update:
+        defined = re.findall(r"(?m)^(?:def |class )?(\w+)", copy_source(entry))
+        assert list_globals(entry.target.update.__code__).isdisjoint(defined), entry.name
 
 
 @pytest.mark.slow

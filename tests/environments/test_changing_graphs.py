@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 from bandits import Experiment, Problem, Streams, agent, environment, register_agent, register_environment, simulate
+from bandits.agents import UCBN, Exp3SET
 from bandits.errors import PlayError, UnsupportedProblem
 from bandits.simulation.job import SimulationJob
 
@@ -232,6 +233,27 @@ def test_compiled_classes_play_the_same_graphs():
 def test_agent_that_needs_a_fixed_graph_says_so(name):
     with pytest.raises(UnsupportedProblem, match="changes from round to round"):
         play_actions(on_graphs(Drawn), name)
+
+
+def test_ucb_n_warns_if_an_edge_is_noisier_in_some_rounds():
+    where = environment("gaussian_side_observations", means=MEANS, graphs=["random"] * 3, density=0.9, sigma=[0.5, 3])
+
+    with pytest.warns(UserWarning, match="pass scale="):
+        play_actions(where, "ucb_n")
+
+
+@pytest.mark.parametrize("base", [Exp3SET, UCBN])
+def test_subclass_with_its_own_update_must_declare_that_it_follows_the_graph(base):
+    class Own(base):
+        def update(self, t, action, feedback):
+            super().update(t, action, feedback)
+
+    class Declared(Own):
+        follows_graph = True
+
+    with pytest.raises(UnsupportedProblem, match="declare follows_graph"):
+        play_actions(on_graphs(Tables), Own)
+    assert play_actions(on_graphs(Tables), Declared) == play_actions(on_graphs(Tables), base)
 
 
 def test_graph_of_another_round_is_refused():

@@ -154,7 +154,7 @@ def test_constructor_of_an_agent():
 @pytest.mark.parametrize("form", ["agent", "learner"])
 @pytest.mark.parametrize("place", ["act", "update"])
 def test_methods_of_an_agent_or_learner(form, place):
-    names = list_names(place, without=("arms",)) + ["fee"] * (place == "update")
+    names = list_names(place, without=("arms", "adjacency")) + ["fee"] * (place == "update")  # Market has no graph
     for order, n_required in list_signatures(names, needed=["available"] if place == "act" else ["arm", "reward"]):
         seen = {}
         method = write_method(order, n_required, seen, result=2)

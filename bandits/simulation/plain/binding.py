@@ -385,9 +385,13 @@ def _read_hooks(holder: object, form: Form, behaviour: Behaviour) -> dict[str, M
 
 
 def read_call(
-    function: Callable[..., Any], order: Sequence[str], named_roles: Sequence[str] = (), known: Mapping[str, str] = {}
+    function: Callable[..., Any],
+    order: Sequence[str],
+    named_roles: Sequence[str] = (),
+    known: Mapping[str, str] | None = None,
 ) -> Call:
     """Return the call of a method whose documented arguments are ``order``, and that can also take ``named_roles``."""
+    known = known or {}
     if (call := _match_listed(function, order, named_roles, known)) is not None:
         return call
 
