@@ -77,7 +77,8 @@ def choose_scale(problem: Problem, scale: float | None) -> float | FloatArray:
 
     if problem.reward_range is None:
         warnings.warn(
-            "UCB1NumPy assumes that rewards have the scale 1, but they are unbounded: pass scale=", stacklevel=1
+            "UCB1NumPy assumes that rewards have the scale 1, but they are unbounded: pass scale=, or use rb_sda",
+            stacklevel=1,
         )
     low, high = problem.reward_range or (0.0, 1.0)
     return high - low
