@@ -26,7 +26,7 @@ import numpy as np
 from bandits.numerics.kernels import exp, inline, kernel, lean_kernel, log
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
-from ._evidence import Prior, build_prior, evidence, fit_moments
+from ._evidence import Prior, arm_evidence, build_prior, fit_moments
 from ._records import Table, Tables, get_table
 
 __all__ = ["MAX_ODDS", "Learner", "borrow_all"]
@@ -66,7 +66,7 @@ def similarity(sample: FloatArray, pulls: FloatArray, sums: FloatArray, prior: P
     """Return the similarity L between a sample (2, K) and the pulls and sums, (K,), of another sample."""
     total = 0.0
     for k in range(pulls.size):
-        total += max(evidence(sample[0, k], sample[1, k], pulls[k], sums[k], prior), -_EVIDENCE_CLIP)
+        total += max(arm_evidence(k, sample[0, k], sample[1, k], pulls[k], sums[k], prior), -_EVIDENCE_CLIP)
     return total
 
 
@@ -122,16 +122,17 @@ def is_contested(
     """Return whether a member of the cluster contradicts the rest of the pool on arm k (step 3)."""
     threshold = -_CONTEST_MARGIN - log(float(cluster.size))
     for j in cluster:
-        if evidence(pulls[j, k], sums[j, k], pool[0, k] - pulls[j, k], pool[1, k] - sums[j, k], prior) < threshold:
+        other_pulls, other_sum = pool[0, k] - pulls[j, k], pool[1, k] - sums[j, k]
+        if arm_evidence(k, pulls[j, k], sums[j, k], other_pulls, other_sum, prior) < threshold:
             return True
     return False
 
 
 @lean_kernel
 def estimate_heterogeneity(
-    own_sample: FloatArray, pulls: FloatArray, sums: FloatArray, cluster: IntArray, gaussian: bool
+    own_sample: FloatArray, pulls: FloatArray, sums: FloatArray, cluster: IntArray, prior: Prior
 ) -> float:
-    """Estimate the variance of the members' means, divided by the variance of a reward.
+    """Estimate the variance of the members' means, divided by the variance of a reward of precision 1.
 
     The estimate is DerSimonian and Laird's, minus two standard errors. It uses the learner's most played arm, and the
     members that have at least a quarter of the learner's pulls of that arm.
@@ -153,20 +154,20 @@ def estimate_heterogeneity(
             weighted_squares += sums[j, k] * sums[j, k] / pulls[j, k]
             dof += 1.0
 
-    noise = 1.0
-    if not gaussian:
+    noise = 1.0 / prior.precisions[k]
+    if not prior.gaussian:
         mean = (total + 1.0) / (count + 2.0)
         noise = mean * (1.0 - mean)
     cochran = (weighted_squares - total * total / count) / noise
     excess = cochran - dof - 2.0 * np.sqrt(2.0 * dof)
     if dof == 0.0 or excess <= 0.0:
         return 0.0
-    return float(excess / (count - squared_counts / count))
+    return float(excess / (count - squared_counts / count) / prior.precisions[k])
 
 
 @inline
 def borrow_entry(
-    own_pulls: float, pulls: FloatArray, sums: FloatArray, cluster: IntArray, k: int, spread: float, gaussian: bool
+    own_pulls: float, pulls: FloatArray, sums: FloatArray, cluster: IntArray, k: int, spread: float, prior: Prior
 ) -> tuple[float, float]:
     """Return the borrowed pulls and sum of arm k for the heterogeneity ``spread`` (step 5).
 
@@ -180,13 +181,13 @@ def borrow_entry(
 
     if count == 0.0:
         return 0.0, 0.0
-    discounted = np.rint(count / (1.0 + count * spread))
+    discounted = np.rint(count / (1.0 + count * spread * prior.precisions[k]))
     total *= discounted / count
-    return discounted, total if gaussian else np.rint(total)
+    return discounted, total if prior.gaussian else np.rint(total)
 
 
 @kernel
-def borrow(learner: Learner, table: Table, gaussian: bool, robust_weight: float) -> None:
+def borrow(learner: Learner, table: Table, gaussian: bool, precisions: FloatArray, robust_weight: float) -> None:
     """Find one learner's cluster, and borrow from the members. ``table.in_cluster`` must start false, and is filled."""
     own_sample, moments, borrowed, odds = learner
     pulls = table.pulls
@@ -200,8 +201,8 @@ def borrow(learner: Learner, table: Table, gaussian: bool, robust_weight: float)
     if n_records == 0:
         return
 
-    fit_moments(pulls, sums, gaussian, moments)
-    prior = build_prior(moments[0], moments[1], gaussian)
+    fit_moments(pulls, sums, gaussian, precisions, moments)
+    prior = build_prior(moments[0], moments[1], gaussian, precisions)
 
     similarities = np.full(n_slots, -np.inf)
     for j in range(n_slots):
@@ -217,13 +218,13 @@ def borrow(learner: Learner, table: Table, gaussian: bool, robust_weight: float)
     for j in cluster:
         table.in_cluster[j] = True
 
-    spread = estimate_heterogeneity(own_sample, pulls, sums, cluster, gaussian)
+    spread = estimate_heterogeneity(own_sample, pulls, sums, cluster, prior)
     contested = 0.0  # share of the arms
     for k in range(n_arms):
         if is_contested(pulls, sums, cluster, pool, k, prior):
             contested += 1.0 / n_arms
         else:
-            borrowed[0, k], borrowed[1, k] = borrow_entry(own_sample[0, k], pulls, sums, cluster, k, spread, gaussian)
+            borrowed[0, k], borrowed[1, k] = borrow_entry(own_sample[0, k], pulls, sums, cluster, k, spread, prior)
 
     for k in range(n_arms):  # from here on, the pool excludes the learner's own sample
         pool[0, k] -= own_sample[0, k]
@@ -232,14 +233,14 @@ def borrow(learner: Learner, table: Table, gaussian: bool, robust_weight: float)
     weight = min(robust_weight + wrong_cluster + _CONTEST_PENALTY * contested * contested, 1.0)
     for k in range(n_arms):
         if borrowed[0, k] > 0.0:
-            bayes_factor = exp(evidence(own_sample[0, k], own_sample[1, k], borrowed[0, k], borrowed[1, k], prior))
-            odds[k] = min((1.0 - weight) / weight * bayes_factor, MAX_ODDS)
+            evidence = arm_evidence(k, own_sample[0, k], own_sample[1, k], borrowed[0, k], borrowed[1, k], prior)
+            odds[k] = min((1.0 - weight) / weight * exp(evidence), MAX_ODDS)
 
 
 @kernel
-def borrow_all(learners: Learner, tables: Tables, gaussian: bool, robust_weight: float) -> None:
+def borrow_all(learners: Learner, tables: Tables, gaussian: bool, precisions: FloatArray, robust_weight: float) -> None:
     """Run `borrow` for every learner of every replication."""
     for b in range(learners.own.shape[0]):
         for i in range(learners.own.shape[1]):
             learner = Learner(learners.own[b, i], learners.moments[b, i], learners.borrowed[b, i], learners.odds[b, i])
-            borrow(learner, get_table(tables, b, i), gaussian, robust_weight)
+            borrow(learner, get_table(tables, b, i), gaussian, precisions, robust_weight)

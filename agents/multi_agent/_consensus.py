@@ -23,6 +23,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
 from .._policy import Family
+from ._noise import ArmNoise
 from ._population import require_field, reward_width
 
 __all__ = ["Consensus", "add_rewards"]
@@ -37,7 +38,7 @@ def add_rewards(statistics: FloatArray, action: IntArray, reward: FloatArray) ->
             statistics[i, 1, unsigned(action[i, b]), b] += reward[i, b]
 
 
-class Consensus(Family, ABC):
+class Consensus(Family, ArmNoise, ABC):
     """Running consensus: after each round, every learner records its pull and reward, and mixes its statistics.
 
     Args:
@@ -48,7 +49,7 @@ class Consensus(Family, ABC):
         statistics: Pulls and sums of rewards, shape (N, 2, K, B).
         unshared: Pulls and rewards of each learner since it was last able to mix, shape (N, 2, K, B).
         n: Number of learners that each learner averages with, including itself, shape (N, 1, 1).
-        sd: Standard deviation of Gaussian rewards, or half the width of the range of bounded rewards.
+        sd: Largest standard deviation of Gaussian rewards, or half the width of the range of bounded rewards.
         remarks: Warnings that are shown before the run.
     """
 
@@ -64,6 +65,7 @@ class Consensus(Family, ABC):
         self.n = self.mixer.size[:, None, None].astype(np.float64)
 
         self.sd = reward_width(problem) / 2.0
+        self._relative_noise = self._read_relative_noise(problem)[:, None]
         self.statistics = np.zeros((network.n_learners, 2, problem.n_arms, streams.size))
         self.unshared = np.zeros_like(self.statistics)
         self._inbox = problem.inbox if problem.inbox is not None and problem.inbox.is_delayed else None

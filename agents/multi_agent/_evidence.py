@@ -5,6 +5,8 @@ Gaussian of variance 1 with a normal prior. With m for the marginal likelihood, 
 one mean, and not two independent means, is
 
     e(A, B) = ln m(A + B) - ln m(A) - ln m(B).
+
+A Gaussian arm of variance 1 / p has the *precision* p. Its sample counts as the sample (p n, p s) of variance 1.
 """
 
 from __future__ import annotations
@@ -20,6 +22,7 @@ from bandits.protocol import FloatArray
 
 __all__ = [
     "Prior",
+    "arm_evidence",
     "beta_strength",
     "build_prior",
     "compute_log_beta",
@@ -43,6 +46,7 @@ class Prior(NamedTuple):
         a, b: The parameters of a Beta prior.
         log_gammas: ``ln Gamma(x + c) - ln Gamma(x)`` for x = a, b and a + b in the rows, and c = 0, 1, ...
         log_beta: ``ln B(a, b)``.
+        precisions: The precision of each arm's rewards, (K,); 1 for Bernoulli rewards.
     """
 
     gaussian: bool
@@ -52,10 +56,13 @@ class Prior(NamedTuple):
     b: float
     log_gammas: FloatArray
     log_beta: float
+    precisions: FloatArray
 
 
 @lean_kernel
-def fit_moments(pulls: FloatArray, sums: FloatArray, gaussian: bool, moments: FloatArray) -> None:
+def fit_moments(
+    pulls: FloatArray, sums: FloatArray, gaussian: bool, precisions: FloatArray, moments: FloatArray
+) -> None:
     """Update the mean and variance of the arms' means, (2,), by two steps of Fisher scoring on the samples (N, K)."""
     mean, variance = moments[0], moments[1]
     for _ in range(2):
@@ -65,7 +72,7 @@ def fit_moments(pulls: FloatArray, sums: FloatArray, gaussian: bool, moments: Fl
             for k in range(pulls.shape[1]):
                 if pulls[j, k] > 0.0:
                     average = sums[j, k] / pulls[j, k]
-                    error = noise / pulls[j, k]
+                    error = noise / (precisions[k] * pulls[j, k])
                     weight = 1.0 / (variance + error)
                     weights += weight
                     weighted_means += weight * average
@@ -115,11 +122,11 @@ def look_up_log_beta(a: float, b: float, log_gammas: FloatArray) -> float:
 
 
 @kernel
-def build_prior(mean: float, variance: float, gaussian: bool) -> Prior:
+def build_prior(mean: float, variance: float, gaussian: bool, precisions: FloatArray) -> Prior:
     """Return the normal or Beta prior with these moments."""
     log_gammas = np.zeros((3, _TABULATED))
     if gaussian:
-        return Prior(gaussian, mean, variance, 0.0, 0.0, log_gammas, 0.0)
+        return Prior(gaussian, mean, variance, 0.0, 0.0, log_gammas, 0.0, precisions)
 
     strength = beta_strength(mean, variance)
     a, b = strength * mean, strength * (1.0 - mean)
@@ -128,7 +135,7 @@ def build_prior(mean: float, variance: float, gaussian: bool) -> Prior:
             log_gammas[row, c] = log(x + (c - 1))
         for c in range(1, _TABULATED):
             log_gammas[row, c] += log_gammas[row, c - 1]
-    return Prior(gaussian, mean, variance, a, b, log_gammas, compute_log_beta(a, b))
+    return Prior(gaussian, mean, variance, a, b, log_gammas, compute_log_beta(a, b), precisions)
 
 
 @inline
@@ -166,14 +173,22 @@ def evidence(n1: float, s1: float, n2: float, s2: float, prior: Prior) -> float:
 
 
 @inline
+def arm_evidence(k: int, n1: float, s1: float, n2: float, s2: float, prior: Prior) -> float:
+    """Return the `evidence` of two samples of arm k, with that arm's precision."""
+    precision = prior.precisions[k]
+    return evidence(precision * n1, precision * s1, precision * n2, precision * s2, prior)
+
+
+@inline
 def likelihood_ratio(
-    reward: float, n1: float, s1: float, n2: float, s2: float, mean: float, variance: float, gaussian: bool
-) -> float:
+    reward: float, n1: float, s1: float, n2: float, s2: float,
+    mean: float, variance: float, gaussian: bool, precision: float,
+) -> float:  # fmt: skip  # the data, and then the model
     """Return ``p(reward | first sample) / p(reward | second sample)`` under the prior with this mean and variance."""
     if gaussian:
-        mean1, variance1 = _compute_normal_posterior(n1, s1, mean, variance)
-        mean2, variance2 = _compute_normal_posterior(n2, s2, mean, variance)
-        return exp(_log_density_ratio(reward, mean1, variance1 + 1.0, mean2, variance2 + 1.0))
+        mean1, variance1 = _compute_normal_posterior(precision * n1, precision * s1, mean, variance)
+        mean2, variance2 = _compute_normal_posterior(precision * n2, precision * s2, mean, variance)
+        return exp(_log_density_ratio(reward, mean1, variance1 + 1.0 / precision, mean2, variance2 + 1.0 / precision))
 
     strength = beta_strength(mean, variance)
     first = (strength * mean + s1) / (strength + n1)

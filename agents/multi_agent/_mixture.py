@@ -11,7 +11,7 @@ This is a single-learner agent with L lanes, one for each learner of each replic
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -33,31 +33,37 @@ __all__ = ["MixtureThompson"]
 _MIN_SD = 1e-9  # replaces a noise level of 0, by which rewards could not be divided
 
 
+class RewardModel(NamedTuple):
+    """The family of the rewards, each arm's precision (K,), and the table of `get_log_gammas`."""
+
+    gaussian: bool
+    precisions: FloatArray
+    log_gammas: FloatArray
+
+
 @inline
-def write_posterior(
-    out: FloatArray, k: int, lane: int, pulls: float, total: float, gaussian: bool, log_gammas: FloatArray
-) -> None:
+def write_posterior(out: FloatArray, k: int, lane: int, pulls: float, total: float, model: RewardModel) -> None:
     """Write a posterior into ``out`` (P, K, L) for its sampler: mean and width, or a, b, mean and ln B(a, b)."""
-    if not gaussian:
+    if not model.gaussian:
         a, b = 1.0 + total, 1.0 + pulls - total
         out[0, k, lane] = a
         out[1, k, lane] = b
         out[2, k, lane] = a / (a + b)
-        out[3, k, lane] = look_up_log_beta(a, b, log_gammas)
+        out[3, k, lane] = look_up_log_beta(a, b, model.log_gammas)
     elif pulls > 0.0:
         out[0, k, lane] = total / pulls
-        out[1, k, lane] = 1.0 / np.sqrt(pulls)
+        out[1, k, lane] = 1.0 / np.sqrt(model.precisions[k] * pulls)
     else:
         out[0, k, lane] = 0.0
         out[1, k, lane] = HUGE
 
 
 @kernel
-def write_posteriors(samples: FloatArray, gaussian: bool, log_gammas: FloatArray, out: FloatArray) -> None:
+def write_posteriors(samples: FloatArray, model: RewardModel, out: FloatArray) -> None:
     """Write the posteriors of all samples, pulls and sums (L, 2, K), into ``out``."""
     for lane in range(samples.shape[0]):
         for k in range(samples.shape[2]):
-            write_posterior(out, k, lane, samples[lane, 0, k], samples[lane, 1, k], gaussian, log_gammas)
+            write_posterior(out, k, lane, samples[lane, 0, k], samples[lane, 1, k], model)
 
 
 @kernel
@@ -89,12 +95,14 @@ def update_posteriors(
     robust: FloatArray,
     informative: FloatArray,
     gaussian: bool,
+    precisions: FloatArray,
     log_gammas: FloatArray,
     action: IntArray,
     reward: FloatArray,
     lanes: IntArray | None,
 ) -> None:
     """Update the odds, the sample and both posteriors of the arm played in each lane; see `MixtureThompson`."""
+    model = RewardModel(gaussian, precisions, log_gammas)  # a named tuple is slow to pass from Python
     for play in range(action.size):
         lane = lane_of(play, lanes)
         k = unsigned(action[play])
@@ -103,20 +111,25 @@ def update_posteriors(
         pooled_total = total + borrowed[lane, 1, k]
         if odds[k, lane] > 0.0:
             mean, variance = moments[lane, 0], moments[lane, 1]
-            ratio = likelihood_ratio(reward[play], pooled_pulls, pooled_total, pulls, total, mean, variance, gaussian)
+            ratio = likelihood_ratio(
+                reward[play], pooled_pulls, pooled_total, pulls, total, mean, variance, gaussian, precisions[k]
+            )
             odds[k, lane] = min(odds[k, lane] * ratio, MAX_ODDS)
-            write_posterior(informative, k, lane, pooled_pulls + 1.0, pooled_total + reward[play], gaussian, log_gammas)
+            write_posterior(informative, k, lane, pooled_pulls + 1.0, pooled_total + reward[play], model)
         own_samples[lane, 0, k] = pulls + 1.0
         own_samples[lane, 1, k] = total + reward[play]
-        write_posterior(robust, k, lane, pulls + 1.0, total + reward[play], gaussian, log_gammas)
+        write_posterior(robust, k, lane, pulls + 1.0, total + reward[play], model)
 
 
 class MixtureThompson:
     """Thompson sampling on a learner's own rewards and, at given odds, on borrowed rewards.
 
+    Args:
+        precisions: The precision of each arm's rewards, after division by ``unit``, (K,). Default: 1.
+
     Attributes:
         gaussian: Whether rewards are Gaussian; else they lie in [0, 1].
-        unit: The divisor of rewards: the standard deviation of Gaussian rewards, else 1.
+        unit: The divisor of rewards: the largest standard deviation of Gaussian rewards, else 1.
         own: Pulls and sums of the learner's rewards, (L, 2, K).
         borrowed: Pulls and sums borrowed from other learners, (L, 2, K).
         odds: Posterior odds of the informative prior against the robust one, (K, L).
@@ -125,11 +138,12 @@ class MixtureThompson:
 
     remembers = ()  # a delayed reward needs no context
 
-    def __init__(self, problem: Problem, streams: Streams) -> None:
+    def __init__(self, problem: Problem, streams: Streams, precisions: FloatArray | None = None) -> None:
         n_arms, size = problem.n_arms, streams.size
         sd = noise_or_unit_interval(problem)
         self.gaussian = sd is not None
         self.unit = 1.0 if sd is None else max(float(sd.max()), _MIN_SD)
+        self._precisions = np.ones(n_arms) if precisions is None else precisions
         self.own = np.zeros((size, 2, n_arms))
         self.borrowed = np.zeros_like(self.own)
         self.odds = zeros((n_arms, size))
@@ -140,7 +154,7 @@ class MixtureThompson:
         else:
             self.moments = np.tile([0.5, 1.0 / 12.0], (size, 1))  # moments of the uniform distribution
             self._robust = empty((4, n_arms, size))
-        write_posteriors(self.own, self.gaussian, get_log_gammas(), self._robust)
+        write_posteriors(self.own, self._make_model(), self._robust)
         self._informative = self._robust.copy()
         self._chosen = self._robust.copy()
 
@@ -149,11 +163,14 @@ class MixtureThompson:
         self._race = BetaRace(streams.agent, problem, thinned=True)
         self._action = empty(size, np.int64)
 
+    def _make_model(self) -> RewardModel:
+        return RewardModel(self.gaussian, self._precisions, get_log_gammas())
+
     def borrow(self, borrowed: FloatArray, odds: FloatArray) -> None:
         """Replace the borrowed pulls and sums, (L, 2, K), and their odds, (L, K)."""
         self.borrowed = borrowed
         self.odds[:] = odds.T
-        write_posteriors(self.own + borrowed, self.gaussian, get_log_gammas(), self._informative)
+        write_posteriors(self.own + borrowed, self._make_model(), self._informative)
 
     def act(self, t: int, context: Any = None) -> IntArray:
         chosen = self._chosen
@@ -174,5 +191,5 @@ class MixtureThompson:
         reward = reward / self.unit
         if not self.gaussian and not all_binary(reward):  # a success with that probability, as in `thompson_beta`
             reward = self._stream.bernoulli(t, reward, lanes).astype(np.float64)
-        posteriors = (self._robust, self._informative, self.gaussian, get_log_gammas())
+        posteriors = (self._robust, self._informative, self.gaussian, self._precisions, get_log_gammas())
         update_posteriors(self.own, self.borrowed, self.moments, self.odds, *posteriors, action, reward, lanes)

@@ -148,7 +148,8 @@ class Phased(ActiveArms, ABC):
         if self.alpha <= 3 or self.sticky_share is not None:
             return None
 
-        cost = np.divide(4.0 * self.alpha * self.scale**2, gaps, out=np.zeros_like(gaps), where=gaps > 0)
+        scales = self.scale * self._relative_noise
+        cost = np.divide(4.0 * self.alpha * scales**2, gaps, out=np.zeros_like(gaps), where=gaps > 0)
         sticky = np.zeros(gaps.shape, dtype=np.bool_)
         np.put_along_axis(sticky, self.arms[:, : self.n_sticky, 0], True, axis=1)
         recommended, n_stale = self._recurrent(gaps == 0, sticky)

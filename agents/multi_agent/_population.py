@@ -6,7 +6,7 @@ with the largest
     mean + scale * sqrt(alpha * log(t) / pulls)
 
 Unplayed arms come first, and ties go to the first slot. ``scale`` is the width of the
-rewards' interval, or twice the standard deviation of Gaussian rewards: alpha then means the same for both.
+rewards' interval, or twice the standard deviation of the arm's Gaussian rewards: alpha then means the same for both.
 """
 
 from __future__ import annotations
@@ -28,11 +28,13 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
 from .._policy import Family
 from ..stochastic.ucb1 import get_root_table
+from ._noise import ArmNoise
 
 __all__ = [
     "ActiveArms",
     "bonus_factor",
     "choose_slots",
+    "choose_with_unequal_noise",
     "communicate_when_due",
     "count_colliding_players",
     "require_field",
@@ -126,6 +128,35 @@ def choose_arms(
 
 
 @kernel
+def choose_with_unequal_noise(
+    reward_sum: FloatArray,
+    width: FloatArray,
+    scale: float,
+    alpha: float,
+    relative_noise: FloatArray,
+    arms: IntArray | None,
+    slot: IntArray,
+    t: int,
+    action: IntArray,
+) -> None:
+    """Choose as `choose_arms` does, with each bonus times the arm's ``relative_noise`` (K,).
+
+    Without ``arms``, slot k holds arm k.
+    """
+    factor = bonus_factor(scale, alpha, t)
+    for i in range(slot.shape[0]):
+        for b in range(slot.shape[1]):
+            best = -np.inf
+            for s in range(width.shape[1]):
+                arm = s if arms is None else arms[i, s, b]
+                index = compute_index(reward_sum[i, s, b], width[i, s, b], factor * relative_noise[arm])
+                if s == 0 or index > best:
+                    best = index
+                    slot[i, b] = s
+                    action[i, b] = arm
+
+
+@kernel
 def update_slots(
     pulls: FloatArray,
     reward_sum: FloatArray,
@@ -150,7 +181,7 @@ def update_slots(
             width.flat[j] = roots[unsigned(int(n))] if n < roots.size else 1.0 / np.sqrt(n)
 
 
-class ActiveArms(Family):
+class ActiveArms(Family, ArmNoise):
     """Every learner plays UCB on its active arms.
 
     Attributes:
@@ -166,6 +197,8 @@ class ActiveArms(Family):
         n_learners = require_field(problem.n_learners, "n_learners")
         self.alpha = alpha
         self.scale = reward_width(problem)
+        self._relative_noise = self._read_relative_noise(problem)
+        self._has_equal_noise = bool(self._relative_noise.min() == 1.0)
         self.n_arms = problem.n_arms
 
         per_lane = arms if arms.ndim == 3 else arms[:, :, None]
@@ -180,7 +213,11 @@ class ActiveArms(Family):
         self._action = empty(self._slot.shape, np.int64)
 
     def act(self, t: int, context: Any = None) -> IntArray:
-        launch(choose_arms, self.reward_sum, self.width, self.scale, self.alpha, self.arms, self._slot, t, self._action)
+        terms = self.reward_sum, self.width, self.scale, self.alpha
+        if self._has_equal_noise:
+            launch(choose_arms, *terms, self.arms, self._slot, t, self._action)
+        else:
+            launch(choose_with_unequal_noise, *terms, self._relative_noise, self.arms, self._slot, t, self._action)
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
@@ -242,7 +279,7 @@ def count_colliding_players(problem: Problem) -> int:
 
 
 def reward_width(problem: Problem) -> float:
-    """Return the width of the rewards' interval, or twice the noise level of Gaussian rewards.
+    """Return the width of the rewards' interval, or twice the largest noise level of Gaussian rewards.
 
     Raises:
         UnsupportedProblem: The rewards are neither bounded nor Gaussian.

@@ -23,7 +23,7 @@ import numpy as np
 from bandits.numerics.kernels import exp, inline, kernel, lean_kernel
 from bandits.protocol import FloatArray
 
-from ._evidence import Prior, beta_strength, build_prior, evidence
+from ._evidence import Prior, arm_evidence, beta_strength, build_prior
 from ._records import Table, Tables, get_table
 
 __all__ = ["borrow_all", "make_flat_priors"]
@@ -40,7 +40,7 @@ def make_flat_priors(shape: tuple[int, int], gaussian: bool) -> FloatArray:
 
 
 @lean_kernel
-def refit_prior(own: FloatArray, table: Table, gaussian: bool, moments: FloatArray) -> None:
+def refit_prior(own: FloatArray, table: Table, gaussian: bool, precisions: FloatArray, moments: FloatArray) -> None:
     """Update the prior's mean and variance, (2,), by one step of EM (step 1). Some entry must have a pull."""
     mean, variance = moments[0], moments[1]
     strength = 1.0 / variance if gaussian else beta_strength(mean, variance)  # the prior is worth so many pulls
@@ -51,8 +51,8 @@ def refit_prior(own: FloatArray, table: Table, gaussian: bool, moments: FloatArr
         sums = own[1] if j == table.own else table.sums[j]
         for k in range(pulls.size):
             if pulls[k] > 0.0:
-                n = pulls[k] + strength
-                shift = (sums[k] - pulls[k] * mean) / n  # from the prior's mean to the posterior's
+                n = precisions[k] * pulls[k] + strength
+                shift = precisions[k] * (sums[k] - pulls[k] * mean) / n  # from the prior's mean to the posterior's
                 count += 1.0
                 shifts += shift
                 squared_shifts += shift * shift
@@ -69,7 +69,7 @@ def compute_bayes_factor(own: FloatArray, pulls: FloatArray, sums: FloatArray, p
     """Return the Bayes factor of one bandit against two, for the own sample (2, K) and a record (step 2)."""
     total = 0.0
     for k in range(pulls.size):
-        total += evidence(own[0, k], own[1, k], pulls[k], sums[k], prior)
+        total += arm_evidence(k, own[0, k], own[1, k], pulls[k], sums[k], prior)
     return exp(min(max(total, -_MAX_EVIDENCE), _MAX_EVIDENCE))
 
 
@@ -92,7 +92,9 @@ def fit_share(factors: FloatArray) -> float:
 
 
 @kernel
-def borrow(own: FloatArray, table: Table, gaussian: bool, moments: FloatArray, borrowed: FloatArray) -> None:
+def borrow(
+    own: FloatArray, table: Table, gaussian: bool, precisions: FloatArray, moments: FloatArray, borrowed: FloatArray
+) -> None:
     """Take the four steps for one learner: add to ``borrowed`` (2, K), and mark ``table.in_cluster``."""
     others = np.empty(table.version.size, dtype=np.int64)
     n_others = 0
@@ -103,8 +105,8 @@ def borrow(own: FloatArray, table: Table, gaussian: bool, moments: FloatArray, b
     if n_others == 0 and table.version[table.own] == 0:  # no reward has arrived anywhere
         return
 
-    refit_prior(own, table, gaussian, moments)
-    prior = build_prior(moments[0], moments[1], gaussian)
+    refit_prior(own, table, gaussian, precisions, moments)
+    prior = build_prior(moments[0], moments[1], gaussian, precisions)
     factors = np.empty(n_others)
     for position in range(n_others):
         j = others[position]
@@ -122,10 +124,12 @@ def borrow(own: FloatArray, table: Table, gaussian: bool, moments: FloatArray, b
 
 
 @kernel
-def borrow_all(own: FloatArray, tables: Tables, gaussian: bool, priors: FloatArray, borrowed: FloatArray) -> None:
+def borrow_all(
+    own: FloatArray, tables: Tables, gaussian: bool, precisions: FloatArray, priors: FloatArray, borrowed: FloatArray
+) -> None:
     """Run `borrow` for every learner of every replication; the leading axes of all arrays are (B, N)."""
     borrowed.fill(0.0)
     tables.in_cluster.fill(False)
     for b in range(own.shape[0]):
         for i in range(own.shape[1]):
-            borrow(own[b, i], get_table(tables, b, i), gaussian, priors[b, i], borrowed[b, i])
+            borrow(own[b, i], get_table(tables, b, i), gaussian, precisions, priors[b, i], borrowed[b, i])

@@ -25,13 +25,14 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ..stochastic.ucb1 import inverse_roots
-from ._population import choose_slots, require_field, reward_width, update_slots
+from ._noise import ArmNoise
+from ._population import choose_slots, choose_with_unequal_noise, require_field, reward_width, update_slots
 
 __all__ = ["CentralisedUCB"]
 
 
-@register_agent("centralised_ucb", source="this project; UCB of Audibert, Munos and Szepesvari (2009)")
-class CentralisedUCB:
+@register_agent("centralised_ucb", source="this project; UCB of Audibert, Munos and Szepesvari (2009)", version=2)
+class CentralisedUCB(ArmNoise):
     """Centralised UCB: one UCB per bandit on the rewards of all its learners; a baseline without gossip.
 
     Args:
@@ -48,6 +49,8 @@ class CentralisedUCB:
         checks.positive("alpha", alpha, "with alpha <= 0 UCB never explores")
         self.alpha = alpha
         self.scale = reward_width(problem)
+        self._relative_noise = self._read_relative_noise(problem)
+        self._has_equal_noise = bool(self._relative_noise.min() == 1.0)
         self.stagger = stagger
 
         self._bandit = require_field(problem.bandit, "bandit")
@@ -67,7 +70,7 @@ class CentralisedUCB:
         if self._play is not None:
             self._play_in_turn(t, self._play)
         else:
-            choose_slots(self.reward_sum, self.width, self.scale, self.alpha, t, self._choice)
+            self._choose_for_bandits(t)
             np.take(self._choice, self._bandit, axis=0, out=self._action)
         return self._action
 
@@ -83,11 +86,18 @@ class CentralisedUCB:
     def _play_in_turn(self, t: int, play: Callable[[int, IntArray, IntArray], FloatArray]) -> None:
         """Let the learners of each bandit play one after the other. Different bandits are played in parallel."""
         for learners in self._turns:
-            choose_slots(self.reward_sum, self.width, self.scale, self.alpha, t, self._choice)
+            self._choose_for_bandits(t)
             bandit = self._bandit[learners]
             arm = self._choice[bandit]
             self._action[learners] = arm
             self._absorb(bandit, arm, play(t, learners, arm))
+
+    def _choose_for_bandits(self, t: int) -> None:
+        terms = self.reward_sum, self.width, self.scale, self.alpha
+        if self._has_equal_noise:
+            choose_slots(*terms, t, self._choice)
+        else:
+            choose_with_unequal_noise(*terms, self._relative_noise, None, self._choice, t, self._choice)
 
     def _absorb(self, bandit: IntArray, action: IntArray, reward: FloatArray) -> None:
         update_slots(self.pulls, self.reward_sum, self.width, self._roots, bandit, action, reward)

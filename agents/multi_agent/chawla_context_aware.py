@@ -41,7 +41,7 @@ from .chawla_context_unaware import ChawlaContextUnaware
 __all__ = ["ChawlaContextAware"]
 
 
-@register_agent("chawla_context_aware", source="Chawla et al. (2023), from memory")
+@register_agent("chawla_context_aware", source="Chawla et al. (2023), from memory", version=2)
 @keeps_compiled_loop
 class ChawlaContextAware(ChawlaContextUnaware):
     """Partially context-aware gossip: r peers split the latest recommendations.

@@ -36,7 +36,7 @@ from ._phases import Phased
 __all__ = ["ChawlaContextUnaware"]
 
 
-@register_agent("chawla_context_unaware", source="Chawla et al. (2023), from memory")
+@register_agent("chawla_context_unaware", source="Chawla et al. (2023), from memory", version=2)
 @keeps_compiled_loop
 class ChawlaContextUnaware(Phased):
     """Context-unaware gossip: each learner plays its sticky arms, its most played arm and one recommended arm.

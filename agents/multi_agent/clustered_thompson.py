@@ -31,6 +31,7 @@ References:
 from __future__ import annotations
 
 import math
+from functools import partial
 from typing import Any, cast
 
 import numpy as np
@@ -43,14 +44,15 @@ from bandits.simulation.wrappers.copies import Copies
 
 from ._clusters import Learner, borrow_all
 from ._mixture import MixtureThompson
+from ._noise import ArmNoise
 from ._population import require_field
 from ._records import MAX_SLOTS, Records
 
 __all__ = ["ClusteredThompson"]
 
 
-@register_agent("clustered_thompson", source="this project", version=2)
-class ClusteredThompson:
+@register_agent("clustered_thompson", source="this project", version=3)
+class ClusteredThompson(ArmNoise):
     """Clustered Thompson sampling: learners gossip statistics, find who shares their bandit, and borrow robustly.
 
     Args:
@@ -87,7 +89,8 @@ class ClusteredThompson:
 
         self._network = require_field(problem.network, "network")
         n_learners = self._network.n_learners
-        self._copies = Copies(MixtureThompson, problem, streams, n_learners)
+        self._precisions = self._read_precisions(problem)
+        self._copies = Copies(partial(MixtureThompson, precisions=self._precisions), problem, streams, n_learners)
         self._learners = cast(MixtureThompson, self._copies.agent)  # learner i of replication b is its lane b N + i
         gaussian = self._learners.gaussian
         self.records = Records(
@@ -143,5 +146,5 @@ class ClusteredThompson:
         odds = np.zeros((*by_learner, own_samples.shape[-1]))
         self.in_cluster.fill(False)
         state = Learner(own_samples, moments, borrowed, odds)
-        borrow_all(state, self.records.tables, learners.gaussian, self._robust_weight)
+        borrow_all(state, self.records.tables, learners.gaussian, self._precisions, self._robust_weight)
         learners.borrow(borrowed.reshape(learners.own.shape), odds.reshape(-1, own_samples.shape[-1]))

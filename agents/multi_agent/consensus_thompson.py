@@ -4,7 +4,7 @@ After each round, a learner adds its pull and reward to its counts n and sums s,
 Among N learners a count n stands for N n samples, so each learner draws, for every arm, from
 
     Beta(1 + N s, 1 + N (n - s))        for Bernoulli rewards
-    Normal(s / n, sd^2 / (N n))         for Gaussian rewards
+    Normal(s / n, sd^2 / (N n))         for Gaussian rewards, with the arm's own sd
 
 and plays the largest draw. Learners draw independently, and so explore different arms in the same round. A
 learner that has no data on some Gaussian arms plays one of these arms at random, so the group shares the first plays.
@@ -33,7 +33,7 @@ from ._consensus import Consensus
 __all__ = ["ConsensusThompson"]
 
 
-@register_agent("consensus_thompson", source="after Lalitha and Goldsmith (2021)", version=3)
+@register_agent("consensus_thompson", source="after Lalitha and Goldsmith (2021)", version=4)
 class ConsensusThompson(Consensus):
     """Consensus Thompson sampling: decentralised learners average their posteriors with their neighbours."""
 
@@ -62,7 +62,7 @@ class ConsensusThompson(Consensus):
         noise = self._stream.normals(t, pulls.size // size).reshape(pulls.shape)
         unknown = pulls <= 0.0
         pulls[unknown] = 1.0
-        draws: FloatArray = sums / pulls + self.sd * noise / np.sqrt(pulls)
+        draws: FloatArray = sums / pulls + self.sd * self._relative_noise * noise / np.sqrt(pulls)
         if not unknown.any():
             return draws
 

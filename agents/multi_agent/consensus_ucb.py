@@ -35,7 +35,7 @@ from ._consensus import Consensus
 __all__ = ["ConsensusUCB"]
 
 
-@register_agent("consensus_ucb", source="after Landgren, Srivastava and Leonard (2016), from memory", version=2)
+@register_agent("consensus_ucb", source="after Landgren, Srivastava and Leonard (2016), from memory", version=3)
 class ConsensusUCB(Consensus):
     """Consensus UCB (coop-UCB): decentralised learners average their counts and rewards with their neighbours.
 
@@ -68,5 +68,6 @@ class ConsensusUCB(Consensus):
         """Return the upper confidence bounds."""
         pulls, sums = self.estimates()
         level = 2.0 * self.gamma * (log(float(t)) + self._log_n) / self.n
-        index: FloatArray = (sums + self.sd * np.sqrt(level * (pulls + self._centrality))) / pulls
+        sd = self.sd * self._relative_noise
+        index: FloatArray = (sums + sd * np.sqrt(level * (pulls + self._centrality))) / pulls
         return index

@@ -46,7 +46,7 @@ from ._population import require_field
 __all__ = ["DDUCB"]
 
 
-@register_agent("dducb", source="Martinez-Rubio, Kanade and Rebeschini (2019)")
+@register_agent("dducb", source="Martinez-Rubio, Kanade and Rebeschini (2019)", version=2)
 class DDUCB(Consensus):
     """DDUCB (decentralised delayed UCB): learners mix their statistics in stages, with Chebyshev acceleration.
 
@@ -110,7 +110,8 @@ class DDUCB(Consensus):
             mixed_pulls = sizes * (self._n_arms + (stages - 1) * self._stage)
         log_s = np.array([log(s + own_pulls) for s in mixed_pulls])[size_index].reshape(self.n.shape)
 
-        index: FloatArray = sums / pulls + self.sd * np.sqrt(2.0 * self.eta * log_s / (self.n * pulls))
+        sd = self.sd * self._relative_noise
+        index: FloatArray = sums / pulls + sd * np.sqrt(2.0 * self.eta * log_s / (self.n * pulls))
         return index
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:

@@ -26,7 +26,7 @@ from .centralised_ucb import CentralisedUCB
 __all__ = ["FullSharing"]
 
 
-@register_agent("full_sharing", source="this project; UCB of Audibert, Munos and Szepesvari (2009)")
+@register_agent("full_sharing", source="this project; UCB of Audibert, Munos and Szepesvari (2009)", version=2)
 class FullSharing(CentralisedUCB):
     """Full-communication baseline: each learner plays UCB on the rewards of all learners of its bandit.
 

@@ -33,7 +33,7 @@ from ._gossip import Gossip, find_most_played, keep_winner
 __all__ = ["Gosine"]
 
 
-@register_agent("gosine", source="Chawla et al. (2020), Alg. 1")
+@register_agent("gosine", source="Chawla et al. (2020), Alg. 1", version=2)
 @keeps_compiled_loop
 class Gosine(Gossip):
     """GosInE (gossiping insert-eliminate): decentralised learners of one bandit recommend arms by gossip.

@@ -30,7 +30,7 @@ from ._phases import phase_end
 __all__ = ["GosineAsync"]
 
 
-@register_agent("gosine_async", source="Chawla et al. (2020), asynchronous variant")
+@register_agent("gosine_async", source="Chawla et al. (2020), asynchronous variant", version=2)
 @keeps_compiled_loop
 class GosineAsync(Gossip):
     """Asynchronous GosInE: gossip among learners whose phases have random lengths.

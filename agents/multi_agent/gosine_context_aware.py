@@ -44,7 +44,7 @@ from ._population import require_field
 __all__ = ["GosineContextAware"]
 
 
-@register_agent("gosine_context_aware", source="this project, derived from Chawla et al. (2020)", version=2)
+@register_agent("gosine_context_aware", source="this project, derived from Chawla et al. (2020)", version=3)
 @keeps_compiled_loop
 class GosineContextAware(Gossip):
     """Context-aware GosInE: gossip where each learner knows r - 1 peers of its own bandit.

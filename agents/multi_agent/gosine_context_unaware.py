@@ -28,7 +28,7 @@ from ._gossip import Gossip
 __all__ = ["GosineContextUnaware"]
 
 
-@register_agent("gosine_context_unaware", source="this project, derived from Chawla et al. (2020)")
+@register_agent("gosine_context_unaware", source="this project, derived from Chawla et al. (2020)", version=2)
 class GosineContextUnaware(Gossip):
     """Context-unaware GosInE: gossip among learners of several, heterogeneous bandits."""
 

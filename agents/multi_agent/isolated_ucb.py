@@ -32,7 +32,7 @@ from ._population import ActiveArms, bonus_factor, choose_slots
 __all__ = ["IsolatedUCB"]
 
 
-@register_agent("isolated_ucb", source="Chawla et al. (2020), Sect. 6")
+@register_agent("isolated_ucb", source="Chawla et al. (2020), Sect. 6", version=2)
 class IsolatedUCB(ActiveArms):
     """Independent UCB: the no-communication baseline; selfish UCB in multi-player bandits.
 
@@ -54,11 +54,14 @@ class IsolatedUCB(ActiveArms):
 
     def act(self, t: int, context: Any = None) -> IntArray:
         """Choose one arm per learner and replication: int64, shape (N, B). Slot k holds arm k."""
-        if self._ties is None:
+        if self._ties is None and self._has_equal_noise:
             launch(choose_slots, self.reward_sum, self.width, self.scale, self.alpha, t, self._slot)
             return self._slot
+        if self._ties is None:
+            return super().act(t)
 
-        index = self.width * (self.reward_sum * self.width + bonus_factor(self.scale, self.alpha, t))
+        factors = bonus_factor(self.scale, self.alpha, t) * self._relative_noise[:, None]
+        index = self.width * (self.reward_sum * self.width + factors)
         draws = self._ties.uniforms(t, index.shape[0] * index.shape[1]).reshape(index.shape)
         for player in range(len(index)):
             argmax_random(index[player], draws[player], self._slot[player], np.empty(index.shape[2]))

@@ -16,7 +16,7 @@ from .gosine_context_unaware import GosineContextUnaware
 __all__ = ["SameBanditGosine"]
 
 
-@register_agent("same_bandit_gosine", source="this project, derived from Chawla et al. (2020)")
+@register_agent("same_bandit_gosine", source="this project, derived from Chawla et al. (2020)", version=2)
 class SameBanditGosine(GosineContextUnaware):
     """GosInE within each bandit: a gossip baseline whose learners know who shares their bandit."""
 

@@ -1,7 +1,7 @@
 """Sharing UCB: KL-UCB on the records of all learners, each weighted by the probability that it shares the bandit.
 
 A learner knows K, N, its own number, the family of the rewards and the horizon T, but not who shares its bandit.
-Gaussian rewards are divided by the largest noise level. A *sample* of an arm is a number of pulls n and a sum s.
+Each Gaussian arm has its own noise level in kl. A *sample* of an arm is a number of pulls n and a sum s.
 
 The first phase is round 1. A phase that ends in round t is followed by one that ends in round ``ceil(growth t)``. At
 the end of each phase, a learner
@@ -52,6 +52,7 @@ from bandits.registry import register_agent
 from .._requirements import require_horizon
 from ..stochastic._rewards import noise_or_unit_interval
 from ..stochastic.kl_ucb import kl_ucb_index
+from ._noise import ArmNoise
 from ._phases import NEVER
 from ._population import communicate_when_due, require_field
 from ._records import MAX_SLOTS, Records
@@ -64,11 +65,12 @@ _MIN_SD = 1e-9  # replaces a noise level of 0, by which rewards could not be div
 
 
 class Rule(NamedTuple):
-    """The constants of the index, and the divisor of rewards."""
+    """The constants of the index, the divisor of rewards, and each arm's precision in that unit, (K,)."""
 
     doubt: float
     gaussian: bool
     unit: float
+    precisions: FloatArray
 
 
 class State(NamedTuple):
@@ -82,8 +84,8 @@ class State(NamedTuple):
     rounds_left: FloatArray
 
 
-@register_agent("sharing_ucb", source="this project")
-class SharingUCB:
+@register_agent("sharing_ucb", source="this project", version=2)
+class SharingUCB(ArmNoise):
     """Sharing UCB: learners gossip statistics, and play KL-UCB on all records, weighted by the probability of sharing.
 
     Args:
@@ -121,7 +123,7 @@ class SharingUCB:
         self._horizon = require_horizon(problem, "to set the exploration level", "use clustered_thompson")
         sd = noise_or_unit_interval(problem)
         unit = 1.0 if sd is None else max(float(sd.max()), _MIN_SD)
-        self._rule = Rule(float(doubt), gaussian=sd is not None, unit=unit)
+        self._rule = Rule(float(doubt), gaussian=sd is not None, unit=unit, precisions=self._read_precisions(problem))
         self._inbox = problem.inbox if problem.inbox is not None and problem.inbox.is_delayed else None
         self._growth = growth
         self._phase_end = 1
@@ -184,7 +186,8 @@ class SharingUCB:
 
     def _begin_phase(self, t: int) -> None:
         """Borrow anew after round t, and discard all indices."""
-        borrow_all(self._round_own_samples(), self.records.tables, self._rule.gaussian, self.priors, self.borrowed)
+        own = self._round_own_samples()
+        borrow_all(own, self.records.tables, self._rule.gaussian, self._rule.precisions, self.priors, self.borrowed)
         self.rounds_left[0] = max(self._horizon - t, 1)
         self.indices.fill(np.nan)
         self.runner_up.fill(np.inf)
@@ -223,10 +226,11 @@ def compute_index(rule: Rule, state: State, b: int, i: int, k: int) -> float:
     pulls += pending
 
     rounds_left = state.rounds_left[0]
-    level = log(1.0 + rounds_left / (_SHORTENING * (pulls + borrowed_pulls)))
+    level = log(1.0 + rounds_left / (_SHORTENING * (pulls + borrowed_pulls))) / rule.precisions[k]
     index = compute_upper_bound(pulls + borrowed_pulls, total + borrowed_total, level, rule.gaussian)
     if pulls < rule.doubt * rounds_left:
-        index = max(index, compute_upper_bound(pulls, total, log(rule.doubt * rounds_left / pulls), rule.gaussian))
+        level = log(rule.doubt * rounds_left / pulls) / rule.precisions[k]
+        index = max(index, compute_upper_bound(pulls, total, level, rule.gaussian))
     return index
 
 

@@ -51,7 +51,7 @@ def test_evidence_is_the_log_bayes_factor_of_one_mean_against_two(sizes, gaussia
         compute_log_marginal([*x, *y], gaussian) - compute_log_marginal(x, gaussian) - compute_log_marginal(y, gaussian)
     )
 
-    result = evidence(float(x.size), x.sum(), float(y.size), y.sum(), build_prior(0.3, 0.02, gaussian))
+    result = evidence(float(x.size), x.sum(), float(y.size), y.sum(), build_prior(0.3, 0.02, gaussian, np.ones(1)))
 
     assert result == pytest.approx(expected, abs=1e-8)
 
@@ -63,7 +63,7 @@ def test_fitted_prior_excludes_the_sampling_noise():
     moments = np.array([0.5, 1 / 12])
 
     for _ in range(3):
-        fit_moments(1.0 * pulls, 1.0 * sums, False, moments)
+        fit_moments(1.0 * pulls, 1.0 * sums, False, np.ones(100), moments)
 
     assert moments == pytest.approx([1 / 3, 1 / 45], rel=0.08)  # mean and variance of Beta(3, 6)
 
@@ -74,7 +74,7 @@ def test_prior_is_fitted_by_two_steps_of_fisher_scoring(gaussian):
     sums = np.array([[3.0, 0.0, 50.0], [1.0, 40.0, 20.0]])
     mean, variance = moments = np.array([0.3, 0.02])
 
-    fit_moments(pulls, sums, gaussian, moments)
+    fit_moments(pulls, sums, gaussian, np.ones(3), moments)
 
     n = pulls[pulls > 0]
     averages = sums[pulls > 0] / n
@@ -99,7 +99,7 @@ def test_fitted_prior_is_proper_for_extreme_samples(averages, gaussian, expected
     pulls = np.full((1, len(averages)), 1e9)
     moments = np.array([0.3, 0.02])
 
-    fit_moments(pulls, pulls * averages, gaussian, moments)
+    fit_moments(pulls, pulls * averages, gaussian, np.ones(len(averages)), moments)
 
     assert moments == pytest.approx(expected)
 
@@ -136,7 +136,7 @@ def borrow_from_means(means, own_pulls=100.0, pulls=100.0):
     counts[0] = own_pulls
     learner, table = make_first_learner(counts, np.rint(counts * means))
 
-    borrow(learner, table, False, 0.01)
+    borrow(learner, table, False, np.ones(counts.shape[1]), 0.01)
     return table.in_cluster, learner.borrowed, learner.odds
 
 
@@ -229,7 +229,7 @@ def borrow_by_reference(own, records, prior, robust_weight):
 def assert_borrowing_matches_the_reference(learner, table, gaussian, robust_weight):
     samples = np.stack([table.pulls, table.sums], axis=1)
     records = {j: samples[j] for j in np.flatnonzero(table.version) if j != table.own}
-    prior = build_prior(*learner.moments, gaussian)
+    prior = build_prior(*learner.moments, gaussian, np.ones(samples.shape[2]))
 
     cluster, borrowed, odds = borrow_by_reference(learner.own, records, prior, robust_weight)
 
@@ -249,7 +249,7 @@ def test_borrowing_from_random_records_matches_the_reference(gaussian):
         sums = rng.normal(3 * counts * means, np.sqrt(counts)) if gaussian else rng.binomial(counts, means)
         learner, table = make_first_learner(1.0 * counts, 1.0 * sums)
 
-        borrow(learner, table, gaussian, 0.07)
+        borrow(learner, table, gaussian, np.ones(5), 0.07)
 
         assert_borrowing_matches_the_reference(learner, table, gaussian, 0.07)
 
@@ -326,7 +326,9 @@ def test_rewards_update_the_odds_by_bayes_rule(gaussian):
     for t, reward in enumerate([1.0, 0.0, 0.0, 0.0], start=1):
         learners.update(t, np.zeros(1, dtype=np.int64), Feedback(np.array([reward]), np.zeros(1)))
 
-    bayes_factor = math.exp(evidence(4.0, 0.5 if gaussian else 1.0, 20.0, 15.0, build_prior(0.3, 0.02, gaussian)))
+    bayes_factor = math.exp(
+        evidence(4.0, 0.5 if gaussian else 1.0, 20.0, 15.0, build_prior(0.3, 0.02, gaussian, np.ones(1)))
+    )
 
     assert learners.odds[0, 0] == pytest.approx(5.0 * bayes_factor)
 
