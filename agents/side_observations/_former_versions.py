@@ -26,6 +26,7 @@ from .epsilon_greedy_lp import EpsilonGreedyLP
 from .exp3_g import Exp3G
 from .exp3_set import Exp3SET
 from .greedy import Greedy
+from .horizon_index import HorizonIndex
 from .information_index import InformationIndex
 from .lp_thompson import LPThompson
 from .lp_tracking import LPTracking
@@ -33,6 +34,7 @@ from .ossb import OSSB
 from .pooled_ids import PooledIDS
 from .pooled_thompson import PooledThompson
 from .pooled_ucb import PooledUCB
+from .ucb_lp import UCBLP
 from .ucb_max_n import UCBMaxN
 from .ucb_n import UCBN
 from .wgs import WGS
@@ -60,6 +62,34 @@ class _UnscaledProgram(ProgramPolicy):
 
     def _choose_unit(self) -> float:
         return 1.0
+
+
+# --- release 0.8.0
+
+
+@former_version(1, last_release="0.8.0")
+class UCBLPV1(UCBLP):
+    """The numbering of the arms decides among optimal covers."""
+
+    _draws_cover = False
+
+
+@former_version(2, last_release="0.8.0")
+class EpsilonGreedyLPV2(EpsilonGreedyLP):
+    """The numbering of the arms decides among optimal covers."""
+
+    _draws_cover = False
+
+
+@former_version(1, last_release="0.8.0")
+@keeps_compiled_loop
+class HorizonIndexV1(HorizonIndex):
+    """Takes all bounded rewards to be as noisy as clicks."""
+
+    def __init__(self, problem: Problem, streams: Streams, *, information_weight: float = 4.0) -> None:
+        super().__init__(problem, streams, information_weight=information_weight)
+        self._rule = self._rule._replace(learns_dispersion=False)
+        del self.squares, self.shortfall, self.dispersion  # its saved policies lack them, and they never change
 
 
 # --- release 0.4.0
@@ -137,8 +167,8 @@ class WGSV1(WGS, _UnscaledProgram, _OpeningByNumber):
     """The opening rounds depend on the numbering of the arms."""
 
 
-@former_version(1, last_release="0.3.0")
-class EpsilonGreedyLPV1(EpsilonGreedyLP, _OpeningByNumber):
+@former_version(1, of=EpsilonGreedyLP, last_release="0.3.0")
+class EpsilonGreedyLPV1(EpsilonGreedyLPV2, _OpeningByNumber):
     """The opening rounds depend on the numbering of the arms."""
 
 

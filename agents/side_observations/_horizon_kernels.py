@@ -20,6 +20,8 @@ __all__ = ["PRIOR_ROWS", "Beliefs", "Rule", "State", "choose", "learn_revealed",
 _HOLD = 10  # a chosen arm is held for 1 + pulls // _HOLD rounds
 _TOLERANCE = 1e-3  # of an index, relative to the index minus the arm's mean
 _MAX_BISECTIONS = 60
+_CLICK_VARIANCE = 0.25  # the largest variance in [0, 1], and the unit of the residuals of bounded rewards
+_POOLED_RESIDUALS = 2.0  # in an arm's variance, the pooled variance counts as this many residuals
 _RESOLUTION = 1e-12  # least width of a normal prior, relative to its centre: a narrower prior would vanish in rounding
 
 # rows of `State.prior`: c, k and the noise factor; and the average and the two largest of the posterior means
@@ -36,6 +38,7 @@ class Rule(NamedTuple):
         low, span: Lower end and length of the range of bounded rewards; both 0 for other rewards.
         sweep_every: D.
         own_precision: For each edge, the precision with which the revealed arm observes itself, (E,).
+        learns_dispersion: Whether bounded rewards may be less noisy than clicks.
     """
 
     information_weight: float
@@ -44,6 +47,7 @@ class Rule(NamedTuple):
     span: float
     sweep_every: int
     own_precision: FloatArray
+    learns_dispersion: bool = True
 
 
 class State(NamedTuple):
@@ -55,6 +59,9 @@ class State(NamedTuple):
     pending: FloatArray
     pulls: IntArray
     residuals: FloatArray
+    squares: FloatArray
+    shortfall: FloatArray
+    dispersion: FloatArray
     prior: FloatArray
     candidates: IntArray
     bar: FloatArray
@@ -117,7 +124,7 @@ def _compute_divergence(rule: Rule, mean: float, entropy: float, bar: Bar) -> fl
 def _compute_posterior(state: State, j: int, b: int) -> tuple[float, float]:
     """Return m and w of an arm."""
     strength = state.prior[_STRENGTH, b]
-    information = state.information[j, b] / state.prior[_NOISE, b]
+    information = state.information[j, b] / (state.prior[_NOISE, b] * state.dispersion[j, b])
     precision = information + strength
     mean = (information * state.mean[j, b] + strength * state.prior[_CENTRE, b]) / precision
     return mean if information > 0.0 else state.prior[_CENTRE, b], precision
@@ -128,7 +135,7 @@ def _refit_prior(rule: Rule, state: State, b: int) -> None:
     """Fit the prior to the last posterior means, and summarise the new posterior means."""
     n_arms = state.mean.shape[0]
     centre = state.prior[_AVERAGE, b]
-    noise = state.residuals[0, b] / state.residuals[1, b]
+    noise = 1.0 if rule.span else state.residuals[0, b] / state.residuals[1, b]
     spread = min(centre, 1.0 - centre)
     if not rule.span:
         variances = n_observed = 0.0
@@ -160,7 +167,7 @@ def _refit_prior(rule: Rule, state: State, b: int) -> None:
 def _load_belief(rule: Rule, state: State, beliefs: Beliefs, j: int, rounds: float, b: int) -> None:
     """Write the terms of arm j that do not depend on the bar; ``rounds`` is ``information_weight L / K``."""
     mean, precision = _compute_posterior(state, j, b)
-    noise = state.prior[_NOISE, b]
+    noise = state.prior[_NOISE, b] * state.dispersion[j, b]
     expected = precision * noise + state.pending[j, b]
     variance = 1.0
     if rule.span:
@@ -325,12 +332,32 @@ def choose(graph: Graph, rule: Rule, state: State, beliefs: Beliefs, t: int, act
 
 
 @inline
+def _update_dispersion(state: State, j: int, b: int, value: float) -> None:
+    """Update an arm's dispersion with an observation in [0, 1], before the arm's mean absorbs that observation."""
+    count = state.information[j, b]
+    if count > 0.0:
+        error = value - state.mean[j, b]
+        square = error * error * count / (count + 1.0)
+        state.squares[j, b] += square
+        state.residuals[0, b] += square / _CLICK_VARIANCE
+        state.residuals[1, b] += 1.0
+
+    state.shortfall[j, b] += value * (1.0 - value)
+    if state.shortfall[j, b] > 0.0:
+        pooled = _CLICK_VARIANCE * state.residuals[0, b] / state.residuals[1, b]
+        variance = (state.squares[j, b] + _POOLED_RESIDUALS * pooled) / (count + _POOLED_RESIDUALS)
+        state.dispersion[j, b] = variance / (variance + state.shortfall[j, b] / (count + 1.0))
+
+
+@inline
 def _absorb_observation(rule: Rule, state: State, j: int, b: int, value: float, sd: float) -> None:
     """Add an observation to an arm's mean. The first observation starts the prior."""
     information = state.information[j, b]
     if rule.span:
         value = (value - rule.low) / rule.span
         precision = 1.0
+        if rule.learns_dispersion:
+            _update_dispersion(state, j, b, value)
     else:
         precision = compute_precision(sd)
         add_residual(state.residuals, b, value, sd, state.mean[j, b], information)

@@ -8,7 +8,8 @@ least sum that observe every arm once. In round t the agent explores with probab
 playing arm i with probability ``z[i] / Z``, and otherwise plays the arm with the largest mean. The regret is
 O(Z log T) if d is at most the smallest gap and c is large enough (5 for rewards in [0, 1]).
 
-Differences from [1]: means are precision-weighted; the first rounds observe every arm once.
+Differences from [1]: means are precision-weighted; the first rounds observe every arm once. If several dominating
+sets are optimal, each replication draws one.
 
 Provenance: written from general knowledge of [1], not from its text.
 
@@ -27,12 +28,13 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._policy import Tie
+from ._covers import draw_covers
 from ._pooled import PooledPolicy
 
 __all__ = ["EpsilonGreedyLP"]
 
 
-@register_agent("epsilon_greedy_lp", source="Buccapatnam, Eryilmaz and Shroff (2014)", version=2)
+@register_agent("epsilon_greedy_lp", source="Buccapatnam, Eryilmaz and Shroff (2014)", version=3)
 class EpsilonGreedyLP(PooledPolicy):
     """Epsilon-greedy-LP: explores on a fractional dominating set of the feedback graph.
 
@@ -43,6 +45,7 @@ class EpsilonGreedyLP(PooledPolicy):
     """
 
     reads_revealed = False  # the cover assumes that every edge fires
+    _draws_cover = True
     examples = ({"d": 0.1}, {"d": 1.0, "c": 0.5})
 
     def __init__(self, problem: Problem, streams: Streams, *, d: float, c: float = 5.0, tie: Tie = "first") -> None:
@@ -54,10 +57,14 @@ class EpsilonGreedyLP(PooledPolicy):
         total = float(plays.sum())
         self.cover_plays = plays
         self._slope = c * total / (d * d)
+
+        covers = draw_covers(self.side, plays, self._priority) if self._draws_cover else None
+        if covers is None:
+            covers = np.tile(plays[:, None], streams.size)
         if total > 0:
-            self._cumulative = np.cumsum(plays) / total
+            self._cumulative = np.cumsum(covers, axis=0) / total
         else:
-            self._cumulative = np.ones(self.n_arms)
+            self._cumulative = np.ones(covers.shape)
         self._stream = streams.agent
 
     def choose(self, t: int) -> IntArray:
@@ -68,13 +75,13 @@ class EpsilonGreedyLP(PooledPolicy):
 
 @kernel
 def explore(cumulative: FloatArray, uniform: FloatArray, epsilon: float, action: IntArray) -> None:
-    """Play a random arm of the dominating set in lanes whose uniform is below epsilon; cumulative (K,) ends at 1.
+    """Play a random arm of the dominating set in lanes whose uniform is below epsilon; cumulative (K, B) ends at 1.
 
     In these lanes, ``uniform / epsilon`` is uniform again, and chooses the arm.
     """
     for b in range(action.size):
         if uniform[b] < epsilon:
             arm = 0
-            while cumulative[arm] * epsilon <= uniform[b] and arm < cumulative.size - 1:
+            while cumulative[arm, b] * epsilon <= uniform[b] and arm < len(cumulative) - 1:
                 arm += 1
             action[b] = arm

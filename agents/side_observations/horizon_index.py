@@ -3,7 +3,9 @@
 The agent knows the feedback graph and the horizon T, and needs no linear program. Arm j has a pooled mean x and the
 information W, the sum of the precisions P of its observations. u is the information that pending plays will bring.
 
-- Bounded rewards are scaled to [0, 1]. Then P = 1, and kl is the Bernoulli divergence.
+- Bounded rewards are scaled to [0, 1]. Then kl is the Bernoulli divergence, and P is 1 over the arm's *dispersion*
+  ``V / (V + mean of r (1 - r))``, as in a quasi-binomial model. V is the variance of the arm's observations r, shrunk
+  towards the pooled variance of all arms. The dispersion is exactly 1 for clicks, and small for steady scores.
 - For other rewards, ``kl(p, q) = (p - q)^2 / 2``. All precisions are divided by a noise factor that is estimated as in
   `information_index`, so the noise levels need to be right only relative to each other.
 
@@ -71,7 +73,7 @@ from ._side_information import compute_precisions, draw_tie_breakers, read_noise
 __all__ = ["HorizonIndex"]
 
 
-@register_agent("horizon_index", source="this project")
+@register_agent("horizon_index", source="this project", version=2)
 @keeps_compiled_loop
 class HorizonIndex(CapturedKernels):
     """Horizon index: plays the arm whose reward and side observations are worth most for the rounds that remain.
@@ -85,6 +87,8 @@ class HorizonIndex(CapturedKernels):
         pending: Expected information on each arm from plays whose feedback has not arrived, (K, B).
         pulls: How often each arm was chosen, int64 (K, B).
         residuals: Sum of the squared standardised residuals, and their number, (2, B). The ratio is the noise factor.
+        squares, shortfall: For bounded rewards, each arm's sums of squared residuals and of ``r (1 - r)``, (K, B).
+        dispersion: Each arm's dispersion at its last observation, (K, B); 1 for unbounded rewards.
         prior: The centre, strength and noise factor of the last sweep, and the average and the two largest of that
             sweep's posterior means, (6, B); NaN until the first observation.
         candidates: The arms that were worth most at the last sweep, best first, int64 (3 D + 5, B).
@@ -128,6 +132,9 @@ class HorizonIndex(CapturedKernels):
         self.pending = allocate_per_arm()
         self.pulls = allocate_per_arm(np.int64)
         self.residuals = np.full((2, size), PRIOR_RESIDUALS)
+        self.squares = allocate_per_arm()
+        self.shortfall = allocate_per_arm()
+        self.dispersion = np.ones((n_arms, size), order="F")
         self.prior = np.full((PRIOR_ROWS, size), np.nan)
         self.candidates = np.zeros((min(3 * sweep_every + 5, n_arms), size), np.int64, order="F")
         self.bar = np.full(size, -np.inf)

@@ -15,7 +15,7 @@ The agent uses the horizon T, and assumes gaps of at most 1.
 Differences from [1]: for Gaussian observations r is multiplied by ``2 sigma``, sigma being the largest noise level
 (rewards in [0, 1] are sub-Gaussian with 1/2); means are plain averages of all observations; in step 2 the best observer
 stands in for an arm that does not observe itself; after the last phase the remaining arm with the largest mean is
-played.
+played. If several covers are optimal, each replication draws one.
 
 Provenance: written from general knowledge of [1], not from its text. The constants are this project's choices.
 
@@ -37,12 +37,13 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._requirements import require_horizon
+from ._covers import draw_covers
 from ._pooled import PooledPolicy, count_pulls_where
 
 __all__ = ["UCBLP"]
 
 
-@register_agent("ucb_lp", source="Buccapatnam, Eryilmaz and Shroff (2014)")
+@register_agent("ucb_lp", source="Buccapatnam, Eryilmaz and Shroff (2014)", version=2)
 class UCBLP(PooledPolicy):
     """UCB-LP: phased elimination that explores on a fractional dominating set of the feedback graph.
 
@@ -54,6 +55,7 @@ class UCBLP(PooledPolicy):
 
     uses_horizon = True
     reads_revealed = False  # the phases assume that every edge fires
+    _draws_cover = True
 
     def __init__(
         self,
@@ -73,9 +75,15 @@ class UCBLP(PooledPolicy):
         if sigma is None:
             sigma = float(side.graph.sd.max(initial=0.0))
         self._phases = build_phase_table(horizon, sigma, float(self.cover_plays.sum()), cover_while)
-        self._targets = np.ceil(np.outer(self._phases[:, 0], self.cover_plays) - 1e-9)
+
+        covers = draw_covers(side, self.cover_plays, self._priority) if self._draws_cover else None
+        observer = self._best_observer
+        if covers is None:
+            covers = np.tile(self.cover_plays[:, None], streams.size)
+            observer = np.tile(side.best_observer[:, None], streams.size)
+        self._covers = covers
         # the arm to play in order to observe each arm
-        self._stand_in = np.where(side.blind, side.best_observer, np.arange(self.n_arms))
+        self._stand_in = np.where(side.blind[:, None], observer, np.arange(self.n_arms)[:, None])
 
         self.left = np.repeat(side.visible[:, None], streams.size, axis=1)  # the arms that are not eliminated
         self.phase = np.zeros(streams.size, dtype=np.int64)
@@ -87,7 +95,7 @@ class UCBLP(PooledPolicy):
 
     def act(self, t: int, context: Any = None) -> IntArray:
         state = self.mean, self.information, self.pulls, self.left, self.phase
-        play_phase(self._phases, self._targets, self._stand_in, *state, self._action)
+        play_phase(self._phases, self._covers, self._stand_in, *state, self._action)
         return self._action
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
@@ -102,7 +110,7 @@ class UCBLP(PooledPolicy):
 @kernel
 def play_phase(
     phases: FloatArray,
-    targets: FloatArray,
+    covers: FloatArray,
     observer: IntArray,
     mean: FloatArray,
     counts: FloatArray,
@@ -115,8 +123,8 @@ def play_phase(
 
     Args:
         phases: Each phase's n, r, and least number of arms for which the cover is used, (M, 3).
-        targets: Plays of the cover in each phase, (M, K).
-        observer: The arm to play in order to observe each arm, (K,).
+        covers: The cover of each lane, (K, B).
+        observer: The arm to play in order to observe each arm, (K, B).
         mean: Mean of each arm's observations, (K, B).
         counts: Number of observations of each arm, (K, B).
         pulls: Number of plays of each arm, (K, B).
@@ -145,11 +153,11 @@ def play_phase(
             min_arms = phases[m, 2]
             for k in range(n_arms):
                 if n_active >= min_arms:
-                    if pulls[k, b] < targets[m, k]:
+                    if pulls[k, b] < n * covers[k, b] - 1e-9:
                         arm = k
                         break
                 elif active[k, b] and counts[k, b] < n:
-                    arm = observer[k]
+                    arm = observer[k, b]
                     break
 
             if arm < 0:

@@ -47,11 +47,14 @@ class ReferenceIndex:
         self.firing = np.where(np.eye(self.n_arms), 1.0, problem.edge_probability)
         self.observations = []  # arm, value and precision
         self.average = self.top = None
+        self.dispersion = np.ones(self.n_arms)
 
     def observe(self, played, revealed):
         for j, value in revealed.items():
             scaled = (value - self.range[0]) / (self.range[1] - self.range[0]) if self.range else value
             self.observations.append((j, scaled, self.precisions[played, j]))
+            if self.range:
+                self.update_dispersion(j)
         if not self.observations:
             return
         if self.average is None:
@@ -61,6 +64,14 @@ class ReferenceIndex:
         self.information = np.bincount(arm, precision, self.n_arms)
         self.x = np.bincount(arm, precision * value, self.n_arms) / np.maximum(self.information, 1e-300)
         self.squared_residuals = precision @ (value - self.x[arm]) ** 2
+
+    def update_dispersion(self, j):
+        arm, value, _ = np.transpose(self.observations)
+        squares = {k: value[arm == k].var() * (arm == k).sum() for k in set(arm)}
+        pooled = (2 * 0.25 + sum(squares.values())) / (2 + arm.size - len(squares))
+        own = value[arm == j]
+        variance = (squares[j] + 2 * pooled) / (own.size - 1 + 2)
+        self.dispersion[j] = variance / (variance + np.mean(own * (1 - own)))
 
     def compute_divergence(self, p, q):
         return rel_entr(p, q) + rel_entr(1 - p, 1 - q) if self.range else (p - q) ** 2 / 2
@@ -72,7 +83,7 @@ class ReferenceIndex:
     def refit_prior(self):
         observed = self.information > 0
         n_residuals = len(self.observations) - observed.sum()
-        self.noise = 1.0 if self.range else (2 + self.squared_residuals) / (2 + n_residuals)
+        self.noise = self.dispersion if self.range else (2 + self.squared_residuals) / (2 + n_residuals)
         self.c = self.average
         spread = min(self.c, 1 - self.c) if self.range else np.mean(self.noise / self.information[observed])
         self.k = 1 / max(spread, self.compute_divergence(self.c, self.top))

@@ -8,7 +8,7 @@ from statistics import fmean
 import numpy as np
 import pytest
 
-from bandits import Feedback, Problem, Streams, agent, environment
+from bandits import Feedback, Problem, Streams, agent, environment, simulate
 from bandits.agents import UCBLP, EpsilonGreedyLP
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.simulation.specs import Spec
@@ -102,7 +102,7 @@ def test_ucb_lp_matches_the_reference(case, parameters, horizon):
     env = PROBLEMS[case].build(Streams(8, size))
     problem = Problem(n_arms=env.problem.n_arms, observation_sd=env.problem.observation_sd, horizon=horizon)
     player = UCBLP(problem, Streams(8, size), **parameters)
-    references = [play_reference_ucb_lp(horizon, env.sigma, player.cover_plays, **parameters) for _ in range(size)]
+    references = [play_reference_ucb_lp(horizon, env.sigma, cover, **parameters) for cover in player._covers.T]
     expected = [next(loop) for loop in references]
 
     for t in range(1, horizon):
@@ -139,14 +139,13 @@ def play_round(player: Spec, env: Spec, t: int, size: int, before: int) -> np.nd
 def test_epsilon_greedy_lp_explores_in_proportion_to_the_cover(parameters, c):
     """Two cliques and an isolated arm without noise: arm 0 leads, and the cover has the sum Z = 3."""
     env = environment("gaussian_side_observations", means=[1.0, 0.1, 0.2, 0.3, 0.4], graph=[[0, 1], [2, 3]], sigma=0.0)
-    size = 20_000
+    size = 4000
     epsilon = c * 3 / (0.7**2 * 60)
     player = agent("epsilon_greedy_lp", d=0.7, **parameters)
-    policy = EpsilonGreedyLP(make_problem(5, graph=[[0, 1], [2, 3]]), Streams(size=2), d=1.0)
 
     counts = np.bincount(play_round(player, env, 60, size, 5), minlength=5)
 
-    share = epsilon * policy.cover_plays / 3
+    share = epsilon * np.array([0.5, 0.5, 0.5, 0.5, 1.0]) / 3  # either arm of a clique covers it
     share[0] += 1 - epsilon
     error = np.sqrt(share * (1 - share) / size)
     assert (np.abs(counts / size - share) <= 4 * error).all()
@@ -173,3 +172,26 @@ def test_negative_scale_is_rejected(name):
 def test_ucb_lp_needs_the_horizon():
     with pytest.raises(UnsupportedProblem, match="horizon"):
         agent("ucb_lp").build(make_problem(2, graph="full"), Streams(size=2))
+
+
+@pytest.mark.parametrize("n_arms", [6, 102], ids=["simplex", "HiGHS"])
+def test_each_replication_draws_an_optimal_cover_whatever_its_batch(n_arms):
+    """The three optimal covers of a cycle that are vertices play every third arm."""
+    problem = make_problem(n_arms, 100, graph="cycle")
+
+    covers = UCBLP(problem, Streams(2, 24))._covers
+
+    assert {tuple(cover) for cover in covers.T} == {tuple(np.arange(n_arms) % 3 == first) for first in range(3)}
+    assert (UCBLP(problem, Streams(2, 3, 5))._covers == covers[:, 5:8]).all()
+
+
+@pytest.mark.parametrize(("player", "version"), [(agent("ucb_lp"), 1), (agent("epsilon_greedy_lp", d=0.4), 2)], ids=str)
+def test_unique_cover_keeps_the_bits_of_the_former_version(player, version):
+    cycle = environment("gaussian_side_observations", means=[0.3, 0.9, 0.1, 0.5, 0.2], graph="cycle", sigma=0.4)
+
+    former, current = (
+        simulate(cycle, spec, horizon=150, replications=4).to_pandas()["reward"].tolist()
+        for spec in (player.with_parameters(version=version), player)
+    )
+
+    assert current == former
