@@ -121,9 +121,13 @@ class SelfTuning(BulkPolicy):
             q = self._q
         else:
             q = self.leverages()
-        counts = (self.pulls, self.scales.count, self.scales.n_varying, self.squares)
+        counts = (self.pulls, self._count_for_forcing(), self.scales.n_varying, self.squares)
         launch(force, drawn, q, *counts, self.rule.fewest, self.rule.most, self._scores)
         return self.largest_number(t, self._scores)
+
+    def _count_for_forcing(self) -> FloatArray:
+        """Return the n in the quota of forced exploration, (B,)."""
+        return self.scales.count
 
     def _score_some(self, t: int, x: FloatArray, out: FloatArray) -> None:
         self.score(t, self._encode_some(x), out)

@@ -25,6 +25,9 @@ begins at 3, and the effective count is ``2 d / q``. As in MOSS, `linucb_auto` a
 Where rewards are either nothing or an amount, such as sales at a price, and arms share the context, `linucb_auto` also
 explores more in the contexts where much can be earned: see `_regression/stakes.py`.
 
+With ``prior="fitted"``, `linucb_auto` fits the ridge and the pooling by evidence (`_regression/evidence.py`), and
+the quota of forced plays of disjoint models has n / 2 in place of n.
+
 Provenance: the rule is this project's own and has no regret bound. Its constants were chosen on the design
 problems of `benchmarks/regret/self_tuning.py`, which also measures the rule on held-out tables. The agents follow [1]
 and [2].
@@ -38,7 +41,7 @@ References:
 from __future__ import annotations
 
 from functools import partial
-from typing import Any
+from typing import Any, Literal
 
 import numpy as np
 
@@ -51,11 +54,14 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from ._regression import stakes
+from ._regression.evidence import FittedPrior
 from ._regression.payouts import allocate_payouts
 from ._regression.ridge import Posterior
 from ._self_tuning import SelfTuning, SelfTuningUCB
 
 __all__ = ["LinTSAuto", "LinUCBAuto", "SelfTuningUCB"]
+
+_FITTED_FORCING = 0.5  # factor on n in the quota of forced exploration, with a fitted prior
 
 
 @register_agent("linucb_auto", source="this project; after Li et al. (2010)", version=4)
@@ -65,6 +71,10 @@ class LinUCBAuto(SelfTuningUCB):
 
     Start with this agent. Its rule is this project's own, and has no regret bound.
 
+    Args:
+        prior: "fixed", or "fitted" to the rewards by empirical Bayes, with fewer forced plays. A fitted prior gains
+            where some arms are better in all contexts, and the context adds little.
+
     Attributes:
         stakes: Statistics of the rewards and of the best predicted means, from `_regression/stakes.py`, (rows, B).
         payouts: Moments and extremes of each arm's rewards, from `_regression/payouts.py`, (rows, K, B).
@@ -72,9 +82,28 @@ class LinUCBAuto(SelfTuningUCB):
         has_amounts: Whether the rewards are either nothing or an amount, (B,).
     """
 
-    def __init__(self, problem: Problem, streams: Streams, **shared: Any) -> None:
+    later_parameters = ("prior",)
+
+    def __init__(
+        self, problem: Problem, streams: Streams, *, prior: Literal["fixed", "fitted"] = "fixed", **shared: Any
+    ) -> None:
         super().__init__(problem, streams, **shared)
         self._prepare_stakes(streams.size)
+        if prior == "fitted":
+            self.prior = FittedPrior(self.models)
+        self._forces_less = prior == "fitted" and len(self.pulls) > 1
+        self._reduced_count = zeros(streams.size)
+
+    def renew(self, lanes: IntArray) -> None:
+        if isinstance(self.prior, FittedPrior):
+            self.prior.fit(self.models, self.scales.count, self.squares, lanes)
+        super().renew(lanes)
+
+    def _count_for_forcing(self) -> FloatArray:
+        if not self._forces_less:
+            return self.scales.count
+        launch(multiply, _FITTED_FORCING, self.scales.count, self._reduced_count)
+        return self._reduced_count
 
     def _prepare_stakes(self, size: int) -> None:
         """Allocate the state of the rules in `_regression/stakes.py`, which apply only if arms share the context."""
@@ -147,7 +176,7 @@ class LinTSAuto(SelfTuning):
 
     def score(self, t: int, u: FloatArray, out: FloatArray) -> None:
         deviation = np.empty_like(self.radius)
-        launch(halve, self.radius, deviation)
+        launch(multiply, 0.5, self.radius, deviation)
         launch(inner_products, u, self.models.sample(t, deviation, self._stream), out)
 
     def leverages(self) -> FloatArray:
@@ -173,7 +202,7 @@ def may_lack_rewards(pulls: FloatArray, count: FloatArray, min_ratio: float) -> 
 
 
 @kernel
-def halve(values: FloatArray, out: FloatArray) -> None:
-    """Write half of each number: both are (B,)."""
+def multiply(factor: float, values: FloatArray, out: FloatArray) -> None:
+    """Write a multiple of each number: both arrays are (B,)."""
     for b in range(out.size):
-        out[b] = 0.5 * values[b]
+        out[b] = factor * values[b]

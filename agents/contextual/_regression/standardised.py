@@ -35,7 +35,7 @@ from bandits.protocol import BoolArray, FloatArray, IntArray
 
 from .ridge import Ridge
 
-__all__ = ["FADING", "FLAT", "FeatureScales", "Moments", "Prior", "observe"]
+__all__ = ["FADING", "FLAT", "POOLING", "FeatureScales", "Moments", "Prior", "observe", "sum_in_order"]
 
 RIDGE = 0.5
 POOLING = 20.0  # rewards
@@ -148,7 +148,7 @@ class FeatureScales:
         scale = np.divide(squares, deviations, out=np.full_like(squares, _INDICATOR_SCALE), where=squares > 0.0)
         self.scale[:, lanes] = scale
 
-        length = _sum_in_order(squares / (scale * scale)) / self.count[lanes]
+        length = sum_in_order(squares / (scale * scale)) / self.count[lanes]
         penalty: FloatArray = RIDGE * np.maximum(length, 1.0) * scale * scale
         return penalty
 
@@ -174,7 +174,7 @@ class Prior:
         """Replace the prior in L lanes, and solve their regressions again; ``fade`` is f, (M, L)."""
         centre = fade * self._estimate_centre(models)[lanes]
         ones = np.ones(lanes.size)
-        penalty = np.vstack([scales.renew_penalties(lanes), 0.0 * ones])
+        penalty = np.vstack([self._renew_penalties(scales, lanes), 0.0 * ones])
         mean = np.vstack([scales.mean[:, lanes], ones])
 
         rows, columns = np.tril_indices(models.d)
@@ -192,6 +192,9 @@ class Prior:
         self.centre[:, lanes] = centre
         self.is_set[:, lanes] = True
 
+    def _renew_penalties(self, scales: FeatureScales, lanes: IntArray) -> FloatArray:
+        return scales.renew_penalties(lanes)
+
     def _estimate_centre(self, models: Ridge) -> FloatArray:
         """Return the centre (B,) of the rewards so far, with the penalties, mean context and f of the last prior."""
         predicted = empty(self.centre.shape)
@@ -201,10 +204,10 @@ class Prior:
 
         share = np.where(self.is_set, POOLING * variance, 1.0)  # weight of the centre in the prediction
         fade = np.where(self.is_set, self.anchor[-1], 1.0)
-        return _sum_in_order((predicted - share * self.centre) / fade) / np.maximum(_sum_in_order(1.0 - share), FLAT)
+        return sum_in_order((predicted - share * self.centre) / fade) / np.maximum(sum_in_order(1.0 - share), FLAT)
 
 
-def _sum_in_order(values: FloatArray) -> FloatArray:
+def sum_in_order(values: FloatArray) -> FloatArray:
     """Sum over the first axis, in an order that does not depend on the shape."""
     total: FloatArray = np.add.accumulate(values)[-1]
     return total
