@@ -27,18 +27,25 @@ from ...protocol import Bound, Environment, Traits
 from ...registry import lookup
 from ..cell import Cell
 from ..specs import Spec, compute_key
+from .assumptions.facts import InstanceFacts
+from .assumptions.notes import list_notes, warn_of_notes
 
 
 def describe(cells: Sequence[Cell]) -> tuple[list[dict[str, Any]], pa.Schema]:
-    """Return the rows of cells.parquet and its schema; the bound is taken from a built environment."""
+    """Return the rows of cells.parquet and its schema, from built environments. Warn of broken assumptions."""
     environments = _choose_labels([cell.environment for cell in cells])
     agents = _choose_labels([cell.agent for cell in cells])
     rows = []
+    all_notes = []
     instance = None
     for cell, environment_label, agent_label in zip(cells, environments, agents, strict=True):
         if instance is None or not instance.is_played_by(cell):  # a plan has the cells of an environment in a row
             instance = _Instance(cell, environment_label)
-        rows.append(_build_row(cell, instance, agent_label))
+        notes = list_notes(cell, instance.facts)
+        all_notes += notes
+        texts = {note.assumption.topic: note.text for note in notes}
+        rows.append(_build_row(cell, instance, agent_label) | {"assumptions": json.dumps(texts) if texts else None})
+    warn_of_notes(all_notes)
     return rows, _SCHEMA
 
 
@@ -49,6 +56,7 @@ class _Instance:
         self._cell = cell
         self.label = label
         self.environment = cell.build_sample()
+        self.facts = InstanceFacts(cell, self.environment.problem)
         self.parameters = json.dumps(cell.environment.declared)
         arrivals = cell.environment.arrivals
         self.share_seen = 1.0 if arrivals is None else arrivals.share_seen
@@ -305,6 +313,6 @@ _SCHEMA = pa.schema(
         ("arm_names", pa.list_(pa.string())),
         ("bindings", pa.string()),
         ("n_features", pa.int64()),
-        ("assumptions", pa.list_(pa.string())),
+        ("assumptions", pa.string()),
     ]
 )

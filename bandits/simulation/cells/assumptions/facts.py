@@ -1,0 +1,138 @@
+"""Facts about an instance: its declarations, and a sample of a few rounds on a spare environment."""
+
+from __future__ import annotations
+
+import warnings
+from contextlib import suppress
+from functools import cached_property
+from typing import NamedTuple
+
+import numpy as np
+
+from ....numerics.streams import Streams
+from ....protocol import Environment, Feedback, FloatArray, IntArray, Problem
+from ...cell import Cell
+
+_ROUNDS = 64
+_REPLICATIONS = 4
+_FIRST_REPLICATION = 10**6  # so that a user who traces replication 0 does not see it twice
+
+
+class Sample(NamedTuple):
+    """Rounds in which all replications play the arms in turn.
+
+    Attributes:
+        rewards: All rewards or side observations, (n,).
+        gaps: The mean regret of each sampled arm in each replication, (A, B), from the first arm to the last. In a
+            team, the first learner's regret counts.
+    """
+
+    rewards: FloatArray
+    gaps: FloatArray
+
+
+class InstanceFacts:
+    """Facts about the environment of a cell. The sample is drawn only if a rule needs it.
+
+    An unknown number is NaN, so that no comparison with that number leads to a note.
+    """
+
+    def __init__(self, cell: Cell, problem: Problem) -> None:
+        self.cell = cell
+        self.problem = problem
+
+    @cached_property
+    def sample(self) -> Sample:
+        """The sample. Its seed is fixed, so that runs with different seeds have the same notes."""
+        # An environment may need its agent; a true fault or warning shows again in the run.
+        with suppress(Exception, SystemExit), warnings.catch_warnings(action="ignore"):
+            environment = self.cell.build_environment(Streams(0, _REPLICATIONS, _FIRST_REPLICATION))
+            sample = _play_arms_in_turn(environment, min(_ROUNDS, self.cell.horizon))
+            if sample.rewards.size and np.isfinite(sample.rewards.std()):
+                return sample
+        return Sample(np.full(1, np.nan), np.full((1, 1), np.nan))
+
+    @cached_property
+    def mean(self) -> float:
+        """The mean reward of uniform play."""
+        return float(self.sample.rewards.mean())
+
+    @cached_property
+    def spread(self) -> float:
+        """The standard deviation of the rewards of uniform play, from both noise and gaps; NaN if all were equal."""
+        rewards = self.sample.rewards
+        return float(rewards.std()) if np.ptp(rewards) > 0.0 else np.nan
+
+    @cached_property
+    def typical_size(self) -> float:
+        """The median of the absolute rewards other than 0, which rare prizes do not change."""
+        sizes = np.abs(self.sample.rewards)
+        return float(np.median(sizes[sizes != 0.0])) if sizes.any() else np.nan
+
+    @cached_property
+    def tie_share(self) -> float:
+        """The share of the most common reward among all rewards."""
+        rewards = self.sample.rewards
+        if rewards.size < _ROUNDS:
+            return np.nan
+        return float(np.unique(rewards, return_counts=True)[1].max() / rewards.size)
+
+    @cached_property
+    def has_fixed_order(self) -> bool:
+        """Whether the arms differ, and the good arms have the same numbers in every replication."""
+        if self.cell.shuffle_arms:
+            return False
+        gaps = self.sample.gaps
+        if not np.isfinite(gaps).all() or np.ptp(gaps[:, 0]) == 0.0:
+            return False
+        if self.problem.context is None:
+            return bool((gaps == gaps[:, :1]).all())
+        return bool(gaps.mean(axis=1).std() > 2.0 * gaps.std(axis=1).mean())  # contexts add noise to the gaps
+
+    @property
+    def has_best_arm_at_an_end(self) -> bool:
+        """Whether the order is fixed, and the first or the last arm is best, as in a sorted list."""
+        if not self.has_fixed_order:
+            return False
+        gaps = self.sample.gaps.mean(axis=1)
+        return bool(gaps.min() in (gaps[0], gaps[-1]))
+
+
+def _play_arms_in_turn(environment: Environment, rounds: int) -> Sample:
+    """Play all arms in turn; or evenly spaced arms, if there are more arms than rounds."""
+    problem = environment.problem
+    arms = np.linspace(0, problem.n_arms - 1, min(problem.n_arms, rounds)).round()
+    rewards = []
+    regrets = []
+    for t, arm in enumerate(np.tile(arms, rounds // arms.size), start=1):
+        environment.observe(t)
+        action = _choose_action_near(problem, t, arm)
+        feedback = environment.step(t, action)
+        rewards.append(_list_observed_rewards(problem, t, action, feedback))
+        by_learner = np.array(feedback.regret).reshape(-1, _REPLICATIONS)
+        regrets.append(by_learner[0] if problem.arriving_learner is None else by_learner.sum(axis=0))
+    return Sample(np.concatenate(rewards), np.reshape(regrets, (-1, arms.size, _REPLICATIONS)).mean(axis=0))
+
+
+def _choose_action_near(problem: Problem, t: int, arm: float) -> IntArray:
+    """Return the valid action whose arms have the numbers nearest to ``arm``."""
+    closeness = 1.0 / (1.0 + np.abs(np.arange(problem.n_arms) - arm))
+    preference = np.tile(closeness[:, None], _REPLICATIONS)
+    if problem.absent is not None:
+        preference *= ~problem.absent(t)
+
+    if problem.n_places is not None:
+        return problem.best_list(preference)
+    action: IntArray = preference.argmax(axis=0)
+    return action if problem.n_learners is None else np.tile(action, (problem.n_learners, 1))
+
+
+def _list_observed_rewards(problem: Problem, t: int, action: IntArray, feedback: Feedback) -> FloatArray:
+    """Return a copy of a round's rewards, without the zeros that stand for idle learners and unobserved arms."""
+    rewards = np.array(feedback.reward, dtype=np.float64)
+    if problem.arriving_learner is not None:
+        rewards = rewards[problem.arriving_learner(t), np.arange(_REPLICATIONS)]
+    elif problem.n_learners is None and problem.unseen_rewards.size:
+        revealed = feedback.revealed(problem, action)
+        rewards = revealed.values[np.arange(len(revealed.values))[:, None] < revealed.count]
+    return rewards.ravel()

@@ -1,0 +1,232 @@
+"""The assumptions that agents make. Each finds its breach in the facts of an instance.
+
+The thresholds are wide: a note is for an instance on which the assumption decides the regret, not for every instance
+that a proof excludes.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from typing import Literal, NamedTuple
+
+import numpy as np
+
+from .facts import InstanceFacts
+
+_USUAL_SPREADS = (0.1, 4.0)  # standard deviations of rewards that count as "about 1"
+_USUAL_WIDTHS = (0.99, 2.0)  # of a declared range; outside, `NoiseLevel` of the agents learns the noise
+_MOST_TIES = 0.85  # share of equal rewards from which estimates stay tied for long
+_NOISE_RATIO = 4.0  # of an assumed noise level to the true level: exploration then takes 16 times as long
+_LONG_WAIT = 0.05  # share of the horizon
+_SATURATED_PLAYS = 10_000  # of an action in a state, for which the bonus of UCBVI's proof exceeds every value
+
+
+class Assumption(NamedTuple):
+    """An assumption of some agents.
+
+    Attributes:
+        topic: The property of the instance that then decides the regret. A cell gets one note on each topic.
+        statement: The words after "assumes".
+        find_breach: Returns the words after "but"; None if the instance meets the assumption.
+    """
+
+    topic: Literal["level", "scale", "order"]
+    statement: str
+    find_breach: Callable[[InstanceFacts], str | None]
+
+
+# --- the level of the rewards
+
+
+def _describe_mean(facts: InstanceFacts) -> str:
+    return f"the mean reward is about {_round(facts.mean)}"
+
+
+def _find_means_outside_unit_interval(facts: InstanceFacts) -> str | None:
+    if facts.problem.reward_range is not None:  # the engine rescales such rewards
+        return None
+    return _describe_mean(facts) if abs(facts.mean - 0.5) > 1.0 + facts.spread / 4.0 else None
+
+
+def _find_offset(facts: InstanceFacts) -> str | None:
+    """Find a mean reward that is large against both 1 and the differences between rewards."""
+    low, high = facts.problem.reward_range or (-math.inf, math.inf)
+    if low >= -1.0 and high <= 1.0:
+        return None
+    return _describe_mean(facts) if abs(facts.mean) > max(1.25, 2.0 * facts.spread) else None
+
+
+UNIT_MEANS = Assumption("level", "mean rewards in [0, 1]", _find_means_outside_unit_interval)
+NO_OFFSET = Assumption("level", "mean rewards near 0, where its estimates start", _find_offset)
+
+
+# --- the scale of the rewards
+
+
+def _describe_range(facts: InstanceFacts) -> str:
+    return "rewards lie in [{:g}, {:g}]".format(*facts.problem.reward_range or ())
+
+
+def _find_undeclared_scale(facts: InstanceFacts) -> str | None:
+    if facts.problem.noise_sd is None and facts.problem.reward_range is None:
+        return "the environment declares neither a range nor a noise level"
+    return None
+
+
+def _find_other_scale(facts: InstanceFacts) -> str | None:
+    if facts.problem.reward_range is None:
+        return _find_other_unbounded_scale(facts)
+    low, high = facts.problem.reward_range
+    return None if _USUAL_SPREADS[0] <= (high - low) / 2.0 <= _USUAL_SPREADS[1] else _describe_range(facts)
+
+
+def _find_other_unbounded_scale(facts: InstanceFacts) -> str | None:
+    if facts.problem.reward_range is not None:
+        return None
+    least, most = _USUAL_SPREADS
+    if facts.spread < least or (facts.spread > most and facts.typical_size > most / 2.0):
+        return f"their standard deviation is about {_round(facts.spread)}"
+    return None
+
+
+def _find_narrow_range(facts: InstanceFacts) -> str | None:
+    """Find a small part of [0, 1]. The engine rescales only the ranges that reach outside [0, 1]."""
+    low, high = facts.problem.reward_range or (0.0, 1.0)
+    return _describe_range(facts) if low >= 0.0 and high <= 1.0 and 0.0 < high - low <= 0.5 else None
+
+
+def learns_noise(facts: InstanceFacts) -> bool:
+    """Return whether agents with a reward model learn the noise level, unless the user has set their scale."""
+    low, high = facts.problem.reward_range or (0.0, 1.0)
+    return facts.problem.noise_sd is None and not _USUAL_WIDTHS[0] <= high - low <= _USUAL_WIDTHS[1]
+
+
+def _find_other_width(facts: InstanceFacts) -> str | None:
+    if learns_noise(facts):
+        return f"{_describe_range(facts)}, so the agent estimates the noise, and its regret depends on the unit"
+    return None
+
+
+def _states_noise(facts: InstanceFacts, width: float) -> bool:
+    """Return whether bounded rewards have a declared noise level, beyond what the width of their range implies."""
+    graph = facts.problem.feedback_graph
+    return facts.problem.noise_sd is not None or (graph is not None and bool((graph.sd != width / 2.0).any()))
+
+
+def _find_other_range(facts: InstanceFacts) -> str | None:
+    low, high = facts.problem.reward_range or (0.0, 1.0)
+    if (low, high) != (0.0, 1.0) and not _states_noise(facts, high - low):
+        return f"{_describe_range(facts)}, where the default bonus is half of the paper's, in units of the range"
+    return None
+
+
+def _find_steady_scores(facts: InstanceFacts) -> str | None:
+    if facts.problem.reward_range is None:
+        return None
+    low, high = facts.problem.reward_range
+    if _states_noise(facts, high - low):
+        return None
+    if (_NOISE_RATIO * facts.spread) ** 2 < (facts.mean - low) * (high - facts.mean):
+        return f"their standard deviation is only about {_round(facts.spread)}"
+    return None
+
+
+def _find_unequal_noise(facts: InstanceFacts) -> str | None:
+    sd = facts.problem.noise_sd
+    if sd is not None and sd.max() > _NOISE_RATIO * np.median(sd):
+        return f"the largest level is {sd.max():g}, and the median {np.median(sd):g}"
+    return None
+
+
+DECLARED_SCALE = Assumption("scale", "that rewards have the scale 1", _find_undeclared_scale)
+UNIT_SCALE = Assumption("scale", "rewards that vary by about 1", _find_other_scale)
+UNIT_SCALE_IF_UNBOUNDED = UNIT_SCALE._replace(find_breach=_find_other_unbounded_scale)
+FULL_RANGE = Assumption("scale", "rewards that span [0, 1]", _find_narrow_range)
+UNIT_INTERVAL = Assumption("scale", "rewards in [0, 1]", _find_other_range)
+UNIT_WIDTH = Assumption("scale", "a range of rewards that is 1 to 2 wide", _find_other_width)
+NOISE_OF_CLICKS = Assumption("scale", "that bounded rewards are as noisy as clicks", _find_steady_scores)
+EQUAL_NOISE = Assumption("scale", "that every arm has the largest noise level", _find_unequal_noise)
+
+
+# --- the numbering of the arms
+
+
+def _find_frequent_ties(facts: InstanceFacts) -> str | None:
+    if facts.problem.noise_sd is None and facts.has_fixed_order and facts.tie_share > _MOST_TIES:
+        return "almost all rewards are equal, and each tie goes to the lowest arm"
+    return None
+
+
+def _find_sorted_arms(facts: InstanceFacts) -> str | None:
+    if facts.problem.lists is None and facts.has_best_arm_at_an_end:
+        return "the best arm is always the first or always the last, and the agent goes through the arms by number"
+    return None
+
+
+def _find_blind_arms(facts: InstanceFacts) -> str | None:
+    """Find arms that do not observe themselves, and whose observer must be chosen from several."""
+    graph = facts.problem.feedback_graph
+    if graph is None:
+        return None
+    n_observers = np.bincount(graph.seen, minlength=graph.n_arms)[facts.problem.unseen_rewards]
+    if ((n_observers > 1) & (n_observers < graph.n_arms - 1)).any() and facts.has_fixed_order:
+        return "several arms can observe the same arm, and the agent prefers the lowest of them"
+    return None
+
+
+def _find_long_wait(facts: InstanceFacts) -> str | None:
+    arrivals = facts.cell.environment.arrivals
+    horizon = facts.cell.horizon
+    wait = 0.0 if arrivals is None else arrivals.soonest + arrivals.batch_every - 1
+    if wait > _LONG_WAIT * horizon and facts.has_fixed_order:
+        return f"no reward arrives for {wait:g} of {horizon:,} rounds, and each tie goes to the lowest arm"
+    return None
+
+
+def _find_unreached_arms(facts: InstanceFacts) -> str | None:
+    if facts.problem.n_places is None and facts.problem.n_arms > facts.cell.horizon and facts.has_fixed_order:
+        return f"{facts.cell.horizon:,} rounds reach only the lowest of {facts.problem.n_arms:,} arms"
+    return None
+
+
+def _find_saturated_values(facts: InstanceFacts) -> str | None:
+    if not facts.cell.shuffle_arms and facts.cell.horizon < _SATURATED_PLAYS * facts.problem.n_arms:
+        return f"the run has only {facts.cell.horizon:,} rounds, so values stay tied, and the lowest action wins"
+    return None
+
+
+def _find_uneven_sticky_sets(facts: InstanceFacts) -> str | None:
+    design = facts.problem.design
+    if design is not None and (facts.problem.n_arms % design.group_size).any() and facts.has_best_arm_at_an_end:
+        return "the lowest arms are in more sets than the others, and the best arm is the first or the last"
+    return None
+
+
+def _find_rewards_above_bonus(facts: InstanceFacts) -> str | None:
+    """Find disjoint models whose bonus, about the noise level, cannot lift an untried arm above the first arm."""
+    context = facts.problem.context
+    sd = facts.problem.noise_sd
+    if context is not None and not context.per_arm and sd is not None and facts.mean > sd.max() + facts.spread / 4.0:
+        return f"{_describe_mean(facts)}, above the noise level {sd.max():g}, so the agent may keep the first arm"
+    return None
+
+
+def _find_several_bandits(facts: InstanceFacts) -> str | None:
+    design = facts.problem.design
+    return f"they play {design.n_bandits}" if design is not None and design.n_bandits > 1 else None
+
+
+RARE_TIES = Assumption("order", "that estimates are rarely tied", _find_frequent_ties)
+UNSORTED_ARMS = Assumption("order", "arms in a random order", _find_sorted_arms)
+UNIQUE_OBSERVERS = Assumption("order", "that all smallest dominating sets cost the same", _find_blind_arms)
+EARLY_REWARDS = Assumption("order", "that the first rewards arrive soon", _find_long_wait)
+FEW_ARMS = Assumption("order", "time to try every arm", _find_unreached_arms)
+MANY_EPISODES = Assumption("order", f"over {_SATURATED_PLAYS:,} plays of each action", _find_saturated_values)
+EVEN_STICKY_SETS = Assumption("order", "that sticky sets divide the arms evenly", _find_uneven_sticky_sets)
+OPTIMISTIC_START = Assumption("order", "that untried arms look best", _find_rewards_above_bonus)
+ONE_BANDIT = Assumption("order", "that all learners play one bandit", _find_several_bandits)
+
+
+def _round(value: float) -> str:
+    return f"{float(f'{value:.2g}'):g}"

@@ -1,0 +1,107 @@
+"""Notes on broken assumptions: when they come, that their remedies work, and where they show."""
+
+from __future__ import annotations
+
+import json
+
+import numpy as np
+import pytest
+
+from bandits import Experiment, agent, environment, load, simulate
+from bandits.cli import main
+from bandits.errors import AssumptionWarning
+from bandits.registry import entries
+from bandits.simulation.cells.assumptions.table import TABLE
+from laws.instances import PATH, Change, add_cycle, build_graph, build_treatments
+from laws.verdicts import judge
+
+RARE = environment("bernoulli", means=[0.01, 0.03, 0.005])
+STEADY = environment("arms", family="clipped_gaussian", means=[0.7, 0.75, 0.6], sd=0.03)
+
+
+def read_notes(instance, player, **options):
+    study = Experiment(name="notes", environments=[instance], agents=[player], horizon=500, replications=2, **options)
+    (row,), _ = study.describe(study.cells())
+    return list(json.loads(row["assumptions"] or "{}").values())
+
+
+def test_table_names_only_registered_agents():
+    assert {name for row in TABLE for name in row.agents.split()} <= {entry.name for entry in entries("agent")}
+
+
+@pytest.mark.parametrize(
+    ("instance", "player", "words"),
+    [
+        (RARE, "epsilon_greedy", "set tie='random'"),
+        (environment("bernoulli", means=[0.97, 0.99]), "epsilon_greedy", "rewards are equal"),
+        (environment("multi_agent", of=RARE, n_learners=3), agent("gossip", learner="epsilon_greedy"), "tie='random'"),
+        (build_graph(PATH, Change(shift=-4.0)), "exp3_set", "mean rewards in [0, 1]"),
+        (add_cycle(lambda change: STEADY, Change()), "information_index", "use horizon_index"),
+        (environment("gaussian", means=[0.1, 0.5, 0.2], sd=[0.1, 2.0, 0.2]), "ucb_lp", "is 2, and the median 0.2"),
+        (environment("arms", family="poisson", means=[30.0, 40.0]), "ucb1", "set scale"),
+    ],
+)
+def test_note_names_the_breach_and_the_remedy(instance, player, words):
+    (note,) = read_notes(instance, player)
+
+    assert words in note
+
+
+@pytest.mark.parametrize(
+    ("instance", "player", "options"),
+    [
+        (RARE, agent("epsilon_greedy", tie="random"), {}),
+        (RARE, "epsilon_greedy", {"shuffle_arms": True}),
+        (environment("bernoulli", n_arms=3, prior="uniform:0,0.03"), "epsilon_greedy", {}),
+        (environment("bernoulli", means=[0.7, 0.4]), "epsilon_greedy", {}),
+        (build_graph(PATH, Change()), "exp3_set", {}),
+    ],
+)
+def test_no_note_if_the_assumption_is_met_or_mended(instance, player, options):
+    assert read_notes(instance, player, **options) == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["linucb_disjoint", "lin_ts"])
+def test_flat_prior_mends_an_offset(name):
+    verdicts = {verdict.law: verdict.holds for verdict in judge(agent(name, ridge=1e-6), "shared context")}
+
+    assert verdicts["plus 10"]
+    assert verdicts["minus 10"]
+
+
+def test_level_and_scale_of_a_users_rewards_come_from_a_sample():
+    near_seven = build_treatments("gaussian", Change(shift=6.5))
+    arriving = environment("multi_agent", of=near_seven, n_learners=9, arrival="random")
+
+    assert "is about 7: set ridge=1e-6" in read_notes(near_seven, agent("linucb_disjoint", alpha=0.3))[0]
+    assert "is about 7:" in read_notes(arriving, "club")[0]
+    assert "set alpha" in read_notes(build_treatments("gaussian", Change(scale=0.03)), "linucb_disjoint")[0]
+    assert read_notes(near_seven, agent("linucb_disjoint", ridge=1e-6)) == []
+    assert read_notes(build_treatments("gaussian", Change()), "linucb_disjoint") == []
+
+
+def test_sweep_warns_once_and_keeps_a_note_with_each_cell():
+    instances = [RARE.with_parameters(means=[0.01, best]) for best in np.linspace(0.02, 0.04, 3)]
+
+    with pytest.warns(AssumptionWarning, match="and 2 more cells") as caught:
+        log = simulate(instances, ["epsilon_greedy", "ucb1"], horizon=100, replications=2)
+
+    assert len(caught) == 1
+    assert [len(cell.assumptions) for cell in log.cells] == [1, 0] * 3
+
+
+@pytest.mark.slow
+def test_stored_note_shows_in_compare_and_the_report(tmp_path, capsys):
+    run = tmp_path / "run"
+    study = ["--environment", "bernoulli(means=[0.01, 0.03])", "--agents", "epsilon_greedy,ucb1", "--horizon", "100"]
+    with pytest.raises(SystemExit, match="0"):
+        main(["run", *study, "--replications", "4", "--backend", "serial", "--out", str(run), "--report"])
+    capsys.readouterr()
+
+    with pytest.raises(SystemExit, match="0"):
+        main(["compare", str(run)])
+
+    assert "rarely tied" in load(run).cells[0].assumptions["order"]
+    assert capsys.readouterr().out.count("rarely tied") == 1
+    assert "rarely tied" in next(run.rglob("*.html")).read_text(encoding="utf-8")
