@@ -98,7 +98,7 @@ class Restore(MethodTrial):
         checks.whole("steps", steps, 1, 1000)
         checks.whole("samples", samples, 1, 10_000)
 
-        options = self.restorer.check_options(options, self.filled_options)
+        options = dict(self.restorer.check_options(options, self.filled_options))
         accepted = self.restorer.options
         if self.restorer.takes_steps:
             accepted += ("steps",)

@@ -75,15 +75,13 @@ class AutogradOperator:
 
     def At(self, y: Tensor) -> Tensor:
         """Apply the adjoint."""
-        x: Tensor = _WithAdjoint.apply(y, self._backpropagate, self.A)
-        return x
+        return _apply_with_adjoint(y, self._backpropagate, self.A)
 
     def pinv(self, y: Tensor) -> Tensor:
         """Apply the pseudo-inverse."""
         if self.has_spectrum:
             return self.At(y * self._inverse_squares)
-        x: Tensor = _WithAdjoint.apply(y, _invert(self.A, self.At), _invert(self.At, self.A))
-        return x
+        return _apply_with_adjoint(y, _invert(self.A, self.At), _invert(self.At, self.A))
 
     def spectral(self, x: Tensor, gains: Gains) -> Tensor:
         """Return ``V g(s) V^T x``, or raise `OperatorError` if that needs too large a matrix."""
@@ -120,6 +118,9 @@ class _WithAdjoint(torch.autograd.Function):
     @staticmethod
     def backward(context: Any, gradient: Tensor) -> tuple[Tensor, None, None]:
         return context.adjoint(gradient), None, None
+
+
+_apply_with_adjoint: Callable[[Tensor, LinearMap, LinearMap], Tensor] = _WithAdjoint.apply
 
 
 def is_differentiable(function: LinearMap, shape: tuple[int, ...], noise: Noise) -> bool:
