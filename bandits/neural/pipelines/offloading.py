@@ -39,12 +39,12 @@ def place_pipeline(pipeline: Any, device: torch.device | str, offload: str = "te
             if not isinstance(part, torch.nn.Module):
                 continue
             if offload == "text_encoders" and name.startswith("text_encoder"):
-                _move_during_calls(part, device)
+                _move_during_calls(part, torch.device(device))
             else:
                 part.to(device)
 
 
-def _move_during_calls(network: nn.Module, device: torch.device | str) -> None:
+def _move_during_calls(network: nn.Module, device: torch.device) -> None:
     from ..placement import on_device
 
     def move_to_device(module: nn.Module, arguments: Any, keywords: Any) -> Any:
