@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from bandits import Context, Problem, Streams, agent, environment, simulate
+from bandits import Context, Policy, Problem, Streams, agent, environment, simulate
 from bandits.agents.contextual._regression.standardised import POOLING
 
 FITTED = agent("linucb_auto", prior="fitted")
@@ -52,3 +52,20 @@ def test_fitted_prior_gains_where_the_context_is_irrelevant():
     )
 
     assert fitted < 0.8 * fixed
+
+
+@pytest.mark.slow
+def test_saved_policy_goes_on_with_its_fitted_prior(tmp_path):
+    rng = np.random.default_rng(1)
+    x = rng.normal(size=(300, 3))
+    arms = rng.integers(3, size=300)
+    rewards = rng.normal(0.1 * arms * x[:, 0])
+    policy = Policy(FITTED, Problem(n_arms=3, context=Context(n_features=3, per_arm=False)))
+    policy.learn(x[:200], arms[:200], rewards[:200])
+    policy.save(tmp_path / "policy.npz")
+    loaded = Policy.load(tmp_path / "policy.npz")
+
+    for each in (policy, loaded):
+        each.learn(x[200:], arms[200:], rewards[200:])
+
+    assert [loaded.act(row) for row in x] == [policy.act(row) for row in x]

@@ -51,6 +51,8 @@ def test_note_names_the_breach_and_the_remedy(instance, player, words):
     ("instance", "player", "options"),
     [
         (RARE, agent("epsilon_greedy", tie="random"), {}),
+        (environment("collaborative"), "gossip", {}),
+        (environment("wheel", delta=0.5), "linucb_disjoint", {}),
         (RARE, "epsilon_greedy", {"shuffle_arms": True}),
         (environment("bernoulli", n_arms=3, prior="uniform:0,0.03"), "epsilon_greedy", {}),
         (environment("bernoulli", means=[0.7, 0.4]), "epsilon_greedy", {}),

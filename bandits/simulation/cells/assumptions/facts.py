@@ -97,6 +97,14 @@ class InstanceFacts:
         gaps = self.sample.gaps.mean(axis=1)
         return bool(gaps.min() in (gaps[0], gaps[-1]))
 
+    @property
+    def has_sorted_arms(self) -> bool:
+        """Whether the order is fixed, and the means rise or fall with the arms' numbers."""
+        if not self.has_fixed_order:
+            return False
+        steps = np.diff(self.sample.gaps.mean(axis=1))
+        return bool((steps >= 0.0).all() or (steps <= 0.0).all())
+
 
 def _play_arms_in_turn(environment: Environment, rounds: int) -> Sample:
     """Play all arms in turn; or evenly spaced arms, if there are more arms than rounds."""

@@ -158,7 +158,7 @@ def _find_frequent_ties(facts: InstanceFacts) -> str | None:
     return None
 
 
-def _find_sorted_arms(facts: InstanceFacts) -> str | None:
+def _find_best_arm_at_an_end(facts: InstanceFacts) -> str | None:
     if facts.problem.lists is None and facts.has_best_arm_at_an_end:
         return "the best arm is always the first or always the last, and the agent goes through the arms by number"
     return None
@@ -198,8 +198,12 @@ def _find_saturated_values(facts: InstanceFacts) -> str | None:
 
 def _find_uneven_sticky_sets(facts: InstanceFacts) -> str | None:
     design = facts.problem.design
-    if design is not None and (facts.problem.n_arms % design.group_size).any() and facts.has_best_arm_at_an_end:
-        return "the lowest arms are in more sets than the others, and the best arm is the first or the last"
+    if design is None:
+        return None
+    n_arms = facts.problem.n_arms
+    n_favoured = (np.ceil(n_arms / design.group_size) * design.group_size % n_arms).max()  # the blocks wrap around
+    if n_favoured >= n_arms / 4 and facts.has_sorted_arms:
+        return f"the arms are sorted, and the first {n_favoured:g} are in more sets than the others"
     return None
 
 
@@ -218,7 +222,7 @@ def _find_several_bandits(facts: InstanceFacts) -> str | None:
 
 
 RARE_TIES = Assumption("order", "that estimates are rarely tied", _find_frequent_ties)
-UNSORTED_ARMS = Assumption("order", "arms in a random order", _find_sorted_arms)
+UNSORTED_ARMS = Assumption("order", "arms in a random order", _find_best_arm_at_an_end)
 UNIQUE_OBSERVERS = Assumption("order", "that all smallest dominating sets cost the same", _find_blind_arms)
 EARLY_REWARDS = Assumption("order", "that the first rewards arrive soon", _find_long_wait)
 FEW_ARMS = Assumption("order", "time to try every arm", _find_unreached_arms)
