@@ -105,5 +105,5 @@ def test_stored_note_shows_in_compare_and_the_report(tmp_path, capsys):
         main(["compare", str(run)])
 
     assert "rarely tied" in load(run).cells[0].assumptions["order"]
-    assert capsys.readouterr().out.count("rarely tied") == 1
+    assert " ".join("".join(capsys.readouterr()).split()).count("rarely tied") == 1
     assert "rarely tied" in next(run.rglob("*.html")).read_text(encoding="utf-8")
