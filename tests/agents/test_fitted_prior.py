@@ -6,9 +6,22 @@ import numpy as np
 import pytest
 
 from bandits import Context, Policy, Problem, Streams, agent, environment, simulate
+from bandits.agents import LinUCBAuto
 from bandits.agents.contextual._regression.standardised import POOLING
 
 FITTED = agent("linucb_auto", prior="fitted")
+
+
+def test_own_parameter_prior_of_a_subclass_keeps_its_type():
+    class Informed(LinUCBAuto):
+        def __init__(self, problem, streams, *, prior, **shared):
+            super().__init__(problem, streams, **shared)
+            self.doubled = 2 * prior
+
+    problem = Problem(n_arms=3, context=Context(n_features=2, per_arm=False))
+    player = agent(Informed, prior=np.array([0.5, 2.0])).build(problem, Streams(size=2))
+
+    assert list(player.doubled) == [1.0, 4.0]
 
 
 @pytest.mark.slow
