@@ -1,4 +1,4 @@
-# The hooks are the commands of `make test`, so that a commit and CI agree.
+# The hooks are commands of the Makefile, so that a commit and CI agree.
 default_install_hook_types: [pre-commit, pre-push]
 repos:
   - repo: local

@@ -9,6 +9,7 @@ READY_DOCS := $(VENV)/.ready-docs
 SINCE  ?= HEAD
 # a process for each core, with one thread; the many that they start load bytecode, whatever the environment says
 PYTEST := OMP_NUM_THREADS=1 PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n logical --dist worksteal
+FIRST_TESTS := $(wildcard $(shell grep ^tests/ .ci/first_tests.txt))
 CORE_TESTS := $(wildcard $(shell grep ^tests/ .ci/core_tests.txt))
 
 .PHONY: help quickstart quick test test-core test-release test-slow test-windows lint-workflow lint types unit models gpu chaos pythons reproduce bench peers docs release clean
@@ -29,9 +30,13 @@ quick: lint  ## lint, the pinned numbers, and the tests of what differs from the
 	@echo "== pinned numbers, and tests of changed files =="
 	$(PYTEST) -q -m 'not slow' $$($(BIN)/python .ci/changed_tests.py $(SINCE))
 
-test: lint types unit  ## install into .venv, then lint, types, and all tests but the slow ones
+test: $(READY_DEV)  ## install into .venv, then test every part of the engine (minutes)
+	@echo "== tests =="
+	@$(PYTEST) -m 'not slow' $(FIRST_TESTS)
 
-test-core: $(READY_DEV)  ## the slow tests that CI runs: the core settings, clusters and stored data
+test-core: $(READY_DEV)  ## the other tests of CI: the remaining files, and the slow tests of the core
+	@echo "== tests of the remaining files =="
+	@$(PYTEST) -m 'not slow' $(addprefix --ignore=,$(FIRST_TESTS))
 	@echo "== slow tests of the core =="
 	$(PYTEST) -m slow $(CORE_TESTS)
 
@@ -56,16 +61,16 @@ lint-workflow: build/actionlint  ## check the GitHub workflow with actionlint; n
 build/actionlint:
 	micromamba create -q -y -p "$(CURDIR)/$@" -c conda-forge actionlint
 
-lint: $(READY_DEV)
+lint: $(READY_DEV)  ## check the style with ruff
 	@echo "== lint =="
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 
-types: $(READY_DEV)
+types: $(READY_DEV)  ## check the types with mypy
 	@echo "== types =="
-	MYPY_NUM_WORKERS=2 $(BIN)/mypy
+	$(BIN)/mypy
 
-unit: $(READY_DEV)
+unit: $(READY_DEV)  ## all tests that are not marked slow
 	@echo "== tests =="
 	$(PYTEST) -m 'not slow'
 
@@ -73,12 +78,12 @@ models: $(READY_DEV)  ## download pre-trained models (2 GB), and run the docs' e
 	@echo "== pre-trained models =="
 	$(BIN)/python -m pytest -v --durations=0 --durations-min=5 tests/pretrained/test_*.py
 
-gpu: $(READY_DEV)  ## run on a real GPU the tests that `make test` runs on a stand-in for CUDA
+gpu: $(READY_DEV)  ## run on a real GPU the tests that CI runs on a stand-in for CUDA
 	@if $(BIN)/python -c 'import sys, torch; sys.exit(not torch.cuda.is_available())'; then \
 	  echo "== tests on a GPU =="; \
 	  $(BIN)/python -m pytest -m cuda; \
 	else \
-	  echo "torch sees no GPU, so no test has run: 'make test' runs the same tests on a stand-in for CUDA"; \
+	  echo "torch sees no GPU, so no test has run: 'make unit' runs the same tests on a stand-in for CUDA"; \
 	fi
 
 chaos: $(READY_DEV)  ## break disks, files and processes many times, and count what survives (an hour)

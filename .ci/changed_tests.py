@@ -109,7 +109,7 @@ def main(base: str = "HEAD") -> None:
     for changed in list_changed_files(base):
         nearest = select_tests(changed, tests)
         if not nearest and changed.parts[0] in SOURCES:
-            print(f"no test names {changed}: 'make test' covers it", file=sys.stderr)
+            print(f"no test names {changed}: 'make unit' covers it", file=sys.stderr)
         chosen += nearest
     print(*dict.fromkeys(chosen))
 

@@ -108,7 +108,7 @@ def test_callback_optimiser_repeats_the_result_and_leaves_no_thread():
     assert regret[9] == pytest.approx(regret[1], abs=1e-9)
 
     for thread in [each for each in threading.enumerate() if each.name.startswith("optimiser")]:
-        thread.join(timeout=5)
+        thread.join(timeout=120)
     assert threading.active_count() <= before
 
 

@@ -1,6 +1,6 @@
 """Tests that break things on purpose: disks, processes, files.
 
-``make test`` tries a few faults with fixed seeds; ``make chaos`` (which sets ``CHAOS=long``) tries many, and ends with
+CI tries a few faults with fixed seeds; ``make chaos`` (which sets ``CHAOS=long``) tries many, and ends with
 a table of what was tried.
 """
 

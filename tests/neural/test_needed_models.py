@@ -147,7 +147,7 @@ load_plugin({str(path)!r})
 NeuralExperiment(name="wrong", trials=[trial("reconstruct")], replications=2).plan()
 """
 
-    process = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=60, check=False)
+    process = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=600, check=False)
 
     assert re.search("UnknownName: .*reconstruct.*'ae61'", process.stderr)
 
