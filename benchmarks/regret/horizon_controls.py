@@ -45,7 +45,7 @@ class HorizonKLUCB(IndexPolicy):
     def __init__(self, problem: Problem, streams: Streams, *, factor: float = 1.0) -> None:
         super().__init__(problem, streams)
         sd = noise_or_unit_interval(problem)
-        self.sd = None if sd is None else sd.max()
+        self.sd = None if sd is None else sd[:, None]
         self.horizon = problem.horizon
         self.factor = factor
 
@@ -55,7 +55,7 @@ class HorizonKLUCB(IndexPolicy):
 
 @register_agent("horizon_kl_ucb_n")
 class HorizonKLUCBN(PooledUCB):
-    """KL-UCB for the rounds that remain, on all side observations. All edges must have the same noise level.
+    """KL-UCB for the rounds that remain, on all side observations. All observations of an arm must be equally noisy.
 
     Args:
         factor: Factor on the width of the confidence bound.
@@ -65,7 +65,7 @@ class HorizonKLUCBN(PooledUCB):
 
     def __init__(self, problem: Problem, streams: Streams, *, factor: float = 1.0) -> None:
         super().__init__(problem, streams)
-        self.edge_sd = self.side.graph.sd.max()
+        self.edge_sd = self.side.graph.own_sd[:, None]
         self.sd = None if problem.reward_range == (0.0, 1.0) else self.edge_sd
         self.horizon = problem.horizon
         self.factor = factor

@@ -1,13 +1,13 @@
 """Stress test of the recommended agents: random instances, crossed with what users vary, beside simple controls.
 
-    python benchmarks/regret/stress.py [side] [multi_agent] [contextual] [--seed N] [--all]
+    python benchmarks/regret/stress.py [SETTING]... [--seed N] [--only CONDITION]... [--immediate] [--all]
 
 Every replication draws its own instance from the seed. A condition changes the reward law, the rates, the scale, the
 noise, the size or the ties, and is played with each kind of feedback. For each recommended agent the script prints the
 median and the worst ratio of its mean regret to that of the best control in the same cell, and a high quantile of the
 regret of single runs. Each kind of control includes the kinds before it: controls with their defaults, controls that
 are tuned for each cell on another seed, and KL-UCB for the rounds that remain, with its default and tuned. The
-recommended agents are never tuned. ``--all`` prints every cell. Forty minutes on one core.
+recommended agents are never tuned. Contextual controls get standardised features. ``--all`` prints every cell.
 """
 
 import argparse
@@ -31,6 +31,7 @@ from tuned_controls import (
 from bandits import Context, Feedback, Problem, agent, environment, register_environment
 from bandits.numerics.kernels import inner_products
 from bandits.protocol import FloatArray
+from bandits.simulation.outcomes import play_outcomes
 from bandits.simulation.specs import Spec
 
 SEED = 8200  # had no part in the design of any agent
@@ -54,6 +55,7 @@ class Setting(NamedTuple):
     feedback: dict[str, dict]
     sample: Sample
     horizon_control: str | None = None
+    for_controls: dict | None = None  # parameters of the environment that only the controls get
 
 
 class Cell(NamedTuple):
@@ -81,6 +83,8 @@ class StressContexts:
         sd: Noise level of Gaussian rewards.
         unit: Factor on the features.
         tied: The first two arms are the same.
+        context_share: Weight of the context in the quality. The rest is a uniform level of the arm.
+        standardised: Features have the variance 1, whatever their unit.
     """
 
     def __init__(
@@ -95,15 +99,18 @@ class StressContexts:
         sd: float = 0.25,
         unit: float = 1.0,
         tied: bool = False,
+        context_share: float = 1.0,
+        standardised: bool = False,
     ):
         self.streams = streams
         self.law = law
         self.low = low
         self.high = high
         self.sd = sd
-        self.unit = unit
+        self.unit = 3.0**0.5 if standardised else unit
         weights = streams.instance.normals(0, n_features * n_arms).reshape(n_features, n_arms, -1)
-        self.weights = weights / np.abs(weights).cumsum(axis=0)[-1]
+        self.weights = context_share * weights / np.abs(weights).cumsum(axis=0)[-1]
+        self.levels = (1.0 - context_share) * (2.0 * streams.instance.substream("levels").uniforms(0, n_arms) - 1.0)
         if tied:
             self.weights[:, 1] = self.weights[:, 0]
         self.prices = 2.0 ** np.arange(n_arms) if law == "prices" else np.ones(n_arms)
@@ -118,7 +125,7 @@ class StressContexts:
         x = 2.0 * self.streams.context.uniforms(t, len(self.weights)) - 1.0
         quality = np.empty(self.weights.shape[1:])
         inner_products(self.weights, x[:, None], quality)
-        self.means = self.low + (self.high - self.low) * (0.5 + 0.5 * quality)
+        self.means = self.low + (self.high - self.low) * (0.5 + 0.5 * (quality + self.levels))
         return np.vstack([self.unit * x, np.ones(self.lanes.size)])
 
     def step(self, t, action):
@@ -130,10 +137,37 @@ class StressContexts:
         return Feedback(reward=reward, regret=self.means.max(axis=0) - mean)
 
 
+@register_environment("stress_scores")
+class StressScores:
+    """Twelve arms with scores in [0, 1]: a mean from 0.55 to 0.8, plus uniform noise of standard deviation ``sd``."""
+
+    def __init__(self, streams, *, sd: float = 0.05):
+        self.streams = streams
+        self.width = sd * 12.0**0.5
+        self.means = 0.55 + 0.25 * streams.instance.uniforms(0, 12)
+        self.problem = Problem(n_arms=12, reward_range=(0.0, 1.0))
+
+    def observe(self, t):
+        return None
+
+    def outcomes(self, t):
+        return self.means, self.means + self.width * (self.streams.reward.uniforms(t, 12) - 0.5)
+
+    def step(self, t, action):
+        return play_outcomes(*self.outcomes(t), action)
+
+
+def build_unequal_noise(n_arms):
+    """Return Gaussian arms whose noise levels range from 0.1 to 3."""
+    return environment("gaussian", n_arms=n_arms, prior="uniform", sd=np.geomspace(0.1, 3.0, n_arms))
+
+
 def build_side_information(seed):
+    def draw_graph(n_arms=12):
+        return networkx.gnp_random_graph(n_arms, 2.0 / n_arms, seed=seed)
+
     def on_graph(name, n_arms=12, **parameters):
-        graph = networkx.gnp_random_graph(n_arms, 2.0 / n_arms, seed=seed)
-        return environment(f"{name}_side_observations", graph=graph, **parameters)
+        return environment(f"{name}_side_observations", graph=draw_graph(n_arms), **parameters)
 
     conditions = {
         "Gaussian": (on_graph("gaussian", prior="uniform"), 1.0),
@@ -147,6 +181,8 @@ def build_side_information(seed):
         "Bernoulli": (on_graph("bernoulli", prior="uniform"), 0.5),
         "rates near 0": (on_graph("bernoulli", prior="uniform:0,0.05"), 0.15),
         "rates near 1": (on_graph("bernoulli", prior="uniform:0.95,1"), 0.15),
+        "bounded scores": (environment("graph_feedback", of=environment("stress_scores"), graph=draw_graph()), 0.05),
+        "unequal noise": (environment("graph_feedback", of=build_unequal_noise(12), graph=draw_graph()), 1.0),
     }
     controls = ("lp_thompson", "pooled_thompson", "thompson_gaussian", "thompson_beta")
     recommended = (agent("horizon_index"), agent("information_index"), agent("information_index", exploration="light"))
@@ -159,6 +195,7 @@ def build_multi_agent(seed):
         usual = {"n_learners": 12, "n_bandits": 3, "n_arms": 10, "prior": "uniform"}
         return environment("collaborative", **usual | parameters)
 
+    karate_club = networkx.Graph(networkx.karate_club_graph().edges)  # without weights
     tied = np.random.default_rng(seed).permuted(np.tile([0.8, 0.8, 0.5, 0.5, 0.5, 0.2], (3, 1)), axis=1)
     conditions = {
         "Bernoulli": (team(), 0.5),
@@ -171,6 +208,8 @@ def build_multi_agent(seed):
         "no shared bandit": (team(n_bandits=12), 0.5),
         "ring of 48": (team(n_learners=48, network="ring"), 0.5),
         "ties": (environment("collaborative", n_learners=12, means=tied), 0.5),
+        "one bandit, karate club": (team(n_learners=34, n_bandits=1, network=karate_club), 0.5),
+        "unequal noise": (environment("multi_agent", of=build_unequal_noise(10), n_learners=12, n_bandits=3), 1.0),
     }
     controls = ("thompson_beta", "thompson_gaussian", "gossip", "consensus_thompson")
     recommended = (agent("sharing_ucb"), agent("clustered_thompson"))
@@ -190,11 +229,23 @@ def build_contextual(seed):
         "prices": ({"law": "prices"}, 1.0),
         "20 arms": ({"n_arms": 20}, 0.25),
         "ties": ({"tied": True}, 0.25),
+        "weak context": ({"context_share": 0.2, "n_arms": 8, "n_features": 8, "sd": 1.0}, 1.0),
+        "weak context, clicks": ({"context_share": 0.2, "law": "bernoulli", "high": 0.4}, 0.4),
+        "arms far apart": ({"context_share": 0.3, "sd": 0.1}, 0.1),
     }
     conditions = {name: (environment("stress_contexts", **given), noise) for name, (given, noise) in changes.items()}
-    recommended = (agent("linucb_auto"), agent("stacked_ucb"), agent("hashed_ucb"))
+    recommended = (
+        agent("linucb_auto"),
+        agent("linucb_auto", prior="fitted"),
+        agent("stacked_ucb"),
+        agent("hashed_ucb"),
+    )
     controls = ("linucb_disjoint", "epsilon_greedy_linear")
-    return Setting(recommended, controls, CONTEXTUAL_FAMILIES, conditions, LATE_REWARDS, Sample(2000, 16, seed))
+    families = (*CONTEXTUAL_FAMILIES, lambda width: agent("moss", scale=width))  # which ignores the context
+    sample = Sample(2000, 16, seed)
+    return Setting(
+        recommended, controls, families, conditions, LATE_REWARDS, sample, for_controls={"standardised": True}
+    )
 
 
 SETTINGS = {"side": build_side_information, "multi_agent": build_multi_agent, "contextual": build_contextual}
@@ -203,6 +254,7 @@ SETTINGS = {"side": build_side_information, "multi_agent": build_multi_agent, "c
 def measure_controls(setting, instance, noise):
     """Return the regrets of the controls of each kind. Each kind includes the kinds before it."""
     sample = setting.sample
+    instance = instance.with_parameters(**setting.for_controls or {})
     kinds = {"default": measure_all(instance, map(agent, setting.controls), sample)}
     tuned = [tune_width(instance, family, noise, sample) for family in setting.families]
     kinds["tuned"] = kinds["default"] | measure_all(instance, tuned, sample)
@@ -249,6 +301,8 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("settings", nargs="*", default=list(SETTINGS), help=", ".join(SETTINGS))
     parser.add_argument("--seed", type=int, default=SEED)
+    parser.add_argument("--only", action="append", metavar="CONDITION", help="play only this condition; repeatable")
+    parser.add_argument("--immediate", action="store_true", help="play only with immediate feedback")
     parser.add_argument("--all", action="store_true", help="print every cell")
     options = parser.parse_args()
 
@@ -256,7 +310,14 @@ def main():
     print("|---|---|--:|--:|--:|---|")
     for name in options.settings:
         rows = {}
-        for cell in measure_cells(SETTINGS[name](options.seed)):
+        setting = SETTINGS[name](options.seed)
+        if options.immediate:
+            setting = setting._replace(feedback={"immediate": {}})
+        if options.only:
+            if unknown := set(options.only) - set(setting.conditions):
+                parser.error(f"{name} has no condition {unknown.pop()!r}: use one of {list(setting.conditions)}")
+            setting = setting._replace(conditions={key: setting.conditions[key] for key in options.only})
+        for cell in measure_cells(setting):
             rows.setdefault((cell.agent, cell.kind), []).append(cell)
             if options.all:
                 print(f"  {cell.agent}, {cell.kind} controls: {describe_cell(cell)}", flush=True)
