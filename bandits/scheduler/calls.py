@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from ..errors import PlayError, in_one_line
+from ..errors import AssumptionWarning, PlayError, in_one_line
 from ..io.plugins.user_code import UserCode
 
 
@@ -18,7 +18,7 @@ class Returned(NamedTuple):
 
     value: Any
     error: BaseException | None
-    warnings: tuple[str, ...]
+    warnings: tuple[str | Warning, ...]
 
 
 @dataclass(frozen=True)
@@ -32,17 +32,21 @@ class Call:
 
     def execute(self, code: UserCode) -> Returned:
         """Call the function in this process."""
-        with warnings.catch_warnings(action="ignore"), collected_warnings() as messages:
+        assumptions: list[Warning] = []
+        with warnings.catch_warnings(action="ignore"), collected_warnings(assumptions) as messages:
             try:
                 code.load()
-                return Returned(self.function(*self.arguments), None, tuple(messages))
+                return Returned(self.function(*self.arguments), None, (*messages, *assumptions))
             except (Exception, SystemExit) as error:
                 return Returned(None, _make_picklable(error), tuple(messages))
 
 
 @contextmanager
-def collected_warnings() -> Iterator[dict[str, None]]:
-    """Collect the texts of ``warnings.warn(text)``, each once; warnings of other categories are shown as usual."""
+def collected_warnings(assumptions: list[Warning] | None = None) -> Iterator[dict[str, None]]:
+    """Collect the texts of ``warnings.warn(text)``, each once; warnings of other categories are shown as usual.
+
+    If ``assumptions`` is given, that list receives each `AssumptionWarning` whole, so that its category is kept.
+    """
     messages: dict[str, None] = {}
     with warnings.catch_warnings():
         warnings.filterwarnings("always", category=UserWarning)
@@ -51,6 +55,8 @@ def collected_warnings() -> Iterator[dict[str, None]]:
         def show(message: Warning | str, category: type[Warning], *location: Any, **keywords: Any) -> None:
             if category is UserWarning:
                 messages[str(message)] = None
+            elif assumptions is not None and isinstance(message, AssumptionWarning):
+                assumptions.append(message)
             else:
                 show_as_usual(message, category, *location, **keywords)
 

@@ -11,6 +11,7 @@ from bandits import Experiment, agent, environment, load, simulate
 from bandits.cli import main
 from bandits.errors import AssumptionWarning
 from bandits.registry import entries
+from bandits.runs import start
 from bandits.simulation.cells.assumptions.table import TABLE
 from laws.instances import PATH, Change, add_cycle, build_graph, build_treatments
 from laws.verdicts import judge
@@ -99,11 +100,22 @@ def test_stored_note_shows_in_compare_and_the_report(tmp_path, capsys):
     study = ["--environment", "bernoulli(means=[0.01, 0.03])", "--agents", "epsilon_greedy,ucb1", "--horizon", "100"]
     with pytest.raises(SystemExit, match="0"):
         main(["run", *study, "--replications", "4", "--backend", "serial", "--out", str(run), "--report"])
-    capsys.readouterr()
+    assert "".join(capsys.readouterr()).count("rarely tied") == 1
 
     with pytest.raises(SystemExit, match="0"):
         main(["compare", str(run)])
 
     assert "rarely tied" in load(run).cells[0].assumptions["order"]
-    assert " ".join("".join(capsys.readouterr()).split()).count("rarely tied") == 1
+    assert "".join(capsys.readouterr()).count("rarely tied") == 1
     assert "rarely tied" in next(run.rglob("*.html")).read_text(encoding="utf-8")
+
+
+@pytest.mark.slow
+def test_warning_of_a_plan_in_a_worker_keeps_its_category(tmp_path):
+    own = build_treatments("gaussian", Change(shift=6.5))
+    study = Experiment(name="own", environments=[own], agents=["linucb_disjoint"], horizon=70, replications=2)
+
+    with pytest.warns(AssumptionWarning, match="near 0") as caught:
+        start(study, out=tmp_path / "run")
+
+    assert len(caught) == 1
