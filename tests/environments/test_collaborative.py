@@ -508,8 +508,9 @@ LATE_OUTAGE = environment("collaborative", n_learners=2, n_bandits=1, n_arms=4, 
 
 def test_version_0_random_graphs_reproduce_the_released_regrets():
     stored = dataclasses.replace(RANDOM_GRAPH, version=0)
+    stored_agent = dataclasses.replace(agent("chawla_context_unaware"), version=0)
 
-    log = simulate(stored, agent("chawla_context_unaware"), horizon=400, replications=4, seed=1)
+    log = simulate(stored, stored_agent, horizon=400, replications=4, seed=1)
 
     assert log.cells[0].cell == "cfc05c948d790f91"
     assert log.to_pandas(at=400)["regret"].tolist() == pytest.approx([502.170205, 652.137253, 780.668154, 443.45347])
