@@ -508,7 +508,7 @@ LATE_OUTAGE = environment("collaborative", n_learners=2, n_bandits=1, n_arms=4, 
 
 def test_version_0_random_graphs_reproduce_the_released_regrets():
     stored = dataclasses.replace(RANDOM_GRAPH, version=0)
-    stored_agent = dataclasses.replace(agent("chawla_context_unaware"), version=0)
+    stored_agent = dataclasses.replace(agent("chawla_context_unaware"), version=1)
 
     log = simulate(stored, stored_agent, horizon=400, replications=4, seed=1)
 
