@@ -39,7 +39,7 @@ def play_first_example(who, setting, horizon):
     """Return the first example of an environment that an agent can play, preferably in its setting, and the result."""
     for entry in sorted(ENVIRONMENTS, key=lambda entry: (entry.folder != setting, entry.folder != "stochastic")):
         for parameters in entry.target.examples:
-            with suppress(UsageError):
+            with suppress(UsageError):  # the agent refuses this example
                 problem = environment(entry.name, **parameters)
                 return problem, play(problem, who, horizon)
     pytest.skip("the agent needs a model, or another package")

@@ -15,7 +15,7 @@ TEAM_AGENTS = (
     "centralised_ucb", "chawla_context_aware", "chawla_context_unaware", "clustered_thompson", "consensus_thompson",
     "consensus_ucb", "dducb", "full_sharing", "gosine", "gosine_async", "gosine_context_aware",
     "gosine_context_unaware", "isolated_ucb", "same_bandit_gosine", "sharing_ucb",
-)  # fmt: skip
+)  # fmt: skip  # a list of names
 SD = np.array([0.1, 0.2, 0.1, 3.0, 0.0, 0.1, 0.15, 0.1])
 
 

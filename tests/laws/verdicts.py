@@ -24,7 +24,7 @@ SLOW_REPLICATIONS = 6
 SLOW_AGENTS = (
     "neural_linear", "neural_ucb", "neural_thompson", "stacked_ucb", "dqn", "bootstrapped_dqn", "projection_ensemble",
     "tpe", "nsga2", "gp_cdpp",
-)  # fmt: skip
+)  # fmt: skip  # a list of names
 
 EXEMPT = {
     "always": "plays the arm that the user names",

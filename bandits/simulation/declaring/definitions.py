@@ -76,7 +76,7 @@ def find_definitions(specs: Iterable[Spec]) -> dict[Name, UserDefinition]:
             continue
 
         entries = [outer_entry]
-        with suppress(UsageError):
+        with suppress(UsageError):  # planning reports a wrong parameter
             entries = spec.entries
         for entry in (*entries, *list_user_methods(spec)):
             if not entry.built_in:
@@ -101,7 +101,7 @@ def list_user_methods(spec: Spec) -> list[Entry]:
     if spec.kind != "trial":
         return []
     parameters = spec.given
-    with suppress(UsageError):
+    with suppress(UsageError):  # planning reports a wrong parameter
         parameters = spec.parameters
     names = [value for value in parameters.values() if isinstance(value, str)]
     found = (find(kind, name) for kind in get_args(MethodKind) for name in names)
