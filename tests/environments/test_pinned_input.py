@@ -8,7 +8,7 @@ import networkx as nx
 import pandas as pd
 import pytest
 
-from bandits import Experiment, agent, environment
+from bandits import Experiment, Streams, agent, environment, register_environment
 from bandits.errors import BadParameter
 from bandits.simulation.specs import Spec
 
@@ -49,6 +49,27 @@ def test_reversed_series_keeps_its_change_point_under_the_pin():
     assert "so they are equal" in note
     assert read(spec, "means") == read(spec, "means", "0.8.0") == [list(RATES)] * 2
     assert spec.pin("0.7.0").identity == spec.pin("0.3.0").identity == by_position.identity
+
+
+@pytest.mark.parametrize(("release", "step"), [("0.7.0", -1), ("0.8.0", 1), (None, 1)])
+@pytest.mark.parametrize(("wrap", "key"), [(lambda spec: [spec], 0), (lambda spec: {"first": spec}, "first")])
+def test_pin_reaches_environments_in_a_container_of_a_users_class(wrap, key, release, step):
+    @register_environment("mixture")
+    class Mixture:
+        def __init__(self, streams, *, parts=()):
+            self.means = parts[key].parameters["means"]
+            self.inner = parts[key].build(streams)
+            self.problem = self.inner.problem
+
+        def step(self, t, arms):
+            return self.inner.step(t, arms)
+
+    inner, _ = declare("piecewise", means=[RATES, RATES[::-1]], starts=[1, 5])
+    declared = environment("mixture", parts=wrap(inner))
+    changed = environment("mixture").with_parameters(parts=wrap(inner))
+
+    for spec in (declared, changed):
+        assert spec.pin(release).build(Streams(0, 2)).means == [list(RATES), list(RATES)[::step]]
 
 
 def test_leftover_index_warns_once_and_both_remedies_are_silent():

@@ -170,15 +170,22 @@ class Spec:
             values: The values that the user has just given.
             differing: The releases that may read the parameters differently, apart from nested specifications.
         """
-        nested = {name: value for name, value in values.items() if isinstance(value, Spec) and value.readings}
+        nested = {
+            name: value
+            for name, value in values.items()
+            if isinstance(value, Spec) or list_forms(self.types.get(name), "spec")
+        }
         used_up = {name: self.given.get(name) for name, value in values.items() if isinstance(value, Iterator)}
 
         def read(release: str) -> Reading:
-            spec = declare(release, {**values, **used_up} | {name: s._read_as(release) for name, s in nested.items()})
+            read_again = _map_specs(lambda inner: inner._read_as(release) if inner.readings else inner, nested)
+            spec = declare(release, {**values, **read_again, **used_up})
             spec._store_given()  # raises a deferred error
             return spec._reading
 
-        differing = set(differing).union(*(spec.readings or () for spec in nested.values()))
+        inner_specs: list[Spec] = []
+        _map_specs(inner_specs.append, nested)
+        differing = set(differing).union(*(inner.readings or () for inner in inner_specs))
         pin = self.release or get_pin()
         known = {} if pin else {__version__: self._reading}
         readings = collect_readings(read, differing, known)
@@ -702,13 +709,18 @@ def _measure_nesting(spec: Spec) -> int:
 
 
 def _pin_specs(value: Any, outer: Spec) -> Any:
-    """Return a value with every specification pinned like ``outer``, also inside lists, tuples and dicts."""
+    """Return a value with every specification pinned like ``outer``."""
+    return _map_specs(partial(dataclasses.replace, release=outer.release, keeps_types=outer.keeps_types), value)
+
+
+def _map_specs(function: Callable[[Spec], object], value: Any) -> Any:
+    """Return a value with a function applied to every specification, also inside lists, tuples and dicts."""
     if isinstance(value, Spec):
-        return dataclasses.replace(value, release=outer.release, keeps_types=outer.keeps_types)
+        return function(value)
     if type(value) is dict:
-        return {key: _pin_specs(item, outer) for key, item in value.items()}
+        return {key: _map_specs(function, item) for key, item in value.items()}
     if type(value) in (list, tuple):
-        return type(value)(_pin_specs(item, outer) for item in value)
+        return type(value)(_map_specs(function, item) for item in value)
     return value
 
 
