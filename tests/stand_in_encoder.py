@@ -20,7 +20,7 @@ def hashed_words(texts, salt=""):
 def substitute(monkeypatch, folder):
     """Let every name of a model stand for `hashed_words`, whose embeddings are cached in this folder."""
     monkeypatch.setattr("bandits.io.tables.encoders._load_model", lambda name, files: hashed_words)
-    monkeypatch.setattr("bandits.environments.contextual._embeddings.cache_folder", lambda: folder)
+    monkeypatch.setattr("bandits.environments.contextual._tables.embeddings.cache_folder", lambda: folder)
 
 
 def tiny_transformer(folder, texts, seed=0):

@@ -75,6 +75,14 @@ def test_imports_have_no_cycle():
     assert order.index("bandits.numerics.kernels") < order.index("bandits.agents.stochastic.ucb1")
 
 
+def test_other_settings_import_no_private_module_of_the_stochastic_agents():
+    others = [module for module in FILES if not module.startswith("bandits.agents.stochastic")]
+    imported = set().union(*map(find_imports, others))
+
+    assert "bandits.agents.stochastic.kl_ucb" in imported
+    assert not [module for module in imported if module.startswith("bandits.agents.stochastic._")]
+
+
 def test_scripts_use_absolute_imports():
     """``python experiments/x.py`` has no parent package for ``from .y import z``."""
     for path in (ROOT / "experiments").rglob("*.py"):

@@ -24,7 +24,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._policy import ScorePolicy
-from ..stochastic._rewards import need_unit_interval
+from .._rewards import need_unit_interval
 
 __all__ = ["AskNeighbours"]
 

@@ -16,7 +16,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
 from .._requirements import require_horizon
-from ..stochastic._rewards import need_unit_interval
+from .._rewards import need_unit_interval
 
 __all__ = ["DrawnArm", "LossEstimator", "default_rate", "draw", "exponential_weights", "least_loss"]
 

@@ -33,7 +33,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic._rewards import need_unit_interval
+from .._rewards import need_unit_interval
 from ._adversarial import DrawnArm
 
 __all__ = ["EXP3S"]

@@ -14,7 +14,7 @@ from bandits.numerics.kernels import HUGE
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
-from ..stochastic._rewards import noise_or_unit_interval
+from .._rewards import noise_or_unit_interval
 from ._identify import Identifier
 
 __all__ = ["FixedBudget", "sample_budget"]

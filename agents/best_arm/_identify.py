@@ -15,9 +15,9 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.theory.best_arm import divergence
 
 from .._estimates import where_observed
+from .._index import update_means
 from .._policy import Family
-from ..stochastic._index import update_means
-from ..stochastic._rewards import noise_or_unit_interval
+from .._rewards import noise_or_unit_interval
 
 __all__ = [
     "FixedConfidence",

@@ -21,7 +21,7 @@ from bandits.registry import lookup, register_agent
 from bandits.simulation.playing.pairing import build_adapted_agent, make_agent_problem
 from bandits.simulation.specs import Spec
 
-from ..stochastic._index import update_means
+from .._index import update_means
 from ._fixed_budget import FixedBudget
 
 __all__ = ["FixedBudgetSampler"]

@@ -25,7 +25,7 @@ from bandits.numerics.kernels import HUGE, kernel, log
 from bandits.protocol import FloatArray, IntArray
 from bandits.registry import register_agent
 
-from ..stochastic._improvement import compute_log_expected_excess
+from .._improvement import compute_log_expected_excess
 from ._fixed_budget import FixedBudget
 from ._identify import find_leader
 

@@ -19,7 +19,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic._rewards import need_unit_interval
+from .._rewards import need_unit_interval
 from ._fixed_budget import FixedBudget
 
 if TYPE_CHECKING:

@@ -9,8 +9,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.text.recommendations import recommend
 
-from ..stochastic._index import update_means
-from ..stochastic._rewards import need_unit_interval
+from .._index import update_means
+from .._rewards import need_unit_interval
 
 __all__ = ["AWAY", "ListPolicy"]
 

@@ -20,7 +20,7 @@ from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 
 from .._policy import ScorePolicy
-from ..stochastic._rewards import NoiseLevel
+from .._rewards import NoiseLevel
 from ._present import MANY_ARMS, score_present_arms
 from ._regression.bulk_kernels import TILE, add_rows, write_draws, write_squares
 from ._regression.packed import solve_lower

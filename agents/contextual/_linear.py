@@ -23,7 +23,7 @@ from bandits.text.recommendations import recommend
 
 from .._policy import Tie
 from .._requirements import require_context
-from ..stochastic._rewards import NoiseLevel
+from .._rewards import NoiseLevel
 from ._bulk import FIRST_LANE, BulkPolicy
 from ._regression.packed import take
 from ._regression.ridge import Posterior, Ridge

@@ -22,7 +22,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic._rewards import NoiseLevel
+from .._rewards import NoiseLevel
 from ._linear import LinearPolicy, choose_prior
 from ._regression.discounted import DiscountedRidge, choose_discount
 

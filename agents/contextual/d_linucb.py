@@ -36,7 +36,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic._rewards import NoiseLevel
+from .._rewards import NoiseLevel
 from ._linear import LinearPolicy, resolve_feature_norm, resolve_parameter_norm
 from ._regression.discounted import DiscountedRidge, choose_discount
 

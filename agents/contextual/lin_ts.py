@@ -37,7 +37,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic._rewards import NoiseLevel
+from .._rewards import NoiseLevel
 from ._linear import LinearPolicy, as_arm_features, choose_prior
 from ._regression.ridge import Posterior
 

@@ -32,7 +32,7 @@ from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
 from .._policy import Tie
-from ..stochastic._rewards import NoiseLevel, reward_scale, warn_of_unknown_scale
+from .._rewards import NoiseLevel, reward_scale, warn_of_unknown_scale
 from ._linear import LinearPolicy, resolve_parameter_norm
 
 __all__ = ["LinUCB", "LinUCBDisjoint"]

@@ -35,7 +35,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic._rewards import NoiseLevel
+from .._rewards import NoiseLevel
 from ._linear import as_arm_features
 from ._networks.network import Network
 from ._networks.trained import NeuralPolicy

@@ -37,7 +37,7 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._requirements import require_horizon
-from ..stochastic._rewards import NoiseLevel, noise_scale
+from .._rewards import NoiseLevel, noise_scale
 from ._linear import resolve_parameter_norm
 from ._oracles.oracle import REFIT, OraclePolicy, refuse_with_oracle
 

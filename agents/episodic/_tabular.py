@@ -14,7 +14,7 @@ from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 
-from ..stochastic._rewards import reward_interval
+from .._rewards import reward_interval
 
 __all__ = ["Planner", "find_state", "plan_ahead", "require_episodes", "require_finite_states"]
 

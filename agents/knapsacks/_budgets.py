@@ -22,7 +22,7 @@ from bandits.theory.spending import best_plan
 
 from .._estimates import average
 from .._requirements import require_horizon
-from ..stochastic._rewards import reward_interval
+from .._rewards import reward_interval
 
 __all__ = ["BudgetPolicy"]
 

@@ -18,7 +18,7 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.text.recommendations import recommend
 
 from .._policy import Family
-from ..stochastic._rewards import reward_scale
+from .._rewards import reward_scale
 from ._population import require_field
 
 __all__ = ["LinearLearners", "add_to_model", "add_to_statistic", "fit_model"]

@@ -21,8 +21,8 @@ from bandits.numerics.philox import Key, uniform_pair
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
-from ..stochastic._rewards import noise_or_unit_interval
-from ..stochastic._thinning import BetaRace
+from .._rewards import noise_or_unit_interval
+from .._thinning import BetaRace
 from ..stochastic.thompson_beta import all_binary
 from ..stochastic.thompson_gaussian import choose
 from ._clusters import MAX_ODDS

@@ -27,7 +27,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic._rewards import need_unit_interval
+from .._rewards import need_unit_interval
 from ._consensus import Consensus
 
 __all__ = ["ConsensusThompson"]

@@ -25,7 +25,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic._rewards import need_unit_interval
+from .._rewards import need_unit_interval
 from ..stochastic.kl_ucb import bernoulli_indices
 from ._population import count_colliding_players
 

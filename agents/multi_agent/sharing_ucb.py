@@ -50,7 +50,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._requirements import require_horizon
-from ..stochastic._rewards import noise_or_unit_interval
+from .._rewards import noise_or_unit_interval
 from ..stochastic.kl_ucb import kl_ucb_index
 from ._noise import ArmNoise
 from ._phases import NEVER

@@ -34,7 +34,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._requirements import require_horizon
-from ..stochastic._rewards import need_unit_interval
+from .._rewards import need_unit_interval
 from ._population import count_colliding_players
 
 __all__ = ["SICMMAB"]

@@ -16,7 +16,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 from bandits.registry import former_version
 
-from ..stochastic._information import choose_by_ids
+from .._information import choose_by_ids
 from ._index_kernels import Rule
 from ._pooled import PooledPolicy
 from ._program import ProgramPolicy

@@ -26,8 +26,8 @@ from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
+from .._rewards import need_unit_interval
 from ..adversarial._adversarial import DrawnArm, add_estimate
-from ..stochastic._rewards import need_unit_interval
 from ._side_information import Edges, check_subclass_follows_graph
 
 __all__ = ["GraphLossEstimator", "compute_independence_number", "find_dominating_set"]

@@ -11,7 +11,7 @@ from bandits.feedback_graph import Revealed
 from bandits.numerics.kernels import HUGE, exp, inline, lean_kernel, unsigned
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
-from ..stochastic._kl import negative_entropy, safe_log
+from .._kl import negative_entropy, safe_log
 from ._index_kernels import Graph, add_pending, add_residual, get_edge_range, has_arrived
 from ._side_information import compute_precision
 

@@ -1,6 +1,6 @@
 """Information-directed sampling (IDS) with side observations: the information gain counts every observed arm.
 
-The method is that of `agents/stochastic/_information.py`, with the posteriors N(mean[j], 1 / information[j]) of
+The method is that of `agents/_information.py`, with the posteriors N(mean[j], 1 / information[j]) of
 `agents/side_observations/_pooled.py`. Playing arm i observes arm j with noise ``sigma[i, j]``, and has the gain
 
     gain[i] = sum over j of spread[j] / sigma[i, j]^2
@@ -26,7 +26,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ..stochastic._information import CELLS, REACH, compute_spread, draw_from_best_mixture, weigh_best
+from .._information import CELLS, REACH, compute_spread, draw_from_best_mixture, weigh_best
 from ._pooled import PooledPolicy
 from ._side_information import check_subclass_follows_graph, compute_precisions, warn_of_dense_cost
 

@@ -10,7 +10,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import former_version
 
-from ._index import Tie
+from .._index import Tie
 from .glr_kl_ucb import GLRKLUCB
 
 

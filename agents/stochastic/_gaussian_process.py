@@ -23,9 +23,9 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 
 from .._policy import ScorePolicy, Tie
-from ._rewards import NoiseLevel, noise_scale
+from .._rewards import NoiseLevel, noise_scale
 
-__all__ = ["SmoothPolicy", "add_draw", "add_widths"]
+__all__ = ["ImprovingPolicy", "SmoothPolicy", "add_draw", "add_widths"]
 
 
 class SmoothPolicy(ScorePolicy):
@@ -218,3 +218,13 @@ def normalise_positions(positions: Sequence[float] | Sequence[Sequence[float]] |
     widths = rows.max(axis=0)
     normalised: FloatArray = rows / np.where(widths > 0.0, widths, 1.0)
     return normalised
+
+
+class ImprovingPolicy(SmoothPolicy):
+    """Plays the arm whose reward is expected to improve the final recommendation most."""
+
+    def act(self, t: int, context: Any = None) -> IntArray:
+        noise_level = 1.0 if self.noise is None else self.noise.level
+        np.divide(self.mean, noise_level, out=self._scores)
+        self.score(t, self._scores)
+        return self.largest(t, self._scores)

@@ -26,7 +26,7 @@ from bandits.numerics.kernels import HUGE, inline, lane_of, lean_kernel, unsigne
 from bandits.problem import GrowingArms
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 
-from ._index import add_reward
+from .._index import add_reward
 
 __all__ = [
     "MARGIN",

@@ -29,8 +29,8 @@ from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 from bandits.text.recommendations import recommend
 
+from .._index import CountingPolicy
 from .._requirements import require_horizon
-from ._index import CountingPolicy
 
 __all__ = ["BayesOptimal"]
 

@@ -35,11 +35,11 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
-from ._index import IndexPolicy, Tie
-from ._kl import log_above
+from .._index import IndexPolicy, Tie
+from .._kl import log_above
+from .._rewards import noise_or_unit_interval
 from ._leader import Leaders, build_lazy_kernels, make_initial_bounds
 from ._quantiles import beta_upper_quantile, far_beta_tail, far_from_mean, near_beta_quantile, normal_upper_quantile
-from ._rewards import noise_or_unit_interval
 
 __all__ = ["BayesUCB"]
 

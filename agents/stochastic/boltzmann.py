@@ -25,8 +25,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
-from ._index import IndexPolicy
-from ._rewards import noise_scale, warn_of_unknown_scale
+from .._index import IndexPolicy
+from .._rewards import noise_scale, warn_of_unknown_scale
 
 __all__ = ["BoltzmannGumbel", "Softmax"]
 

@@ -34,7 +34,7 @@ from bandits.registry import register_agent
 
 from .._estimates import average
 from .._policy import ScorePolicy
-from ._rewards import reward_interval
+from .._rewards import reward_interval
 
 __all__ = ["ConversionUCB"]
 

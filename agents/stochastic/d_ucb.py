@@ -41,9 +41,9 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._estimates import average
+from .._index import IndexPolicy, Tie
 from .._requirements import require_horizon
-from ._index import IndexPolicy, Tie
-from ._rewards import twice_sub_gaussian
+from .._rewards import twice_sub_gaussian
 
 __all__ = ["DUCB"]
 

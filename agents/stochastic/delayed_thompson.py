@@ -26,8 +26,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._index import IndexPolicy, check_prior
-from ._rewards import need_unit_interval
+from .._index import IndexPolicy, check_prior
+from .._rewards import need_unit_interval
 from .delayed_ucb import Outstanding
 
 __all__ = ["DelayedThompson"]

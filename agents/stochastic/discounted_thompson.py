@@ -25,9 +25,9 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._index import check_prior
 from .._policy import ScorePolicy
-from ._index import check_prior
-from ._rewards import need_unit_interval
+from .._rewards import need_unit_interval
 from .d_ucb import discount_factor, learn
 
 __all__ = ["DiscountedThompson"]

@@ -32,8 +32,8 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._estimates import where_observed
-from ._index import update_means
-from ._kl import Evidence
+from .._index import update_means
+from .._kl import Evidence
 
 __all__ = ["DMED"]
 

@@ -36,8 +36,8 @@ from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._index import IndexPolicy, Tie
 from .._policy import fill_index, leave_out
-from ._index import IndexPolicy, Tie
 
 __all__ = ["EpsilonGreedy"]
 

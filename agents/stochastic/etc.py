@@ -26,9 +26,9 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._index import IndexPolicy, Tie
 from .._requirements import require_horizon
-from ._index import IndexPolicy, Tie
-from ._rewards import warn_of_unknown_scale
+from .._rewards import warn_of_unknown_scale
 
 __all__ = ["ETC"]
 

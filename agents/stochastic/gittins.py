@@ -30,7 +30,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
 from bandits.registry import register_agent
 
-from ._index import CountingPolicy
+from .._index import CountingPolicy
 
 __all__ = ["Gittins"]
 

@@ -42,10 +42,10 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._index import IndexPolicy, Tie, add_reward
-from ._kl import negative_entropy
+from .._index import IndexPolicy, Tie, add_reward
+from .._kl import negative_entropy
+from .._rewards import need_unit_interval
 from ._leader import MARGIN, Known, PlainTuple, drop_bounds, find_top_two, make_initial_bounds, reset_bounds
-from ._rewards import need_unit_interval
 from .kl_ucb import kl_ucb_index
 
 __all__ = ["GLRKLUCB"]

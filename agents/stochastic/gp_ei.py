@@ -25,8 +25,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._gaussian_process import add_widths
-from ._improvement import ImprovingPolicy, compute_expected_excess
+from .._improvement import compute_expected_excess
+from ._gaussian_process import ImprovingPolicy, add_widths
 
 __all__ = ["GPEI"]
 

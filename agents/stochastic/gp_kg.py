@@ -21,7 +21,8 @@ from bandits.numerics.kernels import kernel
 from bandits.protocol import FloatArray
 from bandits.registry import register_agent
 
-from ._improvement import ImprovingPolicy, compute_knowledge_gradient
+from .._improvement import compute_knowledge_gradient
+from ._gaussian_process import ImprovingPolicy
 
 __all__ = ["GPKG"]
 

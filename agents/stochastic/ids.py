@@ -1,7 +1,7 @@
 """Information-directed sampling for rewards in [0, 1] (Russo and Van Roy, 2014 and 2018).
 
-``_information.py`` has the method. Posteriors are Beta(a + successes, b + failures); a reward strictly between 0 and 1
-counts as a success with that probability.
+``agents/_information.py`` has the method. Posteriors are Beta(a + successes, b + failures); a reward strictly between 0
+and 1 counts as a success with that probability.
 
 With ten arms whose means are uniform on (0, 1), IDS had a regret of 19 +- 1 in 1,000 rounds, and Thompson sampling
 28 +- 1. But a round takes a hundred times as long. The time is quadratic in the number of arms, because the method
@@ -21,8 +21,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 from bandits.registry import register_agent
 
-from ._index import CountingPolicy
-from ._information import choose_by_ids
+from .._index import CountingPolicy
+from .._information import choose_by_ids
 
 __all__ = ["IDS"]
 

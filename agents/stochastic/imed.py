@@ -32,8 +32,8 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._estimates import describe_outdated
-from ._index import IndexPolicy, Tie
-from ._kl import Evidence
+from .._index import IndexPolicy, Tie
+from .._kl import Evidence
 
 __all__ = ["IMED"]
 

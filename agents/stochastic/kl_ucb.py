@@ -11,7 +11,7 @@ Plays the arm with the largest index: the largest q that the observations leave 
 kl is the Bernoulli divergence for rewards in [0, 1] (valid for non-binary rewards too), and (p - q)^2 / (2 sd^2) for
 Gaussian rewards, where the index is ``mean + sd sqrt(2 budget / pulls)``. The regret matches the Lai-Robbins bound
 for Bernoulli rewards ([1], Theorem 2), and that of KL-UCB++ is of order sqrt(K T) besides ([2], Theorem 1).
-Exponential, gamma, Poisson and Pareto rewards have their own divergence: see `_families`.
+Exponential, gamma, Poisson and Pareto rewards have their own divergence: see ``agents/_families.py``.
 
 `_leader` says how the largest Bernoulli index is found without computing every index. An index is above a threshold m,
 the *mark*, as long as the *information* ``pulls[a] * kl(mean[a], m)`` is below the budget. The index is a concave
@@ -37,11 +37,11 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
 from bandits.registry import register_agent
 
-from ._families import family_indices, find_family
-from ._index import IndexPolicy, Tie
-from ._kl import log_above, negative_entropy
+from .._families import family_indices, find_family
+from .._index import IndexPolicy, Tie
+from .._kl import log_above, negative_entropy
+from .._rewards import noise_or_unit_interval
 from ._leader import MARGIN, Leaders, build_lazy_kernels, make_initial_bounds
-from ._rewards import noise_or_unit_interval
 
 __all__ = ["KLUCB", "KLUCBPlus", "KLUCBPlusPlus"]
 

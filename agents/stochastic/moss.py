@@ -28,8 +28,8 @@ from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._estimates import describe_outdated
-from ._index import IndexPolicy, Tie, add_reward
-from ._rewards import twice_sub_gaussian
+from .._index import IndexPolicy, Tie, add_reward
+from .._rewards import twice_sub_gaussian
 
 __all__ = ["MOSS"]
 

@@ -39,10 +39,10 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
+from .._formula import FormulaPolicy
+from .._index import Tie, add_reward
 from .._requirements import require_horizon
-from ._formula import FormulaPolicy
-from ._index import Tie, add_reward
-from ._rewards import twice_sub_gaussian
+from .._rewards import twice_sub_gaussian
 
 __all__ = ["SWUCB"]
 

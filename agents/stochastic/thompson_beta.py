@@ -9,7 +9,7 @@ Bernoulli arms is at most ``(1 + eps) sum gap / kl(mean, best mean) * log T + O(
 the Lai-Robbins bound to first order.
 
 The samples themselves are not needed, only the arm of the largest sample. By default that arm is drawn by exact
-thinning (see ``_thinning.py``). Thinning has the same law as drawing every sample, and with ten arms takes half of the
+thinning (``../_thinning.py``). Thinning has the same law as drawing every sample, and with ten arms takes half of the
 time over a thousand rounds, a third over ten thousand. ``sampler="plain"`` draws every sample. The two samplers agree
 to the bit as long as every posterior is drawn in full.
 
@@ -36,9 +36,9 @@ from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
 from .._capture import CapturedKernels
-from ._index import check_prior
-from ._rewards import need_unit_interval
-from ._thinning import NEVER_WINS, BetaRace, log_beta
+from .._index import check_prior
+from .._rewards import need_unit_interval
+from .._thinning import NEVER_WINS, BetaRace, log_beta
 
 __all__ = ["ThompsonBeta"]
 

@@ -32,7 +32,7 @@ from bandits.registry import register_agent
 
 from .._capture import CapturedKernels
 from .._estimates import describe_outdated, where_observed
-from ._rewards import noise_scale
+from .._rewards import noise_scale
 
 __all__ = ["ThompsonGaussian"]
 

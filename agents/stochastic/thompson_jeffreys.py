@@ -23,9 +23,9 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._families import find_family
-from ._index import IndexPolicy
-from ._rewards import build_reward_error
+from .._families import find_family
+from .._index import IndexPolicy
+from .._rewards import build_reward_error
 
 __all__ = ["ThompsonJeffreys"]
 

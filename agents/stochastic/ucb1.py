@@ -31,8 +31,8 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
 from bandits.registry import register_agent
 
-from ._index import IndexPolicy, Tie, describe_outdated
-from ._rewards import reward_scale
+from .._index import IndexPolicy, Tie, describe_outdated
+from .._rewards import reward_scale
 
 __all__ = ["UCB1"]
 

@@ -19,7 +19,7 @@ import math
 from bandits.numerics.kernels import log
 from bandits.registry import register_agent
 
-from ._formula import index_policy
+from .._formula import index_policy
 
 __all__ = ["UCBChernoff"]
 

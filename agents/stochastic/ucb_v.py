@@ -23,9 +23,9 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 from bandits.registry import register_agent
 
+from .._formula import FormulaPolicy
 from .._policy import Tie
-from ._formula import FormulaPolicy
-from ._rewards import reward_interval
+from .._rewards import reward_interval
 
 __all__ = ["UCBV"]
 

@@ -15,11 +15,11 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
 from .._estimates import where_observed
+from .._index import update_means
+from .._kl import negative_entropy, safe_log
 from .._policy import Family
+from .._rewards import noise_or_unit_interval
 from ..side_observations._side_information import draw_tie_breakers
-from ..stochastic._index import update_means
-from ..stochastic._kl import negative_entropy, safe_log
-from ..stochastic._rewards import noise_or_unit_interval
 from ..stochastic.kl_ucb import kl_ucb_index
 
 

@@ -30,12 +30,23 @@ _METHODS = {
     "unlearning": "baselines colours deletion documents exact methods minnorm_og own_images request resnet "
     "tuned_parameters",
 }
+_SHARED_BY_AGENTS = "_families _formula _improvement _index _information _kl _rewards _thinning"
 _CONTEXTUAL_HELPERS = {
     "_hashed": "_hashed_model:model _hashed_weights:weights",
     "_networks": "_adapted_encoder _network _trained",
     "_oracles": "_allowed _estimators _oracle",
     "_regression": "_bulk_kernels _discounted _packed _panels _ridge _standardised _wide",
     "_stacked": "_experts _forest _sparse_process _stack",
+}
+_CONTEXTUAL_DATA = {
+    "_click_logs": "_click_features:features _click_propensities:propensities _click_rates:rates _click_rules:rules "
+    "_click_values:values _clicks _hashed_log _replay",
+    "_tables": "_arrays _class_rewards _data _embeddings _features _forms _label_sets _multi_hot _ratings _row_order "
+    "_rows _score_table _scores _sparse_data _tokens",
+}
+_FILE_FORMATS = {
+    "file_formats": "arff events formats:detection json_files libsvm logs named_features text text_encodings wabbit "
+    "wabbit_labels workbooks"
 }
 _EXPERIMENTS = {
     "active_learning": "failures:error_discovery labels:active_regression",
@@ -110,6 +121,9 @@ MOVED = {  # without "bandits."; a key is today's path of the package that held 
     **_from("simulation.wrappers", "simulation.plain", external_agent="agent", external_optimiser="optimiser"),
     **_from("simulation", "simulation.wrappers", places="slate", shuffled="shuffled_arms"),
     **_into_folders("agents.contextual", _CONTEXTUAL_HELPERS),
+    **_from("agents.stochastic", "agents", _SHARED_BY_AGENTS),
+    **_into_folders("environments.contextual", _CONTEXTUAL_DATA),
+    **_into_folders("io.tables", _FILE_FORMATS),
     **_into_folders("experiments", _EXPERIMENTS),
     **_into_folders("simulation", _SIMULATION),
     **_into_folders("neural", _TRIAL_MACHINERY),

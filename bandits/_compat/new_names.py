@@ -108,8 +108,8 @@ NEW_NAMES = {  # by today's module, without "bandits."
     "cli.tables": {"print_judged": "print_image_scores"},
     "cli.typed_numbers": {"share": "make_fraction_parser", "whole_number": "parse_integer"},
     "cli.watch": {"Look": "Snapshot", "look": "read_snapshot"},
-    "environments.contextual._data": {"with_arrays": "resolve_classification"},
-    "environments.contextual._score_table": {"with_scores": "resolve_scored"},
+    "environments.contextual._tables.data": {"with_arrays": "resolve_classification"},
+    "environments.contextual._tables.score_table": {"with_scores": "resolve_scored"},
     "environments.dueling.duels": {"wins_by_rating": "compute_preference_matrix"},
     "environments.episodic.river_swim": {"river": "build_river"},
     "experiments.diffusion.editing_arms": {
@@ -148,7 +148,7 @@ NEW_NAMES = {  # by today's module, without "bandits."
     "io.tables.cells": {"numbers_in": "parse_numbers", "value_of": "convert_to_float"},
     "io.tables.columns": {"cleaned": "clean_columns", "with_plain_types": "convert_to_plain_types"},
     "io.tables.files": {"with_digest": "add_digest"},
-    "io.tables.formats": {
+    "io.tables.file_formats.detection": {
         "Raw": "RawTable",
         "raw_table": "read_raw_table",
         "unpacked": "decompress",
@@ -165,14 +165,14 @@ NEW_NAMES = {  # by today's module, without "bandits."
         "unique": "make_names_unique",
         "without_foot": "drop_footer",
     },
-    "io.tables.logs": {
+    "io.tables.file_formats.logs": {
         "frame_of_feedback": "tabulate_feedback",
         "frame_of_log": "read_dense_log",
         "is_arrays": "is_npz",
     },
     "io.tables.table": {"standardised": "standardise_columns"},
-    "io.tables.text": {"frame_of_text": "read_text_table"},
-    "io.tables.text_encodings": {"in_utf8": "recode_to_utf8"},
+    "io.tables.file_formats.text": {"frame_of_text": "read_text_table"},
+    "io.tables.file_formats.text_encodings": {"in_utf8": "recode_to_utf8"},
     "io.tables.times": {"clock": "make_cyclic_features", "times_in": "parse_times"},
     "neural.devices": {"computing": "configure_torch", "device_for": "choose_device"},
     "neural.methods.attention.window_theory": {"flattening": "compute_resultant_length"},

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..io.tables.formats import split_raw_rows
-from ..io.tables.text import split_text_rows
+from ..io.tables.file_formats.detection import split_raw_rows
+from ..io.tables.file_formats.text import split_text_rows
 
 
 def rows_in(content: bytes) -> list[tuple[int, list[Any]]]:

@@ -84,8 +84,9 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     "io.plugins": _in("io.plugins.files", "Plugin load_plugin plugins"),
     "io.store.run_folder": _in("io.store.parts", "facts_of missing_ranges")
     | _in("io.store.run_json", "SCHEMA_VERSION"),
-    "io.tables.formats": _in(".readers", "rows_in"),
-    "io.tables.text": _in("io.tables.text_encodings", "in_utf8") | _in(".readers", "rows_of_text"),
+    "io.tables.file_formats.detection": _in(".readers", "rows_in"),
+    "io.tables.file_formats.text": _in("io.tables.file_formats.text_encodings", "in_utf8")
+    | _in(".readers", "rows_of_text"),
     "applications.design.columns": _in("applications.design.names", "words_of"),
     "applications.tuning.search": _in("applications.tuning.result", "luck"),
     "io.plugins.trust": _in("io.plugins.trust", seal="signature"),
@@ -185,8 +186,8 @@ CALLS: dict[
     },
     "cli.tables": {"print_comparisons": {"found": "comparisons"}},
     "cli.watch": {"read_snapshot": {"place": "run"}, "watch": {"place": "run"}},
-    "environments.contextual._data": {"resolve_classification": _GIVEN},
-    "environments.contextual._score_table": {"resolve_scored": _GIVEN},
+    "environments.contextual._tables.data": {"resolve_classification": _GIVEN},
+    "environments.contextual._tables.score_table": {"resolve_scored": _GIVEN},
     "environments.contextual.scored": {"Scored.resolve": _GIVEN},
     "environments.multi_agent._gossip_matrix": {"resolve": _GIVEN},
     "environments.multi_agent.collaborative": {"Collaborative.resolve": _GIVEN},

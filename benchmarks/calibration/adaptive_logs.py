@@ -16,8 +16,8 @@ from typing import Any
 import numpy as np
 
 from bandits.applications.offline_evaluation.arms import compare_arms
-from bandits.environments.contextual._click_values import find_periods
-from bandits.environments.contextual._clicks import ClickLog
+from bandits.environments.contextual._click_logs.clicks import ClickLog
+from bandits.environments.contextual._click_logs.values import find_periods
 
 DAYS, VISITORS = 14, 400
 EQUAL, UNEQUAL = ([0.05, 0.05], [0.3, 0.3], [0.05, 0.05, 0.05]), ([0.03, 0.08], [0.03, 0.04, 0.08])

@@ -10,9 +10,9 @@ As in `sharing_ucb`, a Bernoulli arm starts with one success and one failure.
 import numpy as np
 
 from bandits import Problem, Streams, register_agent
+from bandits.agents._index import IndexPolicy
+from bandits.agents._rewards import noise_or_unit_interval
 from bandits.agents.side_observations.pooled_ucb import PooledUCB
-from bandits.agents.stochastic._index import IndexPolicy
-from bandits.agents.stochastic._rewards import noise_or_unit_interval
 from bandits.agents.stochastic.kl_ucb import bernoulli_indices
 from bandits.protocol import FloatArray
 

@@ -10,7 +10,7 @@ import numpy as np
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray
 
-from ..contextual._data import load_labelled_data
+from ..contextual._tables.data import load_labelled_data
 
 __all__ = ["Pool", "make_digits_pool", "make_synthetic_pool"]
 

@@ -17,7 +17,7 @@ from bandits.io.tables.files import is_file, read_table
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray
 
-from ..contextual._clicks import ClickLog, read_click_log
+from ..contextual._click_logs.clicks import ClickLog, read_click_log
 
 __all__ = ["BUILT_IN", "LIMITS", "PageLog", "read_page_log"]
 

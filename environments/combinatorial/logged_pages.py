@@ -26,7 +26,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
 from .._base import FromTable
-from ..contextual._replay import Replay
+from ..contextual._click_logs.replay import Replay
 from ._pages import LIMITS, read_page_log
 
 __all__ = ["LoggedPages"]

@@ -33,11 +33,11 @@ from bandits.registry import register_environment
 from bandits.text.wording import join_first_names
 
 from .._identifiers import has_default_features, list_former_features
-from ._class_rewards import ClassRewards
-from ._data import load_labelled_data, resolve_classification
-from ._features import Encoding, Standardise
-from ._multi_hot import splits_label_sets
-from ._rows import TableRows
+from ._tables.class_rewards import ClassRewards
+from ._tables.data import load_labelled_data, resolve_classification
+from ._tables.features import Encoding, Standardise
+from ._tables.multi_hot import splits_label_sets
+from ._tables.rows import TableRows
 
 __all__ = ["Classification"]
 

@@ -1,7 +1,7 @@
 """Offline evaluation by the direct method: a simulator whose click rates are a regression on a click log.
 
 Each round draws the context of a uniformly random row of the log. The click is then drawn with the fitted rate of the
-chosen arm: see `bandits.environments.contextual._click_rates`. So every arm can be played, for any horizon, and regret
+chosen arm: see ``_click_logs/rates.py``. So every arm can be played, for any horizon, and regret
 is known. But results hold only for the fitted rates, and inherit their bias. `logged` replays the real clicks: where
 the two disagree, trust the replay.
 
@@ -20,10 +20,10 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.registry import register_environment
 
-from ._click_features import make_lazy_preparation
-from ._click_rates import fit_rates, get_features
-from ._clicks import read_click_log
-from ._rows import DrawnRows
+from ._click_logs.clicks import read_click_log
+from ._click_logs.features import make_lazy_preparation
+from ._click_logs.rates import fit_rates, get_features
+from ._tables.rows import DrawnRows
 
 __all__ = ["ClickModel"]
 

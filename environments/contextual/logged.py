@@ -42,12 +42,12 @@ from bandits.protocol import Abilities, Agent, BoolArray, Feedback, FloatArray, 
 from bandits.registry import register_environment
 
 from .._base import FromTable
-from ._click_features import make_lazy_preparation
-from ._click_rates import get_features, predict_held_out_rates
-from ._clicks import read_click_log
-from ._hashed_log import read_hashed_log
-from ._replay import Replay
-from ._rows import allocate_context, write_context
+from ._click_logs.clicks import read_click_log
+from ._click_logs.features import make_lazy_preparation
+from ._click_logs.hashed_log import read_hashed_log
+from ._click_logs.rates import get_features, predict_held_out_rates
+from ._click_logs.replay import Replay
+from ._tables.rows import allocate_context, write_context
 
 __all__ = ["Logged"]
 

@@ -37,15 +37,15 @@ from bandits.simulation.specs import environment
 from bandits.text.numbers import count_text
 
 from .._labels import align_parameters, find_arm_labels
-from ._features import Encoding, Standardise
-from ._forms import make_table_features
-from ._label_sets import read_label_table, read_labelled_file
-from ._multi_hot import splits_label_sets
-from ._ratings import Ratings, Repeated, read_rating_table
-from ._row_order import RowOrder
-from ._rows import TableRows
-from ._score_table import BUILT_IN, ScoreTable, remark_on_codes, resolve_scored
-from ._scores import FullScores, ListedScores, make_scores
+from ._tables.features import Encoding, Standardise
+from ._tables.forms import make_table_features
+from ._tables.label_sets import read_label_table, read_labelled_file
+from ._tables.multi_hot import splits_label_sets
+from ._tables.ratings import Ratings, Repeated, read_rating_table
+from ._tables.row_order import RowOrder
+from ._tables.rows import TableRows
+from ._tables.score_table import BUILT_IN, ScoreTable, remark_on_codes, resolve_scored
+from ._tables.scores import FullScores, ListedScores, make_scores
 
 __all__ = ["Scored"]
 

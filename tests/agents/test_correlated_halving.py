@@ -10,7 +10,7 @@ from scipy.stats import chisquare
 
 from bandits import Streams, agent, environment, simulate
 from bandits.agents.best_arm.correlated_halving import item_schedule
-from bandits.environments.contextual._row_order import RowOrder
+from bandits.environments.contextual._tables.row_order import RowOrder
 from bandits.simulation.cell import Cell
 
 HALVING = agent("correlated_halving")

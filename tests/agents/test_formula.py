@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from bandits import Feedback, Problem, Streams, agent, environment, index_policy, register_agent, simulate
-from bandits.agents.stochastic._formula import FormulaPolicy
+from bandits.agents._formula import FormulaPolicy
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.numerics.kernels import log
 

@@ -5,7 +5,7 @@ import pytest
 from scipy import stats
 
 from bandits import Feedback, Problem, Streams, agent
-from bandits.agents.stochastic._information import draw_from_best_mixture, weigh_best
+from bandits.agents._information import draw_from_best_mixture, weigh_best
 
 POSTERIORS = {
     "beta": (stats.beta(1, 1), stats.beta(3, 9), stats.beta(20, 30)),

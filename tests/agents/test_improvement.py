@@ -10,7 +10,7 @@ from scipy.integrate import quad
 from scipy.stats import norm
 
 from bandits import Feedback, Policy, Problem, Streams, agent
-from bandits.agents.stochastic._improvement import compute_expected_excess, compute_knowledge_gradient
+from bandits.agents._improvement import compute_expected_excess, compute_knowledge_gradient
 
 
 def compute_gradient(intercepts, slopes):

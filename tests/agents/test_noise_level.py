@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from bandits import Feedback, Problem, Streams, agent, environment
-from bandits.agents.stochastic._rewards import NoiseLevel
+from bandits.agents._rewards import NoiseLevel
 
 LOGISTIC = environment("linear", n_arms=4, n_features=3, shared=True, link="logistic", parameter_norm=4.0)
 BERNOULLI = environment("bernoulli", means=[0.1, 0.3, 0.5, 0.9])

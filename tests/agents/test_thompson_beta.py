@@ -11,7 +11,7 @@ from scipy import special, stats
 
 from bandits import Feedback, Problem, Streams, agent, environment, simulate
 from bandits.agents import ThompsonBeta
-from bandits.agents.stochastic._thinning import list_pairs, log_beta
+from bandits.agents._thinning import list_pairs, log_beta
 from bandits.errors import UnsupportedProblem
 
 UNIT = (0.0, 1.0)

@@ -54,7 +54,7 @@ def test_star_import_of_an_internal_module_gives_current_and_former_names():
     [
         ("io.tables._encoders", "io.tables.encoders"),
         ("_text._csv_cells", "text.csv_cells"),
-        ("io.tables._json", "io.tables.json_files"),
+        ("io.tables._json", "io.tables.file_formats.json_files"),
     ],
 )
 def test_module_is_importable_by_the_former_underscore_name(old, new):

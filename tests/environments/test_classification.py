@@ -10,8 +10,8 @@ import pandas as pd
 import pytest
 
 from bandits import Experiment, Streams, agent, environment, simulate
-from bandits.environments.contextual import _data
-from bandits.environments.contextual._row_order import RowOrder
+from bandits.environments.contextual._tables import data as data_sets
+from bandits.environments.contextual._tables.row_order import RowOrder
 from bandits.errors import BadParameter, RunFolderError
 from bandits.runs import resume, start
 from bandits.scheduler.settings import Settings
@@ -22,7 +22,7 @@ from bandits.text.installing import install_command
 def table(tmp_path, monkeypatch):
     """Write flowers.csv: petal and sepal tell the kind, colour does not vary."""
     monkeypatch.chdir(tmp_path)
-    _data.load_labelled_data.cache_clear()
+    data_sets.load_labelled_data.cache_clear()
     rng = np.random.default_rng(0)
     kind = np.array(["rose", "daisy", "tulip"])[rng.integers(3, size=60)]
     frame = pd.DataFrame(
@@ -48,14 +48,14 @@ def test_built_in_data_sets_have_the_documented_shapes():
         ("breast_cancer", (569, 30), 2),
         ("covertype_like", (10_000, 54), 7),
     ]:
-        dataset = _data.load_labelled_data(data, None, None, False)
+        dataset = data_sets.load_labelled_data(data, None, None, False)
         assert dataset.features.shape == shape
         assert set(dataset.labels) == set(range(n_classes))
 
 
 def test_features_are_standardised_with_an_optional_intercept():
     for intercept in (False, True):
-        dataset = _data.load_labelled_data("breast_cancer", None, None, intercept)
+        dataset = data_sets.load_labelled_data("breast_cancer", None, None, intercept)
         columns = dataset.features[:, :30]
         assert np.abs(columns.mean(axis=0)).max() < 1e-14
         assert columns.std(axis=0) == pytest.approx(np.ones(30), abs=1e-12)
@@ -66,8 +66,8 @@ def test_features_are_standardised_with_an_optional_intercept():
 
 def test_synthetic_data_set_is_pinned():
     """Frequencies of its classes, and a few of its numbers: another generator would be another data set."""
-    features, labels = _data.draw_covertype_like(2000)
-    more, _ = _data.draw_covertype_like(3000)
+    features, labels = data_sets.draw_covertype_like(2000)
+    more, _ = data_sets.draw_covertype_like(3000)
 
     assert (features == more[:2000]).all()
     assert (features[:, 10:].sum(axis=1) == 2).all()  # one area, one soil
@@ -123,8 +123,8 @@ def test_decimal_mark_settles_an_ambiguous_feature(name, decimal, is_largest, tm
 
 def test_parquet_and_csv_are_the_same_data(table):
     table.to_parquet("flowers.parquet")
-    from_csv = _data.load_labelled_data("flowers.csv", "kind", None, True)
-    from_parquet = _data.load_labelled_data("flowers.parquet", "kind", None, True)
+    from_csv = data_sets.load_labelled_data("flowers.csv", "kind", None, True)
+    from_parquet = data_sets.load_labelled_data("flowers.parquet", "kind", None, True)
 
     np.testing.assert_allclose(from_csv.features, from_parquet.features, atol=1e-12)
     assert (from_csv.labels == from_parquet.labels).all()
@@ -170,7 +170,7 @@ def test_cell_key_depends_on_file_content(table):
 def test_resume_rejects_a_changed_file(table, tmp_path):
     start(make_experiment(), tmp_path / "run", Settings("serial"))
     table.assign(petal=-table.petal).to_csv("flowers.csv", index=False)
-    _data.load_labelled_data.cache_clear()
+    data_sets.load_labelled_data.cache_clear()
 
     with pytest.raises(RunFolderError, match=r"flowers\.csv has changed: its digest is \w{16}, expected \w{16}"):
         resume(tmp_path / "run", Settings("serial"), replications=8)
@@ -276,7 +276,7 @@ def test_invalid_data_or_label_is_rejected(table, parameters, message):
 
 def test_missing_scikit_learn_error_gives_the_install_command(monkeypatch):
     monkeypatch.setitem(sys.modules, "sklearn", None)
-    _data.load_labelled_data.cache_clear()
+    data_sets.load_labelled_data.cache_clear()
 
     with pytest.raises(BadParameter, match=re.escape(f"{install_command('data')}, or take covertype_like")):
         environment("classification", data="digits").build(Streams(0, 2))

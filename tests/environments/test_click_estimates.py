@@ -9,9 +9,9 @@ from scipy.optimize import minimize
 from scipy.special import expit, ndtr
 
 from bandits import Streams, environment
-from bandits.environments.contextual._click_rates import fit_rates, predict_held_out_rates
-from bandits.environments.contextual._click_values import estimate_arm_values, find_periods
-from bandits.environments.contextual._clicks import ClickLog
+from bandits.environments.contextual._click_logs.clicks import ClickLog
+from bandits.environments.contextual._click_logs.rates import fit_rates, predict_held_out_rates
+from bandits.environments.contextual._click_logs.values import estimate_arm_values, find_periods
 
 N = 600
 

@@ -7,7 +7,7 @@ import itertools
 import numpy as np
 import pytest
 
-from bandits.environments.contextual._click_propensities import REJECTION_WEALTH, _place_bets, check_propensities
+from bandits.environments.contextual._click_logs.propensities import REJECTION_WEALTH, _place_bets, check_propensities
 
 
 def is_rejected(shown, propensity, columns, n_arms=2) -> bool:

@@ -10,8 +10,13 @@ import pytest
 
 from bandits import Streams, agent, environment, register_agent, simulate
 from bandits.environments.contextual import logged
-from bandits.environments.contextual._click_rates import fit_rates, get_features, predict_held_out_rates
-from bandits.environments.contextual._clicks import ClickLog, compute_click_rates, draw_news_log, read_click_log
+from bandits.environments.contextual._click_logs.clicks import (
+    ClickLog,
+    compute_click_rates,
+    draw_news_log,
+    read_click_log,
+)
+from bandits.environments.contextual._click_logs.rates import fit_rates, get_features, predict_held_out_rates
 from bandits.errors import BadParameter, PlayError, UsageError
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob

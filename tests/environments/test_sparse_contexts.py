@@ -8,7 +8,7 @@ import pytest
 from scipy import sparse
 
 from bandits import Streams, agent, environment
-from bandits.environments.contextual._arrays import convert_arrays
+from bandits.environments.contextual._tables.arrays import convert_arrays
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.io.tables.hashing import hash_feature_name, list_distinct_words
 from bandits.simulation.cell import Cell

@@ -15,7 +15,7 @@ from stand_in_encoder import hashed_words
 
 from bandits import Policy, Streams, agent, environment
 from bandits.applications.serving.rows import Rows
-from bandits.environments.contextual._data import load_labelled_data
+from bandits.environments.contextual._tables.data import load_labelled_data
 from bandits.errors import BadParameter, UsageError
 from bandits.io.tables import encoders
 from bandits.simulation.specs import Spec

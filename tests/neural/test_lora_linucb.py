@@ -37,7 +37,7 @@ QUICK = {"layers": 1, "rank": 2, "epochs": 1, "first": 4, "trainings": 2}
 def model(tmp_path_factory):
     folder = tmp_path_factory.mktemp("encoder")
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("bandits.environments.contextual._embeddings.cache_folder", lambda: folder / "cache")
+        patch.setattr("bandits.environments.contextual._tables.embeddings.cache_folder", lambda: folder / "cache")
         yield tiny_transformer(folder / "model", TABLE["text"])
 
 

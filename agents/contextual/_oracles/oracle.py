@@ -29,7 +29,7 @@ from bandits.protocol import FloatArray, IntArray, Problem
 
 from ..._estimates import average
 from ..._policy import Tie
-from ...stochastic._rewards import NoiseLevel
+from ..._rewards import NoiseLevel
 from .._linear import LinearPolicy, as_arm_features, resolve_models
 from .estimators import build_estimator, format_estimator
 

@@ -12,9 +12,9 @@ import numpy as np
 
 from ...errors import BadParameter
 from ...io.tables.alignment import get_index
+from ...io.tables.file_formats.logs import tabulate_feedback
 from ...io.tables.files import is_file, read_log_table
 from ...io.tables.frames import convert_to_pandas, is_frame
-from ...io.tables.logs import tabulate_feedback
 from ...io.tables.sparse_files import has_events, read_events
 from ...io.tables.table import Table
 from ...numerics.arrays import FloatArray, IntArray

@@ -9,8 +9,8 @@ from typing import Any, Literal
 
 from ...analysis.results.log import Log
 from ...errors import BadParameter
+from ...io.tables.file_formats.logs import tabulate_feedback
 from ...io.tables.files import is_file, read_log_table
-from ...io.tables.logs import tabulate_feedback
 from ...io.tables.table import Table
 from ...numerics.streams import Streams
 from ...runs.in_process import play_here

@@ -8,8 +8,8 @@ from typing import Any
 import numpy as np
 
 from ...errors import BadParameter
+from ...io.tables.file_formats.named_features import NamedFeatures, RowBuilder, name_dict_features, parse_wabbit_request
 from ...io.tables.frames import convert_to_pandas, is_frame
-from ...io.tables.named_features import NamedFeatures, RowBuilder, name_dict_features, parse_wabbit_request
 from ...io.tables.sparse_files import read_events
 from ...numerics.sparse_rows import ENTRY, SHARED, Entries, SparseRows, is_scipy
 from ...protocol import BoolArray, Context, FloatArray, Problem

@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from pathlib import Path, PurePosixPath
 from typing import IO
 
-from ..tables.formats import PACKED, SPREADSHEET
-from ..tables.workbooks import ZIP
+from ..tables.file_formats.detection import PACKED, SPREADSHEET
+from ..tables.file_formats.workbooks import ZIP
 from .graph import MAX_EDGES
 
 ENDINGS = (".gml", ".graphml", ".gexf", ".net", ".paj", ".mtx", ".edges", ".edgelist")

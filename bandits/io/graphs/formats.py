@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 
 from ...labels.matching import make_number_labels, to_label
-from ..tables.text_encodings import recode_to_utf8
+from ..tables.file_formats.text_encodings import recode_to_utf8
 from .archives import check_edges
 from .graph import Graph, Nodes, from_labelled_edges, to_weight
 from .matrix_market import BANNER, parse_matrix_market

@@ -15,9 +15,9 @@ from typing import Any
 from ...labels.matching import are_whole, to_label
 from ...text.wording import count
 from ..tables.cells import is_word
+from ..tables.file_formats.text_encodings import recode_to_utf8
 from ..tables.margins import Line, drop_margins
 from ..tables.matrices import Cells, is_text, read_file_cells, split_labels_off
-from ..tables.text_encodings import recode_to_utf8
 from .archives import check_edges
 from .edge_lists import is_konect, parse_networkx_lines, parse_size_row
 from .end_columns import find_end_columns

@@ -39,6 +39,11 @@ _IGNORED_ATTRIBUTES = frozenset(
     | {"__name__", "__file__", "__path__", "__package__", "__spec__", "__loader__", "__cached__", "__builtins__"}
     | {"__warningregistry__", "__dict__", "__weakref__"}
 )
+# Stored keys hold hashes of users' classes, and so the paths of the modules that these classes build on. A module that
+# has moved is hashed under its former path.
+_HASHED_PATHS = {
+    f"bandits.agents.{name}": f"bandits.agents.stochastic.{name}" for name in ("_formula", "_index", "_kl", "_rewards")
+}
 
 
 class Fingerprint(NamedTuple):
@@ -205,7 +210,7 @@ class _Hasher:
         self.installed.add(module)
         package = module.partition(".")[0]
         version = "" if package == "bandits" else getattr(sys.modules.get(package), "__version__", "")
-        return module, name, str(version)
+        return _HASHED_PATHS.get(module, module), name, str(version)
 
 
 def _expand_data(value: Any) -> Iterable[Any]:

@@ -18,8 +18,8 @@ import numpy as np
 from ...errors import BadParameter, in_one_line
 from ..store.driver_files import read_on_driver
 from .columns import clean_columns, convert_to_plain_types, is_number, is_words
+from .file_formats.detection import RawTable, decompress, read_raw_table
 from .first_line import names_first_line
-from .formats import RawTable, decompress, read_raw_table
 from .frames import cache_frame, compute_digest, convert_to_pandas, get_cache_path, is_frame
 from .labels import recover_labels
 from .layout import find_data_rows, is_row_counter, make_names_unique, select_rows

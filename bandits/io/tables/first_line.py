@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from contextlib import suppress
 
-from .formats import decompress, read_headers
-from .text_encodings import recode_to_utf8
-from .workbooks import is_workbook
+from .file_formats.detection import decompress, read_headers
+from .file_formats.text_encodings import recode_to_utf8
+from .file_formats.workbooks import is_workbook
 
 
 def find_doubtful_names(content: bytes) -> list[str]:

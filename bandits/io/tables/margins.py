@@ -16,8 +16,8 @@ from ...behaviour import Behaviour
 from ...errors import warn_at_caller
 from ...labels.matching import to_label
 from .cells import is_missing, is_word, quote_cell
+from .file_formats.text import SAMPLE_ROWS
 from .layout import Head, find_header, is_total
-from .text import SAMPLE_ROWS
 
 Line = tuple[int, list[Any]]  # the number of a row, for messages, and its cells
 IsName = Callable[[str], bool]  # whether another input has an arm or node of this name

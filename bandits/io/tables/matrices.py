@@ -18,13 +18,13 @@ from ...behaviour import Behaviour
 from ...errors import in_one_line
 from ...labels.matching import to_label
 from .cells import find_decimal_mark, is_missing, is_word
+from .file_formats.detection import _read_columnar, decompress, split_raw_rows
+from .file_formats.workbooks import is_workbook
 from .files import content_of
-from .formats import _read_columnar, decompress, split_raw_rows
 from .frames import convert_to_pandas, is_frame
 from .layout import is_total
 from .margins import Line, drop_margins, summarises
 from .number_files import ENDINGS, parse_cell
-from .workbooks import is_workbook
 
 if TYPE_CHECKING:
     import pandas as pd

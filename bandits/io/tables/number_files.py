@@ -10,8 +10,8 @@ from ...active_pin import applies
 from ...behaviour import Behaviour
 from ...errors import in_one_line
 from .cells import AMBIGUOUS, convert_to_float, find_decimal_mark, parse_numbers, quote_cell
+from .file_formats.detection import split_raw_rows
 from .files import content_of
-from .formats import split_raw_rows
 
 # The command line tells a file name from a list of numbers by these suffixes.
 ENDINGS = (".csv", ".tsv", ".txt", ".xlsx", ".xls", ".ods", ".parquet", ".feather", ".arrow", ".gz", ".zip")

@@ -19,13 +19,13 @@ from __future__ import annotations
 
 import re
 
-from .arff import is_arff, read_arff
-from .formats import decompress, read_headers
+from .file_formats.arff import is_arff, read_arff
+from .file_formats.detection import decompress, read_headers
+from .file_formats.logs import is_log
+from .file_formats.text_encodings import recode_to_utf8
+from .file_formats.wabbit_labels import is_labelled
+from .file_formats.workbooks import is_workbook
 from .frames import compute_digest
-from .logs import is_log
-from .text_encodings import recode_to_utf8
-from .wabbit_labels import is_labelled
-from .workbooks import is_workbook
 
 REVISED = "-2"
 MULTI_HOT = "-m"

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
+from .file_formats.detection import decompress, find_sheet_tables
+from .file_formats.logs import is_npz
+from .file_formats.workbooks import is_workbook, read_workbook
 from .files import clean_table, content_of, report_read_errors
-from .formats import decompress, find_sheet_tables
 from .frames import is_frame
-from .logs import is_npz
 from .table import Table
-from .workbooks import is_workbook, read_workbook
 
 
 def read_sheets(path: Any, decimal: str | None = None) -> dict[str, Table]:

@@ -14,16 +14,16 @@ from ...numerics.sparse_rows import SHARED, SparseRows
 from ...numerics.streams import Streams
 from ...text.wording import count
 from ..store.cache import write_whole
-from .events import Arm, Event, convert_to_rewards, thin_events
+from .file_formats.detection import RawTable, decompress
+from .file_formats.events import Arm, Event, convert_to_rewards, thin_events
+from .file_formats.libsvm import LABEL, is_libsvm, read_libsvm
+from .file_formats.logs import is_log, open_events
+from .file_formats.named_features import RowBuilder, name_pool_features, name_wabbit_features
+from .file_formats.wabbit_labels import is_labelled, read_labelled_lines
 from .files import clean_table, read_checked_content, report_read_errors
-from .formats import RawTable, decompress
 from .frames import compute_digest, get_cache_path
-from .libsvm import LABEL, is_libsvm, read_libsvm
-from .logs import is_log, open_events
-from .named_features import RowBuilder, name_pool_features, name_wabbit_features
 from .revisions import is_former
 from .table import Schema, Table, sort_numerically
-from .wabbit_labels import is_labelled, read_labelled_lines
 
 if TYPE_CHECKING:
     import pandas as pd

@@ -9,7 +9,7 @@ from bandits import Streams, agent, environment, simulate
 from bandits.analysis.results.one_log import pseudo_values
 from bandits.analysis.statistics.intervals import mean_interval
 from bandits.environments.contextual import logged
-from bandits.environments.contextual._clicks import ClickLog
+from bandits.environments.contextual._click_logs.clicks import ClickLog
 from bandits.errors import BadParameter, NotLogged
 from bandits.simulation.cell import Cell
 from bandits.simulation.playing.loop import play

@@ -11,7 +11,7 @@ import snippets
 from scipy import stats
 
 from bandits import clicks
-from bandits.environments.contextual._click_values import estimate_arm_values
+from bandits.environments.contextual._click_logs.values import estimate_arm_values
 
 SIMULATION = runpy.run_path(str(snippets.ROOT / "benchmarks/calibration/adaptive_logs.py"))
 collect = SIMULATION["collect"]

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from bandits.environments.contextual._embeddings import embed_texts
+from bandits.environments.contextual._tables.embeddings import embed_texts
 from bandits.errors import BadParameter
 from bandits.io.tables import encoders
 

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from bandits.io.tables.libsvm import is_libsvm, read_libsvm
+from bandits.io.tables.file_formats.libsvm import is_libsvm, read_libsvm
 
 datasets = pytest.importorskip("sklearn.datasets")
 

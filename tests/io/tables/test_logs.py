@@ -8,7 +8,7 @@ import json
 import numpy as np
 import pytest
 
-from bandits.io.tables.logs import read_dense_log, tabulate_feedback
+from bandits.io.tables.file_formats.logs import read_dense_log, tabulate_feedback
 
 
 def read_log(text: str):

@@ -5,7 +5,7 @@ import random
 
 import pytest
 
-from bandits.io.tables.logs import read_dense_log
+from bandits.io.tables.file_formats.logs import read_dense_log
 
 SPACES = ("user", "account")
 NAMES = ("age", "new", "x")

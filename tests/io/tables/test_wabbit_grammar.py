@@ -9,9 +9,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from bandits.io.tables.named_features import RowBuilder, name_wabbit_features
-from bandits.io.tables.wabbit import parse_block, parse_features, read_wabbit
-from bandits.io.tables.wabbit_labels import is_labelled, read_labelled_lines
+from bandits.io.tables.file_formats.named_features import RowBuilder, name_wabbit_features
+from bandits.io.tables.file_formats.wabbit import parse_block, parse_features, read_wabbit
+from bandits.io.tables.file_formats.wabbit_labels import is_labelled, read_labelled_lines
 
 vowpalwabbit = pytest.importorskip("vowpalwabbit")
 

@@ -1,0 +1,218 @@
+"""File formats, detected by content: text, spreadsheets, JSON, Parquet, Feather, ARFF, LIBSVM and NumPy, packed or not.
+
+Logs of other programs for bandits are tables, too: see `logs`.
+"""
+
+from __future__ import annotations
+
+import bz2
+import gzip
+import io
+import lzma
+import re
+import zipfile
+from collections.abc import Callable, Mapping, Sequence
+from types import MappingProxyType
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import numpy as np
+
+from ..frames import convert_to_pandas
+from ..layout import Head, find_header, is_empty
+from ..size import check_size
+from ..sparse_columns import SparseColumn
+from ..table import Schema
+from .arff import is_arff, read_arff
+from .json_files import read_json_table
+from .libsvm import LABEL, is_libsvm, read_dense_libsvm
+from .logs import is_log, is_npz, read_feedback_arrays, tabulate_log
+from .text import detect_layout, parse_text, split_text_rows
+from .text_encodings import recode_to_utf8
+from .workbooks import ZIP, Sheet, is_workbook, read_workbook
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+PACKED: dict[bytes, Any] = {rb"\x1f\x8b": gzip.open, rb"BZh[1-9](1AY&SY|\x17rE)": bz2.open, rb"\xfd7zXZ": lzma.open}
+NPY = b"\x93NUMPY"  # the first bytes of what numpy.save writes
+CHUNK_BYTES = 1 << 24  # bytes that are unpacked at once
+BYTES_PER_CELL = 4  # bytes that a cell takes in text
+SPREADSHEET = {"[Content_Types].xml", "mimetype"}  # members that mark a zip archive as a workbook
+MARKUP = re.compile(rb"\s*<(!|\?xml|(html|head|body|meta|table|div|style)\b[^>]*>\s*(<|$))", re.IGNORECASE)
+JSON = re.compile(rb'\s*(\{\s*["}]|\[\s*([\[{]|\]\s*$)|\[[^\]]*\]\s*$)')  # but not a first column [id]
+
+
+class RawTable(NamedTuple):
+    """A table as parsed from a file, before cleaning."""
+
+    frame: Any
+    head: Head | None = None  # the header; None if the format names the columns itself
+    separator: str = ""  # the column separator of a text file
+    remarks: Sequence[str] = ()
+    texts: Callable[[int], Any] | None = None  # reads the column of this number again, as texts
+    percent: Any = None  # whether a spreadsheet shows each cell as a percentage
+    schema: Schema = Schema()
+    sparse: Mapping[str, SparseColumn] = MappingProxyType({})  # columns beside the frame
+
+
+def decompress(content: bytes) -> bytes:
+    """Decompress a file. An uncompressed file is returned unchanged.
+
+    Raises:
+        ValueError: An archive holds several files, or a file that does not fit into the memory.
+    """
+    check_size(len(content))
+    for signature, open_compressed in PACKED.items():
+        if re.match(signature, content):
+            decompressed = bytearray()
+            with open_compressed(io.BytesIO(content)) as file:
+                while part := file.read(CHUNK_BYTES):
+                    decompressed += part
+                    check_size(len(decompressed))
+            return bytes(decompressed)
+
+    if content.startswith(ZIP) and not is_npz(content):
+        archive = zipfile.ZipFile(io.BytesIO(content))
+        names = [name for name in archive.namelist() if not name.endswith("/") and "__MACOSX" not in name]
+        if not SPREADSHEET & set(names):
+            if len(names) != 1:
+                raise ValueError(f"the archive holds {len(names)} files, expected one: unpack it, and give one of them")
+            check_size(archive.getinfo(names[0]).file_size)
+            return archive.read(names[0])
+    return content
+
+
+def read_raw_table(content: bytes, decimal: str | None, *, former: bool = False) -> RawTable:
+    """Parse a decompressed file. With ``former``, read as release 0.4.0 did: see `revisions`."""
+    if is_npz(content):
+        archive = zipfile.ZipFile(io.BytesIO(content))
+        if len(archive.namelist()) != 1:
+            return RawTable(read_feedback_arrays(content))
+        check_size(archive.infolist()[0].file_size)
+        return _read_npy(archive.read(archive.namelist()[0]))
+    if content.startswith(NPY):
+        return _read_npy(content)
+    if (frame := _read_columnar(content)) is not None:
+        return RawTable(convert_to_pandas(frame))
+    if is_workbook(content):
+        return _read_first_sheet(content, former)
+
+    content, encoding = recode_to_utf8(content)
+    remarks = []
+    if encoding is not None:
+        remarks.append(f"read its letters as {encoding}")
+
+    if is_arff(content):
+        frame, sparse, schema = read_arff(content, former=former)
+        return RawTable(frame, remarks=remarks, schema=schema, sparse=sparse)
+    if is_libsvm(content):
+        return RawTable(read_dense_libsvm(content), schema=Schema(label=LABEL, omits_zeros=True))
+    if (log := tabulate_log(content, former=former)) is not None:
+        schema = Schema(columns=log.columns, numbered=not former, omits_zeros=True)
+        return RawTable(log.frame, remarks=[*remarks, *log.remarks], schema=schema, sparse=log.sparse)
+    if MARKUP.match(content):
+        raise ValueError("it is a web page: open it in a spreadsheet, and save it as a workbook or CSV")
+    if JSON.match(content):
+        frame, left_out = read_json_table(content)
+        return RawTable(frame, remarks=[*remarks, *left_out])
+
+    frame, head, separator, texts = parse_text(content, decimal, former=former)
+    return RawTable(frame, head, separator, remarks, texts)
+
+
+def read_headers(content: bytes, *, former: bool) -> list[list[str]]:
+    """Return the names of the columns of each table in a workbook or in delimited text, which is in UTF-8."""
+    if is_workbook(content):
+        tables = find_sheet_tables(read_workbook(content)[0], former=former)
+        return [raw.head.names for raw in tables.values() if raw.head]
+    if is_libsvm(content) or is_log(content) or JSON.match(content):
+        return []
+    return [detect_layout(content, former=former).head.names]
+
+
+def split_raw_rows(content: bytes) -> tuple[list[tuple[int, list[Any]]], str]:
+    """Return the row number and the cells of each row that is not blank, and the separator of a text file.
+
+    Unlike `read_raw_table`, this function looks for no names, titles or totals: in a matrix, every row is data.
+    """
+    content = decompress(content)
+    if is_workbook(content):
+        sheets = read_workbook(content)[0]
+        names = [*find_sheet_tables(sheets), *sheets]  # a sheet of notes may come first
+        frame = next((sheets[name].cells for name in names if len(sheets[name].cells)), None)
+    elif (frame := _read_columnar(content)) is None:
+        return split_text_rows(recode_to_utf8(content)[0])
+    if frame is None:
+        return [], ""
+
+    rows = frame.astype(object).where(frame.notna(), None).to_numpy().tolist()
+    return [(r, row) for r, row in enumerate(rows, start=1) if row], ""
+
+
+def _read_npy(content: bytes) -> RawTable:
+    """Read a file of ``numpy.save``: a matrix, whose columns are called 1, 2, 3, or records with named fields."""
+    import pandas as pd
+
+    try:
+        array = np.load(io.BytesIO(content), allow_pickle=False)
+    except ValueError as error:
+        raise ValueError("it is an .npy file that is cut short or holds objects: save an array of numbers") from error
+    if array.dtype.names and array.ndim == 1:
+        return RawTable(pd.DataFrame(array))
+    if array.ndim != 2:
+        raise ValueError(f"it holds an array of shape {array.shape}, expected rows and columns: save a matrix")
+    names = [str(c + 1) for c in range(array.shape[1])]
+    return RawTable(pd.DataFrame(array), Head(names, first=0, named=False))
+
+
+def _read_columnar(content: bytes) -> pd.DataFrame | None:
+    """Read a Parquet or Feather file; None for other files, even text that begins with the same signature."""
+    import pandas as pd
+    import pyarrow as pa
+    from pyarrow import parquet
+
+    if not content.startswith((b"PAR1", b"ARROW1", b"FEA1")) or (b"\0" not in content and b"\n" in content):
+        return None
+    if not content.startswith(b"PAR1"):
+        return pd.read_feather(pa.BufferReader(content))
+    metadata = parquet.read_metadata(pa.BufferReader(content))
+    check_size(metadata.num_rows * metadata.num_columns * BYTES_PER_CELL)
+    return pd.read_parquet(pa.BufferReader(content))  # a native buffer: see `RunFolder._read_table`
+
+
+def find_sheet_tables(sheets: Mapping[str, Sheet], *, former: bool = False) -> dict[str, RawTable]:
+    """Return the table of each sheet that has a table. A single column of text counts as notes."""
+    tables = {}
+    for name, (cells, percent) in sheets.items():
+        has_values = [not all(map(is_empty, cells[c])) for c in cells.columns]
+        cells = cells.loc[:, has_values].dropna(how="all")
+        head = find_header(cells.iloc[:100].to_numpy(dtype=object).tolist(), former=former)
+        if head is None:
+            continue
+
+        frame = cells.iloc[head.first :].infer_objects().set_axis(range(cells.shape[1]), axis=1)
+        if len(head.names) == 1 and all(isinstance(cell, str) for cell in frame[0].dropna()):
+            continue
+        if percent is not None:
+            tables[name] = RawTable(frame, head, percent=percent[frame.index][:, has_values])
+        else:
+            caveat = "is read as stored: if its cells are formatted as percentages, save the workbook as xlsx"
+            tables[name] = RawTable(frame, head, remarks=[f"column '{c}' {caveat}" for c in head.names if "%" in c])
+    return tables
+
+
+def _read_first_sheet(content: bytes, former: bool) -> RawTable:
+    """Read the first visible sheet with a table, preferably of several columns. A remark names the other sheets."""
+    sheets, hidden = read_workbook(content)
+    tables = find_sheet_tables(sheets, former=former)
+    if not tables and hidden:
+        raise ValueError(f"no sheet holds a table, unless the hidden '{hidden[0]}': unhide it")
+    if not tables:
+        raise ValueError("no sheet holds a table")
+
+    first = min(tables, key=lambda name: tables[name].frame.shape[1] == 1)
+    others = [f"'{name}'" for name in tables if name != first] + [f"the hidden '{name}'" for name in hidden]
+    if not others:
+        return tables[first]
+    remark = f"read the sheet '{first}', and left out {', '.join(others)}"
+    return tables[first]._replace(remarks=[remark, *tables[first].remarks])

@@ -1,0 +1,1 @@
+"""Logged bandit feedback, for the environments `logged` and `click_model`."""
