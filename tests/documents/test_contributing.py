@@ -11,7 +11,7 @@ from snippets import ROOT
 TESTS = {
     Path("tests/agents/test_moss.py"): "",
     Path("tests/cli/test_moss.py"): "",
-    Path("tests/agents/test_best_arm.py"): 'agent("kl_lucb")',
+    Path("tests/agents/best_arm/test_best_arm.py"): 'agent("kl_lucb")',
     Path("tests/runs/test_merge.py"): "from bandits.io.store.parts import Part",
 }
 
@@ -20,7 +20,7 @@ TESTS = {
     ("changed", "expected"),
     [
         ("agents/stochastic/moss.py", ["tests/agents/test_moss.py"]),
-        ("agents/best_arm/lucb.py", ["tests/agents/test_best_arm.py"]),
+        ("agents/best_arm/lucb.py", ["tests/agents/best_arm/test_best_arm.py"]),
         ("bandits/io/store/parts.py", ["tests/runs/test_merge.py"]),
         ("tests/cli/test_moss.py", ["tests/cli/test_moss.py"]),
         ("docs/make_site.py", []),
@@ -35,10 +35,10 @@ def test_changed_file_selects_the_nearest_tests(changed, expected):
 @pytest.mark.parametrize("changed", ["agents/best_arm/_identify.py", "bandits/io/store/outline.py"])
 def test_module_without_tests_selects_those_of_its_importers(changed):
     select = runpy.run_path(str(ROOT / ".ci/changed_tests.py"))["select_tests"]
-    tests = {Path("tests/agents/test_best_arm.py"): 'agent("sequential_halving") agent("kl_lucb")'}
+    tests = {Path("tests/agents/best_arm/test_best_arm.py"): 'agent("sequential_halving") agent("kl_lucb")'}
     tests[Path("tests/runs/test_merge.py")] = "from bandits.io.store.parts import Part"
 
-    expected = "tests/agents/test_best_arm.py" if changed.startswith("agents") else "tests/runs/test_merge.py"
+    expected = "tests/agents/best_arm/test_best_arm.py" if changed.startswith("agents") else "tests/runs/test_merge.py"
     assert select(Path(changed), tests) == [Path(expected)]
 
 
