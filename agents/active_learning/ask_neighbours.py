@@ -15,13 +15,12 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.arrays import zeros
 from bandits.numerics.correlations import positions_in_a_row
 from bandits.numerics.neighbours import nearest
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._policy import ScorePolicy
 from .._rewards import need_unit_interval

@@ -25,13 +25,12 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.applications.active_learning.patterns import group_errors, link_neighbours
 from bandits.numerics.arrays import zeros
 from bandits.numerics.correlations import positions_in_a_row
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._rewards import need_unit_interval
 

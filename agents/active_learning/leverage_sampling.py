@@ -19,12 +19,12 @@ from typing import Any, Literal
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import zeros
 from bandits.numerics.leverage import chances, leverages, pivotal, polynomials, tree_order, volume
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 __all__ = ["LeverageSampling"]
 

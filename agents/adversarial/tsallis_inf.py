@@ -33,10 +33,10 @@ from typing import Literal
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ._adversarial import LossEstimator, least_loss
 

@@ -21,9 +21,9 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.kernels import HUGE, kernel, log
 from bandits.protocol import FloatArray, IntArray
-from bandits.registry import register_agent
 
 from .._improvement import compute_log_expected_excess
 from ._fixed_budget import FixedBudget

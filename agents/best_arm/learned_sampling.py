@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.neural.agents import TrainedAgent
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._rewards import need_unit_interval
 from ._fixed_budget import FixedBudget

@@ -28,11 +28,10 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.kernels import inline, kernel, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ..stochastic.kl_ucb import kl_ucb_index
 from ._identify import FixedConfidence, Threshold, count_samples, find_leader, practical_evidence

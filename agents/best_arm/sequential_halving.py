@@ -24,11 +24,11 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import HUGE
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
-from bandits.registry import register_agent
 
 from ._fixed_budget import sample_budget
 from ._identify import Identifier

@@ -23,11 +23,10 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ._identify import FixedConfidence, Threshold, practical_evidence
 

@@ -23,10 +23,10 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 from bandits.theory.best_arm import optimal_weights
 
 from ._identify import FixedConfidence, Threshold, count_samples, evidence_needed

@@ -23,12 +23,11 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 from bandits.text.recommendations import recommend
 from bandits.theory.assortment import best_assortment
 

@@ -22,11 +22,11 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 from bandits.text.recommendations import recommend
 
 from .._requirements import require_horizon

@@ -9,10 +9,10 @@ import math
 
 import numpy as np
 
+from bandits import former_version
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.arrays import zeros
 from bandits.protocol import Context
-from bandits.registry import former_version
 
 from ._hashed.model import Setting
 from ._regression.stakes import FORMER_ROWS

@@ -24,11 +24,10 @@ from typing import Any, Literal
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.kernels import inner_products
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ._linear import as_arm_features, resolve_parameter_norm
 from ._oracles.oracle import OraclePolicy, refuse_with_oracle

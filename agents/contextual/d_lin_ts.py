@@ -17,10 +17,10 @@ from __future__ import annotations
 
 from typing import Any
 
+from bandits import register_agent
 from bandits.numerics.kernels import inner_products
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
-from bandits.registry import register_agent
 
 from .._rewards import NoiseLevel
 from ._linear import LinearPolicy, choose_prior

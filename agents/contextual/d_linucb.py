@@ -30,11 +30,10 @@ from __future__ import annotations
 import math
 from typing import Any
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.kernels import log, power
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
-from bandits.registry import register_agent
 
 from .._rewards import NoiseLevel
 from ._linear import LinearPolicy, resolve_feature_norm, resolve_parameter_norm

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from bandits import register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ._regression.discounted import DiscountedRidge, choose_discount
 from .logistic_thompson import LogisticThompson

@@ -16,13 +16,12 @@ from __future__ import annotations
 
 from typing import Any
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import log, power
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
-from bandits.registry import register_agent
 
 from ..stochastic.epsilon_greedy import explore, redraw_absent_arms
 from ._oracles.oracle import OraclePolicy

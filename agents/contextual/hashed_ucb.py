@@ -50,13 +50,12 @@ from typing import Any, cast
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.capture import launch, recapture_if
 from bandits.numerics.kernels import inline, kernel
 from bandits.numerics.sparse_rows import ENTRY, SHARED, Entries
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Context, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._requirements import require_context
 from ._hashed.model import (

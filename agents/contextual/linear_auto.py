@@ -45,13 +45,13 @@ from typing import Any, Literal
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.capture import launch, launch_if
 from bandits.numerics.kernels import any_true, inner_products, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ._regression import stakes
 from ._regression.evidence import FittedPrior

@@ -24,12 +24,11 @@ from __future__ import annotations
 
 import math
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
-from bandits.registry import register_agent
 
 from .._policy import Tie
 from .._rewards import NoiseLevel, reward_scale, warn_of_unknown_scale

@@ -23,12 +23,11 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.errors import NeedsUnitRewards
 from bandits.numerics.kernels import exp, inner_products, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ._linear import LinearPolicy
 from ._regression.ridge import FreshPosterior, Posterior

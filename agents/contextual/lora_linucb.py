@@ -31,14 +31,13 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.errors import BadParameter, UnsupportedProblem
 from bandits.io.tables.encoders import fingerprint_files
 from bandits.io.tables.tokens import PADDING, load_transformer_encoder
 from bandits.neural.agents import TorchAgent
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, Problem
-from bandits.registry import register_agent
 from bandits.text.recommendations import recommend
 
 from ._self_tuning import SelfTuningUCB

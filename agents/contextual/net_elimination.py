@@ -29,11 +29,10 @@ import math
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ._commit import QueryAndCommit, get_largest_noise, require_fixed_features
 

@@ -23,9 +23,9 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
+from bandits import register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._requirements import require_context
 from ._linear import as_arm_features

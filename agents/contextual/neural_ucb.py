@@ -29,11 +29,11 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.arrays import full
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._rewards import NoiseLevel
 from ._linear import as_arm_features

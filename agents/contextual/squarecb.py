@@ -30,11 +30,10 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.kernels import HUGE, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._requirements import require_horizon
 from .._rewards import NoiseLevel, noise_scale

@@ -35,13 +35,12 @@ from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.arrays import empty, full, zeros
 from bandits.numerics.capture import launch, launch_each, recapture_if
 from bandits.numerics.kernels import HUGE, any_true, exp, inner_products, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._estimates import where_observed
 from .._policy import leave_out

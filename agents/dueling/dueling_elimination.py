@@ -25,10 +25,10 @@ from typing import Any, Literal
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.kernels import exp, kernel, lane_of, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ..best_arm._identify import check_delta
 from ._duels import Duellist, compute_evidence, count_duel

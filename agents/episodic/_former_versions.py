@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bandits.registry import former_version
+from bandits import former_version
 
 from .ucbvi import UCBVI
 from .ucbvi_practical import PracticalUCBVI

@@ -20,9 +20,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from bandits import register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
-from bandits.registry import register_agent
 
 from ._deep_q import DeepQAgent
 

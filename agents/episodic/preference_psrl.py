@@ -30,11 +30,10 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
-from bandits.registry import register_agent
 
 from ._tabular import find_state, require_finite_states
 

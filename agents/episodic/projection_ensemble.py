@@ -24,11 +24,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
-from bandits.registry import register_agent
 
 from ._deep_q import DeepQAgent, Outcomes, select_outputs
 from ._tabular import require_episodes

@@ -16,10 +16,9 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
-from bandits.registry import register_agent
 
 from ._tabular import Planner, plan_ahead
 

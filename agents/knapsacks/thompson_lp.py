@@ -22,8 +22,8 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.protocol import IntArray
-from bandits.registry import register_agent
 
 from ._budgets import BudgetPolicy
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from bandits import former_version
 from bandits.network import Design, Network
 from bandits.protocol import IntArray
-from bandits.registry import former_version
 
 from ._consensus import Consensus
 from ._sticky import Sticky

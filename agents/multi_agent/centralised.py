@@ -18,11 +18,11 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
 from bandits.problem_features import ALL_FEEDBACK, NAMED_FEEDBACK, RESULTS, Feature, Layer, RoundValue
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
-from bandits.registry import register_agent
 from bandits.simulation.playing.pairing import build_arriving_copies, build_copies
 from bandits.simulation.specs import Spec
 

@@ -27,12 +27,12 @@ from typing import Any, Literal
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.network import Messages
 from bandits.network.edges import edges_to_peers
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ._peers import form_peer_groups
 from ._population import require_field

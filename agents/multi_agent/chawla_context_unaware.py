@@ -24,12 +24,12 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.network import Messages
 from bandits.numerics.kernels import HUGE
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ._phases import Phased
 

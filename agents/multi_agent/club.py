@@ -27,13 +27,12 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.network import Plays
 from bandits.network.edges import Edges, complete_edges, pairs_to_edges
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ._linear import LinearLearners, add_to_model, add_to_statistic, fit_model
 

@@ -36,10 +36,9 @@ from typing import Any, cast
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
-from bandits.registry import register_agent
 from bandits.simulation.wrappers.copies import Copies
 
 from ._clusters import Learner, borrow_all

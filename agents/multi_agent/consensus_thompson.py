@@ -23,9 +23,9 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._rewards import need_unit_interval
 from ._consensus import Consensus

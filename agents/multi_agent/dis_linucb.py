@@ -25,12 +25,11 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.network import Plays
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ._linear import LinearLearners, add_to_model, add_to_statistic, fit_model
 from ._population import require_field

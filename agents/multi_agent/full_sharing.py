@@ -15,9 +15,9 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
-from bandits.registry import register_agent
 
 from ..stochastic.thompson_beta import all_binary
 from ._population import require_field

@@ -23,10 +23,10 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
-from bandits.registry import register_agent
 
 from ._gossip import Gossip, find_most_played, keep_winner
 

@@ -16,13 +16,12 @@ import math
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.kernels import kernel
 from bandits.numerics.philox import Key, uniform_at
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
-from bandits.registry import register_agent
 
 from ._gossip import Gossip
 from ._phases import phase_end

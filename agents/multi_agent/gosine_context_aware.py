@@ -28,6 +28,7 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.network import Messages
 from bandits.network.edges import Edges, edges_to_peers
@@ -35,7 +36,6 @@ from bandits.numerics.kernels import kernel
 from bandits.numerics.philox import Key, uniform_at
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ._gossip import Gossip
 from ._peers import form_peer_groups

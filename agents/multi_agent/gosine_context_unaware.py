@@ -21,7 +21,7 @@ References:
 
 from __future__ import annotations
 
-from bandits.registry import register_agent
+from bandits import register_agent
 
 from ._gossip import Gossip
 

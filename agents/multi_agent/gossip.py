@@ -28,14 +28,13 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.network import Design
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.problem_features import ALL_FEEDBACK, Layer, RoundValue
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
-from bandits.registry import register_agent
 from bandits.simulation.captured_round import decline_capture, has_capture, is_capturable
 from bandits.simulation.playing.pairing import build_copies
 from bandits.simulation.recording.agent_log import find_log

@@ -20,11 +20,11 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import argmax_random
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
-from bandits.registry import register_agent
 
 from .._policy import Tie
 from ._population import ActiveArms, bonus_factor, choose_slots

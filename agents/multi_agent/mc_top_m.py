@@ -20,10 +20,10 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.kernels import HUGE, best_arms, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._rewards import need_unit_interval
 from ..stochastic.kl_ucb import bernoulli_indices

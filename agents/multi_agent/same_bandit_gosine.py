@@ -9,7 +9,7 @@ References:
 
 from __future__ import annotations
 
-from bandits.registry import register_agent
+from bandits import register_agent
 
 from .gosine_context_unaware import GosineContextUnaware
 

@@ -41,13 +41,12 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.network.inbox import Plays
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import HUGE, inline, lean_kernel, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._requirements import require_horizon
 from .._rewards import noise_or_unit_interval

@@ -28,10 +28,10 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.kernels import kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._requirements import require_horizon
 from .._rewards import need_unit_interval

@@ -14,10 +14,9 @@ from typing import ClassVar
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
-from bandits.registry import register_agent
 from bandits.simulation.plain.optimiser import OptimiserAgent
 
 from ._packages import import_optional

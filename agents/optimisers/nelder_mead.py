@@ -11,9 +11,9 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
-from bandits.registry import register_agent
 from bandits.simulation.plain.optimiser import OptimiserAgent
 
 __all__ = ["NelderMead"]

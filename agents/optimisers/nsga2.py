@@ -10,10 +10,9 @@ References:
 
 from __future__ import annotations
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
-from bandits.registry import register_agent
 
 from ._optuna import OptunaAgent, Study
 

@@ -9,10 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
-from bandits.registry import register_agent
 from bandits.simulation.plain.optimiser import OptimiserAgent
 
 from ._packages import import_optional

@@ -6,10 +6,10 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, IntArray, Problem
-from bandits.registry import register_agent
 
 __all__ = ["RandomSearch"]
 

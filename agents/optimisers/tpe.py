@@ -11,10 +11,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from bandits import register_agent
 from bandits.applications.tuning.ranges import Range
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
-from bandits.registry import register_agent
 
 from ._optuna import OptunaAgent, Study
 

@@ -11,10 +11,10 @@ import warnings
 
 import numpy as np
 
+from bandits import former_version
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
-from bandits.registry import former_version
 
 from .._information import choose_by_ids
 from ._index_kernels import Rule

@@ -28,12 +28,11 @@ References:
 
 from __future__ import annotations
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import evaluate, launch
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ._program import logarithmic_budget
 from ._tracking import TrackingPolicy

@@ -17,13 +17,13 @@ References:
 
 from __future__ import annotations
 
+from bandits import register_agent
 from bandits.active_pin import applies
 from bandits.behaviour import Behaviour
 from bandits.errors import UnsupportedProblem
 from bandits.interfaces import SupportsPendingPlays, supports
 from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, Problem
-from bandits.registry import register_agent
 from bandits.simulation.plain.offers import NeedsSideObservations
 from bandits.simulation.playing.pairing import build_adapted_agent, make_agent_problem
 from bandits.simulation.recording.agent_log import SupportsPlainObjects

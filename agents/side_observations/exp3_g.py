@@ -30,13 +30,12 @@ from itertools import cycle
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.errors import UnsupportedProblem, warn_at_caller
 from bandits.feedback_graph import FeedbackGraph
 from bandits.numerics.kernels import log, power
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._requirements import require_horizon
 from ..adversarial._adversarial import exponential_weights

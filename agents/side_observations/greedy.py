@@ -15,9 +15,9 @@ References:
 
 from __future__ import annotations
 
+from bandits import register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.protocol import IntArray
-from bandits.registry import register_agent
 
 from ._pooled import PooledPolicy
 

@@ -55,13 +55,12 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.feedback_graph import Revealed
 from bandits.numerics.capture import launch
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._capture import CapturedKernels
 from .._estimates import where_observed

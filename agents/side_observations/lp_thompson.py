@@ -41,12 +41,12 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import launch, launch_if
 from bandits.numerics.kernels import argmax, inline, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 from bandits.theory.information_lp import WarmSimplex
 
 from ..stochastic import thompson_gaussian

@@ -40,13 +40,12 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import evaluate, launch, launch_if
 from bandits.numerics.kernels import copy_matrix, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ..stochastic.kl_ucb import common_budget
 from ._tracking import Observers, TrackingPolicy, track_allocation

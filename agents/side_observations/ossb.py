@@ -22,13 +22,12 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import evaluate, launch
 from bandits.numerics.kernels import argmax, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ._program import ProgramPolicy, count_exploration, logarithmic_budget
 from ._side_information import comes_before

@@ -21,10 +21,10 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._information import CELLS, REACH, compute_spread, draw_from_best_mixture, weigh_best
 from ._pooled import PooledPolicy

@@ -21,11 +21,11 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import launch
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
-from bandits.registry import register_agent
 
 from ..stochastic import thompson_gaussian
 from ._pooled import PooledPolicy

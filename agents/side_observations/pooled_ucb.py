@@ -31,14 +31,13 @@ import math
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.fast_paths import is_built_in, keeps_compiled_loop
 from bandits.numerics.arrays import empty
 from bandits.numerics.capture import evaluate, launch
 from bandits.numerics.kernels import inline, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._policy import Tie, fill_index
 from ..stochastic import ucb1

@@ -30,11 +30,10 @@ from typing import Any, Literal
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.kernels import count_pulls, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._requirements import require_horizon
 from ._covers import draw_covers

@@ -21,10 +21,10 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ._side_information import Edges
 from .ucb_n import UCBN

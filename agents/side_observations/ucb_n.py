@@ -20,13 +20,12 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.errors import warn_at_caller
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.feedback_graph import FeedbackGraph
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._policy import Tie
 from ._side_information import check_subclass_follows_graph, compute_precisions

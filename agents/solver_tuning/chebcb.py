@@ -46,11 +46,11 @@ from typing import Any, Literal, NamedTuple
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import copy_vector, inner_products, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._policy import ScorePolicy
 from .._requirements import require_scalar_context

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from bandits import register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
-from bandits.registry import register_agent
 
 from ..stochastic.oracle import Oracle
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import math
 from typing import Literal
 
+from bandits import former_version
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
-from bandits.registry import former_version
 
 from .._index import Tie
 from .glr_kl_ucb import GLRKLUCB

@@ -22,11 +22,11 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from bandits import register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
-from bandits.registry import register_agent
 from bandits.text.recommendations import recommend
 
 from .._index import CountingPolicy

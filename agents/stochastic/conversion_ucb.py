@@ -24,13 +24,12 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.kernels import HUGE, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._estimates import average
 from .._policy import ScorePolicy

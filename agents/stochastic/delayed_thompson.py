@@ -22,9 +22,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from bandits import register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._index import IndexPolicy, check_prior
 from .._rewards import need_unit_interval

@@ -25,12 +25,11 @@ import math
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.arrays import zeros
 from bandits.numerics.kernels import HUGE, count_pulls, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._index import IndexPolicy, Tie
 from .._rewards import reward_scale

@@ -20,10 +20,10 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.arrays import zeros
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._index import check_prior
 from .._policy import ScorePolicy

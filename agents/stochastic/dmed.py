@@ -26,10 +26,10 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.kernels import argmax, kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._estimates import where_observed
 from .._index import update_means

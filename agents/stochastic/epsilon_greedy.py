@@ -27,14 +27,13 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import evaluate, launch
 from bandits.numerics.kernels import copy_matrix, inline, kernel, lane_of, unsigned
 from bandits.numerics.philox import INTEGER_SERIES, UNIFORM_SERIES, Key, uniform_of_round
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._index import IndexPolicy, Tie
 from .._policy import fill_index, leave_out

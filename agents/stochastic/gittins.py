@@ -24,11 +24,10 @@ from functools import lru_cache
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
-from bandits.registry import register_agent
 
 from .._index import CountingPolicy
 

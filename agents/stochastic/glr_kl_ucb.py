@@ -35,12 +35,11 @@ from typing import Any, Literal, NamedTuple
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._index import IndexPolicy, Tie, add_reward
 from .._kl import negative_entropy

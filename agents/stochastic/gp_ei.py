@@ -19,11 +19,11 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.arrays import zeros
 from bandits.numerics.kernels import HUGE, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._improvement import compute_expected_excess
 from ._gaussian_process import ImprovingPolicy, add_widths

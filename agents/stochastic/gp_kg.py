@@ -17,9 +17,9 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.kernels import kernel
 from bandits.protocol import FloatArray
-from bandits.registry import register_agent
 
 from .._improvement import compute_knowledge_gradient
 from ._gaussian_process import ImprovingPolicy

@@ -26,11 +26,10 @@ import math
 from collections.abc import Sequence
 from typing import Any
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
-from bandits.registry import register_agent
 
 from ._gaussian_process import SmoothPolicy, add_draw, add_widths
 

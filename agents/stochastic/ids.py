@@ -17,9 +17,9 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
-from bandits.registry import register_agent
 
 from .._index import CountingPolicy
 from .._information import choose_by_ids

@@ -23,13 +23,13 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.problem import GrowingArms
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._estimates import describe_outdated
 from .._index import IndexPolicy, Tie

@@ -29,13 +29,12 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import HUGE, exp, inline, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem, RoundKernels
-from bandits.registry import register_agent
 
 from .._families import family_indices, find_family
 from .._index import IndexPolicy, Tie

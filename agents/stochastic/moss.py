@@ -18,14 +18,13 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import copy_matrix, inline, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._estimates import describe_outdated
 from .._index import IndexPolicy, Tie, add_reward

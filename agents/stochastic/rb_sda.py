@@ -22,12 +22,12 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.arrays import zeros
 from bandits.numerics.kernels import argmax, inline, kernel, log
 from bandits.numerics.philox import Key, uniform_at
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._estimates import average
 

@@ -33,11 +33,10 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.kernels import HUGE, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._formula import FormulaPolicy
 from .._index import Tie, add_reward

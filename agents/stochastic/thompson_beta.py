@@ -25,6 +25,7 @@ from typing import Any, Literal
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.errors import PlayError
 from bandits.fast_paths import is_built_in, keeps_compiled_loop
 from bandits.numerics.capture import launch
@@ -33,7 +34,6 @@ from bandits.numerics.philox import BERNOULLI_SERIES, Key, uniform_of_round
 from bandits.numerics.streams import Streams
 from bandits.problem import GrowingArms
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._capture import CapturedKernels
 from .._index import check_prior

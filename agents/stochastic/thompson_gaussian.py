@@ -21,6 +21,7 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.arrays import empty, full, zeros
 from bandits.numerics.capture import launch
@@ -28,7 +29,6 @@ from bandits.numerics.kernels import HUGE, kernel, lane_of, unsigned
 from bandits.numerics.philox import Key, normal_pair
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._capture import CapturedKernels
 from .._estimates import describe_outdated, where_observed

@@ -19,9 +19,9 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._families import find_family
 from .._index import IndexPolicy

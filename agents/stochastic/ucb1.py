@@ -22,14 +22,13 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.arrays import zeros
 from bandits.numerics.capture import ROUND, evaluate, launch
 from bandits.numerics.kernels import HUGE, inline, kernel, lane_of, log, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from .._index import IndexPolicy, Tie, describe_outdated
 from .._rewards import reward_scale

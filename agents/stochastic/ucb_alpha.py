@@ -17,10 +17,9 @@ References:
 
 from __future__ import annotations
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
-from bandits.registry import register_agent
 
 from .._policy import Tie
 from .ucb1 import UCB1

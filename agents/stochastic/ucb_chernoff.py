@@ -16,8 +16,8 @@ from __future__ import annotations
 
 import math
 
+from bandits import register_agent
 from bandits.numerics.kernels import log
-from bandits.registry import register_agent
 
 from .._formula import index_policy
 

@@ -17,10 +17,10 @@ from __future__ import annotations
 
 import math
 
+from bandits import register_agent
 from bandits.numerics.kernels import log
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
-from bandits.registry import register_agent
 
 from .._formula import FormulaPolicy
 from .._policy import Tie

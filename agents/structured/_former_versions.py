@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
+from bandits import former_version
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
-from bandits.registry import former_version
 
 from .imed_ub import IMEDUB
 from .osub import OSUB

@@ -17,14 +17,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import inline, lean_kernel, log
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 
 from ..stochastic.kl_ucb import common_budget
 from ._divergence import (

@@ -21,11 +21,11 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import lean_kernel, log
 from bandits.protocol import IntArray
-from bandits.registry import register_agent
 
 from ._divergence import (
     Neighbourhoods,

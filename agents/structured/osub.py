@@ -22,13 +22,12 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import lean_kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
-from bandits.registry import register_agent
 
 from ..stochastic.kl_ucb import common_budget
 from ._divergence import (

@@ -40,7 +40,7 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_agent
 from bandits.errors import SolverError, UnsupportedProblem
 from bandits.feedback_graph import Revealed
 from bandits.numerics.capture import interpret_if, launch
@@ -48,7 +48,6 @@ from bandits.numerics.inequalities import Inequalities
 from bandits.numerics.kernels import inline, lean_kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_agent
 from bandits.structure import Structure
 from bandits.text.recommendations import recommend
 from bandits.theory.structured.pieces import (

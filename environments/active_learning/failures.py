@@ -22,13 +22,12 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.applications.active_learning.guesses import Guesses, read_guesses
 from bandits.applications.active_learning.patterns import group_errors, link_neighbours
 from bandits.io.tables.files import is_file, read_table
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, Feedback, IntArray, Problem
-from bandits.registry import register_environment
 
 from .._base import FromTable
 from .._identifiers import add_identifier_digest, has_default_features, list_former_features

@@ -22,14 +22,13 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.errors import UnsupportedProblem
 from bandits.interfaces import SupportsEstimate, supports
 from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.identifiers import drop_identifiers
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 
 from .._base import FromTable
 from .._identifiers import add_identifier_digest, has_default_features, list_former_features

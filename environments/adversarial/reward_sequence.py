@@ -17,11 +17,10 @@ from typing import Any, ClassVar, TypeVar
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.errors import BadParameter, PlayError
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
 from .._labels import align_parameters

@@ -16,10 +16,9 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 from bandits.theory.assortment import best_assortment
 
 from .._labels import make_resolve

@@ -21,9 +21,9 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_environment
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 
 from .._base import FromTable
 from ..contextual._click_logs.replay import Replay

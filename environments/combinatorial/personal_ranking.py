@@ -16,11 +16,10 @@ from typing import Literal
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.numerics.kernels import best_arms
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray
-from bandits.registry import register_environment
 
 from .ranking import Ranking
 

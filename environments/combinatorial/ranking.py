@@ -21,12 +21,11 @@ from typing import Any, ClassVar, Literal
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import best_arms
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 
 from .._labels import make_resolve
 from ._places import Lists, build_bernoulli_means, compute_information_terms, draw_position_uniforms, look_up_slate

@@ -13,12 +13,11 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.numerics.arrays import empty
 from bandits.numerics.streams import Streams
 from bandits.problem import pad_slates
 from bandits.protocol import Bound, Feedback, IntArray, Problem
-from bandits.registry import register_environment
 
 from .._labels import make_resolve
 from ._places import Lists, build_bernoulli_means, compute_multiple_plays_bound, draw_position_uniforms, look_up_slate

@@ -21,11 +21,10 @@ from typing import ClassVar, Literal
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.numerics.arrays import empty
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray
-from bandits.registry import register_environment
 
 from .._labels import make_resolve
 from .linear import Law, Linear, compute_max_norm, to_sphere

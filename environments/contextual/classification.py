@@ -25,11 +25,11 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_environment
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 from bandits.text.wording import join_first_names
 
 from .._identifiers import has_default_features, list_former_features

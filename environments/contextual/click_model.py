@@ -15,10 +15,10 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from bandits import register_environment
 from bandits.numerics.kernels import exp, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 
 from ._click_logs.clicks import read_click_log
 from ._click_logs.features import make_lazy_preparation

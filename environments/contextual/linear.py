@@ -28,13 +28,12 @@ from typing import Any, ClassVar, Literal
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import FEW_LANES, argmax, exp, inner_products, inverse_root, kernel
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import Context, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 
 from .._labels import make_resolve
 from ..stochastic._arms import Arms

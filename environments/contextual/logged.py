@@ -34,12 +34,12 @@ from typing import Any, Literal
 
 import numpy as np
 
+from bandits import register_environment
 from bandits.errors import BadParameter
 from bandits.numerics.sparse_rows import SparseRows
 from bandits.numerics.streams import Streams
 from bandits.problem import Preparation
 from bandits.protocol import Abilities, Agent, BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 
 from .._base import FromTable
 from ._click_logs.clicks import read_click_log

@@ -28,11 +28,10 @@ from typing import Literal
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.numerics.kernels import inner_products
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray, Problem
-from bandits.registry import register_environment
 
 from .._labels import make_resolve
 from ..stochastic._arms import Arms

@@ -24,6 +24,7 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_environment
 from bandits.interfaces import SupportsPhases, SupportsRecommendation, supports
 from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.table import Table, match_key
@@ -31,7 +32,6 @@ from bandits.labels.alignment import has_labels
 from bandits.labels.matching import to_distinct_labels
 from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, Agent, BoolArray, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 from bandits.simulation.declaring.classes import read_parameters
 from bandits.simulation.specs import environment
 from bandits.text.numbers import count_text

@@ -20,11 +20,11 @@ import math
 
 import numpy as np
 
+from bandits import register_environment
 from bandits.numerics.capture import launch
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
 

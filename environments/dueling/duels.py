@@ -23,12 +23,11 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.io.tables.files import add_digest
 from bandits.numerics.kernels import exponentials
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 from bandits.theory.best_arm import information_needed
 
 from .._labels import align_parameters

@@ -21,10 +21,9 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray
-from bandits.registry import register_environment
 
 from .mdp import MDP
 

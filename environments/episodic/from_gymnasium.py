@@ -25,12 +25,11 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.errors import PlayError
 from bandits.numerics.global_generators import GlobalGenerators
 from bandits.numerics.streams import Streams
 from bandits.protocol import Agent, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 from bandits.text.installing import import_optional
 
 from .._base import BaseEnvironment

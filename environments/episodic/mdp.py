@@ -15,11 +15,10 @@ from typing import Any, ClassVar
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.numerics.kernels import kernel, unsigned
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
 from .._labels import make_resolve

@@ -24,10 +24,10 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from bandits import register_environment
 from bandits.numerics.kernels import exponentials
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 
 from .mdp import MDP
 from .river_swim import build_river

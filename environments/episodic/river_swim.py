@@ -15,9 +15,8 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.numerics.streams import Streams
-from bandits.registry import register_environment
 
 from .mdp import MDP
 

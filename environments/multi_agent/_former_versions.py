@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from bandits import former_version
 from bandits.network.edges import Edges
 from bandits.numerics.learner_streams import LearnerStreams
 from bandits.numerics.streams import Stream
 from bandits.protocol import Feedback, IntArray
-from bandits.registry import former_version
 
 from ._inner import Arrival, ArrivingLearners
 from ._objective import MixedObjective

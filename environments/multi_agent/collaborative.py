@@ -28,11 +28,10 @@ from typing import Any, Literal
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.network.adversary import Attack
 from bandits.network.schedule import ActiveLinks
 from bandits.numerics.streams import Streams
-from bandits.registry import register_environment
 
 from .._labels import align_parameters
 from ._bandit_means import build_named_means, check_instance, check_means, draw_means, reference_means

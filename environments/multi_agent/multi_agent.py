@@ -25,7 +25,7 @@ from typing import Any
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.errors import BadParameter, BanditsError, with_location
 from bandits.fast_paths import has_user_methods
 from bandits.interfaces import (
@@ -46,7 +46,6 @@ from bandits.numerics.learner_streams import LearnerStreams
 from bandits.numerics.streams import Streams
 from bandits.problem_features import BATCHED_FEEDBACK, RESULTS, Layer, RoundValue
 from bandits.protocol import Agent, Bound, Environment, Feedback, FloatArray, IntArray, Traits
-from bandits.registry import register_environment
 from bandits.simulation.cells.instances import SupportsDrawnGraphs
 from bandits.simulation.checking.declarations import list_ignored_traits
 from bandits.simulation.outcomes import why_no_outcomes

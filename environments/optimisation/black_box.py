@@ -19,11 +19,10 @@ from typing import Any, ClassVar, Literal, NamedTuple
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.errors import BadParameter
 from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
 

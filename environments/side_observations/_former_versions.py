@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bandits.registry import former_version
+from bandits import former_version
 from bandits.simulation.plain.environment import PlainEnvironment
 
 from ._inner_step import InnerStep

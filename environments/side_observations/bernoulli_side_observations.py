@@ -29,10 +29,10 @@ from typing import Any, Literal
 
 import numpy as np
 
+from bandits import register_environment
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray
-from bandits.registry import register_environment
 
 from ..stochastic import bernoulli
 from ._feedback_graph import Draw, Graph, build_instance, describe_graph, resolve

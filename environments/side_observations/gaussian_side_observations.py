@@ -30,10 +30,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import cached_property
 
+from bandits import register_environment
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray
-from bandits.registry import register_environment
 from bandits.simulation.declaring.classes import read_parameters
 
 from ..stochastic import gaussian

@@ -23,7 +23,7 @@ from typing import Any, Literal
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.errors import UnsupportedProblem
 from bandits.fast_paths import has_user_methods, is_built_in
 from bandits.feedback_graph import Revealed
@@ -49,7 +49,6 @@ from bandits.protocol import (
     Traits,
     method,
 )
-from bandits.registry import register_environment
 from bandits.simulation.checking.declarations import list_ignored_traits
 from bandits.simulation.checking.used_names import list_class_functions, list_names, list_reachable_names
 from bandits.simulation.outcomes import find_outcomes

@@ -33,10 +33,9 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
 from ._heat import get_heat_costs

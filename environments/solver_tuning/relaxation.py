@@ -35,12 +35,11 @@ from typing import Literal
 
 import numpy as np
 
-from bandits import checks
+from bandits import checks, register_environment
 from bandits.numerics.kernels import kernel
 from bandits.numerics.philox import NORMAL_TABLE, Key, block, box_muller
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 
 from .._base import BaseEnvironment
 from ._sor import SorBatch

@@ -8,10 +8,10 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_environment
 from bandits.errors import BadParameter
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 from bandits.simulation.specs import Spec, environment
 
 from .._base import BaseEnvironment

@@ -10,10 +10,10 @@ References:
 
 from __future__ import annotations
 
+from bandits import register_environment
 from bandits.numerics.kernels import kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray, Problem
-from bandits.registry import register_environment
 
 from ._arms import Arms
 

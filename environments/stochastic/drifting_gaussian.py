@@ -13,9 +13,9 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from bandits import register_environment
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
-from bandits.registry import register_environment
 
 from .._labels import make_resolve
 from ._arms import Arms

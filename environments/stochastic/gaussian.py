@@ -6,9 +6,9 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from bandits import register_environment
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, FloatArray, Problem
-from bandits.registry import register_environment
 
 from .._labels import make_resolve
 from ._arms import SteadyArms, lai_robbins_bound

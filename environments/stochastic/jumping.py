@@ -9,9 +9,9 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import register_environment
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
-from bandits.registry import register_environment
 
 from ._arms import Arms
 from ._means import draw_uniform_means

@@ -11,9 +11,9 @@ from typing import Literal
 
 import numpy as np
 
+from bandits import register_environment
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
-from bandits.registry import register_environment
 
 from .._labels import make_resolve
 from ._arms import Arms

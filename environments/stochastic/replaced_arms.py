@@ -12,9 +12,9 @@ from __future__ import annotations
 
 import numpy as np
 
+from bandits import register_environment
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
-from bandits.registry import register_environment
 
 from ._arms import Arms
 

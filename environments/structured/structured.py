@@ -19,6 +19,7 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_environment
 from bandits.fast_paths import has_user_methods, is_built_in, stands_for
 from bandits.feedback_graph import Revealed
 from bandits.interfaces import SupportsBegin, SupportsRejection, find_optional_methods, supports
@@ -26,7 +27,6 @@ from bandits.labels.alignment import LABELS, has_labels
 from bandits.numerics.streams import Streams
 from bandits.problem_features import ALL_FEEDBACK, ARM_DESCRIPTIONS, RESULTS, Feature, Layer
 from bandits.protocol import Bound, Context, Environment, Feedback, FloatArray, IntArray, Traits, method
-from bandits.registry import register_environment
 from bandits.simulation.cells.instances import SupportsDrawnGraphs
 from bandits.simulation.outcomes import find_outcomes, why_no_outcomes
 from bandits.simulation.plain.unbatched import check_environment

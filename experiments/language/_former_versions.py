@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from bandits.registry import former_version
+from bandits import former_version
 
 from .adlm_trials import LanguageModel
 from .pretrained_language import PretrainedLanguage

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from bandits import former_version
 from bandits.neural.images import decode_image, open_image
-from bandits.registry import former_version
 
 from .unlearning_digits import UnlearningCollapse, UnlearningLabels, _OnDigits
 
