@@ -21,6 +21,7 @@ from .kinds import BOOL, DICT, UNKNOWN, strip_none
 from .origins import UNRESOLVED
 from .refusal import NotCompilable
 from .rewriter import DISPLAYS, INNER_CONTAINERS, SCOPE, Operand, Rewriter, is_among, name_variable
+from .rules.assertions import decide_isinstance, read_classes
 from .rules.containers import build_list
 from .rules.dicts import build_display
 from .rules.indexing import ELLIPSIS
@@ -129,6 +130,13 @@ class ExpressionRewriter(Rewriter):
                 return self._apply(node, slice, start, stop, step)
             case ast.Call(function) if is_among(self.resolve(function), _ITERATORS):
                 raise self.refuse(node, "put it into a loop, or into list()")
+            case ast.Call(function, [value, named], []) if self.resolve(function) is isinstance:
+                if node not in self._asserted:
+                    raise NotCompilable("isinstance outside an assert is not compiled: decide this in the constructor")
+                classes = tuple(read_classes(named, self.resolve))
+                return self.operate(
+                    node, partial(decide_isinstance, self.compiler.records, classes), self.rewrite(value)
+                )
             case ast.Call():
                 return self._rewrite_call(node)
 
@@ -286,7 +294,7 @@ class ExpressionRewriter(Rewriter):
             return self._rewrite_consumed(node)
 
         calls = [self.resolve(part.func) for part in ast.walk(node) if isinstance(part, ast.Call)]
-        is_pure = all(is_among(called, (range, len, abs, *_CONSUMERS)) for called in calls)
+        is_pure = all(is_among(called, (range, len, abs, isinstance, *_CONSUMERS)) for called in calls)
         if function in _ITERATORS or (function in (any, all) and not is_pure):  # Python may skip some calls
             raise self.refuse(node, "write a loop")
         if function in (any, all):

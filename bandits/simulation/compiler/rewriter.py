@@ -18,6 +18,7 @@ import numpy as np
 from .kinds import get_family, strip_none
 from .origins import ANY_ORIGIN, NUMPY, PYTHON, UNRESOLVED, Flows, Origin, Sources, list_sources
 from .pure_functions import is_distribution
+from .records import Records
 from .refusal import Location, NotCompilable
 from .subset import LISTED_ON
 from .terms import Term, in_order
@@ -44,6 +45,7 @@ class Host(Protocol):
     """The methods of `ClassCompiler` that a rewriter uses."""
 
     flows: Flows
+    records: Records
 
     def watch(self, read: Callable[[], Any]) -> Any:
         """Read a value on which the code depends."""
@@ -93,6 +95,7 @@ class Rewriter:
         self._renamed: dict[str, str] = {}  # the variables of the enclosing comprehensions
         self._new_containers: list[Operand] = []
         self._speculative: set[ast.AST] = set()  # attributes and indices that may run more often than in Python
+        self._asserted: set[ast.AST] = set()  # the parts of the conditions of assertions
         self._sources: dict[Operand, Sources] = {}  # of rewritten expressions: see `origins`
         self._globals: dict[str, object] = {}  # by their text
         self._counter = count()

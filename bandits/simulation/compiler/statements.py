@@ -81,6 +81,8 @@ class _StatementRewriter(ExpressionRewriter):
             case ast.Expr(value):
                 yield ast.Expr(self.rewrite_to_code(value))
 
+            case ast.Assign([ast.Tuple(targets)], ast.Tuple(values)) if len(targets) == len(values):
+                yield from self._store_in_parallel(targets, values)
             case ast.Assign([target], value) | ast.AnnAssign(target, _, ast.expr() as value):
                 yield from self._store(target, self.rewrite(value), value)
             case ast.Assign(targets, value):
@@ -99,6 +101,7 @@ class _StatementRewriter(ExpressionRewriter):
             case ast.With([ast.withitem(manager, None)], body) if self._only_silences_warnings(manager):
                 yield from self.rewrite_block(body)
             case ast.Assert(test):
+                self._asserted.update(ast.walk(test))
                 yield ast.Expr(self.operate(node, partial(require, problem="an assertion"), self.rewrite_test(test)))
             case ast.Raise():  # Python plays the batch again, and raises the user's own exception
                 yield ast.Raise(ast.Name("RuntimeError", ast.Load()), None)
@@ -111,6 +114,19 @@ class _StatementRewriter(ExpressionRewriter):
         name = self.make_name()
         yield _assign(name, value)
         return ast.Name(name, ast.Load())
+
+    def _store_in_parallel(self, targets: Sequence[ast.expr], values: Sequence[ast.expr]) -> Iterator[ast.stmt]:
+        """Yield the statements of ``a, b = x, y``. No tuple is built, so that a new list or dict can still widen."""
+        held = []
+        for value in values:
+            operand = self.rewrite(value)
+            variable = yield from self._evaluate_once(operand)
+            if self.is_new(operand):
+                self._new_containers.append(variable)
+            held.append(self.note_sources(variable, self.list_sources(value)))
+
+        for target, variable, value in zip(targets, held, values, strict=True):
+            yield from self._store(target, variable, value)
 
     def _store(self, target: ast.expr, value: Operand, original: ast.expr) -> Iterator[ast.stmt]:
         """Yield the statements of ``target = value``."""

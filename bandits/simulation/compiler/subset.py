@@ -20,12 +20,10 @@ R = TypeVar("R", bound=Callable[..., Term | None])
 LISTED_ON = 'the page "Compiled classes" lists'
 UNEXPECTED_NONE = "None: give the variable a value of its type from the start"
 _REMEDIES = {
-    "isinstance": "decide this in the constructor",
     "hasattr": "set the attribute to None in the constructor, and test for None",
     "set": "use an array of bool",
     "map": "use a list comprehension",
     "filter": "use a list comprehension",
-    "deepcopy": "copy each array or list with its method copy()",
     "float32": "compute with float64, or leave out compiled=True",
     "default_rng": "create the generator in the constructor",
 }

@@ -9,6 +9,7 @@ import ast
 import operator
 import re
 from contextlib import closing, suppress
+from copy import deepcopy
 from pathlib import Path
 from unittest.mock import patch
 
@@ -34,7 +35,7 @@ slow = pytest.mark.slow
 N_SEEDS = 200
 N_QUICK_SEEDS = 24
 CASES_PER_METHOD = 30
-TESTED_IN_PLAYS = {Feedback, LocalView.as_arm}
+TESTED_IN_PLAYS = {Feedback, LocalView.as_arm, deepcopy}
 
 
 def split_into_methods(cases):

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numba import types
 
-from ....numerics.arrays import FloatArray, IntArray
+from ....numerics.arrays import IntArray
 from ....numerics.capture import launch
 from ....numerics.kernels import kernel
 from ....protocol import Feedback, Problem
@@ -112,10 +112,11 @@ class LaneLoop(NamedTuple):
         return self.call(compiler, ZERO, ZERO, arguments)
 
     def call(self, compiler: ClassCompiler, scope: Term, record: Term, arguments: dict[str, Term]) -> Term:
-        """Return the call of the method with the arguments that it takes. The round is a number of Python."""
-        arguments = arguments | {
-            "t": replace(in_order(arguments["t"]), origin=Origin(compiler.flows, frozenset([PYTHON])))
-        }
+        """Return the call of the method with the arguments that it takes. The round and the arm are Python's ints."""
+        origin = Origin(compiler.flows, frozenset([PYTHON]))
+        arguments = arguments.copy()
+        for role in arguments.keys() & {"t", "arm"}:
+            arguments[role] = replace(in_order(arguments[role]), origin=origin)
         return self.callee.call(compiler, scope, record, *(arguments[role] for role in self.roles))
 
     def gather(
@@ -252,9 +253,8 @@ class _Position(NamedTuple):
             values["absent"] = call(_list_arms, self.take(inputs.absent, 1), True)
             values["available"] = call(_list_arms, self.take(inputs.absent, 1), False)
         if inputs.revealed.kind != NONE:
-            values["observations"] = tag(
-                call(_collect_observations, *map(self.take, split(inputs.revealed), (0, 1, 1))), DICT
-            )
+            revealed = map(self.take, split(inputs.revealed), (0, 1, 1))
+            values["observations"] = tag(call(dict_kernels.zip_arrays, *revealed), DICT)
         if inputs.costs.kind != NONE:
             values["costs"] = copy_in_c_order(self.take(inputs.costs, 1))
         if loop.handover is not None:
@@ -281,11 +281,3 @@ def _put_case(own_axes: int, value: Term, array: Term, learner: Term, lane: Term
 @kernel
 def _list_arms(is_absent: Any, wanted: bool) -> list[int]:
     return [arm for arm in range(len(is_absent)) if is_absent[arm] == wanted]
-
-
-@kernel
-def _collect_observations(count: int, arms: IntArray, values: FloatArray) -> Any:
-    observations = dict_kernels.make_dict(INT, FLOAT)
-    for i in range(count):
-        dict_kernels.put_value(observations, arms[i], values[i])
-    return observations

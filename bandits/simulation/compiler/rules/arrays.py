@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Callable, Sequence
+from copy import deepcopy
 from functools import partial, reduce
 from typing import Any
 
@@ -217,6 +218,13 @@ def _convert_to_array(a: Term, /, dtype: Term = NOTHING) -> Term:
 def _copy_to_array(a: Term, /, dtype: Term = NOTHING) -> Term:
     array = _convert_to_array(a, dtype)
     return trim_axes(call(strided.copy, pad_axes(a), a.dtype, True), a.ndim) if array is a else array
+
+
+@listed(deepcopy)
+def _copy_deeply(a: Term, /) -> Term:
+    if a.family != "ndarray":
+        raise NotCompilable("deepcopy of anything but an array is not compiled: copy each list with its method copy()")
+    return _copy_to_array(a)
 
 
 @listed("ndarray.copy()")

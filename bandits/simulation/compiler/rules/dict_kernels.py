@@ -17,6 +17,7 @@ from __future__ import annotations
 
 from typing import Any, TypeVar
 
+from ....numerics.arrays import FloatArray, IntArray
 from ....numerics.kernels import kernel
 from ..kinds import Kind
 from .container_kernels import make_list
@@ -44,6 +45,32 @@ def make_dict(key: Kind, value: Kind) -> Table[Any, Any]:
     index = [_EMPTY] * (_FIRST_SLOT + _MIN_SLOTS)
     index[VERSION] = index[SIZE] = 0
     return make_list(key), make_list(value), index
+
+
+@kernel
+def zip_arrays(count: int, arms: IntArray, numbers: FloatArray) -> Table[int, float]:
+    """Return ``dict(zip(arms[:count], numbers))``. Each list is allocated once, at its full size."""
+    n_slots = _MIN_SLOTS
+    while n_slots < 2 * count:
+        n_slots *= 2
+    keys = [0] * count
+    values = [0.0] * count
+    index = [_EMPTY] * (_FIRST_SLOT + n_slots)
+
+    size = 0
+    for i in range(count):
+        slot = _find_slot(keys, index, arms[i])
+        if index[slot] == _EMPTY:
+            index[slot] = size
+            keys[size] = arms[i]
+            size += 1
+        values[index[slot]] = numbers[i]
+
+    for _ in range(size, count):  # an arm was repeated
+        keys.pop()
+        values.pop()
+    index[VERSION] = index[SIZE] = size
+    return keys, values, index
 
 
 @kernel
