@@ -21,7 +21,7 @@ from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 
 from ._phases import Phased
 
-__all__ = ["Gossip"]
+__all__ = ["GosineBase"]
 
 
 class Slots(NamedTuple):
@@ -97,7 +97,7 @@ def adopt_arms(
 
 
 @keeps_compiled_loop
-class Gossip(Phased):
+class GosineBase(Phased):
     """Every learner plays UCB on its sticky arms and on a fixed number of recommended arms.
 
     Attributes:

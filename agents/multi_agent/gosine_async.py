@@ -23,7 +23,7 @@ from bandits.numerics.philox import Key, uniform_at
 from bandits.numerics.streams import Streams
 from bandits.protocol import IntArray, Problem
 
-from ._gossip import Gossip
+from ._gossip import GosineBase
 from ._phases import phase_end
 
 __all__ = ["GosineAsync"]
@@ -31,7 +31,7 @@ __all__ = ["GosineAsync"]
 
 @register_agent("gosine_async", source="Chawla et al. (2020), asynchronous variant", version=2)
 @keeps_compiled_loop
-class GosineAsync(Gossip):
+class GosineAsync(GosineBase):
     """Asynchronous GosInE: gossip among learners whose phases have random lengths.
 
     Args:

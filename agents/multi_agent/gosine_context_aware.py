@@ -37,7 +37,7 @@ from bandits.numerics.philox import Key, uniform_at
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, IntArray, Problem
 
-from ._gossip import Gossip
+from ._gossip import GosineBase
 from ._peers import form_peer_groups
 from ._population import require_field
 
@@ -46,7 +46,7 @@ __all__ = ["GosineContextAware"]
 
 @register_agent("gosine_context_aware", source="this project, derived from Chawla et al. (2020)", version=3)
 @keeps_compiled_loop
-class GosineContextAware(Gossip):
+class GosineContextAware(GosineBase):
     """Context-aware GosInE: gossip where each learner knows r - 1 peers of its own bandit.
 
     Args:

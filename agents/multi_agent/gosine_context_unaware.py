@@ -23,13 +23,13 @@ from __future__ import annotations
 
 from bandits import register_agent
 
-from ._gossip import Gossip
+from ._gossip import GosineBase
 
 __all__ = ["GosineContextUnaware"]
 
 
 @register_agent("gosine_context_unaware", source="this project, derived from Chawla et al. (2020)", version=2)
-class GosineContextUnaware(Gossip):
+class GosineContextUnaware(GosineBase):
     """Context-unaware GosInE: gossip among learners of several, heterogeneous bandits."""
 
     upper_bound_status = "conjectured"

@@ -31,9 +31,11 @@ class ReadsText:
     least_subjects: ClassVar = 2
     libraries: ClassVar = ("transformers", "peft")
     at_once: ClassVar = 1
-    where: ClassVar = {"model": "weights", "text": "text_digest"}
+    where: ClassVar = {"model": "weights", "text": "text_digest"}  # in a key, each path is replaced by its digest
 
-    def _read(self, length: int, text: str, text_digest: str, model: str, weights: str, rank: int) -> None:
+    def _store_text_parameters(
+        self, length: int, text: str, text_digest: str, model: str, weights: str, rank: int
+    ) -> None:
         """Validate and store the parameters of the text and the model."""
         checks.whole("length", length, 4, 512)
         checks.count("rank", rank, 1)

@@ -111,7 +111,7 @@ class JustOneByte(ReadsText):
         self.per_label = checks.count("per_label", per_label, 4)
         self.text_column = checks.text("text_column", text_column)
         self.label_column = checks.text("label_column", label_column)
-        self._read(length, text, text_digest, model, weights, rank)
+        self._store_text_parameters(length, text, text_digest, model, weights, rank)
 
     def run(self, batch: Batch) -> None:
         """Train the replicas, and log the metrics."""

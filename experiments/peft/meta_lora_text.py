@@ -127,7 +127,7 @@ class MetaLoraText(ReadsText, RetrainingTrial):
         self.tune = tune
         self.precision = precision
         self._note = ""  # what was shortened or left out of dialogues
-        self._read(length, text, text_digest, model, weights, rank)
+        self._store_text_parameters(length, text, text_digest, model, weights, rank)
         self.method = method
         self.readers = readers
         self.retraining = retraining

@@ -24,7 +24,8 @@ _KEPT, _POISONED = 50, 5
 class UnlearningPoison(UnlearningTrial):
     """Machine unlearning of poisoned points in a regression on a sine: logs the error against sin x.
 
-    The network fits y = sin x at 50 points and y = 1.5 at 5 others, which must then be forgotten.
+    The network fits y = sin x at 50 points and y = 1.5 at 5 others, which must then be forgotten. Despite its name, the
+    metric ``mean_error`` is the root mean square error.
 
     Args:
         method: A registered unlearner. "retrain" starts from fresh weights. The controls are "oracle", which never

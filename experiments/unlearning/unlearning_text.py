@@ -98,7 +98,7 @@ class UnlearningText(ReadsText, UnlearningTrial):
         checks.positive("lr", lr, most=checks.FLOAT32_MAX)
         checks.at_least("lr", lr, 0, most=checks.HUGE)
 
-        self._read(length, text, text_digest, model, weights, rank)
+        self._store_text_parameters(length, text, text_digest, model, weights, rank)
         self.method = method
         self.steps = steps
         self.tries = tries
