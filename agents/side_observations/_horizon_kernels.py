@@ -154,7 +154,7 @@ def _refit_prior(rule: Rule, state: State, b: int) -> None:
     total = 0.0
     top = second = -np.inf
     for j in range(n_arms):
-        mean, _ = _compute_posterior(state, j, b)
+        mean, _ = _compute_posterior(state, unsigned(j), b)
         total += mean
         second = max(second, min(top, mean))
         top = max(top, mean)
@@ -243,9 +243,9 @@ def _sweep(graph: Graph, rule: Rule, state: State, beliefs: Beliefs, rounds: flo
     n_arms = state.mean.shape[0]
     bar = _make_bar(rule, max(state.bar[b], state.prior[_TOP, b]))
     for j in range(n_arms):
-        _load_belief(rule, state, beliefs, j, rounds, b)
+        _load_belief(rule, state, beliefs, unsigned(j), rounds, b)
     for j in range(n_arms):
-        beliefs.value[j] = _compute_value(rule, beliefs, j, bar)
+        beliefs.value[j] = _compute_value(rule, beliefs, unsigned(j), bar)
 
     for i in range(n_arms):
         bonus = 0.0
@@ -278,7 +278,7 @@ def _decide(graph: Graph, rule: Rule, state: State, beliefs: Beliefs, t: int, b:
         state.next_sweep[b] = t + rule.sweep_every
     else:
         for arm in state.candidates[:, b]:
-            _load_belief(rule, state, beliefs, arm, rounds, b)
+            _load_belief(rule, state, beliefs, unsigned(arm), rounds, b)
             first, end = get_edge_range(graph, arm, b)
             for edge in range(first, end):
                 _load_belief(rule, state, beliefs, unsigned(graph.seen[edge]), rounds, b)
