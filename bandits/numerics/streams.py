@@ -27,6 +27,7 @@ from .arrays import FloatArray, IntArray, empty
 from .capture import ROUND, launch
 from .kernels import FEW_LANES, inline, kernel, log
 from .philox import Key, Word, block, box_muller, choose, gamma_at, gamma_trial, permute, unit
+from .pilot import get_nominal_size
 
 __all__ = ["STREAM_NUMBERS", "STREAM_VERSION", "Stream", "Streams"]
 
@@ -282,7 +283,7 @@ class Stream:
     def normals(self, t: int, n: int, out: FloatArray | None = None) -> FloatArray:
         """Draw n standard normals per replication: shape (n, B), written into ``out`` if given."""
         out = self._empty(t, n, out)
-        if self.size < FEW_LANES and n >= _LONG_TABLE:
+        if n >= _LONG_TABLE and get_nominal_size(self.size) < FEW_LANES:
             launch(_fill_long_normal_table, out, self.key, t)
         else:
             launch(_fill_normal_table, out, self.key, t)

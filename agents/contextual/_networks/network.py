@@ -16,6 +16,7 @@ import numpy as np
 
 from bandits.numerics.arrays import empty
 from bandits.numerics.kernels import FEW_LANES, inline, kernel, lean_kernel, unsigned
+from bandits.numerics.pilot import get_nominal_size
 from bandits.numerics.streams import Stream
 from bandits.numerics.vectors import load, store
 from bandits.protocol import FloatArray, IntArray
@@ -126,7 +127,8 @@ class Network(NamedTuple):
     def units(self, x: FloatArray) -> FloatArray:
         """Return the hidden units (h, n, B) of features (d, n, B)."""
         out = empty((len(self.inner), *x.shape[1:]))
-        if x.shape[2] < FEW_LANES or x.shape[1] >= FEW_LANES:  # copying the weights pays for many observations
+        has_few_lanes = get_nominal_size(x.shape[2]) < FEW_LANES
+        if has_few_lanes or x.shape[1] >= FEW_LANES:  # copying the weights pays for many observations
             activate_by_lane(self.inner, x, out)
         else:
             activate(self.inner, x, out)

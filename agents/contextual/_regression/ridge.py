@@ -24,6 +24,7 @@ from bandits import checks
 from bandits.numerics.arrays import empty, zeros
 from bandits.numerics.capture import interpret_if, launch
 from bandits.numerics.kernels import FEW_LANES, kernel
+from bandits.numerics.pilot import get_nominal_size
 from bandits.numerics.streams import Stream
 from bandits.protocol import FloatArray, IntArray
 
@@ -185,7 +186,8 @@ class Ridge:
     def squares(self, x: FloatArray, out: FloatArray) -> None:
         """Write ``x' inverse x`` for every arm: x is (d, K, B) or (d, 1, B), out (K, B)."""
         if not self._wide:
-            write = _packed.write_squares_of_few if out.shape[1] <= _SMALL_BATCH else _packed.write_squares
+            is_small = get_nominal_size(out.shape[1]) <= _SMALL_BATCH
+            write = _packed.write_squares_of_few if is_small else _packed.write_squares
             launch(write, self.inverse, x, out)
         elif len(self.gram) == 1 and x.shape[1] > 1:
             launch(_wide.write_shared_squares, self._by_lane("inverse"), x, out)
@@ -281,7 +283,7 @@ class FreshPosterior(Posterior):
 def cholesky(gram: FloatArray, d: int, ridge: float, lower: FloatArray) -> None:
     """Factorise one model in every lane, ``lower lower' = gram``, both (n, B); either kernel gives the same bits."""
     # Many lanes keep the packed kernel faster for longer.
-    wide_from = MANY_FEATURES if gram.shape[1] < FEW_LANES else 3 * MANY_FEATURES
+    wide_from = MANY_FEATURES if get_nominal_size(gram.shape[1]) < FEW_LANES else 3 * MANY_FEATURES
     if d < wide_from:
         launch(_packed.cholesky, gram, d, ridge, lower)
         return
