@@ -1,5 +1,6 @@
 """One stalled timing does not cut a cell into tasks that are each as slow as the whole. Timings are injected."""
 
+import math
 import sys
 import time
 from itertools import chain, repeat
@@ -49,6 +50,33 @@ def test_cell_with_costly_replications_is_split_despite_stalls(monkeypatch, stal
 
     assert len(seconds) >= 10
     assert sum(seconds) <= 1.25 * 201  # one task would take 201 s
+
+
+@pytest.mark.parametrize("horizon", [10_000, 300_000])
+@pytest.mark.parametrize(
+    "cost",
+    [
+        pytest.param(lambda lanes, t: (4 + lanes) * (3e-3 * math.log(t) + 3e-7 * t), id="growing phases"),
+        pytest.param(lambda lanes, t: 4e-4 * min(t, 150) + (3 + lanes) * 1e-6 * t, id="opening rounds in Python"),
+    ],
+)
+def test_costly_first_rounds_are_not_extrapolated(monkeypatch, cost, horizon):
+    now = 0.0
+
+    def play(first, lanes, recorded, at_checkpoint, stops):
+        nonlocal now
+        start = now
+        for t in recorded:
+            now = start + cost(lanes, t)
+            at_checkpoint(t)
+
+    (cell,) = STUDY.replace(horizon=horizon, replications=72).cells()
+    monkeypatch.setattr(time, "perf_counter", lambda: now)
+
+    estimate = CostEstimator(cell, 72, play).estimate(1, 0.0, is_built_in=False)
+
+    assert 72 * estimate.seconds == pytest.approx(cost(72, horizon), rel=0.25)
+    assert now < 0.5 * cost(72, horizon), "the timings take less than half as long as the cell"
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="its CPU clock is too coarse")

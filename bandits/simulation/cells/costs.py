@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ...io.store.parts import encode
+from ...numerics.compile_clock import Clock, exclude_compilation
 from ...scheduler.jobs import Estimate
 from ..cell import Cell
 from ..playing.loop import MIN_LANES
@@ -19,9 +20,14 @@ from ..recording.log_table import to_table
 
 TIMED_ROUNDS = 64  # length of the short runs that time a cell
 _SAMPLE_LANES = 32  # replications that are played until they have answered
-_OVERHEAD = 0.25  # the fixed cost of a round may be at most this share of the cost of a task's lanes
+_OVERHEAD = 0.25  # the fixed cost of a batch may be at most this share of the cost of a task's lanes
 _RETIMINGS = 2  # further timings of a batch before the scheduler may split it
 _MIN_SPLIT_SECONDS = 0.25  # the scheduler never splits a batch that takes less time
+_GROWTH = 8  # of the rounds, from one timing of the smallest batch to the next
+_STEADY = 0.7  # the pace is steady once a longer timing predicts at least this share of the time
+_TIMED_SHARE = 1 / 16  # a longer timing plays at most this share of the rounds of all replications
+_MIN_TIMED_LANES = 8  # fewer do not show the cost of a lane
+_MAX_TIMED_SECONDS = 4.0  # of a longer timing, if its time were proportional to its lanes and rounds
 
 
 class Timing(NamedTuple):
@@ -47,7 +53,7 @@ class CostEstimator:
     play: Callable[..., dict[str, Any]]
 
     def estimate(self, rows: int, patience: float, *, is_built_in: bool) -> Estimate:
-        """Estimate the cost per lane and the fixed cost per round, by timing a full batch and the smallest batch.
+        """Estimate the cost per lane and the fixed cost of a batch, by timing the smallest batch and a wide batch.
 
         Args:
             rows: Rows of the log that each replication keeps in memory.
@@ -55,48 +61,107 @@ class CostEstimator:
                 estimate is only good enough to split the job into tasks.
             is_built_in: Whether agent and environment come with the package.
         """
-        lanes = self.lanes
-        rounds = min(TIMED_ROUNDS, self.cell.horizon)
-        start = time.process_time()
-        spacing = self.cell.horizon // len(self.cell.checkpoints)  # the first rounds have many more checkpoints
-        recorded = _choose_timing_checkpoints(range(spacing, rounds, spacing), rounds)
-
         # Prefer CPU time: on a busy machine, only long timings include waits for a core, so lanes would look costly.
         # But a user's code may wait for other processes, and the CPU clock of Windows ticks only every 16 ms.
         uses_cpu_time = is_built_in and sys.platform != "win32"
         clock = time.process_time if uses_cpu_time else time.perf_counter
-        seconds, full_round_s, _ = self.time_batch(lanes, recorded, self.cell.horizon, clock)
-        small_round_s = self.time_batch(MIN_LANES, recorded, self.cell.horizon, clock).round_seconds
 
-        for _ in range(_RETIMINGS):  # a stall makes lanes look costly, which would lead to tiny, inefficient tasks
-            if seconds < _MIN_SPLIT_SECONDS or _compute_min_lanes(lanes, full_round_s, small_round_s) == lanes:
-                break
-            retimed_seconds, round_s, _ = self.time_batch(lanes, recorded, self.cell.horizon, clock)
-            confirmed = round_s > 0.8 * full_round_s
-            seconds = min(seconds, retimed_seconds)
-            full_round_s = min(full_round_s, round_s)
-            if confirmed:
-                break
+        rough, rounds = self._estimate_roughly(rows, clock)
+        if not patience:
+            return replace(rough, once=0.0)
+
+        if rough.once > patience:  # perhaps the environment has filled a cache, as it will in each process
+            repeated, repeated_rounds = self._estimate_roughly(rows, clock)
+            if 2 * repeated.once < rough.once:
+                rough = replace(repeated, warm_up=rough.once - repeated.once)
+                rounds = repeated_rounds
+        return self.refine(rough, patience, rounds)
+
+    def _estimate_roughly(self, rows: int, clock: Clock) -> tuple[Estimate, int]:
+        """Return an estimate, and the number of rounds from which it is extrapolated."""
+        with exclude_compilation(time.process_time) as cpu_clock:
+            start = cpu_clock()
+            rounds, small = self._find_steady_pace(clock)
+            seconds = self._predict_full_batch(rounds, small, clock)
+            once = cpu_clock() - start
 
         rough = Estimate(
-            seconds=seconds / lanes,
+            seconds=seconds / self.lanes,
             rows=rows,
-            chunk=lanes,
+            chunk=self.lanes,
             grain=self.cell.block,
-            least=_compute_min_lanes(lanes, full_round_s, small_round_s),
+            least=_compute_min_lanes(self.lanes, seconds, small.total_seconds),
+            once=once,
         )
-        if not patience:
-            return rough
-        return self.refine(replace(rough, once=time.process_time() - start), patience)
+        return rough, rounds
 
-    def refine(self, rough: Estimate, patience: float) -> Estimate:
-        """Refine a cost estimate by playing for ``patience`` seconds, and measure the size of the log."""
-        sample_seconds, horizon = self._time_until_answers(patience) or (0.0, self.cell.horizon)
+    @property
+    def _budget(self) -> int:
+        """Rounds times lanes that a timing of more than `TIMED_ROUNDS` rounds may play."""
+        return int(_TIMED_SHARE * self.cell.horizon * self.cell.replications)
+
+    def _find_steady_pace(self, clock: Clock) -> tuple[int, Timing]:
+        """Time ever more rounds of the smallest batch while rounds get cheaper. Return the rounds and their timing.
+
+        The first rounds can cost many times as much as later rounds: phases of communication are still short, linear
+        programs change often, and the opening rounds play in Python.
+        """
+        rounds = min(TIMED_ROUNDS, self.cell.horizon)
+        timing = self._time_rounds(MIN_LANES, rounds, clock)
+        while timing.total_seconds * self.cell.replications / MIN_LANES >= _MIN_SPLIT_SECONDS:
+            affordable = min(self._budget, int(_MAX_TIMED_SECONDS * MIN_LANES / timing.round_seconds))
+            more_rounds = min(_GROWTH * rounds, self.cell.horizon, affordable // _MIN_TIMED_LANES)
+            if more_rounds < 2 * rounds:
+                break
+            later = self._time_rounds(MIN_LANES, more_rounds, clock)
+            if later.total_seconds >= _STEADY * timing.total_seconds:
+                break
+            rounds, timing = more_rounds, later
+        return rounds, timing
+
+    def _predict_full_batch(self, rounds: int, small: Timing, clock: Clock) -> float:
+        """Return the seconds of a full batch, from as many lanes as can play the rounds of the ``small`` timing."""
+        lanes = self.lanes
+        if rounds > TIMED_ROUNDS:
+            played_s = small.total_seconds - small.round_seconds * (self.cell.horizon - rounds)
+            affordable = min(self._budget // rounds, int(_MAX_TIMED_SECONDS * MIN_LANES / max(played_s, 1e-9)))
+            lanes = min(lanes, max(_MIN_TIMED_LANES, affordable))
+
+        seconds = self._time_rounds(lanes, rounds, clock).total_seconds
+        if lanes < self.lanes:
+            per_lane = max(seconds - small.total_seconds, 0.0) / (lanes - MIN_LANES)
+            return seconds + per_lane * (self.lanes - lanes)
+
+        for _ in range(_RETIMINGS):  # a stall makes lanes look costly, which would lead to tiny, inefficient tasks
+            if seconds < _MIN_SPLIT_SECONDS or _compute_min_lanes(lanes, seconds, small.total_seconds) == lanes:
+                break
+            retimed_seconds = self._time_rounds(lanes, rounds, clock).total_seconds
+            is_confirmed = retimed_seconds > 0.8 * seconds
+            seconds = min(seconds, retimed_seconds)
+            if is_confirmed:
+                break
+        return seconds
+
+    def _time_rounds(self, lanes: int, rounds: int, clock: Clock) -> Timing:
+        """Time the first rounds of a batch with evenly spaced checkpoints. The cell's own are densest at the start."""
+        spacing = self.cell.horizon // len(self.cell.checkpoints)
+        recorded = _choose_timing_checkpoints(range(spacing, rounds, spacing), rounds)
+        return self.time_batch(lanes, recorded, self.cell.horizon, clock)
+
+    def refine(self, rough: Estimate, patience: float, rough_rounds: int = 0) -> Estimate:
+        """Refine a cost estimate by playing for ``patience`` seconds, and measure the size of the log.
+
+        The rough seconds stay if a full batch does not reach the ``rough_rounds`` from which they were extrapolated.
+        """
+        with exclude_compilation(time.process_time) as clock:  # CPU time is unaffected by other processes
+            return self._refine(rough, patience, rough_rounds, clock)
+
+    def _refine(self, rough: Estimate, patience: float, rough_rounds: int, clock: Clock) -> Estimate:
+        sample_seconds, horizon = self._time_until_answers(patience, clock) or (0.0, self.cell.horizon)
         lanes = self.lanes
         rounds = 0
         elapsed = 0.0
-        warm_up = 0.0
-        clock = time.process_time  # unaffected by other processes
+        warm_up = rough.warm_up
 
         while rounds < horizon and elapsed < 0.3 * patience:
             growth = min(100.0, 0.5 * patience / max(elapsed, 1e-9))  # the next play should take half of the patience
@@ -111,10 +176,12 @@ class CostEstimator:
             straggler_factor = (lanes / sample_lanes) ** 0.1  # the last of more replications stops later
             predicted_seconds = self.time_batch(sample_lanes, recorded, horizon, clock).total_seconds
             seconds *= straggler_factor * sample_seconds / predicted_seconds
+        elif rounds < rough_rounds:
+            seconds = lanes * rough.seconds
         elif seconds > 2 * lanes * rough.seconds:  # later rounds cost more, or only when they are first played
             retimed_seconds = self.time_batch(lanes, recorded, horizon, clock).total_seconds
             if 2 * retimed_seconds < seconds:
-                warm_up = seconds - retimed_seconds
+                warm_up += seconds - retimed_seconds
                 seconds = retimed_seconds
 
         start = clock()
@@ -127,7 +194,7 @@ class CostEstimator:
         size = n_bytes * checkpoint_ratio * width_factor / self.cell.block / lanes
         return replace(rough, seconds=seconds / lanes, warm_up=warm_up, size=size)
 
-    def _time_until_answers(self, patience: float) -> tuple[float, int] | None:
+    def _time_until_answers(self, patience: float, clock: Clock) -> tuple[float, int] | None:
         """Play a few replications of best-arm identification until all have stopped.
 
         Returns:
@@ -135,43 +202,44 @@ class CostEstimator:
         """
         horizon = self.cell.horizon
         rounds = TIMED_ROUNDS
-        deadline = time.process_time() + 3 * patience
-        while self.cell.agent.gives_answers and (start := time.process_time()) < deadline:
+        deadline = clock() + 3 * patience
+        while self.cell.agent.gives_answers and (start := clock()) < deadline:
             rounds = min(horizon, 8 * rounds)
             log = self.play(0, min(_SAMPLE_LANES, self.lanes), (rounds,))
             if rounds == horizon or (log["answer"] >= 0).all():
-                return time.process_time() - start, int(np.median(log["samples"]))
+                return clock() - start, int(np.median(log["samples"]))
         return None
 
-    def time_batch(self, lanes: int, recorded: tuple[int, ...], horizon: int, clock: Callable[[], float]) -> Timing:
+    def time_batch(self, lanes: int, recorded: tuple[int, ...], horizon: int, clock: Clock) -> Timing:
         """Time some rounds of a batch, and extrapolate from their second half, which has no start-up costs.
 
         Args:
             lanes: Size of the batch.
             recorded: Checkpoints, from `_choose_timing_checkpoints`; the last is the number of rounds to play.
             horizon: Round to extrapolate to.
-            clock: Returns the time in seconds.
+            clock: Returns the time in seconds. Compilation does not count.
         """
-        times = {0: clock()}
         rounds = recorded[-1]
         half = (rounds + 1) // 2 if rounds > 1 else 0
-        log = self.play(0, lanes, recorded, at_checkpoint=lambda t: times.setdefault(t, clock()), stops=(half,))
+        with exclude_compilation(clock) as now:
+            times = {0: now()}
+            log = self.play(0, lanes, recorded, at_checkpoint=lambda t: times.setdefault(t, now()), stops=(half,))
         round_s = max(times[rounds] - times[half], 1e-9) / (rounds - half)
         return Timing(times[rounds] - times[0] + round_s * (horizon - rounds), round_s, log)
 
 
-def _compute_min_lanes(lanes: int, full_round_s: float, small_round_s: float) -> int:
-    """Return the fewest lanes that are worth a task, if a round costs a constant plus a term for each lane.
+def _compute_min_lanes(lanes: int, full_s: float, small_s: float) -> int:
+    """Return the fewest lanes that are worth a task, if a batch costs a constant plus a term for each lane.
 
     Args:
         lanes: Size of a full batch.
-        full_round_s: Seconds of a round of a full batch.
-        small_round_s: Seconds of a round with `MIN_LANES`.
+        full_s: Seconds of a full batch.
+        small_s: Seconds of a batch with `MIN_LANES`.
     """
-    extra_s = max(full_round_s - small_round_s, 0.02 * full_round_s)  # noise must not make lanes free
+    extra_s = max(full_s - small_s, 0.02 * full_s)  # noise must not make lanes free
     per_lane = extra_s / max(lanes - MIN_LANES, 1)
-    per_round = max(full_round_s - per_lane * lanes, 0.0)
-    return max(1, min(lanes, math.ceil(per_round / (_OVERHEAD * per_lane))))
+    per_batch = max(full_s - per_lane * lanes, 0.0)
+    return max(1, min(lanes, math.ceil(per_batch / (_OVERHEAD * per_lane))))
 
 
 def _choose_timing_checkpoints(checkpoints: Iterable[int], rounds: int) -> tuple[int, ...]:
