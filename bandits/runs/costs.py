@@ -19,7 +19,7 @@ from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import Estimate, Job
 from ..scheduler.progress import Progress, SilentProgress
 from ..scheduler.settings import Settings
-from ..scheduler.task_queue import SHORT_SECONDS, choose_task_seconds, split_into_tasks
+from ..scheduler.task_queue import SHORT_SECONDS, choose_task_seconds, keep_batches_wide, split_into_tasks
 from ..simulation.cell import Cell
 from ..text.wording import file_size
 from .declarations import plan_experiment
@@ -175,7 +175,8 @@ def _predict_tasks(work: Sequence[tuple[Job, range, Estimate]], remaining_s: flo
 
         target = choose_task_seconds(remaining_s - seconds / 2, workers)
         if replications:
-            for task in split_into_tasks(job, replications.start, len(replications), estimate, target):
+            widened = keep_batches_wide(estimate, workers)
+            for task in split_into_tasks(job, replications.start, len(replications), widened, target):
                 tasks += 1
                 longest_task_s = max(longest_task_s, estimate.once + task.count * estimate.seconds)
         remaining_s -= estimate.once + seconds

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterable, Mapping, Sequence
 
 import pyarrow as pa
 
 from ..analysis.results.log import Log
 from ..errors import BadParameter, warn_at_caller
+from ..numerics.compile_clock import exclude_compilation
 from ..scheduler.settings import Settings
 from ..simulation.cell import format_skipped_pairs
 from ..simulation.checking.repeated_warnings import skip_repeated_warnings
@@ -35,9 +37,10 @@ def simulate(
 ) -> Log:
     """Simulate every agent on every environment in this process, and return the log.
 
-    All agents face the same random draws of an environment (common random numbers), so comparisons are paired. If an
-    agent does not support an environment, the pair is left out with a warning. After half a second, a notebook or
-    terminal shows a progress bar. To use several cores and write a run folder, declare an `Experiment`.
+    All agents face the same instances, so comparisons are paired. They also face the same noise, unless a plain
+    environment's use of ``rng`` depends on the arm. If an agent does not support an environment, the pair is left out
+    with a warning. After half a second, a notebook or terminal shows a progress bar. To use several cores and write a
+    run folder, declare an `Experiment`.
 
     Args:
         environment: An environment, such as ``environment("bernoulli", means=[0.9, 0.8])``, or a list of them.
@@ -107,7 +110,7 @@ def play_here(experiment: Experiment) -> Log:
         warn_at_caller(line)
 
     tables = {}
-    with progress_line() as show:
+    with exclude_compilation(time.monotonic) as clock, progress_line(clock) as show:
         for i, job in enumerate(make_jobs(cells, Settings())):
 
             def on_progress(share: float, n_finished: int = i, label: str = job.label) -> None:

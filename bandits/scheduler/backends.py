@@ -7,11 +7,13 @@ encoded log rows or an error message; no exception object is sent between proces
 from __future__ import annotations
 
 import logging
+import time
 from collections.abc import Callable, Generator, Sequence
 from contextlib import closing
 from dataclasses import replace
 
 from ..io.plugins.user_code import user_code
+from ..numerics.compile_clock import Stopwatch, watch_compilation
 from ..text.wording import duration
 from .gpu_state import cuda_is_broken
 from .gpus import list_gpu_slots
@@ -25,6 +27,11 @@ from .tasks import Result, Task
 _log = logging.getLogger(__name__)
 
 POOL_SECONDS = 6.0  # predicted core seconds from which starting a pool pays
+_MIN_COMPILE_SECONDS = 1.0  # a job that compiles at all takes at least this long to prepare
+
+
+class _PoolNeeded(BaseException):
+    """Stops a task of this process between two compilations. An `Exception` would be reported as a failure."""
 
 
 def choose_backend(settings: Settings, seconds: float, isolated: bool = False) -> str:
@@ -52,7 +59,7 @@ def run_tasks(
     The caller must pass each result to `TaskQueue.settle`.
 
     A run that begins in this process moves to a pool once the remaining work justifies the start-up time, or once CUDA
-    is broken here.
+    is broken here. Compilation counts as work, so a run with an empty cache moves during its first task.
 
     Args:
         queue: The work.
@@ -70,8 +77,11 @@ def run_tasks(
     if gpus and settings.ray_address is None and not queue.has_cpu_jobs:
         settings = replace(settings, workers=min(settings.worker_count, len(gpus)))
 
+    def choose_name(compile_seconds: float = 0.0) -> str:
+        return choose_backend(settings, queue.seconds + queue.predict_preparation(compile_seconds), isolated)
+
     def next_task(after: Task | None = None) -> Task | None:
-        if name == "serial" and choose_backend(settings, queue.seconds, isolated) != "serial":
+        if name == "serial" and choose_name() != "serial":
             return None  # ends the serial backend; the loop below starts the pool
         return queue.next(workers, after)
 
@@ -81,32 +91,64 @@ def run_tasks(
         return None if isolated else next_task()
 
     while queue:
-        name = choose_backend(settings, queue.seconds, isolated)
+        name = choose_name()
         workers = 1 if name == "serial" else settings.worker_count
         _log.info("%s backend, workers: %d", name, workers)
         if name != "serial":
             say(_describe_backend(name, queue, workers))
 
+        ray = None
         if name == "ray":
-            results = RayBackend(workers, settings.ray_address, user_code(), say, queue.stalled).run(next_task)
+            ray = RayBackend(workers, settings.ray_address, user_code(), say, queue.stalled)
+            results = ray.run(next_task)
         elif name != "pool" and not isolated:
-            results = (task.execute() for task in iter(next_task_here, None))
+            results = (_execute_here(task, queue, choose_name) for task in iter(next_task_here, None))
         elif gpus:
-            results = run_in_pool(_assign_gpus(queue, gpus, workers), user_code(), settings.crew)
+            results = run_in_pool(_assign_gpus(queue, gpus, workers), user_code(), settings.crew, queue.note_compiling)
         else:
-            results = run_in_pool([(None, next_task)] * workers, user_code(), settings.crew)
+            results = run_in_pool([(None, next_task)] * workers, user_code(), settings.crew, queue.note_compiling)
 
         try:
             with closing(results):
-                yield from ((name, result) for result in results)
+                for result in results:
+                    cores = ray.cores if ray else workers
+                    queue.forecast.workers = max(1, min(cores, len(queue.running)))
+                    yield name, result
+        except _PoolNeeded:
+            settings = replace(settings, backend="pool")
         except NoRayHere as error:
             say(f"{error}: using a process pool instead")
             settings = replace(settings, backend="pool")
 
 
+def _execute_here(task: Task, queue: TaskQueue, choose_name: Callable[[float], str]) -> Result:
+    """Run a task in this process.
+
+    Args:
+        task: The task.
+        queue: The task's queue.
+        choose_name: Returns the best backend, given the seconds for which the task has compiled.
+
+    Raises:
+        _PoolNeeded: Several processes should compile. The task is back in the queue, and its kernels are on disk.
+    """
+    compiling = Stopwatch(time.perf_counter)
+    may_move = task.measure and task.job.built_in
+
+    def on_compiling(is_compiling: bool) -> None:
+        compiling.switch(is_compiling)
+        queue.note_compiling(task, is_compiling)
+        if is_compiling and may_move and choose_name(max(compiling.seconds, _MIN_COMPILE_SECONDS)) == "pool":
+            queue.hand_back(task)
+            raise _PoolNeeded
+
+    with watch_compilation(on_compiling):
+        return task.execute()
+
+
 def _describe_backend(backend: str, queue: TaskQueue, workers: int) -> str:
-    """Name the backend, with the predicted time of the run if the queue has measured its jobs."""
-    if queue.guessed or not queue.seconds:
+    """Name the backend, with the predicted time of the run if the queue has measured jobs, and none compiled."""
+    if queue.guessed or queue.forecast.has_compiled or queue.seconds < workers:
         return f"{backend} backend"
     return f"{backend} backend, about {duration(queue.seconds / workers)}"
 

@@ -17,13 +17,13 @@ class Job(ABC):
     Attributes:
         cell: The cell to run. The job's key, label and number of replications come from the cell.
         gpus: Share of a GPU that one task takes, beside a core.
-        preparing: A word for the slow part of `prepare`, such as "compiling".
+        preparing: A word for a slow `prepare`, such as "loading"; "" if only compilation is slow, which is watched.
         imports: A slow module for workers to preload; "" if there is none.
     """
 
     cell: AnyCell
     gpus: float = 0.0
-    preparing: ClassVar[str] = "compiling"
+    preparing: ClassVar[str] = ""
     imports: ClassVar[str] = ""
 
     @property
@@ -73,7 +73,7 @@ class Job(ABC):
 
     @property
     def family(self) -> str:
-        """Name shared by jobs that can reuse each other's trained models within a process."""
+        """Name shared by jobs that can reuse each other's kernels, or trained models within a process."""
         return ""
 
     @property

@@ -47,10 +47,12 @@ class _Slot:
             self.worker = idle_workers.take(code, gpus)
         self.worker.send(task)
 
-    def receive(self) -> Result:
-        """Receive the task's result, and drop the worker if it has died or its CUDA state is broken."""
+    def receive(self) -> Result | bool:
+        """Receive whether the worker compiles, or its result. Drop a worker that has died, or whose CUDA is broken."""
         assert self.worker is not None
-        result = receive_result(self.worker)
+        result = _receive_message(self.worker)
+        if isinstance(result, bool):
+            return result
         if result.cuda_broken:
             self.worker.end()
         if not self.worker.alive:
@@ -59,7 +61,10 @@ class _Slot:
 
 
 def run_in_pool(
-    sources: Sequence[tuple[str | None, NextTask]], code: UserCode, crew: IdleWorkers | None
+    sources: Sequence[tuple[str | None, NextTask]],
+    code: UserCode,
+    crew: IdleWorkers | None,
+    on_compiling: Callable[[Task, bool], object] = lambda task, is_compiling: None,
 ) -> Generator[Result]:
     """Run tasks in worker processes. Workers start on demand, and a dead or broken worker is replaced.
 
@@ -67,6 +72,7 @@ def run_in_pool(
         sources: For each worker that may run, the GPUs and the source of tasks.
         code: User code that each worker must load.
         crew: Idle workers to take from and give back to; None to start and end workers here.
+        on_compiling: Called when a task starts or stops compiling.
     """
     slots = [_Slot(gpus, next_task) for gpus, next_task in sources]
     worker_context = IdleWorkers() if crew is None else nullcontext(crew)
@@ -81,6 +87,10 @@ def run_in_pool(
                 for connection in wait(list(busy)):
                     slot = busy[connection]
                     result = slot.receive()
+                    if isinstance(result, bool):
+                        assert slot.worker is not None
+                        on_compiling(slot.worker.work, result)
+                        continue
                     if result.data is not None and (task := slot.next_task(result.task)) is not None:
                         slot.send(task, code, idle_workers)  # the worker goes on while the result is written
                     yield result
@@ -103,10 +113,19 @@ def _fill_idle_slots(slots: Sequence[_Slot], code: UserCode, idle_workers: IdleW
 
 
 def receive_result(worker: Worker) -> Result:
-    """Receive the result of a worker's task; the death of the process becomes a failed result."""
+    """Wait for the result of a worker's task."""
+    while isinstance(message := _receive_message(worker), bool):
+        pass
+    return message
+
+
+def _receive_message(worker: Worker) -> Result | bool:
+    """Receive whether a worker compiles, or its result; the death of the process becomes a failed result."""
     task = worker.work
     try:
-        result: Result = worker.receive()
+        message: Result | bool = worker.receive_message()
     except WorkerEnded as end:
         return Result(task, None, cause=str(end), details=end.traceback or None, died=not end.timed_out)
-    return replace(result, task=task)  # the queue's own object, not the copy that came back
+    if isinstance(message, bool):
+        return message
+    return replace(message, task=task)  # the queue's own object, not the copy that came back

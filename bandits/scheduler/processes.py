@@ -11,12 +11,14 @@ import sys
 import tempfile
 import threading
 from collections.abc import Callable, Collection, Iterator, Mapping
-from contextlib import AbstractContextManager, contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from itertools import takewhile
 from multiprocessing import forkserver, resource_tracker, util
 from multiprocessing.connection import Connection
 from typing import Any
 
+from ..io.plugins.user_code import user_code
+from ..numerics.compile_clock import watch_compilation
 from ..text.terminal import use_utf8_when_redirected
 from .assigned_gpus import VISIBLE_DEVICES, keep_visible_gpus
 
@@ -33,6 +35,22 @@ def prepare_processes(modules: Collection[str]) -> None:
     """Preload modules for the workers that will start soon. This has no effect once a worker has started."""
     if modules:
         _prepare_context(*modules)
+
+
+@contextmanager
+def prepare_processes_if_compiling(workers: int) -> Iterator[None]:
+    """Start the fork server as soon as the block compiles a kernel, if the run may have several ``workers``.
+
+    The run will then need workers to compile, and the server imports their modules on a core that is still idle.
+    """
+
+    def prepare(is_compiling: bool) -> None:
+        with suppress(OSError):  # the error recurs if the run does start a worker
+            _prepare_context()
+
+    is_useful = workers > 1 and not user_code()  # user code is planned in a worker, which starts the server anyway
+    with watch_compilation(prepare) if is_useful else nullcontext():
+        yield
 
 
 def start_process(target: Callable[..., None], /, *arguments: object, **environment: str) -> tuple[Any, Any]:

@@ -62,6 +62,9 @@ class RayBackend:
         code: User code that each worker must load.
         say: Callback that prints a status line for the user.
         stalled: An event that is set while the cluster has no cores.
+
+    Attributes:
+        cores: The number of cores that Ray has now.
     """
 
     def __init__(
@@ -77,6 +80,7 @@ class RayBackend:
         self._code = code
         self._say = say
         self._stalled = stalled or Event()
+        self.cores = workers
 
     def run(self, next_task: Callable[[], Task | None]) -> Generator[Result]:
         """Run tasks and yield their results.
@@ -101,6 +105,7 @@ class RayBackend:
                 if isinstance(message, str):
                     self._say(message)
                 elif isinstance(message, int):
+                    self.cores = message
                     capacity = 2 * max(self._workers, message)  # as many tasks wait as run
                     self._note_stall(address is not None and message == 0)
                 elif isinstance(message, Unfinished):

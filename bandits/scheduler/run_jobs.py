@@ -17,10 +17,11 @@ from ..errors import BackendLost
 from ..io.plugins.user_code import user_code
 from ..io.store.parts import missing_ranges
 from ..io.store.run_folder import RunFolder
+from ..text.wording import duration
 from .backends import run_tasks
 from .jobs import Job
 from .processes import prepare_processes
-from .progress import Progress
+from .progress import CellDisplay, Progress
 from .settings import Settings
 from .task_queue import TaskQueue
 from .tasks import Result
@@ -123,6 +124,8 @@ def run_jobs(
     queue = TaskQueue(missing, settings.task_timeout)
     for job in new_jobs:
         queue.add(job)
+    if isinstance(progress, CellDisplay):
+        progress.forecast = queue.forecast
 
     needs_isolation = settings.task_timeout is not None or not all(job.built_in for job in pending_jobs)
     if not needs_isolation and user_code():  # only workers record the inputs of user code
@@ -134,6 +137,8 @@ def run_jobs(
         with _explain_waits(queue, progress), closing(results):
             for backend, result in results:
                 outcome.backend = backend
+                if backend == "ray" and result.compile_seconds > _SHORT_WAIT_S:  # a node sends nothing but results
+                    progress.say(f"compiled {result.task.job.label} in {duration(result.compile_seconds)}")
                 if (final_result := queue.settle(result)) is not None:
                     _record_result(final_result, folder, outcome, progress)
                     on_part(outcome)
@@ -217,7 +222,9 @@ def _describe_waits(queue: TaskQueue, start: float) -> Iterator[str]:
     for task, started_at in tuple(queue.running.values()):
         age = time.monotonic() - started_at
         label = task.job.label
-        if task.measure and age > _SHORT_WAIT_S:
+        if task.key in queue.compiling and age > _SHORT_WAIT_S:
+            yield f"compiling {label}"
+        elif task.measure and task.job.preparing and age > _SHORT_WAIT_S:
             yield f"{task.job.preparing} {label}"
         if task.limit is not None and age > task.limit / 10 > _SHORT_WAIT_S:
             yield f"  {label}: {task.what} have taken more than {task.limit / 10:,.0f} s"

@@ -17,11 +17,14 @@ from itertools import chain, islice, pairwise
 from threading import Event
 
 from .jobs import Estimate, Job
+from .progress import Forecast
 from .tasks import Result, Task
 
 _log = logging.getLogger(__name__)
 
 TASK_SECONDS = 2.0  # how long a task should take: see benchmarks/speed/cluster_overhead.py
+LONG_TASK_SECONDS = 8.0  # how long a task may take, if that saves splitting a batch
+_AMPLE = 4  # times `Estimate.least`: the fixed cost of a batch is negligible in a task of this size
 MAX_ROWS = 2_000_000  # log rows per task: bounds the memory of a worker
 SHORT_SECONDS = 0.25  # no task is cut shorter, so a job that takes less needs no measurement
 LOOKAHEAD = 200  # jobs that are looked at for the next task, so that thousands of others cost nothing
@@ -70,6 +73,8 @@ class TaskQueue:
         running: Tasks that were handed out, each with its start time.
         waiting: Keys of the jobs that were skipped because a dependency failed.
         stalled: An event that the backend sets while there are no cores for the tasks that were handed out.
+        compiling: Keys of the running tasks that are compiling now, as far as the backend knows.
+        forecast: The measured costs, for a progress display.
     """
 
     def __init__(self, missing: Iterable[tuple[Job, Ranges]], time_limit: float | None = None) -> None:
@@ -83,12 +88,17 @@ class TaskQueue:
         self._retries: list[Task] = []  # to be tried again at once
         self._last_attempts: list[Task] = []  # to be tried a last time, with the machine's memory to itself
         self._profiling_s: list[float] = []
+        self._preparing_s: list[float] = []  # the rest of each profiling task: compiling, loading and waiting
         self._unprofiled_s: list[float] = []  # durations of tasks that were played without profiling
         self._short_s: dict[str, float] = {}  # duration of the latest job of each kind, if it was short
+        self._families: set[str] = set()  # of the jobs whose profiling has begun
+        self._is_cache_cold = False  # whether the latest profiling task, or one beside it, has compiled
 
         self.running: dict[object, tuple[Task, float]] = {}
         self.waiting: list[str] = []
         self.stalled = Event()
+        self.compiling: set[object] = set()
+        self.forecast = Forecast()
 
     def add(self, job: Job) -> None:
         """Add a job that is not in the queue. The job is not profiled: all its replications are one task."""
@@ -112,10 +122,10 @@ class TaskQueue:
 
     @property
     def seconds(self) -> float:
-        """Predicted core seconds of the replications that were not handed out yet.
+        """Predicted core seconds of the replications that were not handed out yet, without compilation.
 
         A job without a profile is assumed to take as long as the latest job of its kind, if that job was short.
-        Otherwise the prediction is the mean time that other jobs took to be profiled (which compiles) and played. Jobs
+        Otherwise the prediction is the mean time that other jobs took to be profiled and played. Jobs
         beyond the first `LOOKAHEAD` are extrapolated from these predictions.
         """
         upcoming = self._list_next_jobs()
@@ -125,6 +135,31 @@ class TaskQueue:
         guessed_s = [self._short_s.get(kind, average_s) for kind in kinds]
         n_later = len(self._backlogs) - len(upcoming)
         return sum(profiled_s) + sum(guessed_s) + n_later * _mean(guessed_s or [average_s])
+
+    def predict_preparation(self, seconds_so_far: float = 0.0) -> float:
+        """Predict the core seconds in which the unstarted jobs will compile and load, once for each kind.
+
+        Args:
+            seconds_so_far: The time for which the running task has compiled, if any.
+        """
+        kinds = {backlog.job.kind for backlog in self._list_next_jobs() if backlog.estimate is None and backlog.ranges}
+        kinds -= {task.job.kind for task, _ in self.running.values()} | self._short_s.keys()
+        samples = [*self._preparing_s, seconds_so_far] if seconds_so_far else self._preparing_s
+        return len(kinds) * _mean(samples)
+
+    def note_compiling(self, task: Task, is_compiling: bool) -> None:
+        """Note that a running task starts or stops compiling."""
+        if is_compiling:
+            self.compiling.add(task.key)
+            self.forecast.has_compiled = True
+        else:
+            self.compiling.discard(task.key)
+
+    def hand_back(self, task: Task) -> None:
+        """Take back a task that was stopped while it compiled, to be handed out next."""
+        self._is_cache_cold = True
+        del self.running[task.key]
+        self._retries.append(task)
 
     def next(self, workers: int, after: Task | None = None, accepts: JobFilter = lambda job: True) -> Task | None:
         """Hand out the next task; None if running tasks must finish first.
@@ -194,11 +229,11 @@ class TaskQueue:
         to_profile = [backlog for backlog in unstarted if not (backlog.job.one_batch and workers > 1)]
         ready = [backlog for backlog in available if backlog.estimate is not None]
 
+        # Leave one worker to play while the others profile. But compilation comes first, because it cannot be split.
         n_profiling = sum(task.measure for task, _ in self.running.values())
-        # Leave one worker to play while the others profile.
-        if to_profile and (not (ready or unsplittable) or n_profiling < max(1, workers - 1)):
-            to_profile[0].running += 1
-            return Task(to_profile[0].job, *to_profile[0].ranges[0], measure=True, limit=self._choose_time_limit(0.0))
+        may_profile = self._is_cache_cold or n_profiling < max(1, workers - 1)
+        if to_profile and (may_profile or not (ready or unsplittable)):
+            return self._make_profiling_task(to_profile)
 
         # Prefer the family whose models this worker has loaded, then a family that no other worker is loading.
         if unsplittable:
@@ -217,12 +252,28 @@ class TaskQueue:
             return self._split_off_task(backlog, workers)
         return None
 
+    def _make_profiling_task(self, unstarted: list[_Backlog]) -> Task:
+        """Make a task that profiles the first of these jobs, unless jobs have to compile.
+
+        The jobs of a family share kernels, which two workers would both compile. So prefer a family that no worker is
+        profiling, and of these a new family, whose first job compiles longest.
+        """
+        backlog = unstarted[0]
+        if self._is_cache_cold:
+            busy = {task.job.family for task, _ in self.running.values() if task.measure}
+            backlog = min(unstarted, key=lambda other: (other.job.family in busy, other.job.family in self._families))
+
+        self._families.add(backlog.job.family)
+        backlog.running += 1
+        return Task(backlog.job, *backlog.ranges[0], measure=True, limit=self._choose_time_limit(0.0))
+
     def _split_off_task(self, backlog: _Backlog, workers: int) -> Task:
         """Cut the next task off the remaining replications of a measured job."""
         assert backlog.estimate is not None
         target = choose_task_seconds(self.seconds, workers)
         first, count = backlog.ranges.pop(0)
-        task = next(split_into_tasks(backlog.job, first, count, backlog.estimate, target))
+        estimate = keep_batches_wide(backlog.estimate, workers)
+        task = next(split_into_tasks(backlog.job, first, count, estimate, target))
         if task.count < count:
             backlog.ranges.insert(0, (first + task.count, count - task.count))
 
@@ -243,6 +294,8 @@ class TaskQueue:
         Return the result if it must be recorded: log rows, or a job's first failure.
         """
         task, started_at = self.running.pop(result.task.key)
+        self.compiling.discard(task.key)
+        self.forecast.has_compiled |= result.compile_seconds > 0
         backlog = self._backlogs.get(task.job.key)
         if backlog is None:  # the job has failed meanwhile
             return result if result.data is not None else None
@@ -257,9 +310,12 @@ class TaskQueue:
         backlog.running -= 1
         if result.estimate is not None:
             backlog.estimate = result.estimate
+            self._is_cache_cold = result.compile_seconds > 0 or bool(self.compiling)
             _log.debug("%s: estimated %.3g s for each replication", task.job.label, result.estimate.seconds)
-            self._profiling_s.append(time.monotonic() - started_at)
+            self._profiling_s.append(result.seconds)
+            self._preparing_s.append(max(time.monotonic() - started_at - result.seconds, 0.0))
             if result.estimate.measured:
+                self.forecast.seconds[task.job.key] = result.estimate.seconds
                 self._update_short_kinds(task.job, result.estimate.seconds)
             return None
 
@@ -300,6 +356,7 @@ class TaskQueue:
 
     def _drop_with_dependents(self, key: str) -> None:
         """Remove a failed job, and all jobs that depend on it."""
+        self.forecast.dropped.add(key)
         self._remove_job(key)
         for other in [backlog.job.key for backlog in self._backlogs.values() if key in backlog.job.requires]:
             if other in self._backlogs:
@@ -330,6 +387,15 @@ def choose_task_seconds(left: float, workers: int) -> float:
     if workers <= 1:
         return TASK_SECONDS
     return min(TASK_SECONDS, max(SHORT_SECONDS, left / (4 * workers)))  # shorter at the end: no worker idles for long
+
+
+def keep_batches_wide(estimate: Estimate, workers: int) -> Estimate:
+    """Raise the smallest size of a task, as far as each worker gets a piece of a batch and no task gets long.
+
+    Each piece of a batch repeats the batch's set-up, checkpoints and calls from Python.
+    """
+    size = min(_AMPLE * estimate.least, estimate.chunk // workers, int(LONG_TASK_SECONDS / estimate.seconds))
+    return replace(estimate, least=max(estimate.least, size))
 
 
 def split_into_tasks(job: Job, first: int, count: int, estimate: Estimate, target: float) -> Iterator[Task]:

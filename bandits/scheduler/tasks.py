@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 import traceback
 from collections.abc import Mapping
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -13,6 +13,7 @@ from ..errors import BanditsError, in_one_line
 from ..io.plugins.recorder import get_recorder
 from ..io.plugins.user_code import NOTHING, UserCode
 from ..io.store.parts import encode, identify_part
+from ..numerics.compile_clock import Stopwatch, exclude_compilation, watch_compilation
 from .gpu_state import cuda_is_broken, garbage_freed, suggest_memory_remedy
 from .jobs import Estimate, Job, Output
 
@@ -46,16 +47,19 @@ class Task:
 
     def execute(self, code: UserCode = NOTHING) -> Result:
         """Run the task in this process, and turn any exception into a failed result."""
-        if not self.job.gpus:
-            return self._attempt(code)
-        with garbage_freed():
+        compiling = Stopwatch(time.perf_counter)
+        with watch_compilation(compiling.switch), garbage_freed() if self.job.gpus else nullcontext():
             result = self._attempt(code)
         # Also after a success: CUDA reports errors late, and a measurement ignores them.
-        return replace(result, cuda_broken=cuda_is_broken())
+        cuda_broken = bool(self.job.gpus) and cuda_is_broken()
+        return replace(result, cuda_broken=cuda_broken, compile_seconds=compiling.seconds)
 
     def execute_unguarded(self) -> Result:
         """Run the task in this process, and let exceptions propagate."""
-        return self._measure() if self.measure else self._play()
+        with exclude_compilation(time.perf_counter) as clock:
+            start = clock()
+            result = self._measure() if self.measure else self._play()
+            return replace(result, seconds=clock() - start)
 
     def _attempt(self, code: UserCode) -> Result:
         try:
@@ -86,7 +90,6 @@ class Task:
 
     def _play(self) -> Result:
         """Play the replications, and encode their rows here, so that the driver only has to write bytes."""
-        start = time.perf_counter()
         output = self.job.run(self.first, self.count)
         if not isinstance(output, Output):
             output = Output(output)
@@ -100,7 +103,7 @@ class Task:
             metadata["inputs"] = recorder.list_inputs()
         data = encode(output.rows, metadata | part)
         tensors = None if output.tensors is None else encode(output.tensors, part)
-        return Result(self, data, seconds=time.perf_counter() - start, tensors=tensors, facts=output.facts)
+        return Result(self, data, tensors=tensors, facts=output.facts)
 
     def _build_failure(self, cause: str) -> Result:
         remedy = suggest_memory_remedy(self.job.gpus)
@@ -116,7 +119,7 @@ class Result:
     Attributes:
         task: The task.
         data: Encoded log rows; None if the task failed, or only measured.
-        seconds: Wall seconds in the worker.
+        seconds: Wall seconds in the worker, without `Job.prepare`, and without compiling or loading kernels.
         cause: Reason for the failure, one line; None if the task did not fail.
         details: The traceback, for the record.
         tensors: Encoded tensors that were kept; None if there are none.
@@ -124,6 +127,7 @@ class Result:
         estimate: The job's cost, from a profiling task.
         died: Whether the worker died, in which case a retry may succeed.
         cuda_broken: Whether CUDA is now broken in the worker, which must then get no further task.
+        compile_seconds: Wall seconds in which the worker compiled.
     """
 
     task: Task
@@ -136,3 +140,4 @@ class Result:
     estimate: Estimate | None = None
     died: bool = False
     cuda_broken: bool = False
+    compile_seconds: float = 0.0

@@ -16,8 +16,8 @@ import signal
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager, nullcontext, suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext, suppress
 from importlib import import_module
 from multiprocessing.connection import Connection
 from pathlib import Path
@@ -27,7 +27,7 @@ from ..errors import is_library, location_in
 from ..io.plugins.files import remove_copies
 from ..io.plugins.recorder import recording
 from ..io.plugins.user_code import NOTHING, UserCode
-from ..numerics.numba_internals import optional
+from ..numerics.compile_clock import watch_compilation
 from .assigned_gpus import VISIBLE_DEVICES
 from .calls import Call
 from .processes import PRELOADED, UNGUARDED_SCRIPT, start_process
@@ -46,7 +46,7 @@ class Worker:
         gpu: ``CUDA_VISIBLE_DEVICES`` of the process; None leaves the variable unchanged.
 
     Attributes:
-        connection: Pipe to the worker; readable when `receive` would not block.
+        connection: Pipe to the worker. During a task, True and False mark each compilation before the reply comes.
         work: The current task or call; None while the worker is idle.
         alive: Whether the worker can take more work.
     """
@@ -71,16 +71,25 @@ class Worker:
             self.connection.send(work)
 
     def receive(self) -> Any:
-        """Wait for the reply.
+        """Wait for the reply. Raises as `receive_message` does."""
+        while isinstance(message := self.receive_message(), bool):
+            pass
+        return message
+
+    def receive_message(self) -> Any:
+        """Wait for the next message: whether the worker now compiles, or the reply.
 
         Raises:
             WorkerEnded: The work ended the process, or took too long.
         """
+        with suppress(EOFError, OSError):
+            message = self.connection.recv()
+            if not isinstance(message, bool):
+                self.work = None
+            return message
+
         work = self.work
         self.work = None
-        with suppress(EOFError, OSError):
-            return self.connection.recv()
-
         self._process.join(5.0)
         status = self._process.exitcode
         dump = ""
@@ -197,7 +206,9 @@ def _serve(connection: Connection, crash_pipe: Connection, code: UserCode) -> No
         if file != 2:
             os.write(file, _READY.encode())
         while True:
-            reply = execute_in_time(connection.recv(), code, file)
+            work = connection.recv()
+            with watch_compilation(connection.send) if isinstance(work, Task) else nullcontext():
+                reply = execute_in_time(work, code, file)
             sys.stdout.flush()  # an agent's prints would be lost when this process is killed
             connection.send_bytes(pickle.dumps(reply))  # `send` would return copies of the script's classes
 
@@ -234,35 +245,15 @@ def _exit_on_timeout(seconds: float | None, file: int = 2) -> Iterator[None]:
     Nothing else interrupts compiled code.
     """
 
-    def start() -> None:
-        if seconds is not None:
+    def pause(is_paused: bool) -> None:
+        if is_paused:
+            faulthandler.cancel_dump_traceback_later()
+        elif seconds is not None:
             faulthandler.dump_traceback_later(seconds, exit=True, file=file)
 
-    with ExitStack() as stack:
-        with optional("stopping the clock of a task while it compiles"):
-            stack.enter_context(_watch_compilation(faulthandler.cancel_dump_traceback_later, start))
-        stack.callback(faulthandler.cancel_dump_traceback_later)
-        start()
-        yield
-
-
-def _watch_compilation(before: Callable[[], None], after: Callable[[], None]) -> Any:
-    """Return a context manager that calls ``before`` when numba starts compiling, and ``after`` when it is done."""
-    from numba.core import event
-
-    pid = os.getpid()  # a forked data loader has no clock, and would wait for ever to stop it
-
-    class WhileCompiling(event.Listener):  # type: ignore[misc]  # numba has no types
-        depth = 0
-
-        def on_start(self, _: Any) -> None:
-            self.depth += 1
-            if os.getpid() == pid:
-                before()
-
-        def on_end(self, _: Any) -> None:
-            self.depth -= 1
-            if not self.depth and os.getpid() == pid:
-                after()
-
-    return event.install_listener("numba:compile", WhileCompiling())
+    try:
+        with watch_compilation(pause):
+            pause(False)
+            yield
+    finally:
+        pause(True)

@@ -6,6 +6,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from importlib import import_module
 
 from .html import html
@@ -18,11 +19,15 @@ Show = Callable[[float, str], None]  # takes the share that is done, and the lab
 
 
 @contextmanager
-def progress_line() -> Iterator[Show]:
-    """Yield a function that moves the bar. The bar appears after a moment, and is gone at the end."""
+def progress_line(clock: Callable[[], float] = time.monotonic) -> Iterator[Show]:
+    """Yield a function that moves the bar. The bar appears after a moment, and is gone at the end.
+
+    Args:
+        clock: The time from which a terminal's bar predicts the time left.
+    """
     in_notebook = "IPython" in sys.modules and hasattr(import_module("IPython").get_ipython(), "kernel")
     visible = in_notebook or (sys.stderr is not None and sys.stderr.isatty())
-    open_bar = _open_notebook_bar if in_notebook else _open_terminal_bar
+    open_bar = _open_notebook_bar if in_notebook else partial(_open_terminal_bar, clock)
     next_redraw = time.monotonic() + INITIAL_DELAY_S
     bar = None
 
@@ -53,11 +58,11 @@ def _open_notebook_bar() -> Iterator[Show]:
 
 
 @contextmanager
-def _open_terminal_bar() -> Iterator[Show]:
+def _open_terminal_bar(clock: Callable[[], float]) -> Iterator[Show]:
     from rich.console import Console
     from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn, TimeRemainingColumn
 
     columns = BarColumn(), TaskProgressColumn(), TimeRemainingColumn(), TextColumn("{task.description}", markup=False)
-    with Progress(*columns, console=Console(file=sys.stderr), transient=True) as bars:
+    with Progress(*columns, console=Console(file=sys.stderr), transient=True, get_time=clock) as bars:
         task = bars.add_task("", total=1.0)
         yield lambda share, label: bars.update(task, completed=share, description=one_line(label))

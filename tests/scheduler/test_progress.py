@@ -21,6 +21,46 @@ def test_time_left_ignores_replications_of_earlier_runs(monkeypatch):
     assert "about 90 s left" in stream.getvalue()
 
 
+def test_time_left_counts_the_cost_of_each_cell_and_no_compilation(monkeypatch):
+    """At half the estimated speed, four workers have 18 + 70 core seconds left. The failed cell takes none."""
+    stream = io.StringIO()
+    display = progress.PlainProgress(stream, horizon=100)
+    display.forecast = progress.Forecast({"a": 1.5, "b": 3.5, "c": 50.0}, {"c"}, workers=4, has_compiled=True)
+    for key in "abc":
+        display.add(key, key, total=10, done=0)
+    later = progress.time.monotonic() + 600
+    monkeypatch.setattr(progress.time, "monotonic", lambda: later)
+
+    display.advance("a", 4, 12.0)
+
+    assert stream.getvalue().endswith("about 22 s left\n")
+
+
+def test_unstarted_cell_counts_as_an_average_cell_that_may_compile():
+    stream = io.StringIO()
+    display = progress.PlainProgress(stream, horizon=100, pause=-1.0)
+    display.forecast.has_compiled = True
+    for key in "ab":
+        display.add(key, key, total=10, done=0)
+
+    display.advance("a", 4, 12.0)
+
+    assert "about 48 s left, plus compilation" in stream.getvalue()
+
+
+def test_bars_predict_from_the_time_of_the_workers():
+    display = progress.RichProgress(io.StringIO(), horizon=100)
+    display.forecast.workers = 3
+    for i in range(21):
+        display.add(str(i), f"cell {i}", total=10, done=0)
+
+    display.advance("0", 4, 12.0)
+    display.close()
+
+    left = {task.description: task.fields["left"] for task in display._bars.tasks}
+    assert (left["cell 0"], left["all cells"]) == ("0:00:06", "0:03:26")  # (18 + 20 * 30) / 3 seconds
+
+
 def test_cell_without_replications_is_accepted():
     """As in a part of a run that has more parts than replications."""
     stream = io.StringIO()

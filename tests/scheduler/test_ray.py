@@ -140,15 +140,16 @@ def test_run_ends_when_the_cluster_stops_listening(port, monkeypatch):
     assert relay.recv() == "a task"
 
 
-def test_waiting_for_cores_is_not_reported_as_compiling(port, monkeypatch):
+def test_waiting_for_cores_is_not_reported_as_loading(port, monkeypatch):
     queue = TaskQueue([(SimulationJob(STUDY.cells()[0]), [(0, 2)])])
     monkeypatch.setattr(run_jobs, "_SHORT_WAIT_S", -1.0)
+    monkeypatch.setattr(SimulationJob, "preparing", "loading")
     messages = []
-    reports_compiling = []
+    reports_loading = []
     cores = iter([0, 2])
 
     def receive(pipe):
-        reports_compiling.append(any("compiling" in line for line in run_jobs._describe_waits(queue, 0.0)))
+        reports_loading.append(any("loading" in line for line in run_jobs._describe_waits(queue, 0.0)))
         return next(cores)
 
     monkeypatch.setattr(ray_backend._RelayPipe, "receive", receive)
@@ -156,7 +157,7 @@ def test_waiting_for_cores_is_not_reported_as_compiling(port, monkeypatch):
 
     with pytest.raises(RuntimeError, match="StopIteration"):
         list(RayBackend(1, port.address, say=messages.append, stalled=queue.stalled).run(lambda: queue.next(1)))
-    assert reports_compiling == [False, False, True]
+    assert reports_loading == [False, False, True]
     assert "waiting" in messages[0]
     assert "going on" in messages[1]
 

@@ -116,6 +116,41 @@ def test_tasks_of_several_workers_shrink_only_towards_the_end(replications, firs
     assert queue.next(2).count == first_task
 
 
+@pytest.mark.parametrize(
+    ("workers", "seconds", "least", "size"),
+    [(2, 0.03, 12, 30), (4, 0.03, 12, 15), (2, 0.4, 12, 20), (2, 0.4, 1, 5)],
+)
+def test_batch_with_a_fixed_cost_is_split_only_for_workers_or_if_it_is_long(workers, seconds, least, size):
+    queue = make_queue(A, replications=60)
+    finish_measurement(queue, queue.next(workers), seconds=seconds, chunk=60, least=least)
+
+    assert queue.next(workers).count == size
+
+
+def test_compilation_is_predicted_apart_and_once_for_each_kind(monkeypatch):
+    now = 0.0
+    monkeypatch.setattr("time.monotonic", lambda: now)
+    queue = make_queue(A, B, FakeJob("c", like="x"), FakeJob("d", like="x"))
+    task = queue.next(1)
+    now = 21.0
+
+    queue.settle(Result(task, None, seconds=1.0, estimate=Estimate(seconds=0.05, rows=1)))
+
+    assert queue.seconds == pytest.approx(5 + 3 * (1 + 5))
+    assert queue.predict_preparation() == pytest.approx(2 * 20)
+
+
+def test_workers_compile_different_families_before_they_play():
+    queue = make_queue(*(FakeJob(key, family=key[0]) for key in ("a1", "a2", "b1", "b2", "c1")))
+    queue.hand_back(queue.next(1))
+    tasks = [queue.next(2), queue.next(2)]
+    for finished in (1, 2, 0):
+        queue.settle(Result(tasks[finished], None, estimate=Estimate(seconds=0.1, rows=1), compile_seconds=9.0))
+        tasks.append(queue.next(2))
+
+    assert [task.job.key for task in tasks if task.measure] == ["a1", "b1", "c1", "b2", "a2"]
+
+
 def test_crashed_task_is_retried_and_runs_alone_on_the_last_attempt():
     queue = make_queue(A, B, replications=10)
     for _ in range(2):
