@@ -24,7 +24,9 @@ from __future__ import annotations
 from typing import Any
 
 from .declaring.conversion import resolve_name
-from .declaring.specification import Spec, SpecKind, check_known_fields
+from .declaring.spec.fields import SpecKind
+from .declaring.spec.stored_form import check_known_fields
+from .declaring.specification import Spec
 from .declaring.values import are_equal_declarations, compute_key, to_json_data, to_plain_data
 
 __all__ = [

@@ -22,7 +22,9 @@ from typing import Any
 from ..errors import BadParameter, UsageError, did_you_mean
 from .declaring.hints import coerce_value
 from .declaring.releases import check_release
-from .declaring.specification import Spec, SpecKind, find_nested_kind, parse_spec
+from .declaring.spec.fields import SpecKind
+from .declaring.spec.nesting import find_nested_kind, parse_spec
+from .declaring.specification import Spec
 from .declaring.sweeps import check_count, find_paths
 from .declaring.toml_lines import KeyPath, find_line
 from .experiment import Experiment
@@ -59,7 +61,7 @@ def read_spec(kind: SpecKind, value: Any) -> Spec:
     """Read an agent or environment from text such as ``ucb1(c=1)``, or from a table of name, title and parameters."""
     if _is_spec_table(value):
         return _read_spec_table(kind, value)
-    if isinstance(value, str) and (spec := parse_spec(kind, value.strip())):
+    if isinstance(value, str) and (spec := parse_spec(Spec, kind, value.strip())):
         return spec
     example = "bernoulli(means=[0.3, 0.6])"
     if kind == "agent":

@@ -90,14 +90,18 @@ def _evaluate_hints(constructor: FunctionType, cache_key: str) -> dict[str, Any]
 
 
 def list_parameters_of_type(target: Any, cls: type) -> list[str]:
-    """Return the parameters of a constructor that are annotated with a class, alone or in a union."""
+    """Return the parameters of a constructor that are annotated with a class or a subclass, alone or in a union."""
     if _is_built_in(target):
         return _list_hinted_built_in(target, cls)
     return _list_hinted(target, cls)
 
 
 def _list_hinted(target: Any, cls: type) -> list[str]:
-    return [name for name, hint in read_type_hints(target).items() if cls in split_union(hint)]
+    return [
+        name
+        for name, hint in read_type_hints(target).items()
+        if any(isinstance(member, type) and issubclass(member, cls) for member in split_union(hint))
+    ]
 
 
 _list_hinted_built_in = cache(_list_hinted)

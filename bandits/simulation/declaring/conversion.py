@@ -6,7 +6,9 @@ from typing import Literal
 
 from ...errors import BadParameter
 from .class_names import name_class
-from .specification import Spec, SpecKind, parse_spec
+from .spec.fields import SpecKind
+from .spec.nesting import parse_spec
+from .specification import Spec
 
 
 def as_spec(kind: SpecKind, value: object) -> Spec:
@@ -21,7 +23,7 @@ def as_spec(kind: SpecKind, value: object) -> Spec:
         raise BadParameter(f"expected an {kind}, got {value!r:.80}. Pass the environment first, and then the agent")
     if kind != "trial" and isinstance(value, type):
         return Spec(kind, resolve_name(kind, value), {})
-    if kind != "trial" and isinstance(value, str) and (spec := parse_spec(kind, value)):
+    if kind != "trial" and isinstance(value, str) and (spec := parse_spec(Spec, kind, value)):
         return spec
     raise BadParameter(f"{kind}s must be declared with {kind}(...), got {value!r:.80}")
 

@@ -12,7 +12,8 @@ import numpy as np
 
 from ...errors import BadParameter
 from .conversion import as_spec
-from .specification import Spec, SpecKind
+from .spec.fields import SpecKind
+from .specification import Spec
 
 MAX_HORIZON = 2**32 - 1  # rounds fill one 32-bit word of the random counter
 MAX_REPLICATIONS = 2**31 - 1  # the log numbers replications with 32 bits

@@ -10,7 +10,8 @@ from typing import Any
 from ...errors import BadParameter, did_you_mean
 from ...labels.alignment import has_labels
 from .parameters import outline_value
-from .specification import INNER, Spec
+from .spec.nesting import INNER
+from .specification import Spec
 from .values import to_json_data
 
 MAX_CELLS = 20_000  # each cell has a file, and a row in every table

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from contextlib import suppress
 
-from .typed_values import Form, join_value
+from ..typed_values import Form, join_value
+from ..values import format_parameters, to_json_data
+from .entry import drop_naming_parameters
+from .fields import SpecFields
 
 _ADVICE = {
     "environment": (
@@ -29,6 +33,37 @@ def advise_on_attribute(kind: str, name: str) -> str | None:
     return f"{kind}(...) has no '{name}': it only describes {_ADVICE[kind]}"
 
 
+def format_label(spec: SpecFields) -> str:
+    """Return the title, or the name with the given parameters, in which long lists are shortened."""
+    if spec.title is not None:
+        return spec.title
+    parameters = drop_naming_parameters(spec, spec.given)
+    if parameters:
+        return f"{spec.name}({format_parameters(parameters)})"
+    return spec.name
+
+
+def format_full_label(spec: SpecFields) -> str:
+    """Return the title, or the name with the given parameters in full."""
+    if spec.title is not None:
+        return spec.title
+    parameters = drop_naming_parameters(spec, spec.given)
+    return format_call(spec.name, {name: _format_full_value(value) for name, value in parameters.items()})
+
+
+def format_declaration(spec: SpecFields) -> str:
+    """Return the call that makes a specification."""
+    values = [f"{name}={_format_value(data, spec.types.get(name))}" for name, data in spec.given.items()]
+    if spec.version is not None and "version" not in spec.given:
+        values.append(f"version={spec.version}")
+    text = f"{spec.kind}({', '.join([repr(spec.name), *values])})"
+    if spec.title is not None:
+        text += f".named({spec.title!r})"
+    if spec.groups:
+        text += f".in_group({', '.join(map(repr, spec.groups))})"
+    return text
+
+
 def format_call(name: str, values: Mapping[str, str]) -> str:
     """Return a name with its parameters in brackets, if it has any."""
     if not values:
@@ -37,7 +72,7 @@ def format_call(name: str, values: Mapping[str, str]) -> str:
     return f"{name}({arguments})"
 
 
-def format_value(data: object, form: Form) -> str:
+def _format_value(data: object, form: Form) -> str:
     """Return a stored parameter as it is written in Python."""
     if form is None:
         return repr(data)
@@ -45,3 +80,9 @@ def format_value(data: object, form: Form) -> str:
         with suppress(ValueError):
             return repr(join_value(data, form))
     return str(data)
+
+
+def _format_full_value(value: object) -> str:
+    if isinstance(value, SpecFields):
+        return format_full_label(value)
+    return json.dumps(to_json_data(value))

@@ -1,0 +1,13 @@
+"""The work behind the methods of `Spec`, as functions of its fields. Each module imports only those above it here.
+
+fields        the fields, and the walk through nested specifications
+entry         the registered class, in the version that applies
+texts         labels for tables, and the repr
+nesting       agents and environments as parameters
+given         the given values as data, as each release reads them
+resolution    the checked parameters with their defaults
+keys          the part of a cell's key
+stored_form   the JSON of run folders and saved policies
+changes       copies with other parameters
+construction  the call of the constructor
+"""

@@ -1,0 +1,91 @@
+"""Copies of a specification with other parameters, as sweeps make them."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Mapping
+from inspect import isfunction
+from typing import Any
+
+from ....active_pin import under_pin
+from ....errors import BadParameter
+from ..classes import read_parameters
+from ..parameters import outline_value
+from ..values import format_parameters
+from .entry import get_class_attribute, is_user_defined, list_aliases, select_entry
+from .fields import S, SpecFields, fill_fields
+from .given import copy_as_read, store_readings
+from .nesting import list_nested_parameters, read_nested_spec
+from .resolution import resolve_parameters
+from .texts import format_label
+
+
+def change_parameters(spec: S, changes: Mapping[str, Any]) -> S:
+    """Return a copy with other parameters, in the reading of each release."""
+    with under_pin(spec.release) as dependence:
+        copy = _copy_with_changes(spec, changes)
+
+    def change_again(release: str, values: Mapping[str, Any]) -> SpecFields:
+        return _copy_with_changes(copy_as_read(spec, release), values)
+
+    store_readings(copy, change_again, changes, dependence.releases.union(spec.readings or ()))
+    return copy
+
+
+def add_delays(spec: S, arrivals: Mapping[str, Any]) -> S:
+    """Return a copy with these parameters of `Arrivals`; refuse a name that the class itself takes."""
+    accepted = read_parameters(select_entry(spec).target)
+    for name in arrivals:
+        if name in accepted:
+            reason = f"it has its own parameter '{name}'. Rename that parameter in its class"
+            if list_aliases(spec).get("message_delay") == name:
+                reason = "it only has a message_delay. Use multi_agent(of=bernoulli(means=[...]), n_learners=...)"
+            raise BadParameter(f"rewards of {format_label(spec)} cannot be delayed: {reason}")
+    return change_parameters(spec, arrivals)
+
+
+def _copy_with_changes(spec: S, changes: Mapping[str, Any]) -> S:
+    replaced = _list_replaced(spec, changes)
+    remaining = {name: value for name, value in spec.given.items() if name not in replaced}
+    types = {name: form for name, form in spec.types.items() if name not in {*changes, *replaced}}
+    labels = {name: axes for name, axes in spec.labels.items() if name not in {*changes, *replaced}}
+    given = _apply_changes(spec, remaining, changes)
+    copy = dataclasses.replace(spec, given=given, types=types, labels=labels, readings={})
+
+    if is_user_defined(spec):
+        changes = {name: outline_value(value) for name, value in changes.items()}
+    else:  # the text of a function has its address, so show the data that `resolve` has made of the function
+        functions = {name: copy.given.get(name, value) for name, value in changes.items() if isfunction(value)}
+        changes = {**changes, **functions}
+    fill_fields(copy, changed={**spec.changed, **changes})
+    if spec.title:
+        base_title = spec.title.removesuffix(f"({format_parameters(spec.changed)})")
+        fill_fields(copy, title=f"{base_title}({format_parameters(copy.changed)})")
+    return copy
+
+
+def _list_replaced(spec: SpecFields, changes: Mapping[str, Any]) -> set[str]:
+    """Return the parameters that the changes remove: other spellings, alternatives, and a former table's digest."""
+    replaced = {name for alias, name in list_aliases(spec).items() if alias in changes}
+    alternatives = set(get_class_attribute(spec, "alternatives"))
+    if alternatives & changes.keys():
+        replaced |= alternatives
+    if spec.kind == "environment" and "data" in changes and not is_user_defined(spec):
+        replaced.add("digest")
+    return replaced
+
+
+def _apply_changes(spec: SpecFields, arguments: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the given parameters with the changes applied. A dotted name changes a nested specification."""
+    changed = dict(arguments) | {path: value for path, value in changes.items() if "." not in path}
+    for path, value in changes.items():
+        name, dot, rest = path.partition(".")
+        if not dot:
+            continue
+        inner = None
+        if name in list_nested_parameters(select_entry(spec)):
+            inner = read_nested_spec(spec, name, changed.get(name) or resolve_parameters(spec).data.get(name))
+        if inner is None:
+            raise BadParameter(f"cannot set {path}: {format_label(spec)} has no agent or environment as its '{name}'")
+        changed[name] = change_parameters(inner, {rest: value})
+    return changed

@@ -1,0 +1,67 @@
+"""Construction of the agent, environment or trial that a specification describes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from ....active_pin import under_pin
+from ....errors import BadParameter, BanditsError, location_of, with_location
+from ....labels.alignment import get_arm_labels
+from ....labels.matching import Labels, to_names
+from ....problem import Problem
+from ..classes import advise_on_constructor
+from ..parameters import make_arguments
+from .entry import is_user_defined, select_entry
+from .fields import SpecFields
+from .nesting import get_inner_environment
+from .resolution import resolve_parameters
+from .texts import format_label
+
+
+def call_constructor(spec: SpecFields, arguments: Sequence[Any]) -> Any:
+    """Call the class with these arguments and the parameters, and name the specification in errors."""
+    entry = select_entry(spec)
+    parameters = make_arguments(entry, resolve_parameters(spec).values)
+    try:
+        with under_pin(spec.stored_by or spec.release):
+            return _name_arms(entry.target(*arguments, **parameters), select_arm_labels(spec))
+    except BanditsError as error:
+        raise type(error)(f"{_describe(spec)}: {error}") from error
+    except (ValueError, TypeError) as error:
+        location = ""
+        if not entry.origin.startswith("bandits."):
+            location = location_of(error)
+        remedy = advise_on_constructor(spec.kind, entry.target, arguments, parameters)
+        raise BadParameter(f"{_describe(spec)}: {error}{location}{remedy}") from error
+    except MemoryError as error:
+        raise BadParameter(
+            f"{_describe(spec)} needs more memory than is available: use fewer arms, features or learners"
+        ) from error
+    except (Exception, SystemExit) as error:
+        if spec.kind == "agent":
+            raise  # fails only this agent's cells, and is reported with them
+        raise BadParameter(f"{_describe(spec)}: {with_location(error)}") from error
+
+
+def select_arm_labels(spec: SpecFields) -> Labels | None:
+    """Return the labels of the arms from the outermost layer that has names, or else from one that has numbers."""
+    labels = get_arm_labels(spec.labels)
+    inner = get_inner_environment(spec)
+    if inner is None or to_names(labels or ()) or is_user_defined(spec):  # a user's layer may reorder the arms
+        return labels
+    return select_arm_labels(inner) or labels
+
+
+def _name_arms(built: Any, labels: Labels | None) -> Any:
+    """Add the labels of the parameters to the problem of an environment whose arms have no names. Return ``built``."""
+    if labels is None or to_names(labels) is None:
+        return built
+    problem = vars(built).get("problem")
+    if isinstance(problem, Problem) and problem.arm_names is None and problem.n_arms == len(labels):
+        built.problem = problem.replace(arm_names=labels)
+    return built
+
+
+def _describe(spec: SpecFields) -> str:
+    return f"{spec.kind} {format_label(spec)}"

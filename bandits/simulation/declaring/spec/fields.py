@@ -1,0 +1,78 @@
+"""The fields of a `Spec`, in a base class that the modules below `Spec` can import."""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Literal, TypeVar
+
+from ....labels.alignment import Record
+from ..readings import Readings
+from ..typed_values import Form
+
+SpecKind = Literal["agent", "environment", "trial"]
+
+
+@dataclass(frozen=True, repr=False)
+class SpecFields:
+    """The data of a `Spec`, which is the only subclass, and describes the fields that users set.
+
+    Attributes:
+        changed: Parameters that were changed after the title was set. The title ends with their values.
+        defaults: For a spec that was read from a file, the defaults of that time as JSON. None means the current
+            defaults.
+        version: For a spec that was read from a file, one of the ``former_versions`` of the class. None means the
+            current version.
+        types: The forms (type records) that restore the values of ``given`` and ``defaults`` for a user's class.
+        former_key: Whether the key omits the version of the parent class, as in some stored runs.
+        keeps_types: Whether ``release`` leaves the types of parameters alone, as in what release 0.6.0 stored.
+        labels: The labels of parameters that were given as Series, dicts or frames, by parameter and axis. Labels are
+            in no key.
+        stored_by: For a plain class that a release up to 0.7.0 has stored, that release. Its binding then applies,
+            whatever ``release`` says, and is not part of the key.
+        readings: The given parameters as each release reads them, for `pin`; None before they are read.
+    """
+
+    kind: SpecKind
+    name: str
+    given: Mapping[str, Any]
+    title: str | None = None
+    changed: Mapping[str, Any] = field(default_factory=dict, compare=False)
+    defaults: Mapping[str, Any] | None = field(default=None, compare=False)
+    version: int | None = None
+    groups: tuple[str, ...] = ()
+    types: Mapping[str, Form] = field(default_factory=dict)
+    release: str | None = None
+    former_key: bool = False
+    keeps_types: bool = field(default=False, compare=False)
+    labels: Record = field(default_factory=dict, compare=False)
+    stored_by: str | None = None
+    readings: Readings | None = field(default=None, compare=False)
+
+    @staticmethod
+    @abstractmethod
+    def from_json(kind: SpecKind, data: Mapping[str, Any]) -> SpecFields:
+        """Make a `Spec` from the stored form, in which a parameter may hold a nested specification."""
+
+
+S = TypeVar("S", bound=SpecFields)
+
+
+def fill_fields(spec: SpecFields, **values: Any) -> None:
+    """Set fields of a frozen specification, to complete its declaration.
+
+    `dataclasses.replace` cannot do this, because it starts the declaration again.
+    """
+    vars(spec).update(values)
+
+
+def map_specs(function: Callable[[SpecFields], object], value: Any) -> Any:
+    """Return a value with a function applied to every specification, also inside lists, tuples and dicts."""
+    if isinstance(value, SpecFields):
+        return function(value)
+    if type(value) is dict:
+        return {key: map_specs(function, item) for key, item in value.items()}
+    if type(value) in (list, tuple):
+        return type(value)(map_specs(function, item) for item in value)
+    return value

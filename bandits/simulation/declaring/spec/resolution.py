@@ -1,0 +1,150 @@
+"""The complete parameters of a specification: checked, and with the defaults and types of its release."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Mapping
+from functools import partial
+from typing import Any
+
+from ....behaviour import Behaviour
+from ....registry import Entry
+from .. import releases
+from ..memo import memoised
+from ..parameters import Resolved, complete_parameters, erase_types, restore_value
+from ..typed_values import Form, Typed, list_forms, split_value
+from .entry import asks_for_version, select_entry
+from .fields import SpecFields, map_specs
+from .given import store_new_values, store_values
+from .nesting import list_nested_parameters, read_nested_spec
+from .texts import format_call
+
+_CACHE = "_last_resolved"  # an attribute beside the fields, so that copies start without it
+
+
+@memoised
+def resolve_parameters(spec: SpecFields) -> Resolved:
+    """Return all parameters with their forms, cached while the class and its defaults stay the same."""
+    entry = select_entry(spec)
+    resolved: Resolved | None = vars(spec).get(_CACHE)
+    if resolved is None or not resolved.is_current(entry):
+        store_new_values(spec)
+        store_values(spec)  # this restores each value once, as a check
+        resolved = vars(spec)[_CACHE] = Resolved(entry, _complete_parameters(spec, entry))
+    return resolved
+
+
+def export_state(spec: SpecFields) -> dict[str, Any]:
+    """Return the attributes to pickle, as plain data. Each process reads the defaults of a user's class itself."""
+    store_new_values(spec)
+    resolved = vars(spec).get(_CACHE)
+    if resolved and not resolved.is_built_in:
+        resolved = None
+    return vars(spec) | {_CACHE: resolved}
+
+
+def list_declared(spec: SpecFields) -> dict[str, Any]:
+    """Return the parameters as JSON data, without any that were added after the specification was stored."""
+    current = dict(resolve_parameters(spec).json_data)
+    for name, inner in find_inner_specs(spec).items():
+        current[name] = _format_with_defaults(inner)
+    if spec.defaults is None:
+        return current
+
+    stored_defaults = {name: value for name, value in spec.defaults.items() if name not in spec.given}
+    stored_parameters = {
+        name: value for name, value in current.items() if name in spec.given or name in stored_defaults
+    }
+    return stored_parameters | stored_defaults
+
+
+def list_declared_forms(spec: SpecFields) -> dict[str, Form]:
+    """Return the forms of the declared parameters that have one."""
+    forms = {name: value.form for name, value in resolve_parameters(spec).values.items() if value.form}
+    return {name: form for name, form in forms.items() if spec.defaults is None or name in spec.types}
+
+
+@memoised
+def find_inner_specs(spec: SpecFields) -> dict[str, SpecFields]:
+    """Return the agents and environments among the parameters, by the parameter's name."""
+    values = {name: resolve_parameters(spec).data.get(name) for name in list_nested_parameters(select_entry(spec))}
+    return {name: value for name, value in values.items() if isinstance(value, SpecFields)}
+
+
+@memoised
+def list_entries(spec: SpecFields) -> list[Entry]:
+    """Return the registry entry, followed by the entries of nested agents and environments."""
+    entries = [select_entry(spec)]
+    for inner in find_inner_specs(spec).values():
+        entries += list_entries(inner)
+    return entries
+
+
+@memoised
+def is_built_in(spec: SpecFields) -> bool:
+    """Return whether the class and all nested classes come with the package."""
+    return all(entry.origin.startswith("bandits.") for entry in list_entries(spec))
+
+
+def has_plain_parameters(spec: SpecFields) -> bool:
+    """Return whether the pin gives a user's class plain data in place of the types that were given."""
+    return not (Behaviour(spec.release).parameters_keep_types or spec.keeps_types)
+
+
+def _complete_parameters(spec: SpecFields, entry: Entry) -> dict[str, Typed]:
+    arguments = dict(spec.given)
+    if asks_for_version(spec):
+        del arguments["version"]
+    if spec.release is not None and isinstance(arguments.get("digest"), str):
+        arguments["digest"] = releases.pin_digest(arguments["digest"], spec.release)
+
+    given = _pin_types(spec, _attach_forms(spec, arguments))  # first, because annotations convert plain data
+    defaults = _attach_forms(spec, _find_former_defaults(spec, entry))
+    complete = _pin_types(spec, complete_parameters(entry, given, defaults))
+
+    for name, value in complete.items():
+        if spec.release is not None and list_forms(value.form, "spec"):
+            complete[name] = split_value(_pin_specs(restore_value(entry, name, value), spec))
+    for name in list_nested_parameters(entry):
+        if name in complete and (inner := read_nested_spec(spec, name, complete[name].data)):
+            complete[name] = Typed(_resolve_inner(inner, spec))
+    return complete
+
+
+def _find_former_defaults(spec: SpecFields, entry: Entry) -> Mapping[str, Any]:
+    """Return the defaults of a stored or pinned specification, which replace those of the constructor."""
+    if spec.defaults is not None:
+        return {**getattr(entry.target, "former_defaults", {}), **spec.defaults}
+    if spec.release is not None and entry.built_in:
+        return Behaviour(spec.release).get_former_defaults(entry.kind, entry.name)
+    return {}
+
+
+def _resolve_inner(inner: SpecFields, outer: SpecFields) -> SpecFields:
+    """Return a nested specification with the pin and binding of ``outer``, and raise its errors now."""
+    if outer.release is not None:
+        inner = dataclasses.replace(_pin_specs(inner, outer), former_key=outer.former_key)
+    if outer.stored_by is not None:
+        inner = dataclasses.replace(inner, stored_by=outer.stored_by)
+    resolve_parameters(inner)
+    return inner
+
+
+def _pin_specs(value: Any, outer: SpecFields) -> Any:
+    """Return a value with every specification pinned like ``outer``."""
+    return map_specs(partial(dataclasses.replace, release=outer.release, keeps_types=outer.keeps_types), value)
+
+
+def _pin_types(spec: SpecFields, values: dict[str, Typed]) -> dict[str, Typed]:
+    if has_plain_parameters(spec):
+        return erase_types(select_entry(spec), values)
+    return values
+
+
+def _attach_forms(spec: SpecFields, values: Mapping[str, Any]) -> dict[str, Typed]:
+    return {name: Typed(data, spec.types.get(name)) for name, data in values.items()}
+
+
+def _format_with_defaults(spec: SpecFields) -> str:
+    """Return a nested specification with all its parameters, as text that `read_call` reads."""
+    return format_call(spec.name, {name: repr(value) for name, value in sorted(list_declared(spec).items())})

@@ -1,0 +1,82 @@
+"""The stored form of a specification: the JSON object in run folders and saved policies.
+
+    {"name": "gaussian", "parameters": {"means": [0.1, 0.9]}, "defaults": {"sd": 1.0, ...}, "title": "easy"}
+
+The defaults are stored, so that a run goes on with them after the class has changed. Other fields are stored only if
+they are set.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from typing import Any
+
+from ....errors import BadParameter, UsageError
+from .. import releases
+from ..values import to_json_data
+from .fields import SpecFields, SpecKind
+from .given import store_new_values
+from .resolution import has_plain_parameters, is_built_in, list_declared, list_declared_forms
+
+_COPIED_FIELDS = ("defaults", "version", "release", "labels", "stored_by")
+_KNOWN_FIELDS = ("name", "parameters", "title", "groups", "types", "plain_parameters", *_COPIED_FIELDS)
+
+
+def write_fields(spec: SpecFields) -> dict[str, Any]:
+    """Return the stored form of a specification."""
+    store_new_values(spec)
+    types = {name: form for name, form in spec.types.items() if form}
+    stored: dict[str, Any] = {"name": spec.name, "parameters": to_json_data(spec.given)}
+    with suppress(UsageError):  # the mistake is reported when the spec is played
+        stored["defaults"] = {name: v for name, v in list_declared(spec).items() if name not in spec.given}
+        types |= {name: form for name, form in list_declared_forms(spec).items() if form}
+        if has_plain_parameters(spec) and not is_built_in(spec):
+            stored["plain_parameters"] = True
+
+    optional = {
+        "title": spec.title,
+        "version": spec.version,
+        "groups": list(spec.groups) or None,
+        "types": types or None,
+        "release": spec.release,
+        "labels": spec.labels or None,
+        "stored_by": spec.stored_by,
+    }
+    return stored | {name: value for name, value in optional.items() if value is not None}
+
+
+def read_fields(kind: SpecKind, data: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the arguments of `Spec` for a stored form, without the title and groups, which `Spec` checks itself.
+
+    Raises:
+        BadParameter: A field or a release is unknown.
+    """
+    check_known_fields(data, _KNOWN_FIELDS, f"{kind} '{data['name']}'")
+    for name in data.keys() & {"release", "stored_by"}:
+        releases.check_release(data[name])
+
+    copied = {name: data[name] for name in _COPIED_FIELDS if name in data}
+    return copied | {
+        "kind": kind,
+        "name": data["name"],
+        "given": data["parameters"],
+        "types": dict.fromkeys(data["parameters"]) | data.get("types", {}),
+        "keeps_types": "release" in data and not data.get("plain_parameters"),
+        "readings": {},  # all releases read stored data alike
+    }
+
+
+def check_known_fields(data: Mapping[str, Any], known: Iterable[str], what: str) -> None:
+    """Refuse a stored declaration with unknown fields: ignoring a field would change the results.
+
+    Args:
+        data: The stored declaration.
+        known: The fields that this version reads.
+        what: Name of the declaration, for the message.
+
+    Raises:
+        BadParameter: A field is unknown.
+    """
+    if unknown := sorted(data.keys() - set(known)):
+        raise BadParameter(f"{what} has '{unknown[0]}', which this version does not know")
