@@ -15,19 +15,20 @@ from numpy.typing import ArrayLike
 
 from . import checks
 from .errors import BadParameter
-from .labels.alignment import TREE, align
+from .labels.alignment import align
+from .labels.axes import TREE
 from .numerics.arrays import FloatArray, IntArray
 from .numerics.inequalities import Inequalities
 
 __all__ = ["Structure"]
 
 _FACTS = ("positions", "lipschitz", "unimodal", "concave", "features", "low", "high", "rows", "limits")
-# The axes of the facts that may have labels: see `bandits.labels.alignment`
+# The axes of the facts that may have labels: see `bandits.labels.axes`
 FACT_AXES = {
     "positions": "arm | arm -",
     "features": "arm -",
-    "low": "arm",
-    "high": "arm",
+    "low": "scalar | arm",
+    "high": "scalar | arm",
     "rows": "row arm",
     "limits": "row",
     "constraints": "- arm+",

@@ -7,39 +7,48 @@ from contextlib import suppress
 from typing import Any
 
 from bandits.errors import BanditsError
-from bandits.labels.alignment import LABELS, align, has_dicts
+from bandits.labels.alignment import align
+from bandits.labels.arrays import has_dicts
 from bandits.labels.matching import Labels, to_distinct_labels
+from bandits.labels.record import get_record, keep_record
 from bandits.numerics.streams import Streams
 from bandits.simulation.specs import Spec
 
-__all__ = ["align_parameters", "find_arm_labels", "make_resolve"]
+__all__ = ["Axes", "align_parameters", "find_arm_labels", "get_axes", "resolve_labels"]
+
+
+class Axes(dict[str, str]):
+    """The shapes of an environment's parameters that may have labels, in the notation of `bandits.labels.axes`.
+
+    A class declares them as ``_parameter_axes``. The first parameter with labels on an axis fixes that axis's order.
+    """
+
+
+def get_axes(cls: type) -> Axes:
+    """Return the axes that a class declares or inherits. A user's attribute of the same name does not count."""
+    for base in getattr(cls, "__mro__", ()):  # a registered function has no bases
+        if isinstance(axes := vars(base).get("_parameter_axes"), Axes):
+            return axes
+    return Axes()
 
 
 def align_parameters(
-    cls: type, parameters: Mapping[str, Any], axes: Mapping[str, str], fixed: Mapping[str, Labels | None] | None = None
+    cls: type, parameters: Mapping[str, Any], fixed: Mapping[str, Labels | None] | None = None
 ) -> dict[str, Any]:
-    """Return an environment's parameters with all labelled values as lists in one order, and with their labels.
+    """Return the parameters with all labelled values as lists in one order. The specification keeps the labels.
 
     Args:
-        cls: The class of the environment. A user's constructor gets a dict as it was given.
+        cls: The class of the environment, which has `Axes`. A user's constructor gets a dict as it was given.
         parameters: The argument of ``resolve``.
-        axes: See `align`.
         fixed: See `align`.
     """
+    axes = dict(get_axes(cls))
     if not cls.__init__.__module__.startswith("bandits."):  # type: ignore[misc]  # the function itself is wanted
         axes = {name: shapes for name, shapes in axes.items() if not has_dicts(parameters.get(name))}
-    values, record = align(parameters, axes, fixed, parameters.get(LABELS))
-    return values | {LABELS: record} if record else values
+    return keep_record(align(parameters, axes, fixed, get_record()))
 
 
-def make_resolve(**axes: str) -> Any:
-    """Return the method ``resolve`` of an environment whose parameters have these axes: see `align`."""
-
-    def resolve(cls: type, parameters: Mapping[str, Any]) -> dict[str, Any]:
-        """Put labelled values into one order."""
-        return align_parameters(cls, parameters, axes)
-
-    return classmethod(resolve)
+resolve_labels: Any = classmethod(align_parameters)  # the method ``resolve`` of a class that takes no files
 
 
 def find_arm_labels(environment: Spec) -> Labels | None:

@@ -1,4 +1,14 @@
-"""Tables with a row for each arm, in which a column may name or number the rows."""
+"""Tables with a row for each arm, in which a column may name or number the rows.
+
+Such a column holds no data. The first column of each of these tables identifies the rows::
+
+    words             a heading of names     a saved index
+    colour  x         arm  x                      x
+    red     0.3       2    0.3               2    0.3
+    blue    0.1       1    0.1               1    0.1
+
+The rows of the second table are sorted by their numbers; a saved index sorts nothing.
+"""
 
 from __future__ import annotations
 
@@ -25,6 +35,7 @@ Columns = Literal["features", "arms"] | None  # what the columns of data are, if
 _NO_HEADINGS = ("", "Unnamed: 0")  # of a saved index
 
 # These match the `normalise_heading` of a name.
+_COUNT_HEADINGS = ("no", "nr")  # only if the column counts the rows: "no" may also be an arm beside "yes"
 _SUFFIX = r"s?(?: ?(?:name|label|id|no|nr|num|number|index))?"
 _ARM_NAME = re.compile(rf"(?:arm|node|vertex){_SUFFIX}|name")  # whatever the column holds
 _ROW_NAME = re.compile(rf"(?:action|option|item|bandit|learner){_SUFFIX}")  # if it holds words or whole numbers
@@ -70,13 +81,18 @@ def index_by_names(table: Any, parameter: str, holds: Columns = None) -> pd.Data
     """Return a table as a pandas frame, with its column of names or numbers, if any, as the index."""
     import pyarrow as pa
 
-    frame: pd.DataFrame = table if hasattr(table, "iloc") else pa.table(table).to_pandas()
+    frame: pd.DataFrame = table
+    if not hasattr(table, "iloc"):
+        frame = pa.table(table).to_pandas()
+
     columns = [frame.iloc[:, c] for c in range(frame.shape[1])]
     names = find_row_names(frame.columns.tolist(), columns, parameter, holds)
     if names is None:
         return frame
     frame = frame.iloc[names.order, [c for c in range(frame.shape[1]) if c not in names.columns]]
-    return frame if names.labels is None else frame.set_axis(list(names.labels))
+    if names.labels is None:
+        return frame
+    return frame.set_axis(list(names.labels))
 
 
 def find_row_names(
@@ -93,36 +109,19 @@ def find_row_names(
     Raises:
         BadParameter: A name repeats, or several columns may name the rows.
     """
-    found: dict[int, Labels] = {}
-    for c, (heading, cells) in enumerate(zip(headings, columns, strict=True)):
-        if holds == "features" and _is_quantity(heading, cells) and applies(Behaviour.counts_stay_features):
-            warn_at_caller(
-                f"{parameter}: the column '{heading}' is read as data unless pinned to 0.8.0. To confirm that, rename "
-                "the column; if it names the rows, make it the index."
-            )
-            continue
-        is_named = any(not is_index_heading(headings[k]) for k in found)
-        may_be_names = c == len(found) or is_identifier_heading(heading) or not is_named
-        if may_be_names and (names := _read_names(heading, cells, parameter, is_leading=c == len(found))):
-            found[c] = names
+    found = _find_candidates(headings, columns, parameter, holds)
     if not found or len(found) == len(columns):
         return None
 
-    # A saved index, and a column that counts the rows, give way to any other column.
-    naming = [c for c in found if not is_index_heading(headings[c])] or list(found)
-    naming = [c for c in naming if not counts_rows(found[c])] or naming[-1:]
-    naming = [c for c in naming if is_identifier_heading(headings[c])] or naming
-    if len(naming) > 1:
-        first, second = (headings[c] for c in naming[:2])
-        raise BadParameter(f"{parameter}: the columns '{first}' and '{second}' may both name the rows: keep only one")
+    naming = _choose_naming_column(headings, found, parameter)
+    _warn_of_naming_columns(parameter, headings, naming, found, holds)
 
-    _warn_of_naming_columns(parameter, headings, naming[0], found, holds)
-    names = found[naming[0]]
-    is_index = is_index_heading(headings[naming[0]])
+    names = found[naming]
+    is_index = is_index_heading(headings[naming])
     order = list(range(len(names)))
     if not is_index and counts_rows(sort_labels(names)):
         order.sort(key=lambda row: int(names[row]))
-    return RowNames(list(found), order, to_distinct_labels(names[row] for row in order), is_index, headings[naming[0]])
+    return RowNames(list(found), order, to_distinct_labels(names[row] for row in order), is_index, headings[naming])
 
 
 def warn_of_arms_in_rows(table: str, heading: Any) -> None:
@@ -132,6 +131,66 @@ def warn_of_arms_in_rows(table: str, heading: Any) -> None:
             f"{table}: each column is read as an arm, although '{heading}' names the rows. If the rows are the arms, "
             "transpose the table; if not, rename that column."
         )
+
+
+def _find_candidates(
+    headings: Sequence[Any], columns: Sequence[Any], parameter: str, holds: Columns
+) -> dict[int, Labels]:
+    """Return the cells of each column that may identify the rows, by the column's position.
+
+    Once the rows have names and the data have begun, a further column needs a heading of names. A star marks the
+    candidates::
+
+        x    colour*        name*  x    colour  item_id*
+        0.3  red            oak    0.3  red     1
+        0.1  blue           ash    0.1  blue    2
+    """
+    found: dict[int, Labels] = {}
+    for c, (heading, cells) in enumerate(zip(headings, columns, strict=True)):
+        if holds == "features" and _is_quantity(heading, cells) and applies(Behaviour.counts_stay_features):
+            warn_at_caller(
+                f"{parameter}: the column '{heading}' is read as data unless pinned to 0.8.0. To confirm that, rename "
+                "the column; if it names the rows, make it the index."
+            )
+            continue
+
+        is_leading = c == len(found)  # no column of data comes before this one
+        has_names = any(not is_index_heading(headings[k]) for k in found)
+        if has_names and not is_leading and not is_identifier_heading(heading):
+            continue
+        if names := _read_names(heading, cells, parameter, is_leading=is_leading):
+            found[c] = names
+    return found
+
+
+def _choose_naming_column(headings: Sequence[Any], found: dict[int, Labels], parameter: str) -> int:
+    """Choose the candidate that names the rows, by three rules in turn. A star marks the choice.
+
+    The rules prefer::
+
+        1. no saved index     2. no row count     3. a heading of names
+        index  colour*        arm  colour*        colour  name*
+        7      red            1    red            red     oak
+        4      blue           2    blue           blue    ash
+
+    Raises:
+        BadParameter: The rules leave several columns.
+    """
+    candidates = list(found)
+    if own_columns := [c for c in candidates if not is_index_heading(headings[c])]:
+        candidates = own_columns
+
+    if all(counts_rows(found[c]) for c in candidates):
+        return candidates[-1]
+    candidates = [c for c in candidates if not counts_rows(found[c])]
+
+    if identifiers := [c for c in candidates if is_identifier_heading(headings[c])]:
+        candidates = identifiers
+
+    if len(candidates) > 1:
+        first, second = (headings[c] for c in candidates[:2])
+        raise BadParameter(f"{parameter}: the columns '{first}' and '{second}' may both name the rows: keep only one")
+    return candidates[0]
 
 
 def _warn_of_naming_columns(
@@ -174,29 +233,54 @@ def _is_quantity(heading: Any, cells: Any) -> bool:
 
 
 def _read_names(heading: Any, cells: Any, parameter: str, *, is_leading: bool) -> Labels | None:
-    """Return the cells of a column that identifies the rows; None for a column of data."""
+    """Return the cells of a column that identifies the rows; None for a column of data.
+
+    The column holds mostly words, or whole numbers under a heading of names; and no name repeats::
+
+        colour  item  no       but not:    colour  item  no  price
+        red     17    1                    red     0.5   4   17
+        blue    12    2                    red     1.5   9   12
+        green   40    3                    blue    2.5   2   40
+        pink    31    4                    blue    3.5   7   31
+
+    Raises:
+        BadParameter: A name repeats or is missing, under a heading such as "arm", or just once in leading words.
+    """
     if not is_leading and heading == "":
         return None
     if getattr(cells, "dtype", np.dtype(object)).kind in "biuf" and not _may_head_numbers(heading):
         return None  # a short cut for the columns of a large frame
-    names = tuple("" if isinstance(cell, float) and math.isnan(cell) else to_label(cell) for cell in cells)
+    names = tuple(map(_read_cell, cells))
     if heading in _NO_HEADINGS:
         return names
 
     words = normalise_heading(heading)
+    if words in _COUNT_HEADINGS:
+        if len(names) > 2 and counts_rows(names):
+            return names
+        return None
+
     is_text = 2 * sum(not _MAY_BE_NUMBER.fullmatch(name) for name in names if name) > len(names)
     names_arms = bool(_ARM_NAME.fullmatch(words))
-    if words in ("no", "nr"):  # "no" may also be an arm beside "yes"
-        return names if len(names) > 2 and counts_rows(names) else None
     if not (names_arms or is_text or (is_identifier_heading(heading) and are_whole(names))):
         return None
 
     faulty = [name for name, times in Counter(names).items() if times > 1 or not name]
-    if faulty and (names_arms or (is_text and is_leading and len(faulty) == 1)):
-        fault = f"several rows for '{faulty[0]:.40}'" if faulty[0] else "a row without a name"
+    if not faulty:
+        return names
+    if names_arms or (is_text and is_leading and len(faulty) == 1):
+        fault = "a row without a name"
+        if faulty[0]:
+            fault = f"several rows for '{faulty[0]:.40}'"
         raise BadParameter(f"{parameter} has {fault}: give each row a name of its own")
-    return None if faulty else names
+    return None
+
+
+def _read_cell(cell: Any) -> str:
+    if isinstance(cell, float) and math.isnan(cell):
+        return ""
+    return to_label(cell)
 
 
 def _may_head_numbers(heading: Any) -> bool:
-    return is_identifier_heading(heading) or normalise_heading(heading) in ("no", "nr")
+    return is_identifier_heading(heading) or normalise_heading(heading) in _COUNT_HEADINGS

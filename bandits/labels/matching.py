@@ -22,7 +22,13 @@ def match_labels(labels: Labels, reference: Labels, parameter: str, other: str) 
     """Match the labels of one input with the labels that fix the order.
 
     Equal sets are matched by name. The plain numbering 0..n-1 is otherwise no set of names, and goes by position. So do
-    other sets whose common names, if any, have the same positions, with a warning.
+    other sets whose common names, if any, have the same positions, with a warning::
+
+        reference    labels    result
+        a b c        c a b     [1, 2, 0]
+        a b c        0 1 2     by position
+        a b c        a b x     by position, with a warning
+        a b c        b a x     refused
 
     Args:
         labels: The labels of the input.
@@ -76,7 +82,9 @@ def check_labels(
     missing = [label for label in reference if label not in given]
     extra = [label for label in labels if label not in expected]
     if missing:
-        instead = f", and has {quote_labels(extra)} instead" if extra else ""
+        instead = ""
+        if extra:
+            instead = f", and has {quote_labels(extra)} instead"
         raise BadParameter(f"{parameter} lacks {quote_labels(missing)}{instead}: give it the names of {other}")
     if extra and not allow_extra:
         raise BadParameter(f"{parameter} has {quote_labels(extra)}, unlike {other}: give both the same names")
@@ -84,11 +92,17 @@ def check_labels(
 
 def warn_of_positions(labels: Sequence[str], reference: Sequence[str], parameter: str, other: str) -> None:
     """Say that two inputs with different names are matched by position."""
-    relation = "have no name in common" if set(labels).isdisjoint(reference) else "differ in some names"
+    relation = "differ in some names"
+    if set(labels).isdisjoint(reference):
+        relation = "have no name in common"
+
     (label, counterpart), *further = (pair for pair in zip(labels, reference, strict=False) if pair[0] != pair[1])
+    example = f"'{label}' is '{counterpart}'"
+    if further:
+        example += ", and so on"
     warn_at_caller(
-        f"{parameter} and {other} {relation}, and are matched by position: '{label}' is '{counterpart}'"
-        f"{', and so on' if further else ''}. Give both the same names to match them by name."
+        f"{parameter} and {other} {relation}, and are matched by position: {example}. Give both the same names to "
+        "match them by name."
     )
 
 
@@ -111,16 +125,22 @@ def warn_of_numbered_names(labels: Sequence[str], parameter: str) -> None:
 def to_label(node: Any) -> str:
     """Return the text that identifies an arm or node: 7, 7.0 and "7" are the same, as are all spellings of "é"."""
     if isinstance(node, str):
-        return node.strip() if node.isascii() else unicodedata.normalize("NFC", node).replace("\xa0", " ").strip()
+        if node.isascii():
+            return node.strip()
+        return unicodedata.normalize("NFC", node).replace("\xa0", " ").strip()
     if isinstance(node, float | np.floating) and float(node).is_integer():
         return str(int(node))
-    return "" if node is None else str(node).strip()
+    if node is None:
+        return ""
+    return str(node).strip()
 
 
 def to_distinct_labels(index: Iterable[Any]) -> Labels | None:
     """Return the entries of an index as labels; None if an entry repeats, so that the index names nothing."""
     labels = tuple(map(to_label, index))
-    return labels if len(set(labels)) == len(labels) else None
+    if len(set(labels)) < len(labels):
+        return None
+    return labels
 
 
 def to_names(labels: Sequence[str]) -> Labels | None:

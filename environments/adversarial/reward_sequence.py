@@ -23,7 +23,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 
 from .._base import BaseEnvironment
-from .._labels import align_parameters
+from .._labels import Axes, align_parameters
 from .._reward_tables import choose_reward_range, read_reward_columns, resolve_reward_table, validate_interval
 
 __all__ = ["RewardSequence", "register_adversary"]
@@ -72,6 +72,7 @@ class RewardSequence(_Adversary):
     """
 
     examples = ({"rewards": [[0.5, 0.9, 0.4], [0.5, 0.2, 0.7]], "repeat": 1000, "bernoulli": True},)
+    _parameter_axes = Axes(rewards="- arm")
 
     def __init__(
         self,
@@ -110,7 +111,7 @@ class RewardSequence(_Adversary):
             raise ValueError("rewards is a function: make it an environment with @register_adversary(name, n_arms=...)")
         if isinstance(parameters.get("data"), np.ndarray | list):
             raise ValueError("data is for a file or a data frame: pass an array as rewards=")
-        return resolve_reward_table(align_parameters(cls, parameters, {"rewards": "- arm"}))
+        return resolve_reward_table(align_parameters(cls, parameters))
 
     def begin(self, horizon: int) -> None:
         """Find the best fixed arm for this horizon."""

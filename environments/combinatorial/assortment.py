@@ -21,7 +21,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.theory.assortment import best_assortment
 
-from .._labels import make_resolve
+from .._labels import Axes, resolve_labels
 from ..stochastic._means import build_means
 from ..stochastic.bernoulli import PRIORS
 from ._places import Lists, look_up_slate, validate_prices
@@ -43,7 +43,8 @@ class Assortment(Lists):
     """
 
     examples = ({"attraction": [0.9, 0.8, 0.3, 0.1], "prices": [0.5, 0.6, 0.9, 1.0], "n_places": 2},)
-    resolve = make_resolve(attraction="arm", prices="arm")
+    _parameter_axes = Axes(attraction="arm", prices="arm")
+    resolve = resolve_labels
 
     def __init__(
         self,

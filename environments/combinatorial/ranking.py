@@ -27,7 +27,7 @@ from bandits.numerics.kernels import best_arms
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 
-from .._labels import make_resolve
+from .._labels import Axes, resolve_labels
 from ._places import Lists, build_bernoulli_means, compute_information_terms, draw_position_uniforms, look_up_slate
 
 __all__ = ["Ranking"]
@@ -53,7 +53,8 @@ class Ranking(Lists):
         {"attraction": [0.3, 0.2, 0.1, 0.1], "n_places": 2, "clicks": "several", "stays": [0.5, 0.7]},
         {"attraction": [0.3, 0.2, 0.1, 0.1], "n_places": 2, "clicks": "anywhere", "looks": [1.0, 0.5]},
     )
-    resolve = make_resolve(attraction="arm")
+    _parameter_axes = Axes(attraction="arm")
+    resolve = resolve_labels
 
     def __init__(
         self,

@@ -19,7 +19,7 @@ from bandits.numerics.streams import Streams
 from bandits.problem import pad_slates
 from bandits.protocol import Bound, Feedback, IntArray, Problem
 
-from .._labels import make_resolve
+from .._labels import Axes, resolve_labels
 from ._places import Lists, build_bernoulli_means, compute_multiple_plays_bound, draw_position_uniforms, look_up_slate
 
 __all__ = ["SeveralArms"]
@@ -42,7 +42,8 @@ class SeveralArms(Lists):
         {"means": [0.7, 0.6, 0.5, 0.4, 0.3], "n_places": 2},
         {"means": [0.9, 0.5, 0.2, 0.6], "lists": [[0, 1], [2], [1, 3]]},
     )
-    resolve = make_resolve(means="arm")
+    _parameter_axes = Axes(means="arm")
+    resolve = resolve_labels
 
     def __init__(
         self,

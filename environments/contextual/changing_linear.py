@@ -26,7 +26,7 @@ from bandits.numerics.arrays import empty
 from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray
 
-from .._labels import make_resolve
+from .._labels import Axes, resolve_labels
 from .linear import Law, Linear, compute_max_norm, to_sphere
 
 __all__ = ["ChangingLinear"]
@@ -55,7 +55,8 @@ class ChangingLinear(Linear):
         {"n_arms": 3, "n_features": 2, "shared": True, "drift": 0.1, "link": "logistic", "parameter_norm": 3.0},
     )
     parameter_aliases = (("sigma", "sd"),)
-    resolve = make_resolve(parameters="segment feature", starts="segment", sd="arm")
+    _parameter_axes = Axes(parameters="segment feature", starts="segment", sd="scalar | arm")
+    resolve = resolve_labels
 
     def __init__(
         self,

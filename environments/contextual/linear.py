@@ -35,7 +35,7 @@ from bandits.numerics.kernels import FEW_LANES, argmax, exp, inner_products, inv
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import Context, FloatArray, IntArray, Problem
 
-from .._labels import make_resolve
+from .._labels import Axes, resolve_labels
 from ..stochastic._arms import Arms
 from ..stochastic.gaussian import validate_noise_levels
 
@@ -72,7 +72,8 @@ class Linear(Arms):
         {"n_arms": 3, "n_features": 2, "shared": True, "parameter": [[1.0, 0.0], [0.0, 1.0], [-0.6, -0.8]]},
     )
     parameter_aliases = (("sigma", "sd"),)
-    resolve = make_resolve(features="arm feature", parameter="feature | arm feature", sd="arm")
+    _parameter_axes = Axes(features="arm feature", parameter="feature | arm feature", sd="scalar | arm")
+    resolve = resolve_labels
 
     def __init__(
         self,

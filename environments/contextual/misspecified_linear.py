@@ -33,7 +33,7 @@ from bandits.numerics.kernels import inner_products
 from bandits.numerics.streams import Streams
 from bandits.protocol import Context, FloatArray, Problem
 
-from .._labels import make_resolve
+from .._labels import Axes, resolve_labels
 from ..stochastic._arms import Arms
 from ..stochastic.gaussian import validate_noise_levels
 from .linear import compute_max_norm, to_sphere
@@ -65,7 +65,8 @@ class MisspecifiedLinear(Arms):
         {"n_arms": 1, "n_features": 2, "sd": 0.5, "adversary": "least_squares"},
     )
     parameter_aliases = (("sigma", "sd"),)
-    resolve = make_resolve(features="arm feature", sd="arm")
+    _parameter_axes = Axes(features="arm feature", sd="scalar | arm")
+    resolve = resolve_labels
 
     def __init__(
         self,

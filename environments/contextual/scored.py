@@ -28,7 +28,7 @@ from bandits import register_environment
 from bandits.interfaces import SupportsPhases, SupportsRecommendation, supports
 from bandits.io.tables.files import is_file, read_table
 from bandits.io.tables.table import Table, match_key
-from bandits.labels.alignment import has_labels
+from bandits.labels.arrays import has_labels
 from bandits.labels.matching import to_distinct_labels
 from bandits.numerics.streams import Streams
 from bandits.protocol import Abilities, Agent, BoolArray, Feedback, FloatArray, IntArray, Problem
@@ -36,7 +36,7 @@ from bandits.simulation.declaring.classes import read_parameters
 from bandits.simulation.specs import environment
 from bandits.text.numbers import count_text
 
-from .._labels import align_parameters, find_arm_labels
+from .._labels import Axes, align_parameters, find_arm_labels
 from ._tables.features import Encoding, Standardise
 from ._tables.forms import make_table_features
 from ._tables.label_sets import read_label_table, read_labelled_file
@@ -97,6 +97,7 @@ class Scored(TableRows):
         "item", "rating", "item_features", "labels", "repeated", "not_rated",
     )  # fmt: skip  # a list of names
     _version = 2
+    _parameter_axes = Axes(costs="arm")
 
     @classmethod
     def resolve(cls, parameters: Mapping[str, Any]) -> dict[str, Any]:
@@ -108,7 +109,7 @@ class Scored(TableRows):
         if not arms and has_labels(resolved.get("costs")):  # the table names the arms
             others = {name: value for name, value in resolved.items() if name in read_parameters(Scored)}
             arms = find_arm_labels(environment("scored", **others | {"costs": None}))
-        return align_parameters(cls, resolved, {"costs": "arm"}, {"arm": arms})
+        return align_parameters(cls, resolved, {"arm": arms})
 
     @staticmethod
     def differs_between_versions(parameters: Mapping[str, Any]) -> bool:

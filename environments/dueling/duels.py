@@ -30,7 +30,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, FloatArray, IntArray, Problem
 from bandits.theory.best_arm import information_needed
 
-from .._labels import align_parameters
+from .._labels import Axes, align_parameters
 from ..stochastic._arms import Arms
 from ._votes import fit_ratings
 
@@ -106,11 +106,12 @@ class Duels(Arms):
     examples = ({"ratings": [1100, 1200, 1000]}, {"n_options": 4})
     later_parameters = ("data", "digest")
     alternatives = ("ratings", "wins", "n_options", "data")
+    _parameter_axes = Axes(ratings="option", wins="option option")
 
     @classmethod
     def resolve(cls, parameters: Mapping[str, Any]) -> dict[str, Any]:
         """Give the columns of ``wins`` the order of its rows, and fill in the digest of ``data``."""
-        return add_digest(align_parameters(cls, parameters, {"ratings": "option", "wins": "option option"}))
+        return add_digest(align_parameters(cls, parameters))
 
     def __init__(
         self,

@@ -21,7 +21,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Context, Feedback, FloatArray, IntArray, Problem
 
 from .._base import BaseEnvironment
-from .._labels import make_resolve
+from .._labels import Axes, resolve_labels
 
 __all__ = ["MDP", "best_values"]
 
@@ -72,7 +72,8 @@ class MDP(BaseEnvironment):
         {"transitions": [[[0.5, 0.5], [0.1, 0.9]], [[0.8, 0.2], [0.3, 0.7]]], "rewards": [[0.4, 0.1], [0.9, 0.8]]},
         {"transitions": [[[0.5, 0.5]], [[0.8, 0.2]]], "rewards": [[0.3], [0.6]], "episode": 3},
     )
-    resolve = make_resolve(rewards="- arm")
+    _parameter_axes = Axes(rewards="- arm")
+    resolve = resolve_labels
 
     def __init__(
         self,

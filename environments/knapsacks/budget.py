@@ -26,7 +26,7 @@ from bandits.protocol import Feedback, FloatArray, IntArray, Problem
 from bandits.theory.spending import best_plan
 
 from .._base import BaseEnvironment
-from .._labels import make_resolve
+from .._labels import Axes, resolve_labels
 from ..combinatorial._places import validate_prices
 from ..stochastic.bernoulli import validate_probabilities
 
@@ -54,7 +54,8 @@ class Budget(BaseEnvironment):
         {"budget": [20.0, 25.0], "means": [0.8, 0.6, 0.4], "costs": [[0.9, 0.3, 0.1], [0.2, 0.6, 0.3]]},
         {"budget": 25.0, "n_arms": 4},
     )
-    resolve = make_resolve(means="arm", costs="arm | resource arm", prices="arm", budget="resource")
+    _parameter_axes = Axes(means="arm", costs="arm | resource arm", prices="arm", budget="resource")
+    resolve = resolve_labels
 
     def __init__(
         self,

@@ -1,73 +1,124 @@
-"""The parameter ``per_bandit`` of `multi_agent`, whose values may be labelled by arm."""
+"""The parameter ``per_bandit`` of `multi_agent`, whose values may be labelled by arm.
+
+Learners exchange arms by their positions, so the arms of all bandits get one order::
+
+    given     {"means": [Series({"a": 0.1, "b": 0.9}), Series({"b": 0.2, "a": 0.8})]}
+    stored    {"means": [[0.1, 0.9], [0.8, 0.2]]}
+
+A key is a *path*: a parameter of ``of``, such as "means", or of an environment inside ``of``, such as "of.means".
+"""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
-from bandits.labels.alignment import ARM, LABELS, align, has_dicts, has_labels
+from bandits.errors import warn_at_caller
+from bandits.labels.alignment import align
+from bandits.labels.arrays import find_axes, has_dicts, has_labels
+from bandits.labels.axes import ARM, FEATURE, prefix_axis
 from bandits.labels.matching import Labels
+from bandits.labels.record import Aligned, Record
+from bandits.registry import lookup
 from bandits.simulation.specs import Spec, to_plain_data
 
-from .._labels import find_arm_labels
+from .._labels import find_arm_labels, get_axes
 
 __all__ = ["store_per_bandit"]
 
-# The axes of the parameters of inner environments, with the bandits in front
-_AXES = {
-    "means": "bandit arm | bandit - arm",
-    "sd": "bandit | bandit arm",
-    "sigma": "bandit | bandit arm | bandit arm arm",
-    "rewards": "bandit - arm",
-    "features": "bandit arm feature",
-    "parameter": "bandit feature | bandit arm feature",
-    "positions": "bandit arm | bandit arm -",
-    "low": "bandit | bandit arm",
-    "high": "bandit | bandit arm",
+_BANDIT = "bandit"
+_SHARED_AXES = (ARM, FEATURE)  # other axes, such as the segments of `piecewise`, are each bandit's own
+
+# The parameters whose labels are matched, with the environments that declare their axes. A user's class declares no
+# axes, so the name of the parameter decides, whatever ``of`` is. A further name would change numbers and keys.
+_DECLARED_BY = {
+    "means": ("gaussian", "piecewise"),
+    "sd": ("gaussian",),
+    "sigma": ("gaussian_side_observations",),
+    "rewards": ("reward_sequence",),
+    "features": ("linear",),
+    "parameter": ("linear",),
+    "positions": ("structured",),
+    "low": ("structured",),
+    "high": ("structured",),
 }
 
 
-def store_per_bandit(parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the parameters with ``per_bandit`` as lists, in which the arms of all bandits have one order.
+def store_per_bandit(parameters: Mapping[str, Any], record: Record) -> Aligned:
+    """Return the parameters with ``per_bandit`` as lists, and the record with the labels of these lists.
 
     Raises:
         ValueError: ``per_bandit`` is no dict of lists, or the names of its arms differ in part.
     """
-    stored = dict(parameters)
-    if parameters.get("per_bandit") is None:
-        return stored
-    if isinstance(parameters["per_bandit"], Mapping) and "of" in parameters:
-        stored = _align_bandits(stored)
+    table = parameters.get("per_bandit")
+    if table is None:
+        return Aligned(dict(parameters), record)
 
-    table = to_plain_data(stored["per_bandit"])
+    if isinstance(table, Mapping) and "of" in parameters:
+        aligned = _align_bandits(parameters["of"], table, record.get("per_bandit", {}))
+        if labels := _merge_labels(aligned.record):
+            table = aligned.values
+            record = {**record, "per_bandit": labels}
+
+    table = to_plain_data(table)
     if not isinstance(table, Mapping) or not all(isinstance(row, list) and row for row in table.values()):
         raise ValueError(f"per_bandit must be like {{'means': [[0.1, 0.9], [0.8, 0.2]]}}, got {table!r:.60}")
-    return stored | {"per_bandit": table}
+    return Aligned({**parameters, "per_bandit": table}, record)
 
 
-def _align_bandits(parameters: dict[str, Any]) -> dict[str, Any]:
-    """Align the values of all bandits with each other, and with the labelled parameters that stay in ``of``."""
-    of = parameters["of"]
-    table = parameters["per_bandit"]
-    recorded = parameters.get(LABELS, {}).get("per_bandit", {})
+def _align_bandits(of: Spec, table: Mapping[str, Any], recorded: Mapping[str, Sequence[str]]) -> Aligned:
+    """Align the values of all bandits with each other, and with the labelled parameters that stay in ``of``.
+
+    Args:
+        of: The inner environment.
+        table: The values of all bandits, by path.
+        recorded: By axis, the labels that an earlier call has taken off the table.
+    """
     if not recorded and not any(map(has_labels, table.values())):
-        return parameters
+        return Aligned(dict(table), {})
 
-    takes_dicts = not of.built_in or (of.takes("means") and of.takes("graph"))  # and matches them with its graph
-    paths = [path for path, values in table.items() if not (takes_dicts and has_dicts(values))]
-    axes = {path: _AXES.get(path.rpartition(".")[2], "bandit") for path in paths}
-    aligned, record = align(table, axes, _find_fixed_order(of, table), dict.fromkeys(paths, recorded))
+    # A user's class gets a dict as it was given, and an environment with a graph matches a dict with its nodes.
+    takes_dicts = not of.built_in or (of.takes("means") and of.takes("graph"))
+    axes = {}
+    for path, values in table.items():
+        _warn_of_ignored_labels(of, path, values)
+        if not (takes_dicts and has_dicts(values)):
+            axes[path] = _find_shapes(path)
+    return align(table, axes, _find_fixed_order(of, table), dict.fromkeys(axes, recorded))
 
-    labels = {axis: names for by_axis in record.values() for axis, names in by_axis.items()}
-    if not labels:
-        return parameters
-    return parameters | {"per_bandit": aligned, LABELS: {**parameters.get(LABELS, {}), "per_bandit": labels}}
+
+def _find_shapes(path: str) -> str:
+    """Return the declared shapes of a parameter, with the axis of the bandits in front."""
+    name = path.rpartition(".")[2]
+    if name not in _DECLARED_BY:
+        return _BANDIT
+    shapes = [get_axes(lookup("environment", environment).target)[name] for environment in _DECLARED_BY[name]]
+    return prefix_axis(_BANDIT, " | ".join(shapes), _SHARED_AXES)
+
+
+def _warn_of_ignored_labels(of: Spec, path: str, values: Any) -> None:
+    """Warn of Series and frames that the inner environment would match by name, but that reach it as lists."""
+    *outer_layers, name = path.split(".")
+    if name in _DECLARED_BY or not has_labels(values) or has_dicts(values) or len(outer_layers) >= len(of.layers):
+        return
+
+    owner = lookup("environment", of.layers[len(outer_layers)].name).target
+    shapes = prefix_axis(_BANDIT, get_axes(owner).get(name, "scalar"), _SHARED_AXES)
+    if len(find_axes(values, shapes)) > 1:
+        warn_at_caller(
+            f"per_bandit['{path}'] has labels, but is read by position. Give the values of all bandits the order of "
+            "the inner environment, and drop the labels with .to_numpy()."
+        )
 
 
 def _find_fixed_order(of: Spec, table: Mapping[str, Any]) -> dict[str, Labels]:
     """Return, by axis, the labels of what ``per_bandit`` leaves unchanged: a graph, a layer or another parameter."""
-    kept = [labels for name, labels in of.labels.items() if name not in table]
-    order = {axis: tuple(names) for by_axis in kept for axis, names in by_axis.items()}
+    order = _merge_labels({name: labels for name, labels in of.labels.items() if name not in table})
     if (of.inner_environment or of.takes("graph")) and (arms := find_arm_labels(of)):
         order[ARM] = arms
     return order
+
+
+def _merge_labels(record: Record) -> dict[str, Labels]:
+    """Return the labels of aligned parameters by axis alone."""
+    return {axis: tuple(labels) for by_axis in record.values() for axis, labels in by_axis.items()}

@@ -26,7 +26,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 
 from .._base import BaseEnvironment
-from .._labels import make_resolve
+from .._labels import Axes, resolve_labels
 from ..combinatorial._places import build_bernoulli_means, compute_multiple_plays_bound, draw_position_uniforms
 
 __all__ = ["Channels"]
@@ -48,7 +48,8 @@ class Channels(BaseEnvironment):
         {"n_players": 2, "means": [0.9, 0.8, 0.7]},
         {"n_players": 3, "n_arms": 5, "prior": "uniform:0.1,0.9"},
     )
-    resolve = make_resolve(means="arm")
+    _parameter_axes = Axes(means="arm")
+    resolve = resolve_labels
 
     def __init__(
         self,

@@ -33,7 +33,7 @@ from bandits.network.adversary import Attack
 from bandits.network.schedule import ActiveLinks
 from bandits.numerics.streams import Streams
 
-from .._labels import align_parameters
+from .._labels import Axes, align_parameters
 from ._bandit_means import build_named_means, check_instance, check_means, draw_means, reference_means
 from ._gossip_matrix import DEFAULT_N_LEARNERS, Weights, resolve
 from ._means_table import read_bandit_means
@@ -107,6 +107,7 @@ class Collaborative(Team):
     )
     alternatives = ("sd", "sigma")
     parameter_aliases = (("sigma", "sd"), ("message_delay", "delay"))
+    _parameter_axes = Axes(means="- arm")
 
     @classmethod
     def resolve(cls, parameters: Mapping[str, Any], default_size: int | None = DEFAULT_N_LEARNERS) -> dict[str, Any]:
@@ -118,7 +119,7 @@ class Collaborative(Team):
             )
         if "means" in parameters:
             parameters = {**parameters, "means": read_bandit_means(parameters["means"])}
-        return resolve(align_parameters(cls, parameters, {"means": "- arm"}), default_size)
+        return resolve(align_parameters(cls, parameters), default_size)
 
     @staticmethod
     def differs_between_versions(parameters: Mapping[str, Any]) -> bool:

@@ -40,6 +40,7 @@ from bandits.interfaces import (
     supports,
 )
 from bandits.io.graphs.read import is_given_graph
+from bandits.labels.record import get_record, keep_record
 from bandits.network.adversary import Attack
 from bandits.network.schedule import ActiveLinks
 from bandits.numerics.learner_streams import LearnerStreams
@@ -127,7 +128,7 @@ class MultiAgent(Team):
         resolved.pop("users", None)
         if parameters.get("arrival") == "users" and "learner_names" in resolved:
             resolved["users"] = resolved["learner_names"]
-        return store_per_bandit(resolved)
+        return keep_record(store_per_bandit(resolved, get_record()))
 
     def __init__(
         self,

@@ -20,7 +20,7 @@ from bandits.protocol import FloatArray, Problem
 from bandits.theory.information_lp import warn_of_zeros
 
 from ..stochastic._means import Prior, build_means
-from ._given_graph import MAX_ARMS, BuiltIn, resolve
+from ._given_graph import MAX_ARMS, BuiltIn, resolve, resolve_with_labels
 from ._topologies import Ends, build_listed_edges, build_named_edges, draw_barabasi_albert, draw_erdos_renyi
 
 __all__ = ["Draw", "Entry", "Graph", "Instance", "Sigma", "Weights", "build_instance", "describe_graph", "resolve"]
@@ -89,7 +89,7 @@ def build_instance(
     """
     arguments = {"means": means, "sigma": sigma, "graph": graph, "n_arms": n_arms, "self_loops": self_loops}
     # A declaration is resolved already, but a direct call of the constructor is not. None lets the graph decide.
-    resolved = resolve(
+    resolved, _ = resolve_with_labels(
         arguments | {"weights": weights, "directed": directed or None, "graphs": graphs, "edge_sd": edge_sd}
     )
     means = resolved["means"]

@@ -31,7 +31,7 @@ from bandits.io.graphs.read import is_given_graph, read_graph
 from bandits.io.graphs.values import read_values
 from bandits.io.tables.frames import is_frame
 from bandits.io.tables.matrices import is_matrix_file, make_square_matrix, read_cells
-from bandits.labels.alignment import ARM, LABELS
+from bandits.labels.axes import ARM
 from bandits.labels.matching import (
     Labels,
     agree_by_position,
@@ -46,10 +46,11 @@ from bandits.labels.matching import (
     warn_of_numbered_names,
     warn_of_positions,
 )
+from bandits.labels.record import Aligned, Record, keep_record
 
 from ._topologies import build_listed_edges
 
-__all__ = ["MAX_ARMS", "BuiltIn", "resolve"]
+__all__ = ["MAX_ARMS", "BuiltIn", "resolve", "resolve_with_labels"]
 
 MAX_ARMS = 200_000  # a run stores every edge as text
 # Up to this size, a weighted graph is stored as a noise matrix. The keys of cells depend on that form.
@@ -70,9 +71,21 @@ def resolve(
     for_layer: bool = False,
     inner_labels: Names = None,
 ) -> dict[str, Any]:
+    """Return the values of `resolve_with_labels`, as a class's ``resolve``. The specification keeps the labels."""
+    return keep_record(resolve_with_labels(parameters, meanings, for_layer=for_layer, inner_labels=inner_labels))
+
+
+def resolve_with_labels(
+    parameters: Mapping[str, Any],
+    meanings: Collection[str] = tuple(_MEANINGS),
+    *,
+    for_layer: bool = False,
+    inner_labels: Names = None,
+) -> Aligned:
     """Replace a file or frame for sigma by a matrix, and a graph by edges with noise levels.
 
-    The names of the nodes go to ``arm_names``, and ``means`` by name become a list in node order.
+    The names of the nodes go to ``arm_names``, and ``means`` by name become a list in node order. The record has
+    only labels of ``means`` that do not become ``arm_names``.
 
     Args:
         parameters: The user's parameters, or an earlier result of this function.
@@ -86,19 +99,20 @@ def resolve(
             or self-loops is not given.
     """
     normalised = dict(parameters)
+    record: Record = {}
     if isinstance(name := normalised.get("graph"), str):
         normalised["graph"] = _ALIASES.get(name, name)
     if is_matrix_file(normalised.get("means")):
-        normalised = _load_means(normalised)
+        normalised, record = _load_means(normalised)
     if normalised.get("graphs") is not None:
-        return _resolve_graphs(normalised, meanings, for_layer, inner_labels)
+        return _resolve_graphs(normalised, record, meanings, for_layer, inner_labels)
     if normalised.get("edge_sd") is not None:
         _check_edge_sd(normalised)
 
     means = normalised.get("means")
     n_arms = len(means) if isinstance(means, Sized) else normalised.get("n_arms")
     if isinstance(means, str) or not (n_arms is None or _is_whole(n_arms)):
-        return normalised  # the type check will refuse these parameters
+        return Aligned(normalised, record)  # the type check will refuse these parameters
 
     arms = Nodes("graph", "arm", MAX_ARMS, None if n_arms is None else int(n_arms))
     arms.check_size(arms.n or 0)
@@ -133,19 +147,19 @@ def resolve(
         normalised["means"] = values_in_order(means_by_name, names or make_number_labels(len(means_by_name)), "means")
     has_numbers = names is None and (means_by_name is not None or has_default_index(means))
     if has_numbers and applies(Behaviour.labels_match_by_name):  # a layer may match by these numbers
-        normalised[LABELS] = {"means": {ARM: make_number_labels(len(normalised["means"]))}}
+        record = {"means": {ARM: make_number_labels(len(normalised["means"]))}}
     normalised.pop("arm_names", None)
     if names is not None:
         normalised["arm_names"] = list(names)
-    return normalised
+    return Aligned(normalised, record)
 
 
-def _load_means(parameters: dict[str, Any]) -> dict[str, Any]:
+def _load_means(parameters: dict[str, Any]) -> Aligned:
     """Replace a file of means by a list or a dict."""
     means, labels = read_values(parameters["means"], "means", cache(partial(_list_node_names, parameters)))
     if labels is None:
-        return parameters | {"means": means}
-    return parameters | {"means": means, LABELS: {"means": {ARM: labels}}}
+        return Aligned(parameters | {"means": means}, {})
+    return Aligned(parameters | {"means": means}, {"means": {ARM: labels}})
 
 
 def _list_node_names(parameters: Mapping[str, Any]) -> Mapping[str, None]:
@@ -158,8 +172,8 @@ def _list_node_names(parameters: Mapping[str, Any]) -> Mapping[str, None]:
 
 
 def _resolve_graphs(
-    parameters: dict[str, Any], meanings: Collection[str], for_layer: bool, inner_labels: Names
-) -> dict[str, Any]:
+    parameters: dict[str, Any], record: Record, meanings: Collection[str], for_layer: bool, inner_labels: Names
+) -> Aligned:
     """Resolve each of ``graphs`` like ``graph``, on the nodes of the first graph that has nodes."""
     graphs = parameters.pop("graphs")
     if not isinstance(graphs, list | tuple) or not graphs or any(isinstance(graph, Real | None) for graph in graphs):
@@ -176,13 +190,16 @@ def _resolve_graphs(
     directed = {}  # by turn, for the graphs that are lists of edges
     for turn, graph in enumerate(graphs):
         try:
-            resolved = resolve(shared | {"graph": graph}, allowed, for_layer=for_layer, inner_labels=inner_labels)
+            resolved, new_record = resolve_with_labels(
+                shared | {"graph": graph}, allowed, for_layer=for_layer, inner_labels=inner_labels
+            )
         except ValueError as error:
             raise ValueError(f"graphs[{turn}]: {error}") from error
         edges.append(resolved["graph"])
         if not isinstance(resolved["graph"], str):
             directed[turn] = bool(resolved.get("directed"))
-        shared |= {name: resolved[name] for name in ("means", "n_arms", "arm_names", LABELS) if name in resolved}
+        shared |= {name: resolved[name] for name in ("means", "n_arms", "arm_names") if name in resolved}
+        record = new_record or record
 
     if directed:
         shared.pop("weights", None)
@@ -190,7 +207,7 @@ def _resolve_graphs(
         shared["directed"] = True
         for turn in (turn for turn, is_directed in directed.items() if not is_directed):
             edges[turn] = np.transpose(build_listed_edges(edges[turn], False, MAX_ARMS)).tolist()
-    return shared | {"graphs": edges}
+    return Aligned(shared | {"graphs": edges}, record)
 
 
 def _check_edge_sd(parameters: Mapping[str, Any]) -> None:

@@ -14,6 +14,7 @@ from bandits import checks
 from bandits.feedback_graph import FeedbackGraph
 from bandits.interfaces import SupportsAdjacency, supports
 from bandits.io.graphs.read import is_given_graph
+from bandits.labels.record import get_record, keep_record
 from bandits.numerics.philox import Key
 from bandits.numerics.streams import Streams
 from bandits.protocol import (
@@ -50,7 +51,8 @@ def build_inner(of: Spec, streams: Streams) -> Environment:
 def store_graph(parameters: Mapping[str, Any]) -> dict[str, Any]:
     """Replace a file, matrix or object by its edges, between the positions of the inner environment's arms."""
     labels = parameters["of"].arm_labels if "of" in parameters else None
-    return follow_labels(_store_edges(number_listed_arms(parameters, labels)), labels)
+    arguments = keep_record(number_listed_arms(parameters, get_record(), labels))
+    return follow_labels(_store_edges(arguments), labels)
 
 
 def _store_edges(arguments: dict[str, Any]) -> dict[str, Any]:

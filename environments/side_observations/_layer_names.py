@@ -14,7 +14,7 @@ import numpy as np
 from bandits.active_pin import applies
 from bandits.behaviour import Behaviour
 from bandits.errors import warn_at_caller
-from bandits.labels.alignment import ARM, LABELS
+from bandits.labels.axes import ARM
 from bandits.labels.matching import (
     Labels,
     agree_by_position,
@@ -28,13 +28,14 @@ from bandits.labels.matching import (
     to_names,
     warn_of_numbered_names,
 )
+from bandits.labels.record import Aligned, Record
 from bandits.protocol import Environment
 from bandits.simulation.specs import Spec
 
 from ..adversarial.reward_sequence import RewardSequence
 from ..contextual.scored import Scored
 from ..stochastic.arms import AnyArms
-from ._given_graph import resolve
+from ._given_graph import resolve_with_labels
 
 __all__ = ["choose_arm_names", "fit_to_arms", "follow_labels", "number_listed_arms"]
 
@@ -58,20 +59,20 @@ def fit_to_arms(parameters: Mapping[str, Any], of: Spec, inner: Environment) -> 
     elif names is not None and list(map(str, arguments.setdefault("arm_names", list(names)))) != list(names):
         raise ValueError(_describe_conflict(arguments["arm_names"], names))
 
-    resolved = resolve(arguments | {"n_arms": inner.problem.n_arms}, for_layer=True, inner_labels=labels)
+    arguments["n_arms"] = inner.problem.n_arms
+    resolved = resolve_with_labels(arguments, for_layer=True, inner_labels=labels).values
     del resolved["n_arms"]
     return resolved
 
 
-def number_listed_arms(parameters: Mapping[str, Any], labels: Labels | None) -> dict[str, Any]:
+def number_listed_arms(parameters: Mapping[str, Any], record: Record, labels: Labels | None) -> Aligned:
     """Settle what the numbers in plain lists mean, if the arms are named by numbers, too.
 
     The numbers are positions, as in any input without names. Only where they cannot be positions, they are names.
     """
     arguments = dict(parameters)
-    record = arguments.get(LABELS, {})
     if not labels or not to_names(labels) or not are_whole(labels) or arguments.get("arm_names") is not None:
-        return arguments
+        return Aligned(arguments, record)
 
     positions = make_number_labels(len(labels))
     for name in ("graph", "graphs", "sigma"):
@@ -83,10 +84,10 @@ def number_listed_arms(parameters: Mapping[str, Any], labels: Labels | None) -> 
             continue
         if ends <= set(positions):
             warn_of_numbered_names(labels, name)
-            arguments[LABELS] = {**record, name: {ARM: labels}}  # so that the warning is given once
+            record = {**record, name: {ARM: labels}}  # so that the warning is given once
         else:
             arguments["arm_names"] = [int(label) for label in labels]  # numbers, so that `resolve` looks them up
-    return arguments
+    return Aligned(arguments, record)
 
 
 def follow_labels(parameters: Mapping[str, Any], labels: Labels | None) -> dict[str, Any]:

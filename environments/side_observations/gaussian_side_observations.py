@@ -36,6 +36,7 @@ from bandits.numerics.streams import Streams
 from bandits.protocol import FloatArray
 from bandits.simulation.declaring.classes import read_parameters
 
+from .._labels import Axes
 from ..stochastic import gaussian
 from ._feedback_graph import Draw, Graph, Sigma, Weights, build_instance, describe_graph, resolve
 from ._graph_bandit import GraphBandit
@@ -123,6 +124,7 @@ class GaussianSideObservations(GraphBandit):
             cls.alternatives = ()
 
     parameter_aliases = (("sd", "sigma"),)
+    _parameter_axes = Axes(means="arm", sigma="scalar | arm | arm arm")
     resolve = staticmethod(resolve)
 
     def __init__(

@@ -15,7 +15,7 @@ from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 from bandits.simulation.specs import Spec, environment
 
 from .._base import BaseEnvironment
-from .._labels import align_parameters
+from .._labels import Axes, align_parameters
 from .._reward_tables import choose_reward_range, read_reward_columns, resolve_reward_table
 from ._arms import lai_robbins_bound
 from ._bounded_gaussians import Clipped, Truncated
@@ -113,6 +113,7 @@ class AnyArms(_Stationary):
 
     examples = ({"family": "gamma", "means": [1.5, 1.0, 0.5], "shape": 2.0},)
     parameter_aliases = (("sigma", "sd"),)
+    _parameter_axes = Axes(means="arm", distributions="arm")
 
     def __init__(
         self,
@@ -160,7 +161,7 @@ class AnyArms(_Stationary):
     @classmethod
     def resolve(cls, parameters: Mapping[str, Any]) -> dict[str, Any]:
         """Keep the labels of the arms, write frozen distributions as text, and fill in the digest of ``data``."""
-        parameters = align_parameters(cls, parameters, {"means": "arm", "distributions": "arm"})
+        parameters = align_parameters(cls, parameters)
         distributions = parameters.get("distributions")
         if isinstance(distributions, list | tuple):
             parameters = {**parameters, "distributions": [format_distribution(arm) for arm in distributions]}

@@ -11,7 +11,7 @@ from bandits.numerics.kernels import exp, kernel
 from bandits.numerics.streams import Stream, Streams
 from bandits.protocol import Bound, FloatArray, Problem
 
-from .._labels import make_resolve
+from .._labels import Axes, resolve_labels
 from ._arms import SteadyArms, lai_robbins_bound
 from ._means import Prior, build_means, draw_smooth_means, draw_uniform_means, is_smooth
 
@@ -65,7 +65,8 @@ class Bernoulli(SteadyArms):
     """
 
     examples = ({"means": [0.9, 0.8, 0.5]}, {"prior": "uniform", "n_arms": 4})
-    resolve = make_resolve(means="arm")
+    _parameter_axes = Axes(means="arm")
+    resolve = resolve_labels
 
     def __init__(
         self,

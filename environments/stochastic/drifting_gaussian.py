@@ -17,7 +17,7 @@ from bandits import register_environment
 from bandits.numerics.streams import Streams
 from bandits.protocol import Problem
 
-from .._labels import make_resolve
+from .._labels import Axes, resolve_labels
 from ._arms import Arms
 from ._means import build_means
 from .gaussian import PRIORS, validate_noise_levels
@@ -39,7 +39,8 @@ class DriftingGaussian(Arms):
 
     examples = ({"n_arms": 3},)
     parameter_aliases = (("sigma", "sd"),)
-    resolve = make_resolve(means="arm", sd="arm")
+    _parameter_axes = Axes(means="arm", sd="scalar | arm")
+    resolve = resolve_labels
 
     def __init__(
         self,

@@ -10,7 +10,7 @@ from bandits import register_environment
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, FloatArray, Problem
 
-from .._labels import make_resolve
+from .._labels import Axes, resolve_labels
 from ._arms import SteadyArms, lai_robbins_bound
 from ._means import Prior, build_means, draw_smooth_means, draw_uniform_means, is_smooth
 
@@ -40,7 +40,8 @@ class Gaussian(SteadyArms):
 
     examples = ({"means": [0.5, 0.2, 0.1], "sd": [1.0, 0.5, 2.0]}, {"prior": "normal", "n_arms": 4})
     parameter_aliases = (("sigma", "sd"),)
-    resolve = make_resolve(means="arm", sd="arm")
+    _parameter_axes = Axes(means="arm", sd="scalar | arm")
+    resolve = resolve_labels
 
     def __init__(
         self,

@@ -15,7 +15,7 @@ from bandits import register_environment
 from bandits.numerics.streams import Streams
 from bandits.protocol import Bound, Feedback, FloatArray, IntArray, Problem
 
-from .._labels import make_resolve
+from .._labels import Axes, resolve_labels
 from ._arms import Arms
 from .bernoulli import bernoulli_lai_robbins, validate_probabilities
 from .gaussian import gaussian_lai_robbins, validate_noise_levels
@@ -39,7 +39,8 @@ class Piecewise(Arms):
         {"means": [[1.0, 0.0, 0.5], [0.0, 1.0, 0.5]], "starts": [1, 7], "rewards": "gaussian", "sd": 0.5},
     )
     parameter_aliases = (("sigma", "sd"),)
-    resolve = make_resolve(means="segment arm", starts="segment", sd="arm")
+    _parameter_axes = Axes(means="segment arm", starts="segment", sd="scalar | arm")
+    resolve = resolve_labels
 
     def __init__(
         self,

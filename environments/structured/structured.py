@@ -23,7 +23,8 @@ from bandits import register_environment
 from bandits.fast_paths import has_user_methods, is_built_in, stands_for
 from bandits.feedback_graph import Revealed
 from bandits.interfaces import SupportsBegin, SupportsRejection, find_optional_methods, supports
-from bandits.labels.alignment import LABELS, has_labels
+from bandits.labels.arrays import has_labels
+from bandits.labels.record import get_record
 from bandits.numerics.streams import Streams
 from bandits.problem_features import ALL_FEEDBACK, ARM_DESCRIPTIONS, RESULTS, Feature, Layer
 from bandits.protocol import Bound, Context, Environment, Feedback, FloatArray, IntArray, Traits, method
@@ -36,7 +37,7 @@ from bandits.simulation.specs import Spec
 from bandits.structure import FACT_AXES, Structure
 from bandits.theory.structured.constraints import MeanConstraints, add_constraint_table, uses_cvxpy
 
-from .._labels import align_parameters, find_arm_labels
+from .._labels import Axes, align_parameters, find_arm_labels
 from ..contextual.linear import compute_max_norm
 from ..stochastic.bernoulli import Bernoulli
 from ..stochastic.gaussian import Gaussian
@@ -91,6 +92,7 @@ class Structured:
         {"of": "bernoulli(means=[0.2, 0.5, 0.7, 0.6])", "concave": True, "lipschitz": 1.0, "high": 0.9},
     )
     layer = Layer("structured", ALL_FEEDBACK | RESULTS)
+    _parameter_axes = Axes(FACT_AXES)
 
     def __init__(
         self,
@@ -146,8 +148,8 @@ class Structured:
     @classmethod
     def resolve(cls, parameters: Mapping[str, Any]) -> Mapping[str, Any]:
         """Put labelled facts into the order of the inner arms, and replace cvxpy constraints by their coefficients."""
-        if "of" in parameters and (LABELS in parameters or _has_labelled_facts(parameters)):
-            parameters = align_parameters(cls, parameters, FACT_AXES, {"arm": find_arm_labels(parameters["of"])})
+        if "of" in parameters and (get_record() or _has_labelled_facts(parameters)):
+            parameters = align_parameters(cls, parameters, {"arm": find_arm_labels(parameters["of"])})
         if not uses_cvxpy(parameters.get("constraints")) or "of" not in parameters:
             return parameters
 

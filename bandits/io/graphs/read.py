@@ -15,8 +15,8 @@ from typing import Any
 import numpy as np
 
 from ...errors import in_one_line
-from ...labels.alignment import is_graph_object
 from ...labels.matching import to_label
+from ...labels.trees import is_graph_object
 from ..tables.cells import is_word
 from ..tables.files import is_file
 from ..tables.matrices import Cells, extract_cells, is_text, make_square_matrix

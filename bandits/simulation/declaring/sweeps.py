@@ -8,7 +8,7 @@ from itertools import islice, product
 from typing import Any
 
 from ...errors import BadParameter, did_you_mean
-from ...labels.alignment import has_labels
+from ...labels.arrays import has_labels
 from .parameters import outline_value
 from .spec.nesting import INNER
 from .specification import Spec

@@ -16,7 +16,9 @@ from bandits.io.tables.files import is_file, read_sparse_table, resolve_data_pat
 from bandits.io.tables.label_sets import split_labels
 from bandits.io.tables.sparse_files import SparseFile, read_labelled
 from bandits.io.tables.table import Table, as_text
-from bandits.labels.alignment import LABELS, align, has_labels
+from bandits.labels.alignment import align
+from bandits.labels.arrays import has_labels
+from bandits.labels.record import Aligned, keep_record
 from bandits.numerics.streams import Streams
 from bandits.problem import Preparation
 from bandits.protocol import Context, FloatArray, IntArray
@@ -83,19 +85,19 @@ def resolve_classification(parameters: Mapping[str, Any]) -> dict[str, Any]:
     matrix: Any = resolved.get("rewards")
     if hasattr(matrix, "iterrows") and matrix.index.tolist() != [*range(len(matrix))]:
         matrix = {as_text(name): row for name, row in matrix.iterrows()}
-    resolved |= _align_rewards(matrix)
+    resolved |= keep_record(_align_rewards(matrix))
     return add_embedding(mark_label_sets(add_identifier_digest(resolved), parameters))
 
 
-def _align_rewards(matrix: Any) -> dict[str, Any]:
+def _align_rewards(matrix: Any) -> Aligned:
     """Return rows that are labelled by arm as lists in one order, with the labels; nothing for other rewards."""
     rows = list(matrix.values()) if isinstance(matrix, Mapping) else matrix
     if not has_labels(rows):
-        return {}
+        return Aligned({}, {})
     values, record = align({"rewards": rows}, {"rewards": "- arm | - arm -"})
     if isinstance(matrix, Mapping):
         values["rewards"] = dict(zip(matrix, values["rewards"], strict=True))
-    return values | {LABELS: record}
+    return Aligned(values, record)
 
 
 @lru_cache(maxsize=6)

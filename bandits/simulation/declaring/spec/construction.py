@@ -7,8 +7,8 @@ from typing import Any
 
 from ....active_pin import under_pin
 from ....errors import BadParameter, BanditsError, location_of, with_location
-from ....labels.alignment import get_arm_labels
 from ....labels.matching import Labels, to_names
+from ....labels.record import get_arm_labels
 from ....problem import Problem
 from ..classes import advise_on_constructor
 from ..parameters import make_arguments

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal, TypeVar
 
-from ....labels.alignment import Record
+from ....labels.record import Record
 from ..readings import Readings
 from ..typed_values import Form
 

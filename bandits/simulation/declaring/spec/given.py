@@ -9,12 +9,13 @@ from typing import Any
 
 from ....active_pin import get_pin, under_pin
 from ....errors import UsageError
-from ....labels.alignment import LABELS
+from ....labels.record import get_record, hold_record
 from ....registry import find
 from ....version import __version__
 from ..parameters import store_given
 from ..readings import Reading, collect_readings, select_reading
-from ..typed_values import Typed, list_forms
+from ..typed_values import list_forms
+from ..values import to_plain_data
 from .entry import is_user_defined, select_entry
 from .fields import SpecFields, fill_fields, map_specs
 from .nesting import list_nested_parameters, read_nested_spec
@@ -43,15 +44,15 @@ def read_given(spec: SpecFields) -> None:
 def store_values(spec: SpecFields) -> None:
     """Turn the given values into data and forms, and nested agents and environments into specifications."""
     entry = select_entry(spec)
-    labels = {LABELS: spec.labels} if spec.labels else {}
-    with under_pin(spec.release):
+    with under_pin(spec.release), hold_record(spec.labels):
         names = [name for name in list_nested_parameters(entry) if name in spec.given]
         nested = {name: read_nested_spec(spec, name, spec.given[name]) for name in names}
-        stored = store_given(entry, {**spec.given, **nested, **labels}, {**spec.types, **dict.fromkeys(nested)})
+        stored = store_given(entry, {**spec.given, **nested}, {**spec.types, **dict.fromkeys(nested)})
+        labels = to_plain_data(get_record())
 
     fill_fields(
         spec,
-        labels=stored.pop(LABELS, Typed({})).data,
+        labels=labels,
         given={name: value.data for name, value in stored.items()},
         types={**spec.types, **{name: value.form for name, value in stored.items()}},
     )
