@@ -13,6 +13,30 @@ from ..text.terminal import say
 _LEADING_FOLDERS = ("side_observations", "side_information", "multi_agent", "contextual", "stochastic")
 _COLUMN_WIDTH = 40  # characters in a list of names, so that the overview fits 100 columns
 
+# The agents that the guides to the core settings recommend, each with its use
+RECOMMENDED_AGENTS = {
+    "horizon_index": "side information",
+    "sharing_ucb": "multi-agent bandits",
+    "linucb_auto": "linear rewards",
+    "stacked_ucb": "non-linear rewards",
+    "hashed_ucb": "sparse features",
+}
+
+
+def is_recommended(entry: Entry) -> bool:
+    """Return whether an entry is a recommended agent. A plug-in that takes such a name is not."""
+    return entry.kind == "agent" and entry.built_in and entry.name in RECOMMENDED_AGENTS
+
+
+def format_recommendation(entry: Entry) -> str:
+    """Return the sentence that marks a recommended agent; empty for any other entry."""
+    return f"Recommended for {RECOMMENDED_AGENTS[entry.name]}." if is_recommended(entry) else ""
+
+
+def format_summary(entry: Entry) -> str:
+    """Return an entry's summary for a list, after its recommendation."""
+    return f"{format_recommendation(entry)} {entry.summary}".lstrip()
+
 
 def get_setting(entry: Entry) -> str:
     """Return the setting that an entry belongs to, such as "Bandits with knapsacks"; empty if it has none."""
@@ -33,7 +57,11 @@ def group_by_setting(entries: Iterable[Entry]) -> dict[str, list[Entry]]:
 def search_entries(entries: Iterable[Entry], query: str) -> list[Entry]:
     """Return entries of one kind that have every word of the query in their name, summary, source or setting."""
     entries = list(entries)
-    names = set(search(query, describe(entries)))
+    texts = describe(entries)
+    for entry in filter(is_recommended, entries):
+        texts[entry.name] += f" {format_recommendation(entry)}"
+
+    names = set(search(query, texts))
     return [entry for entry in entries if entry.name in names]
 
 
@@ -46,6 +74,8 @@ def print_overview(groups: Mapping[str, Sequence[Entry]]) -> None:
         rows.append([setting, str(len(agents)), _abridge(environment_names)])
     print_table("", ["setting", "agents", "environments"], rows, right=(1,))
 
+    recommended = {entry.name for entry in groups["agents"] if is_recommended(entry)}
+    say(f"Recommended agents: {', '.join(name for name in RECOMMENDED_AGENTS if name in recommended)}")
     for group, entries in groups.items():
         if names := [entry.name for entry in entries if not entry.built_in]:
             say(f"Your {group}: {_abridge(names)}")

@@ -40,7 +40,7 @@ def list_(
     Example: bandits list agents knapsack
     """
     from ..registry import Kind, MethodKind, describe, entries, find, listed_entries
-    from .catalogue import group_by_setting, print_overview, search_entries
+    from .catalogue import format_summary, group_by_setting, print_overview, search_entries
 
     if source:
         _print_source(what, name, as_json)
@@ -83,7 +83,7 @@ def list_(
         return
     for group, items in groups.items():
         for setting, members in group_by_setting(items).items():
-            rows = [[entry.name, entry.summary, entry.source] for entry in members]
+            rows = [[entry.name, format_summary(entry), entry.source] for entry in members]
             title = f"{group}: {setting}" if setting else group
             print_table(f"{title} ({len(rows)})", ["name", "summary", "source"], rows, right=())
 
@@ -111,6 +111,8 @@ def _print_source(what: str | None, name: str | None, as_json: bool) -> None:
 
 def _explain_entry(entry: Entry, as_json: bool) -> None:
     """Print an entry's documentation: the docstrings of module (if built in) and class, parameters and versions."""
+    from .catalogue import format_recommendation
+
     documented: list[object] = []
     defaults = {}
     if entry.built_in and not entry.origin.startswith("bandits.neural.methods."):  # methods share their modules
@@ -132,6 +134,8 @@ def _explain_entry(entry: Entry, as_json: bool) -> None:
 
     for line in text.splitlines():
         say(line)
+    if recommendation := format_recommendation(entry):
+        say(recommendation)
     if defaults:
         print_table("", ["parameter", "default"], [*defaults.items()], right=())
     if binding:
@@ -158,10 +162,16 @@ def _describe_versions(entry: Entry) -> list[dict[str, object]]:
     return rows
 
 
-def _describe_entry(entry: Entry) -> dict[str, str]:
-    from .catalogue import get_setting
+def _describe_entry(entry: Entry) -> dict[str, object]:
+    from .catalogue import get_setting, is_recommended
 
-    return {"name": entry.name, "summary": entry.summary, "source": entry.source, "setting": get_setting(entry)}
+    return {
+        "name": entry.name,
+        "summary": entry.summary,
+        "source": entry.source,
+        "setting": get_setting(entry),
+        "recommended": is_recommended(entry),
+    }
 
 
 def bench(

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from dataclasses import replace
 
 import pytest
 
+from bandits.cli.catalogue import is_recommended
 from bandits.neural.experiment import NeuralExperiment, trial
+from bandits.registry import lookup
 from bandits.simulation.specs import Spec
 
 HEAVY_PACKAGES = {
@@ -78,3 +81,26 @@ def test_listing_one_name_shows_the_formula_and_parameters(bandits):
     unknown = bandits("list", "agents", "ubc1")
     assert unknown.code == 2
     assert "'ucb1'" in unknown.err
+
+
+RECOMMENDED = {"horizon_index", "sharing_ucb", "linucb_auto", "stacked_ucb", "hashed_ucb"}
+
+
+@pytest.mark.parametrize("arguments", [["agents"], ["agents", "recommended"]])
+def test_list_marks_exactly_the_recommended_agents(bandits, arguments):
+    lines = bandits("list", *arguments).out.splitlines()
+    described = bandits("list", *arguments, "--json").json["agents"]
+
+    assert {line.split()[0] for line in lines if "Recommended" in line} == RECOMMENDED
+    assert {entry["name"] for entry in described if entry["recommended"]} == RECOMMENDED
+    assert not any("Recommended" in entry["summary"] for entry in described)
+
+
+def test_overview_and_page_of_an_agent_show_the_recommendation(bandits):
+    assert "Recommended agents: horizon_index, sharing_ucb" in bandits("list").out
+    assert "Recommended for sparse features." in bandits("list", "hashed_ucb").out
+    assert "Recommended" not in bandits("list", "linucb").out
+
+
+def test_plugin_with_the_name_of_a_recommended_agent_is_not_marked():
+    assert not is_recommended(replace(lookup("agent", "sharing_ucb"), origin="mine"))
