@@ -27,7 +27,7 @@ from ._fixed_budget import FixedBudget
 __all__ = ["FixedBudgetSampler"]
 
 
-@register_agent("fixed_budget", source="Bubeck, Munos and Stoltz (2009), for uniform allocation")
+@register_agent("fixed_budget", source="Bubeck, Munos and Stoltz (2009), for uniform allocation, from memory")
 class FixedBudgetSampler(FixedBudget):
     """Fixed-budget best-arm identification by uniform allocation, or by any other agent's choice of arms.
 

@@ -49,7 +49,7 @@ def write_log_gradients(mean: FloatArray, change: FloatArray, out: FloatArray) -
                 out[k, b] = log(change[k, b]) + compute_log_expected_excess(abs(mean[k, b] - rival) / change[k, b])
 
 
-@register_agent("knowledge_gradient", source="Frazier, Powell and Dayanik (2008)")
+@register_agent("knowledge_gradient", source="Frazier, Powell and Dayanik (2008), from memory")
 class KnowledgeGradient(FixedBudget):
     """Knowledge gradient (KG): fixed-budget best-arm identification by a Bayesian look-ahead of one sample."""
 

@@ -48,7 +48,7 @@ def write_attraction_bounds(sold: FloatArray, epochs: FloatArray, epoch: FloatAr
             out[k, b] = min(1.0, v + np.sqrt(v * x) + x) if n > 0.0 else 1.0
 
 
-@register_agent("mnl_ucb", source="Agrawal et al. (2019), Alg. 1")
+@register_agent("mnl_ucb", source="Agrawal et al. (2019), after third-party code")
 class MNLUCB(ListPolicy):
     """MNL-UCB: assortment selection under the multinomial logit model.
 

@@ -29,7 +29,7 @@ from ._regression.discounted import DiscountedRidge, choose_discount
 __all__ = ["DLinTS"]
 
 
-@register_agent("d_lin_ts", source="Kim and Tewari (2020)")
+@register_agent("d_lin_ts", source="Kim and Tewari (2020), after their code")
 class DLinTS(LinearPolicy):
     """D-LinTS: discounted linear Thompson sampling for non-stationary contextual bandits.
 

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 __all__ = ["BootstrappedDQN"]
 
 
-@register_agent("bootstrapped_dqn", source="Osband, Aslanides and Cassirer (2018)")
+@register_agent("bootstrapped_dqn", source="Osband, Aslanides and Cassirer (2018), after bsuite")
 class BootstrappedDQN(DeepQAgent):
     """Bootstrapped DQN with prior networks: one member of an ensemble plays each episode; needs torch.
 

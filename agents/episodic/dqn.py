@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 __all__ = ["DQN"]
 
 
-@register_agent("dqn", source="Mnih et al. (2015)")
+@register_agent("dqn", source="Mnih et al. (2015), from memory")
 class DQN(DeepQAgent):
     """DQN: deep Q-learning with replay, a target network and epsilon-greedy exploration; needs torch.
 

@@ -43,7 +43,7 @@ MAX_NEWTON_STEPS = 8  # largest number of Newton steps
 MAX_LOGIT_STEP = 2.0  # largest change of log odds in a step; longer steps can diverge
 
 
-@register_agent("preference_psrl", source="Wu and Sun (2023), PR-TS")
+@register_agent("preference_psrl", source="Wu and Sun (2023), PR-TS, from memory")
 class PreferencePSRL:
     """Preference-based PSRL: posterior sampling that learns from queried comparisons of two episodes.
 

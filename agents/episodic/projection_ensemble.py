@@ -42,7 +42,7 @@ __all__ = ["ProjectionEnsemble"]
 Z, U = slice(0, 2), slice(2, 4)  # the members that model the return, and the future bonuses
 
 
-@register_agent("projection_ensemble", source="Zanger, Boehmer and Spaan (2024)")
+@register_agent("projection_ensemble", source="Zanger, Boehmer and Spaan (2024), after their code")
 class ProjectionEnsemble(DeepQAgent):
     """PE-DQN: distributional Q-learning, with a bonus where a categorical and a quantile model disagree; needs torch.
 

@@ -34,7 +34,7 @@ from ._budgets import BudgetPolicy
 __all__ = ["PrimalDualBwK"]
 
 
-@register_agent("primal_dual_bwk", source="Badanidiyuru et al. (2013)")
+@register_agent("primal_dual_bwk", source="Badanidiyuru et al. (2013), after third-party code")
 class PrimalDualBwK(BudgetPolicy):
     """PrimalDualBwK: bandits with knapsacks, by multiplicative updates of resource prices.
 

@@ -30,7 +30,7 @@ from ._budgets import BudgetPolicy
 __all__ = ["ThompsonLP"]
 
 
-@register_agent("thompson_lp", source="Ferreira et al. (2018)")
+@register_agent("thompson_lp", source="Ferreira et al. (2018), after third-party code")
 class ThompsonLP(BudgetPolicy):
     """Thompson sampling for bandits with knapsacks: solves a linear program for each posterior sample."""
 

@@ -26,7 +26,7 @@ from ._budgets import BudgetPolicy
 __all__ = ["UCBBwK"]
 
 
-@register_agent("ucb_bwk", source="Agrawal and Devanur (2014)")
+@register_agent("ucb_bwk", source="Agrawal and Devanur (2014), after third-party code")
 class UCBBwK(BudgetPolicy):
     """UCB for bandits with knapsacks: solves a linear program on optimistic rewards and costs.
 

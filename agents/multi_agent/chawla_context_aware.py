@@ -1,4 +1,4 @@
-"""The partially context-aware algorithm of Chawla et al. (2023).
+"""A reconstruction of the partially context-aware algorithm of Chawla et al. (2023).
 
 Groups of r peers know that they share a bandit, and talk directly, outside the graph. At the end of a phase, each
 learner asks a random partner as in `chawla_context_unaware`, and sends the peers that recommendation and the learner's

@@ -1,4 +1,4 @@
-"""The context-unaware algorithm of Chawla et al. (2023).
+"""A reconstruction of the context-unaware algorithm of Chawla et al. (2023).
 
 A learner's context is the bandit that it learns; no learner knows which others share that bandit. Each learner plays
 UCB(alpha) on an active set, at first its sticky set. At the end of phase j, round ceil(j^beta), the learner asks a

@@ -45,7 +45,7 @@ from ._population import require_field
 __all__ = ["DDUCB"]
 
 
-@register_agent("dducb", source="Martinez-Rubio, Kanade and Rebeschini (2019)", version=2)
+@register_agent("dducb", source="Martinez-Rubio, Kanade and Rebeschini (2019), after their code", version=2)
 class DDUCB(Consensus):
     """DDUCB (decentralised delayed UCB): learners mix their statistics in stages, with Chebyshev acceleration.
 

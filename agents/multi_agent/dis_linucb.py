@@ -44,7 +44,7 @@ class _Transfer(NamedTuple):
     statistics: FloatArray
 
 
-@register_agent("dis_linucb", source="Wang, Hu, Chen and Wang (2020)")
+@register_agent("dis_linucb", source="Wang, Hu, Chen and Wang (2020), after third-party code")
 class DisLinUCB(LinearLearners):
     """DisLinUCB: federated LinUCB, whose learners pool their statistics through a server when they have learnt enough.
 

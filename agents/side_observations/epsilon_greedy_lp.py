@@ -33,7 +33,7 @@ from ._pooled import PooledPolicy
 __all__ = ["EpsilonGreedyLP"]
 
 
-@register_agent("epsilon_greedy_lp", source="Buccapatnam, Eryilmaz and Shroff (2014)", version=3)
+@register_agent("epsilon_greedy_lp", source="Buccapatnam, Eryilmaz and Shroff (2014), from memory", version=3)
 class EpsilonGreedyLP(PooledPolicy):
     """Epsilon-greedy-LP: explores on a fractional dominating set of the feedback graph.
 

@@ -42,7 +42,7 @@ from ._pooled import PooledPolicy, count_pulls_where
 __all__ = ["UCBLP"]
 
 
-@register_agent("ucb_lp", source="Buccapatnam, Eryilmaz and Shroff (2014)", version=2)
+@register_agent("ucb_lp", source="Buccapatnam, Eryilmaz and Shroff (2014), from memory", version=2)
 class UCBLP(PooledPolicy):
     """UCB-LP: phased elimination that explores on a fractional dominating set of the feedback graph.
 

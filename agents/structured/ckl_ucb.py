@@ -42,7 +42,7 @@ _MAX_NEWTON_STEPS = 100
 _BELOW_ONE = 1.0 - 1e-12  # the Bernoulli divergence has no slope at 1
 
 
-@register_agent("ckl_ucb", source="Magureanu, Combes and Proutiere (2014)")
+@register_agent("ckl_ucb", source="Magureanu, Combes and Proutiere (2014), from memory")
 @keeps_compiled_loop
 class CKLUCB(DivergencePolicy):
     """CKL-UCB: KL-UCB for Lipschitz bandits, whose confidence bounds combine the rewards of all arms.

@@ -39,7 +39,7 @@ from ._divergence import (
 __all__ = ["IMEDUB"]
 
 
-@register_agent("imed_ub", source="Saber, Menard and Maillard (2021)", version=2)
+@register_agent("imed_ub", source="Saber, Menard and Maillard (2021), from memory", version=2)
 @keeps_compiled_loop
 class IMEDUB(UnimodalPolicy):
     """IMED-UB: IMED for unimodal bandits, among the leader and its neighbours."""

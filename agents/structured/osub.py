@@ -42,7 +42,7 @@ from ._divergence import (
 __all__ = ["OSUB"]
 
 
-@register_agent("osub", source="Combes and Proutiere (2014)", version=2)
+@register_agent("osub", source="Combes and Proutiere (2014), from memory", version=2)
 @keeps_compiled_loop
 class OSUB(UnimodalPolicy):
     """OSUB (optimal sampling for unimodal bandits): KL-UCB among the leader and its neighbours.
