@@ -15,7 +15,7 @@ import textwrap
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from pathlib import Path
-from types import ModuleType
+from types import MethodType, ModuleType
 from typing import Any
 
 from docstrings import anchor, described, exported, inline, items, names_of, parts, prose, signature
@@ -34,7 +34,7 @@ from reference_index import REFERENCE, index_page
 
 import bandits
 from bandits import interfaces
-from bandits.cli.catalogue import group_by_setting
+from bandits.cli.catalogue import format_summary, group_by_setting
 from bandits.cli.help import COMMAND_GROUPS
 from bandits.neural.experiment import NeuralExperiment
 from bandits.registry import Entry
@@ -106,7 +106,7 @@ def registered_list(kind: Any, title: str) -> str:
     blocks = []
     for setting, members in group_by_setting(list_built_in(kind)).items():
         lines = [
-            f"- [`{entry.name}`](../../{code_path(entry.origin)}): {inline(entry.summary.rstrip('.'))}"
+            f"- [`{entry.name}`](../../{code_path(entry.origin)}): {inline(format_summary(entry).rstrip('.'))}"
             + (f" ({inline(entry.source)})" if entry.source else "")
             for entry in members
         ]
@@ -326,7 +326,11 @@ def describe_object(name: str, thing: Any, level: str = "###") -> Iterator[str]:
     is_error = inspect.isclass(thing) and issubclass(thing, Exception)
     if not is_error and not getattr(thing, "_is_protocol", False):
         yield textwrap.indent(signature(name, thing), "    ")
-    yield from described(inspect.getdoc(thing) or "")
+    docstring = inspect.getdoc(thing) or ""
+    if inspect.ismethod(thing):
+        first = next(iter(inspect.signature(thing.__func__).parameters))
+        docstring = re.sub(rf"(?<=^Args:\n) +{first}: .*\n", "", docstring, flags=re.M)
+    yield from described(docstring)
     for base in thing.__bases__[::-1] if inspect.isclass(thing) else ():  # the fields of `Problem`
         if dataclasses.is_dataclass(base):
             yield from described(inspect.getdoc(base) or "")
@@ -343,6 +347,8 @@ def describe_member(name: str, member: Any) -> str:
     function = member.__func__ if isinstance(member, classmethod | staticmethod) else member
     if not inspect.isfunction(function) or not function.__doc__:
         return ""
+    if not isinstance(member, staticmethod):
+        function = MethodType(function, object())  # callers do not pass the first argument, whatever its name
     return "\n\n".join(describe_object(name, function, "####"))
 
 

@@ -185,6 +185,8 @@ class NeuralExperiment:
     def on(self, model: str, weights: str) -> NeuralExperiment:
         """Return a copy whose trials use the pre-trained model in this folder, with this digest.
 
+        Prefer `with_model`, which computes the digest.
+
         Raises:
             BadParameter: No trial uses a pre-trained model.
         """
@@ -203,7 +205,7 @@ class NeuralExperiment:
     def placed(self, **places: str) -> NeuralExperiment:
         """Return a copy whose trials find their data or model elsewhere, as in ``placed(images="FOLDER")``.
 
-        Titles do not mention the location, which is the same for all trials.
+        Titles do not mention the location, which is the same for all trials. For a model, prefer `with_model`.
 
         Raises:
             BadParameter: No trial has such a parameter.
@@ -225,7 +227,7 @@ class NeuralExperiment:
         return self.replace(**changes, smoke=smoke)
 
     def with_model(self, model: str) -> NeuralExperiment:
-        """Return the version of this experiment for a pre-trained pipeline, with the digest of the pipeline.
+        """Return this experiment's version for a pre-trained model, a folder or a hub name, as ``--model`` does.
 
         Without such a version, the model becomes the parameter ``model`` of the trials, which do their own loading.
 
@@ -258,7 +260,7 @@ class NeuralExperiment:
         return chosen.replace(release=self.release).on(resolve_model_path(model), pipeline.digest)
 
     def moved(self, *, model: str | None = None, **data: str) -> NeuralExperiment:
-        """Return a copy with new paths for the pipeline, and for images or text. The content must be unchanged.
+        """Return a copy with new paths of the same model, images or text, for ``resume`` and ``verify``.
 
         Raises:
             BadParameter: No trial uses a pipeline, or such data.

@@ -66,7 +66,7 @@ MAX_CHECKPOINTS = 1_000_000
 class Experiment:
     """Declare an experiment: every agent plays every environment that it supports.
 
-    All agents face the same random draws of an environment (common random numbers). The declaration is immutable, and
+    Agents share instances and noise (common random numbers) as in `simulate`. The declaration is immutable, and
     its methods return copies. Run the experiment with `bandits.runs.start`, or register it for ``bandits run``.
 
     Attributes:
@@ -88,8 +88,8 @@ class Experiment:
         summary: One line that says what the experiment shows.
         figures: A function of the `Log` that yields pairs of a name and a matplotlib figure. ``bandits run`` writes
             the figures into the run's folder ``figures``.
-        release: Play all built-in agents and environments in the versions of this release, such as "0.5.0", so that a
-            later release gives the same numbers. An agent's or environment's own ``version`` takes precedence.
+        release: Play all built-in agents and environments in the versions of this release, such as "0.5.0", to keep
+            their numbers. An agent's or environment's own ``version`` takes precedence.
         goal: The direction of your own metrics, for tuning, comparisons and tables: "min" or "max" for the
             environments' ``leading_metric``, or a dict such as ``{"revenue": "max"}``. It changes no logged number.
 

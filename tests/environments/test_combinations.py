@@ -23,7 +23,7 @@ batch sizes. A "no" is refused with a reason.
 
 ## Environments
 
-Each row is the first example of an environment. UCB1 plays it, inside `each_observation` where there is a graph. The
+UCB1 plays the first example of each environment, inside `each_observation` where there is a graph. The
 graph goes inside `structured`.
 
 {environments}
@@ -113,7 +113,12 @@ def measure_option(inner, name, option):
 
 
 def format_table(headings, rows):
-    lines = [headings, ["---"] * len(headings), *([f"`{name}`", *row] for name, row in rows.items())]
+    """Format a table in which names with equal entries share a row."""
+    names_by_row = {}
+    for name, row in rows.items():
+        names_by_row.setdefault(tuple(row), []).append(f"`{name}`")
+
+    lines = [headings, ["---"] * len(headings), *([", ".join(names), *row] for row, names in names_by_row.items())]
     return "\n".join(f"| {' | '.join(line)} |" for line in lines)
 
 

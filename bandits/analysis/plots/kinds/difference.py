@@ -43,7 +43,7 @@ def draw_difference(
 ) -> Figure:
     """Draw the regret of each agent minus that of a reference agent in the same replication.
 
-    Agents share common random numbers, so this difference usually varies much less than the regret of either. Where the
+    With common random numbers, this difference usually varies much less than the regret of either. Where the
     band does not contain 0, the two agents differ at that round.
 
     By default the reference is the agent with the best final mean on each environment. A named reference need
