@@ -136,8 +136,8 @@ def test_numbers_are_never_taken_for_the_name_of_a_file(bandits):
 
     assert len(means) > 255
 
-    result = bandits("bound", "--means", means, "--sigma", "1")
-    assert result.code == 0, result.err
+    bound = bandits("bound", "--means", means, "--sigma", "1", "--json").json
+    assert bound["value"] == pytest.approx(sum(2 / (1 - 1 / k) for k in range(2, 22)))  # the sum of 2 / gap
 
     result = bandits("bound", "--means", f"{means},x", "--sigma", "1")
     assert result.code == 2
@@ -145,9 +145,11 @@ def test_numbers_are_never_taken_for_the_name_of_a_file(bandits):
 
 
 def test_file_without_a_suffix_is_read(bandits):
-    Path("noise").write_text("\ufeff1,1\r\n1,1\r\n", encoding="utf-8")
+    Path("noise").write_text("\ufeff1,inf\r\n2,3\r\n", encoding="utf-8")
 
-    assert bandits("bound", "--means", "1,0", "--sigma", "noise").code == 0
+    bound = bandits("bound", "--means", "1,0.6", "--sigma", "noise", "--program", "graves_lai", "--json").json
+
+    assert bound["value"] == pytest.approx(2 * 3**2 / 0.4)  # 2 sigma^2 / gap: only arm 1 observes arm 1
 
 
 def test_bad_file_is_named_with_the_row_and_column(bandits):
