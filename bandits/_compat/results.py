@@ -8,6 +8,7 @@ from typing import Any
 
 from ..analysis.report import document, page
 from ..analysis.results.identification import answer_tables, answers, select_best_arm_cells
+from ..io.store.run_record import RunRecord
 from ..text.html import Html
 from ..text.numbers import number
 
@@ -54,4 +55,5 @@ def drawings(figures: Mapping[str, str], lacking: Sequence[str]) -> list[Html]:
 
 
 def took(facts: Mapping[str, Any]) -> str:
-    return f" in {number(facts['wall_s'], 3)} s" if facts.get("wall_s") else ""
+    wall_s = RunRecord.of(facts).wall_s
+    return f" in {number(wall_s, 3)} s" if wall_s else ""

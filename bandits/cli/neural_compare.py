@@ -69,7 +69,7 @@ def describe_stopped_trials(log: NeuralLog, at: int | None) -> str:
 
 def print_claim(opened: NeuralLog, comparisons: Sequence[Comparison]) -> None:
     """Print the experiment's claim, and one sentence on the outcome. ``opened`` is the run's log."""
-    if opened.folder is not None and (claim := opened.folder.facts()["experiment"].get("claim")):
+    if opened.folder is not None and (claim := opened.folder.read_record().claim):
         say(f"Claim: {claim}")
     if sentence := summarise_outcomes(evaluate_claim(opened, comparisons)):
         say(f"This run: {sentence}.")

@@ -23,7 +23,7 @@ from .options import Display
 
 def print_left_out(finished: Run) -> None:
     """Explain why requested agents are missing from the table. Call this if no progress display has done so."""
-    skipped_pairs = RunFolder.open(finished.place).facts()["left_out"]
+    skipped_pairs = RunFolder.open(finished.place).read_record().left_out
     for line in format_skipped_pairs([LeftOut(**pair) for pair in skipped_pairs]):
         remark(line)
 
@@ -44,9 +44,9 @@ def conclude_run(
         more: Further keys of the JSON.
         figures: The figures that the experiment declares: see `Experiment`.
     """
-    metadata = RunFolder.open(finished.place).facts()
-    is_search = "tuned" in metadata
-    sequential_flag = " --until-separated" if "sequential" in metadata else ""
+    record = RunFolder.open(finished.place).read_record()
+    is_search = record.is_search
+    sequential_flag = " --until-separated" if record.stops_when_separated else ""
     if finished.tunes is not None:  # this run is the tuning stage of another run
         remedy = f"the same command, with --out {shell_quote(finished.tunes)}"
         remark("no setting is chosen yet: the tuning has not ended well")
@@ -76,9 +76,9 @@ def conclude_run(
 
     if display.as_json:
         summary = _summarise_run(finished)
-        if "tuning" in metadata:
-            summary["tuning"] = metadata["tuning"]
-        if paths := metadata.get("result_files"):
+        if record.agent_tuning is not None:
+            summary["tuning"] = record.agent_tuning
+        if paths := record.result_files:
             summary["files"] = [f"{finished.place}/files/{path}" for path in paths]
         if figure_files:
             summary["figures"] = figure_files
@@ -110,7 +110,7 @@ def _print_results(run: Run, *, is_search: bool) -> None:
     say(f"run     {run.place}  ({run.wall_s:.1f} s)")
     if not is_search:
         say(f"log     {run.place}/log/  (Parquet)")
-    if RunFolder(run.place).facts().get("result_files"):
+    if RunFolder(run.place).read_record().result_files:
         say(f"files   {run.place}/files/  (a folder for each trial and replication)")
 
 

@@ -262,16 +262,16 @@ def resume(
     Example: bandits resume results/quickstart-20260101T000000Z --replications 5000
     """
     from ..registry import find
-    from ..runs import reopen
     from ..runs import resume as resume_run
+    from ..runs.declarations import reopen_record
     from .run_end import conclude_run
 
-    _, metadata, declaration = reopen(folder)
+    _, record, declaration = reopen_record(folder)
     settings = replace(execution.settings(), debug=pdb)
     progress = _make_progress_factory(display, declaration, settings)
     stopping.check(declaration)
 
-    if "space" in metadata.get("tuned", {}):
+    if record.proposes_trials:
         from .tune_trials import resume_search
 
         if replications is not None or moved.paths():
@@ -279,7 +279,7 @@ def resume(
                 f"{folder} holds a search, whose replications and paths are fixed: for more trials, repeat its "
                 "command with a larger --budget"
             )
-        resume_search(folder, metadata["tuned"], settings, display, batch)
+        resume_search(folder, record.search, settings, display, batch)
         return
 
     if stopping.until_separated:

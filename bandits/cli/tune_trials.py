@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -15,6 +15,7 @@ from ..applications.tuning.trial_search import proposes_trials
 from ..applications.tuning.trial_space import decode_space
 from ..applications.tuning.trials import Tuned, tune
 from ..errors import BadParameter
+from ..io.store.run_entries import SearchEntry
 from ..io.store.run_folder import RunFolder
 from ..neural.experiment import NeuralExperiment
 from ..scheduler.settings import Settings
@@ -63,14 +64,14 @@ def tune_experiment(
     _conclude_search(result, display)
 
 
-def resume_search(out: str, record: Mapping[str, Any], settings: Settings, display: Display, batch: int | None) -> None:
-    """Resume a search from ``record``, the entry ``tuned`` of the run's metadata."""
-    declaration = NeuralExperiment.from_json(record["declared"])
-    optimiser = Spec.from_json("agent", record["player"])
+def resume_search(out: str, search: SearchEntry, settings: Settings, display: Display, batch: int | None) -> None:
+    """Resume the search in the folder ``out``, with the arguments that its run.json has stored."""
+    declaration = NeuralExperiment.from_json(search["declared"])
+    optimiser = Spec.from_json("agent", search["player"])
     progress = partial(display.progress, declaration)
-    space = decode_space(record["space"])
-    metric = dict(record.get("objectives", ())) or record["metric"]
-    result = tune(declaration, metric, record["budget"], optimiser, out, settings, progress, batch, space=space)
+    space = decode_space(search["space"])
+    metric = dict(search.get("objectives", ())) or search["metric"]
+    result = tune(declaration, metric, search["budget"], optimiser, out, settings, progress, batch, space=space)
     _conclude_search(result, display)
 
 

@@ -91,7 +91,7 @@ def read_snapshot(run: str | Path) -> Snapshot:
     log = load_regret(run)
     if log.folder is None:
         raise UsageError(f"{run} matches {len(log.folders)} runs: choose one to watch")
-    status = str(log.folder.facts()["status"])
+    status = log.folder.read_record().status
     return Snapshot(log, status, {info.cell: log.curve(info) for info in log.cells})
 
 

@@ -10,53 +10,50 @@ The ``id`` of a run changes with each update, so the entry ``trial_checkpoints``
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
-from typing import Any
 
+from ..io.store.run_entries import CheckpointsEntry
+from ..io.store.run_record import RunRecord
 from ..neural.trials.checkpoint_files import CheckpointOwner, remove_checkpoints
 from ..neural.trials.job import TrialJob
 from ..scheduler.jobs import Job
 from ..simulation.declaring.definitions import find_cell_definitions
 from .code_record import PresentCode
 
-_ENTRY = "trial_checkpoints"
+
+def begin_checkpoints(record: RunRecord) -> None:
+    """Let a new run own no checkpoint that exists."""
+    if record.is_neural:
+        record.trial_checkpoints = {"run": record.id}
 
 
-def begin_checkpoints(metadata: dict[str, Any]) -> None:
-    """Let a new run, given by the entries of its run.json, own no checkpoint that exists."""
-    if _is_neural(metadata):
-        metadata[_ENTRY] = {"run": metadata["id"]}
-
-
-def keep_checkpoints(stored: Mapping[str, Any], metadata: dict[str, Any], restarted: Collection[str] = ()) -> None:
+def keep_checkpoints(stored: RunRecord, record: RunRecord, restarted: Collection[str] = ()) -> None:
     """Let a run that is resumed or updated keep its checkpoints.
 
     Args:
         stored: The entries of run.json as they were read.
-        metadata: The entries that will be written.
+        record: The entries that will be written.
         restarted: Keys of the cells that must start again.
     """
-    if not _is_neural(metadata):
+    if not record.is_neural:
         return
     entry = _read_entry(stored)
     if restarted:
-        entry["restarted"] = entry.get("restarted", {}) | dict.fromkeys(sorted(restarted), metadata["id"])
-    metadata[_ENTRY] = entry
+        entry["restarted"] = entry.get("restarted", {}) | dict.fromkeys(sorted(restarted), record.id)
+    record.trial_checkpoints = entry
 
 
-def assign_owners(
-    jobs: Sequence[Job], metadata: Mapping[str, Any], code: PresentCode, *, is_update: bool = False
-) -> list[Job]:
+def assign_owners(jobs: Sequence[Job], record: RunRecord, code: PresentCode, *, is_update: bool = False) -> list[Job]:
     """Return the jobs, and tell each trial among them which checkpoints are its own.
 
     Args:
         jobs: Jobs of the run.
-        metadata: The entries of run.json.
+        record: The entries of run.json.
         code: The user's code as it is now.
         is_update: Whether the jobs are those of an update.
     """
-    entry = _read_entry(metadata)
+    entry = _read_entry(record)
 
     def assign_owner(job: TrialJob) -> TrialJob:
         fingerprints = {}
@@ -74,22 +71,18 @@ def assign_owners(
     return [assign_owner(job) if isinstance(job, TrialJob) else job for job in jobs]
 
 
-def remove_own_checkpoints(metadata: Mapping[str, Any], keys: Collection[str]) -> None:
+def remove_own_checkpoints(record: RunRecord, keys: Collection[str]) -> None:
     """Remove the checkpoints that some cells of a run have on this machine."""
-    entry = _read_entry(metadata)
+    entry = _read_entry(record)
     remove_checkpoints(keys, _hash(entry["run"]), has_former_names="former_code" in entry)
 
 
-def _read_entry(metadata: Mapping[str, Any]) -> dict[str, Any]:
+def _read_entry(record: RunRecord) -> CheckpointsEntry:
     """Return a copy of the entry, or build the entry of an earlier release's run."""
-    if _ENTRY in metadata:
-        return dict(metadata[_ENTRY])
-    recorded = {f"{code['kind']} {code['name']}": code["fingerprint"] for code in metadata.get("user_code", ())}
-    return {"run": metadata.get("id", metadata.get("started")), "former_code": recorded}
-
-
-def _is_neural(metadata: Mapping[str, Any]) -> bool:
-    return bool(metadata["experiment"].get("kind") == "neural")
+    if record.trial_checkpoints is not None:
+        return record.trial_checkpoints.copy()
+    recorded = {f"{code['kind']} {code['name']}": code["fingerprint"] for code in record.user_code}
+    return {"run": record.id or record.started, "former_code": recorded}
 
 
 def _hash(value: object) -> str:

@@ -18,13 +18,15 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import cached_property
 from pathlib import Path, PurePosixPath
-from typing import Any
+from typing import Any, cast
 
 from ..behaviour import Behaviour
 from ..io.plugins.files import plugins
 from ..io.plugins.sources import Source
+from ..io.store.run_entries import DefinitionEntry, SourceEntry
 from ..io.store.run_folder import RunFolder
-from ..registry import find
+from ..io.store.run_record import RunRecord
+from ..registry import Kind, find
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
@@ -69,7 +71,7 @@ class PresentCode:
             sources += read_sources(file.resolve())
         return cls(states, deduplicate_sources(sources))
 
-    def describe_definitions(self, cells: Sequence[AnyCell]) -> list[dict[str, Any]]:
+    def describe_definitions(self, cells: Sequence[AnyCell]) -> list[DefinitionEntry]:
         """Return the entries ``user_code`` of run.json for cells that this code plays."""
         if not self.states:
             return []
@@ -90,9 +92,7 @@ class PresentCode:
             if keys[kind, name]
         ]
 
-    def describe_sources(
-        self, run_path: str | Path, recorded: Sequence[Mapping[str, Any]] = ()
-    ) -> list[dict[str, Any]]:
+    def describe_sources(self, run_path: str | Path, recorded: Sequence[SourceEntry] = ()) -> list[SourceEntry]:
         """Return the entry ``sources`` of run.json. Copies are reused if ``recorded`` lists all files."""
         copies = {(entry["path"], entry["sha256"]): entry["copy"] for entry in recorded if _is_copy(entry["copy"])}
         files = [(_get_path(source), source.sha256) for source in self.sources]
@@ -111,52 +111,50 @@ class PresentCode:
             for source, (path, sha256) in zip(self.sources, files, strict=True)
         ]
 
-    def write_copies(self, folder: RunFolder, metadata: Mapping[str, Any]) -> None:
+    def write_copies(self, folder: RunFolder, record: RunRecord) -> None:
         """Write the source copies that run.json lists, except for copies of earlier code."""
         texts = {source.sha256: source.text for source in self.sources}
-        for entry in metadata.get("sources", ()):
+        for entry in record.sources:
             if entry["sha256"] in texts and _is_copy(entry["copy"]):
                 folder.write(entry["copy"], texts[entry["sha256"]])
 
-    def add_to(self, metadata: dict[str, Any], folder: RunFolder, cells: Sequence[AnyCell]) -> None:
+    def add_to(self, record: RunRecord, folder: RunFolder, cells: Sequence[AnyCell]) -> None:
         """Record that this code resumes some cells of a run. Earlier code stays on record for the cells that it played.
 
         A run from a release without code records gets no record: the code of its finished replications is unknown.
         """
-        if "sources" not in metadata:
+        if not record.has_code_record:
             return
 
         logged_keys = {key for key in folder.logged_cells() if folder.listed(key)}
-        merged: dict[Any, dict[str, Any]] = {}
-        earlier = [
-            entry | {"cells": sorted(logged_keys.intersection(entry["cells"]))} for entry in metadata["user_code"]
-        ]
+        merged: dict[Any, DefinitionEntry] = {}
+        earlier = [entry | {"cells": sorted(logged_keys.intersection(entry["cells"]))} for entry in record.user_code]
         for entry in [*earlier, *self.describe_definitions(cells)]:
             if entry["cells"]:
                 identity = (entry["kind"], entry["name"], entry["fingerprint"], *entry["sources"])
                 merged_entry = merged.setdefault(identity, entry)
                 merged_entry["cells"] = sorted({*merged_entry["cells"], *entry["cells"]})
 
-        unused_hashes = _collect_hashes(metadata["user_code"]) - _collect_hashes(merged.values())
-        sources = [source for source in metadata["sources"] if logged_keys and source["sha256"] not in unused_hashes]
-        sources += self.describe_sources(folder.place, metadata["sources"])
-        metadata["sources"] = list({(source["path"], source["sha256"]): source for source in sources}.values())
-        metadata["user_code"] = list(merged.values())
-        self.write_copies(folder, metadata)
+        unused_hashes = _collect_hashes(record.user_code) - _collect_hashes(merged.values())
+        sources = [source for source in record.sources if logged_keys and source["sha256"] not in unused_hashes]
+        sources += self.describe_sources(folder.place, record.sources)
+        record.sources = list({(source["path"], source["sha256"]): source for source in sources}.values())
+        record.user_code = list(merged.values())
+        self.write_copies(folder, record)
 
 
 class StoredCode:
     """The record of a run, for comparing with the present code.
 
     Args:
-        metadata: The entries of run.json.
+        record: The entries of run.json.
     """
 
-    def __init__(self, metadata: Mapping[str, Any]) -> None:
-        self._entries: dict[tuple[str, str, str], list[Mapping[str, Any]]] = defaultdict(list)
-        self._release = metadata.get("versions", {}).get("bandits")
-        self._is_search = "tuned" in metadata  # a search adds cells as it goes, so each entry applies to all cells
-        for entry in metadata.get("user_code", ()):
+    def __init__(self, record: RunRecord) -> None:
+        self._entries: dict[tuple[str, str, str], list[DefinitionEntry]] = defaultdict(list)
+        self._release = record.first_release
+        self._is_search = record.is_search  # a search adds cells as it goes, so each entry applies to all cells
+        for entry in record.user_code:
             cell_keys = [""] if self._is_search else entry["cells"]
             for key in cell_keys:
                 self._entries[key, entry["kind"], entry["name"]].append(entry)
@@ -189,7 +187,7 @@ class StoredCode:
                 return f"{', '.join(files) or name} changed"
         return None
 
-    def _is_same_code(self, entry: Mapping[str, Any], state: CodeState) -> bool:
+    def _is_same_code(self, entry: DefinitionEntry, state: CodeState) -> bool:
         """Compare a record with the present code of a class.
 
         The fingerprint of a plain class covers its adapter, which differs between releases. For another release the
@@ -198,7 +196,7 @@ class StoredCode:
         if entry["fingerprint"] == state.fingerprint:
             return True
         files = {source.sha256 for source in state.sources if source.folder != NOTEBOOK}
-        registered = None if entry["kind"] == CLASS else find(entry["kind"], entry["name"])
+        registered = None if entry["kind"] == CLASS else find(cast(Kind, entry["kind"]), entry["name"])
         is_plain = registered is not None and registered.is_plain
         behaviour = Behaviour(self._release)
         has_first_form = behaviour.runs_have_fingerprints and not behaviour.fingerprints_are_comparable
@@ -208,7 +206,7 @@ class StoredCode:
 
 def copy_sources(source: RunFolder, target: RunFolder) -> None:
     """Copy the stored source files from one run to another, skipping missing files."""
-    for entry in source.facts().get("sources", ()):
+    for entry in source.read_record().sources:
         if _is_copy(entry["copy"]):
             with suppress(FileNotFoundError):
                 target.write(entry["copy"], source.read(entry["copy"]))
@@ -245,7 +243,7 @@ def _is_copy(name: str) -> bool:
     return name.startswith("sources/") and ".." not in PurePosixPath(name.replace("\\", "/")).parts
 
 
-def _collect_hashes(entries: Iterable[Mapping[str, Any]]) -> set[str]:
+def _collect_hashes(entries: Iterable[DefinitionEntry]) -> set[str]:
     return {sha256 for entry in entries for sha256 in entry["sources"]}
 
 

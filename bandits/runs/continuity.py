@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import pyarrow as pa
 
@@ -11,7 +11,7 @@ from ..errors import RunFolderError
 from ..io.plugins.inputs import find_change
 from ..io.store.parts import missing_ranges
 from ..io.store.run_folder import RunFolder
-from ..io.store.run_notes import can_be_updated
+from ..io.store.run_record import RecordLike, RunRecord
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell, Job
 from ..scheduler.progress import Progress
@@ -40,7 +40,7 @@ class CellSplit(NamedTuple):
     described: bool
 
 
-def split_resumable_cells(folder: RunFolder, facts: Mapping[str, Any], plan: ExperimentPlan) -> CellSplit:
+def split_resumable_cells(folder: RunFolder, facts: RecordLike, plan: ExperimentPlan) -> CellSplit:
     """Split the cells of a stored run by whether this version still plans them as recorded.
 
     Args:
@@ -55,7 +55,7 @@ def split_resumable_cells(folder: RunFolder, facts: Mapping[str, Any], plan: Exp
         raise RunFolderError(f"{folder.place} cannot be resumed: {plan.left_out[0].reason}")
 
     planned_keys = {cell.key for cell in plan.cells}
-    if facts.get("cells_outdated"):  # an update was killed between run.json and cells.parquet
+    if RunRecord.of(facts).cells_outdated:  # an update was killed between run.json and cells.parquet
         return CellSplit(plan.cells, {}, plan.table, described=False)
     try:
         recorded = folder.cells()
@@ -86,7 +86,7 @@ def split_resumable_cells(folder: RunFolder, facts: Mapping[str, Any], plan: Exp
 
 def find_irreproducible_cells(
     folder: RunFolder,
-    facts: Mapping[str, Any],
+    facts: RecordLike,
     jobs: Sequence[Job],
     progress: Progress,
     apart: IsolatedCall,
@@ -108,15 +108,17 @@ def find_irreproducible_cells(
     Returns:
         Label and reason of each such cell, by key, like `CellSplit.others`.
     """
-    check = StalenessCheck(folder, facts, code or PresentCode.of(read_declaration(facts["experiment"]), apart), apart)
+    record = RunRecord.of(facts)
+    code = code or PresentCode.of(read_declaration(record.declaration), apart)
+    check = StalenessCheck(folder, record, code, apart)
     parts = {job.key: folder.parts(job.key) for job in jobs}
     partial_jobs = [job for job in jobs if parts[job.key] and missing_ranges(job.replications, parts[job.key])]
 
     remedy = "start a new run"
-    if can_be_updated(facts):
+    if record.can_be_updated:
         remedy = f"run the study again with --out {shell_quote(folder.place)}"
-    if facts["versions"].get("bandits") != __version__:
-        remedy = f"resume it with {describe_first_version(facts)}, or {remedy}"
+    if record.first_release != __version__:
+        remedy = f"resume it with {describe_first_version(record)}, or {remedy}"
     return {
         job.key: (job.label, f"it does not reproduce its finished replications ({reason}): {remedy}")
         for job, reason in check.find_discontinued(partial_jobs, progress)
@@ -124,13 +126,13 @@ def find_irreproducible_cells(
 
 
 def check_search_resumable(
-    folder: RunFolder, metadata: Mapping[str, Any], jobs: Sequence[Job], settings: Settings, progress: Progress
+    folder: RunFolder, record: RunRecord, jobs: Sequence[Job], settings: Settings, progress: Progress
 ) -> PresentCode:
     """Refuse to resume a search whose new trials would not be comparable with its finished trials.
 
     Args:
         folder: The run folder.
-        metadata: The entries of run.json.
+        record: The entries of run.json.
         jobs: A sample of the finished jobs, replayed under the same conditions as in `find_irreproducible_cells`.
         settings: The time limit of a replay.
         progress: Gets a message before a replay.
@@ -145,8 +147,8 @@ def check_search_resumable(
     reason = change.reason if change and change.is_new_data else None
     if reason is None:
         with IsolatedCall.of(settings, progress) as call_isolated:
-            code = PresentCode.of(read_declaration(metadata["experiment"]), call_isolated)
-            check = StalenessCheck(folder, metadata, code, call_isolated)
+            code = PresentCode.of(read_declaration(record.declaration), call_isolated)
+            check = StalenessCheck(folder, record, code, call_isolated)
             reason = next((why for _, why in check.find_discontinued(jobs, progress)), None)
     if reason is not None:
         raise RunFolderError(

@@ -15,6 +15,7 @@ import pyarrow as pa
 from ..errors import BadParameter, PlayError, RunFolderError, UsageError, in_one_line
 from ..io.plugins.trust import load_recorded_plugins
 from ..io.store.run_folder import RunFolder
+from ..io.store.run_record import RecordLike, RunRecord
 from ..registry import find
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
@@ -96,18 +97,20 @@ def _plan_in_worker(
 
 def read_declaration(data: Mapping[str, Any]) -> Declaration:
     """Read back what `Declaration.as_json` wrote: an `Experiment` or a `NeuralExperiment`."""
-    if isinstance(data.get("seed"), str):
+    record = RunRecord({})
+    record.declaration = dict(data)
+    if record.pools_seeds:
         raise RunFolderError(
-            f"this run pools the seeds {data['seed']}, and no single seed plays it: resume, verify or repeat the runs "
+            f"this run pools the seeds {record.seed}, and no single seed plays it: resume, verify or repeat the runs "
             "that it was merged from"
         )
-    if "objective" in data:
+    if record.objective is not None:
         raise RunFolderError(
-            f"this run is a search over {data['objective']}, which is never run from a folder: to continue it, repeat "
+            f"this run is a search over {record.objective}, which is never run from a folder: to continue it, repeat "
             "its command with the same --out"
         )
 
-    if data.get("kind") == "neural":
+    if record.is_neural:
         from ..neural.experiment import NeuralExperiment
 
         return NeuralExperiment.from_json(data)
@@ -123,45 +126,52 @@ def reopen(place: str | Path, progress: Progress | None = None) -> tuple[RunFold
         RunFolderError: There is no run, or its random streams have another version.
         PluginError: A plug-in file is missing, or this user has never run that file.
     """
+    folder, record, experiment = reopen_record(place, progress)
+    return folder, record.entries, experiment
+
+
+def reopen_record(place: str | Path, progress: Progress | None = None) -> tuple[RunFolder, RunRecord, Declaration]:
+    """Do the work of `reopen`, and return run.json as a record."""
     folder = RunFolder.open(place)
-    metadata = folder.facts()
-    for line in load_recorded_plugins(metadata, folder.place):
+    record = folder.read_record()
+    for line in load_recorded_plugins(record, folder.place):
         if progress is not None:
             progress.say(line)
 
     try:
-        _add_defaults(metadata["experiment"], folder)
-        release = metadata["versions"].get("bandits", __version__)
-        experiment = _restore_bindings(read_declaration(metadata["experiment"]), release)
+        _add_defaults(record.declaration, folder)
+        release = record.first_release or __version__
+        experiment = _restore_bindings(read_declaration(record.declaration), release)
         experiment = _restore_versions(experiment, folder, release)
     except (KeyError, TypeError, AttributeError) as error:
         raise RunFolderError(f"{place}/run.json has no valid experiment declaration: {in_one_line(error)}") from error
     except BadParameter as error:
-        last_version = (metadata.get("resumed") or [{}])[-1].get("version") or metadata["versions"].get("bandits")
-        if last_version == __version__:
+        if record.last_release == __version__:
             raise
         raise RunFolderError(
-            f"{place} was last written by bandits {last_version}, and this is {__version__}: {error}. Use that version"
+            f"{place} was last written by bandits {record.last_release}, and this is {__version__}: {error}. "
+            "Use that version"
         ) from error
 
     stream_version = experiment.stream_version
-    if metadata.get("streams") != stream_version:
+    if record.stream_version != stream_version:
         raise RunFolderError(
-            f"{place} was written with random streams of version {metadata.get('streams')}, "
-            f"and bandits {__version__} has version {stream_version}: use {describe_first_version(metadata)}"
+            f"{place} was written with random streams of version {record.stream_version}, "
+            f"and bandits {__version__} has version {stream_version}: use {describe_first_version(record)}"
         )
-    return folder, metadata, experiment
+    return folder, record, experiment
 
 
-def describe_first_version(facts: Mapping[str, Any]) -> str:
+def describe_first_version(facts: RecordLike) -> str:
     """Name the version that started a run, with the commit if the version number equals the present number.
 
     Args:
         facts: The entries of run.json.
     """
-    version = facts["versions"].get("bandits", "of the time")
-    if version == __version__ and facts.get("commit"):
-        return f"bandits {version}, commit {facts['commit']}"
+    record = RunRecord.of(facts)
+    version = record.first_release or "of the time"
+    if version == __version__ and record.commit:
+        return f"bandits {version}, commit {record.commit}"
     return f"bandits {version}"
 
 

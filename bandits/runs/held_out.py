@@ -18,6 +18,7 @@ from typing import Any
 from ..analysis.results.goals import choose_cost_sign, find_cost_sign, warn_of_unknown_goal
 from ..analysis.results.log import Log, load_regret
 from ..errors import BadParameter, NotLogged
+from ..io.store.run_entries import TuningEntry
 from ..io.store.run_folder import TUNING, RunFolder
 from ..scheduler.processes import exit_if_worker_importing
 from ..simulation.cell import Cell
@@ -138,7 +139,7 @@ def tune_and_run(study: Experiment, tuning: Tuning, out: str | Path | None, requ
     warn_of_unknown_goal(log.cells, metric)
     groups = group_settings_by_agent(study)
     best_settings = [_choose_best_setting(settings, costs, metric) for settings in groups]
-    record = {
+    entry: TuningEntry = {
         "metric": metric,
         "goal": {1.0: "min", -1.0: "max", None: None}[find_cost_sign(log.cells, metric)],
         "replications": tuning_experiment.replications,
@@ -151,7 +152,7 @@ def tune_and_run(study: Experiment, tuning: Tuning, out: str | Path | None, requ
     }
 
     open_own_folder(tuning_run)  # the study's folder may have been replaced, along with the tuning in it
-    run = update(study.replace(agents=best_settings), folder.place, request, tuning=record)
+    run = update(study.replace(agents=best_settings), folder.place, request, tuning=entry)
     return replace(run, wall_s=run.wall_s + tuning_run.wall_s)
 
 

@@ -21,18 +21,18 @@ import pyarrow.compute as pc
 from ..analysis.results.cells import CellInfo, read_facts
 from ..analysis.results.grouping import group_by
 from ..analysis.results.several_runs import (
-    combine_run_metadata,
+    combine_records,
     find_equivalent_release,
     join_cells,
     plugin_hashes,
     union,
 )
-from ..analysis.results.versions import get_release, infer_versions
+from ..analysis.results.versions import infer_versions, normalise_stored_spec
 from ..errors import RunFolderError
 from ..io.store.parts import encode, identify_part, missing_ranges, read_table_metadata, trim_overlaps
 from ..io.store.run_folder import RunFolder
+from ..io.store.run_record import RunRecord
 from ..scheduler.run_jobs import total_timing
-from ..simulation.declaring.parameters import normalise_form_for_key
 from ..simulation.specs import compute_key
 from .code_record import copy_sources
 from .staleness import list_run_inputs
@@ -74,19 +74,17 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
     Raises:
         RunFolderError: There is nothing to merge, the runs do not belong together, or the folder cannot be written.
     """
-    runs = {folder: folder.facts() for folder in _list_started_runs(places, say)}
+    runs = {folder: folder.read_record() for folder in _list_started_runs(places, say)}
     _check_compatible(runs)
     _check_inputs(runs)
 
     tables = [folder.cells() for folder in runs]
     parts = [cell for folder, table in zip(runs, tables, strict=True) for cell in read_facts(table, {}, folder.place)]
-    metadata_by_path = {folder.place: metadata for folder, metadata in runs.items()}
-    parts = infer_versions(parts, metadata_by_path)
-    _warn_of_unknown_parents(parts, metadata_by_path, say)
+    record_by_path = {folder.place: record for folder, record in runs.items()}
+    parts = infer_versions(parts, record_by_path)
+    _warn_of_unknown_parents(parts, record_by_path, say)
     cells = join_cells(parts)
-    declared = sorted(
-        (metadata["experiment"]["seed"], metadata["experiment"]["replications"]) for metadata in runs.values()
-    )
+    declared = sorted((record.seed, record.replications) for record in runs.values())
     sizes = {str(seed): replications for seed, replications in declared}  # the maximum for each seed
     _check_versions(cells)
     _check_cells(runs, cells, sizes)
@@ -99,12 +97,12 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
         for cell in cells
     ]
     sources = {source: row["cell"] for cell, row in zip(cells, rows, strict=True) for source in cell.sources}
-    metadata = _merge_run_json(list(runs.values()), {source.cell: key for source, key in sources.items()})
-    declared_seed = seed if len(sizes) > 1 else int(seed)  # a text such as "0+1" marks a pooled run
-    metadata["experiment"] |= {"replications": replications, "seed": declared_seed}
+    record = _merge_records(list(runs.values()), {source.cell: key for source, key in sources.items()})
+    record.replications = replications
+    record.seed = seed if len(sizes) > 1 else int(seed)
     table = pa.Table.from_pylist(rows, pa.unify_schemas([tables[0].schema, _VERSION_COLUMNS, _STATUS_COLUMNS]))
 
-    merged = RunFolder.create(out, metadata["experiment"]["name"], metadata | {"status": "running"}, table)
+    merged = RunFolder.create(out, record.name, record.with_status("running").entries, table)
     with merged.locked():
         for folder in runs:
             copy_sources(folder, merged)
@@ -113,9 +111,9 @@ def merge(places: Sequence[str | Path], out: str | Path, say: Callable[[str], ob
 
         gaps = {row["cell"]: missing_ranges(replications, merged.parts(row["cell"])) for row in rows}
         missing = sum(count for ranges in gaps.values() for _, count in ranges)
-        failures = [failure for failure in metadata["failures"] if gaps.get(failure["cell"])]
-        status = "part" if missing else "complete"
-        merged.write_facts(metadata | {"status": status, "failures": failures})
+        record.failures = [failure for failure in record.failures if gaps.get(failure["cell"])]
+        record.status = "part" if missing else "complete"
+        merged.write_record(record)
     return Merged(merged.place, list(gaps), len(rows) * replications - missing, missing)
 
 
@@ -129,29 +127,29 @@ def _list_started_runs(places: Sequence[str | Path], say: Callable[[str], object
     return started
 
 
-def _check_compatible(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:
+def _check_compatible(runs: Mapping[RunFolder, RunRecord]) -> None:
     """Refuse runs that do not belong together."""
     if not runs:
         raise RunFolderError("no run folders were given: name those to merge, for example results/part-*")
 
     reference = max(runs, key=lambda folder: len(plugin_hashes(runs[folder])))  # others may not need every plug-in
     expected = _get_shared_settings(runs[reference])
-    for folder, metadata in runs.items():
-        if metadata["experiment"].get("kind") == "neural":
+    for folder, record in runs.items():
+        if record.is_neural:
             raise RunFolderError(f"{folder.place} is a neural run: only bandit simulations can be merged")
-        if "sequential" in metadata:
+        if record.stops_when_separated:
             raise RunFolderError(
                 "runs stopped by --until-separated cannot be merged: the stopping time of each depends on its own data"
             )
-        if "tuning" in metadata:
+        if record.agent_tuning is not None:
             raise RunFolderError(
                 f"{folder.place} has chosen its agents' settings by tuning, and cannot be merged: add to its study, "
                 "and run that again with the same --out"
             )
-        if isinstance(metadata["experiment"]["seed"], str):
+        if record.pools_seeds:
             raise RunFolderError(f"{folder.place} pools several seeds already: merge the original runs instead")
 
-        settings = _get_shared_settings(metadata)
+        settings = _get_shared_settings(record)
         if differing := [name for name in expected | settings if settings.get(name) != expected.get(name)]:
             raise RunFolderError(
                 f"{folder.place} and {reference.place} differ in {', '.join(differing)}: runs can be merged if "
@@ -159,8 +157,8 @@ def _check_compatible(runs: Mapping[RunFolder, Mapping[str, Any]]) -> None:
                 "any runs together"
             )
 
-        same_version = find_equivalent_release(metadata) == find_equivalent_release(runs[reference])
-        same_files = plugin_hashes(metadata) <= plugin_hashes(runs[reference])
+        same_version = find_equivalent_release(record) == find_equivalent_release(runs[reference])
+        same_files = plugin_hashes(record) <= plugin_hashes(runs[reference])
         if not (same_version and (same_files or _have_same_code(list(runs.values())))):
             raise RunFolderError(
                 f"{folder.place} and {reference.place} were played by different code: a plug-in has changed between "
@@ -184,12 +182,12 @@ def _check_inputs(folders: Iterable[RunFolder]) -> None:
 
 
 def _warn_of_unknown_parents(
-    cells: Sequence[CellInfo], runs: Mapping[str, Mapping[str, Any]], say: Callable[[str], object]
+    cells: Sequence[CellInfo], runs: Mapping[str, RunRecord], say: Callable[[str], object]
 ) -> None:
     """Warn of user classes that several releases have played without recording their base classes."""
     for kind in ("agent", "environment"):
         name_releases = {
-            (cell.name_of(kind), get_release(runs[cell.run])) for cell in cells if not cell.versions_of(kind)
+            (cell.name_of(kind), runs[cell.run].first_release) for cell in cells if not cell.versions_of(kind)
         }
         for name, releases in sorted(Counter(name for name, _ in name_releases).items()):
             if releases > 1:
@@ -199,18 +197,18 @@ def _warn_of_unknown_parents(
                 )
 
 
-def _have_same_code(runs: Sequence[Mapping[str, Any]]) -> bool:
+def _have_same_code(runs: Sequence[RunRecord]) -> bool:
     """Return whether all runs record the same fingerprint for each of the user's agents and environments."""
-    if not all("user_code" in metadata for metadata in runs):
+    if not all(record.has_code_record for record in runs):
         return False
-    states = {(code["kind"], code["name"], code["fingerprint"]) for metadata in runs for code in metadata["user_code"]}
+    states = {(code["kind"], code["name"], code["fingerprint"]) for record in runs for code in record.user_code}
     return len(states) == len({state[:2] for state in states}) and all(state[2] for state in states)
 
 
-def _get_shared_settings(metadata: Mapping[str, Any]) -> dict[str, Any]:
+def _get_shared_settings(record: RunRecord) -> dict[str, Any]:
     """Return the entries of run.json that all runs must have in common."""
-    declared = {name: value for name, value in metadata["experiment"].items() if name not in _MAY_DIFFER}
-    return declared | {"streams": metadata["streams"]}
+    declared = {name: value for name, value in record.declaration.items() if name not in _MAY_DIFFER}
+    return declared | {"streams": record.stream_version}
 
 
 def _check_versions(cells: Sequence[CellInfo]) -> None:
@@ -269,60 +267,46 @@ def _build_cell_row(row: dict[str, Any], cell: CellInfo, sizes: Mapping[str, int
     }
 
 
-def _merge_run_json(runs: Sequence[Mapping[str, Any]], merged_key: Mapping[str, str]) -> dict[str, Any]:
+def _merge_records(runs: Sequence[RunRecord], merged_key: Mapping[str, str]) -> RunRecord:
     """Combine the run.json of all runs; ``merged_key`` maps the original cell keys to the merged keys."""
-    combined = combine_run_metadata(runs, finished=False)
-    declared = {name: _join_specs(runs, name) for name in ("environments", "agents")}
-    if len({metadata["experiment"].get("release") for metadata in runs}) > 1:  # pinned per agent and environment
-        combined["experiment"].pop("release", None)
+    merged = combine_records(runs, finished=False)
+    del merged.part, merged.resumed, merged.role, merged.replayed_inputs, merged.rerun  # true of the first run only
 
-    latest_calls = [(metadata.get("resumed") or [metadata])[-1] for metadata in runs]
-    per_run_entries = ("part", "resumed", "sources", "user_code", "role", "inputs", "rerun")
-    common_entries = {name: value for name, value in combined.items() if name not in per_run_entries}
-    timing = total_timing(
-        (merged_key[key], cell_timing) for metadata in runs for key, cell_timing in metadata["timing"].items()
-    )
-    totals = {
-        "experiment": combined["experiment"] | declared,
-        "timing": timing,
-        "plugins": list({plugin["sha256"]: plugin for call in latest_calls for plugin in call["plugins"]}.values()),
-        "code": sorted(union(metadata.get("code", ["unknown"]) for metadata in runs)),
-        "engine": sorted(union(metadata.get("engine", ["unknown"]) for metadata in runs)),
-        "wall_s": max(metadata.get("wall_s", 0.0) for metadata in runs),
-    }
-    return common_entries | _merge_code_records(runs) | totals
+    merged.environments = _join_specs(runs, lambda run: run.environments)
+    merged.agents = _join_specs(runs, lambda run: run.agents)
+    if len({run.pin for run in runs}) > 1:  # each agent and environment has its own pin
+        del merged.pin
+
+    del merged.sources, merged.user_code
+    if all(run.has_code_record for run in runs):
+        files = {(file["path"], file["sha256"]): file for run in runs for file in run.sources}
+        merged.sources = [file | {"from_run": None} for file in files.values()]
+        merged.user_code = union(run.user_code for run in runs)
+    merged.plugins = list({plugin["sha256"]: plugin for run in runs for plugin in run.last_plugins}.values())
+    merged.code_hashes = sorted(union(run.code_hashes for run in runs))
+    merged.engine_hashes = sorted(union(run.engine_hashes for run in runs))
+
+    merged.timing = total_timing((merged_key[key], timing) for run in runs for key, timing in run.timing.items())
+    merged.wall_s = max(run.wall_s for run in runs)
+    return merged
 
 
-def _join_specs(runs: Sequence[Mapping[str, Any]], name: str) -> list[dict[str, Any]]:
-    """Return the "agents" or "environments" of all runs, each once.
+def _join_specs(
+    runs: Sequence[RunRecord], get_specs: Callable[[RunRecord], Sequence[dict[str, Any]]]
+) -> list[dict[str, Any]]:
+    """Return the stored agents or environments of all runs, each once.
 
-    A declaration from another release than the first run's is pinned to its own release.
+    The merged run records the release of the first run. So what another release has played is pinned to that release,
+    unless it has a pin already.
     """
     specs: dict[str, dict[str, Any]] = {}
-    for metadata in runs:
+    for run in runs:
         pin = {}
-        if get_release(metadata) != get_release(runs[0]):
-            pin = {"release": get_release(metadata)}
-        for spec in metadata["experiment"][name]:
-            ignored_fields = ("types", "release", "version", "plain_parameters") if "release" in spec else ("types",)
-            shared = {field: value for field, value in spec.items() if field not in ignored_fields}
-            forms = {
-                parameter: form for parameter, form in spec.get("types", {}).items() if normalise_form_for_key(form)
-            }
-            if spec.get("plain_parameters"):
-                forms = {}
-            specs.setdefault(compute_key(shared | {"types": forms}), pin | spec)
+        if run.first_release != runs[0].first_release:
+            pin = {"release": run.first_release}
+        for spec in get_specs(run):
+            specs.setdefault(compute_key(normalise_stored_spec(spec)), pin | spec)
     return list(specs.values())
-
-
-def _merge_code_records(runs: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    """Join the records of the user's code. The result is empty unless every run has a record."""
-    if not all("user_code" in metadata for metadata in runs):
-        return {}
-    files = {
-        (file["path"], file["sha256"]): file | {"from_run": None} for metadata in runs for file in metadata["sources"]
-    }
-    return {"sources": list(files.values()), "user_code": union(metadata["user_code"] for metadata in runs)}
 
 
 def _copy_log(folders: Iterable[RunFolder], key: str, merged: RunFolder, merged_key: str, offset: int) -> None:

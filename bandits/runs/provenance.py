@@ -28,21 +28,22 @@ from ..io.plugins.files import plugins
 from ..io.plugins.sources import engine_digest
 from ..io.plugins.trust import sign_plugin
 from ..io.plugins.user_code import definitions
+from ..io.store.run_entries import PluginEntry
 from ..io.store.run_json import SCHEMA_VERSION
+from ..io.store.run_record import UNKNOWN, RecordLike, RunRecord
 from ..version import __version__
 
-UNKNOWN = "unknown"  # the state of code that lies in no file
 _LIBRARIES = ("numpy", "scipy", "numba", "pyarrow", "pandas", "ray", "cma", "optuna", "pypop7")  # where installed
 
 _engine_at_start = engine_digest()
 
 
-def list_code_hashes(facts: Mapping[str, Any] | None = None) -> list[str]:
+def list_code_hashes(facts: RecordLike | None = None) -> list[str]:
     """Return the hash of every state of the code that may have played a run: recorded states, and current states.
 
     This process runs the sources as they were at import. A worker that starts later sees any edits since then.
     """
-    recorded = set() if facts is None else set(facts.get("code", [UNKNOWN]))
+    recorded = set() if facts is None else set(RunRecord.of(facts).code_hashes)
     if definitions():
         return sorted(recorded | {UNKNOWN})
 
@@ -53,45 +54,45 @@ def list_code_hashes(facts: Mapping[str, Any] | None = None) -> list[str]:
     return sorted(recorded | {hashlib.sha256(state.encode()).hexdigest() for state in current})
 
 
-def list_engine_hashes(facts: Mapping[str, Any] | None = None) -> list[str]:
+def list_engine_hashes(record: RunRecord | None = None) -> list[str]:
     """Return `list_code_hashes` of the package and the libraries alone, without the user's code."""
-    recorded = set() if facts is None else set(facts.get("engine", [UNKNOWN]))
+    recorded = set() if record is None else set(record.engine_hashes)
     current = {json.dumps([engine, read_versions()], sort_keys=True) for engine in (_engine_at_start, engine_digest())}
     return sorted(recorded | {hashlib.sha256(state.encode()).hexdigest() for state in current})
 
 
-def is_same_engine(facts: Mapping[str, Any]) -> bool:
+def is_same_engine(record: RunRecord) -> bool:
     """Return whether the whole run was certainly played by the package and the libraries that are loaded now."""
-    return len(list_engine_hashes(facts)) == 1
+    return len(list_engine_hashes(record)) == 1
 
 
-def is_same_code(facts: Mapping[str, Any]) -> bool:
+def is_same_code(facts: RecordLike) -> bool:
     """Return whether the whole run was certainly played by the code that is loaded now."""
     states = list_code_hashes(facts)
     return len(states) == 1 and states != [UNKNOWN]
 
 
-def describe_start(declaration: Mapping[str, Any], stream_version: int) -> dict[str, Any]:
-    """Return the entries that the run.json of every new run has."""
-    return {
-        "schema": SCHEMA_VERSION,
-        "sealed": True,
-        "streams": stream_version,
-        "status": "running",
-        "experiment": declaration,
-        "left_out": [],
-        "failures": [],
-        "timing": {},
-        "id": uuid.uuid4().hex,
-        "started": datetime.now(UTC).isoformat(timespec="seconds"),
-        "plugins": [],
-        "versions": read_versions(),
-        "commit": read_commit(),
-        "machine": describe_machine(),
-    }
+def describe_start(declaration: dict[str, Any], stream_version: int) -> RunRecord:
+    """Return a record with the entries that every new run has."""
+    record = RunRecord({})
+    record.schema_version = SCHEMA_VERSION
+    record.has_checksums = True
+    record.stream_version = stream_version
+    record.status = "running"
+    record.declaration = declaration
+    record.left_out = []
+    record.failures = []
+    record.timing = {}
+    record.id = uuid.uuid4().hex
+    record.started = datetime.now(UTC).isoformat(timespec="seconds")
+    record.plugins = []
+    record.versions = read_versions()
+    record.commit = read_commit()
+    record.machine = describe_machine()
+    return record
 
 
-def describe_plugins() -> list[dict[str, Any]]:
+def describe_plugins() -> list[PluginEntry]:
     """Return the path, hash and signature of the plug-ins, and path and hash of their local imports."""
     return [
         {

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator
 from contextlib import suppress
-from typing import Any
 
 import pyarrow as pa
 import pyarrow.compute as pc
@@ -12,61 +11,64 @@ import pyarrow.compute as pc
 from ..errors import RunFolderError
 from ..io.store.parts import Part, encode, identify_part, missing_ranges, read_table_metadata
 from ..io.store.run_folder import RunFolder
+from ..io.store.run_record import RunRecord
 from .code_record import copy_sources
 
 
-def replace_cells(folder: RunFolder, metadata: Mapping[str, Any], keys: Collection[str]) -> RunFolder:
+def replace_cells(folder: RunFolder, record: RunRecord, keys: Collection[str]) -> RunFolder:
     """Move the logs of some cells into a new run folder below ``replaced``, and return the new folder.
 
     Files move by renaming, so each file is always in one of the two runs, and both runs stay readable.
 
     Args:
         folder: The run folder, locked.
-        metadata: The entries of run.json, which describe these results.
+        record: The entries of run.json, which describe these results.
         keys: Keys of the cells.
     """
     name = f"replaced/{max(folder.list_archives(), default=0) + 1}"
     cells = folder.cells()
-    archive_entries: dict[str, Any] = {
-        "role": "replaced",
-        "status": "interrupted" if metadata["status"] == "running" else metadata["status"],
-        "failures": [failure for failure in metadata["failures"] if failure["cell"] in keys],
-        "timing": {key: timing for key, timing in metadata["timing"].items() if key in keys},
-    }
-    if "user_code" in metadata:
-        archive_entries["user_code"] = _filter_code_entries(metadata["user_code"], keys)
-    copied_entries = {entry: value for entry, value in metadata.items() if entry not in ("tuning", "cells_outdated")}
     rows = cells.filter(pc.is_in(cells["cell"], pa.array(keys, pa.string())))
 
-    archive = RunFolder.create(folder.get_subfolder(name).place, name, copied_entries | archive_entries, rows)
+    archive = RunFolder.create(folder.get_subfolder(name).place, name, _describe_archive(record, keys).entries, rows)
     copy_sources(folder, archive)
     archive.settle()
 
-    folder.write_facts({**metadata, "status": "running"})
+    folder.write_record(record.with_status("running"))
     for key in keys:
         folder.move_log(key, name)
     return archive
 
 
-def _filter_code_entries(entries: Collection[Mapping[str, Any]], keys: Collection[str]) -> list[dict[str, Any]]:
-    """Return the entries ``user_code`` of run.json for some of the cells."""
-    narrowed = [{**entry, "cells": [key for key in entry["cells"] if key in keys]} for entry in entries]
-    return [entry for entry in narrowed if entry["cells"]]
+def _describe_archive(record: RunRecord, keys: Collection[str]) -> RunRecord:
+    """Return the record of an archive that holds some cells of a run."""
+    archived = record.copy()
+    del archived.agent_tuning, archived.cells_outdated
+    archived.role = "replaced"
+    if record.status == "running":
+        archived.status = "interrupted"
+
+    archived.failures = [failure for failure in record.failures if failure["cell"] in keys]
+    archived.timing = {key: timing for key, timing in record.timing.items() if key in keys}
+    if record.has_code_record:
+        narrowed = [entry | {"cells": [key for key in entry["cells"] if key in keys]} for entry in record.user_code]
+        archived.user_code = [entry for entry in narrowed if entry["cells"]]
+    return archived
 
 
-def iter_archives(folder: RunFolder) -> Iterator[tuple[RunFolder, dict[str, Any]]]:
-    """Yield the runs below ``replaced`` with the entries of their run.json, the latest first."""
+def iter_archives(folder: RunFolder) -> Iterator[tuple[RunFolder, RunRecord]]:
+    """Yield the runs below ``replaced`` with their records, the latest first."""
     for number in reversed(folder.list_archives()):
         archive = folder.get_subfolder(f"replaced/{number}")
         with suppress(RunFolderError):  # killed before run.json was written, so the archive is empty
-            yield archive, archive.facts()
+            yield archive, archive.read_record()
 
 
-def mark_for_rerun(metadata: Mapping[str, Any], names: Collection[str]) -> dict[str, Any]:
-    """Return a copy of run.json's entries that forbids reusing results of these agents, environments or trials."""
+def mark_for_rerun(record: RunRecord, names: Collection[str]) -> RunRecord:
+    """Return a copy of a record that forbids reusing results of these agents, environments or trials."""
+    marked = record.copy()
     if names:
-        return {**metadata, "rerun": sorted({*metadata.get("rerun", ()), *names})}
-    return dict(metadata)
+        marked.rerun = sorted({*record.rerun, *names})
+    return marked
 
 
 def restore(archive: RunFolder, folder: RunFolder, key: str, replications: int) -> None:

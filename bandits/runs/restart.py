@@ -30,15 +30,15 @@ def is_restart(experiment: Declaration, out: str | Path, settings: Settings) -> 
         return False
 
     try:
-        metadata = RunFolder(out).facts()
+        record = RunFolder(out).read_record()
     except RunFolderError:
         return False
 
     change = find_change(list_run_inputs(RunFolder(out)))
     return (
-        "sequential" not in metadata
-        and tuple(metadata.get("part", ())) == tuple(settings.part or ())
-        and are_equal_declarations(json.loads(json.dumps(experiment.as_json())), metadata["experiment"])
-        and is_same_code(metadata)
+        not record.stops_when_separated
+        and tuple(record.part or ()) == tuple(settings.part or ())
+        and are_equal_declarations(json.loads(json.dumps(experiment.as_json())), record.declaration)
+        and is_same_code(record)
         and not (change and change.is_new_data)
     )

@@ -14,11 +14,13 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
+from typing import Any, Unpack, cast
 
 from ..errors import BanditsError, FailureWarning, RunFolderError, StoreError
 from ..io.store.parts import missing_ranges
+from ..io.store.run_entries import ExtraEntries, FailureEntry, LeftOutEntry, ResumeEntry, SourceEntry, Status
 from ..io.store.run_folder import RunFolder, warn_of_failures
+from ..io.store.run_record import RunRecord
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell, Job
@@ -35,7 +37,7 @@ from .checkpoint_owners import assign_owners, begin_checkpoints, keep_checkpoint
 from .code_record import PresentCode
 from .continuity import find_irreproducible_cells, list_resume_failures, split_resumable_cells
 from .costs import check_room
-from .declarations import ExperimentPlan, plan_experiment, read_declaration, reopen
+from .declarations import ExperimentPlan, plan_experiment, read_declaration, reopen_record
 from .provenance import describe_plugins, describe_start, list_code_hashes, list_engine_hashes, read_commit
 from .restart import is_restart
 from .result_files import unpack_result_files
@@ -81,7 +83,7 @@ def open_own_folder(run: Run) -> RunFolder:
         StoreError: The folder was removed, or holds another run by now.
     """
     folder = RunFolder(run.place)
-    if not folder.is_run() or folder.facts().get("id") != run.id:
+    if not folder.is_run() or folder.read_record().id != run.id:
         raise folder.make_removed_error()
     return folder
 
@@ -117,17 +119,17 @@ def begin(
     progress: Progress,
     batch: int | None,
     files: Sequence[Path] = (),
-    **extra_metadata: Any,
+    **extra_entries: Unpack[ExtraEntries],
 ) -> Run:
-    """Do the work of `start`; ``files`` and ``extra_metadata`` are as for `create`."""
+    """Do the work of `start`; ``files`` and ``extra_entries`` are as for `create`."""
     exit_if_worker_importing()
     if out is not None and is_restart(experiment, out, settings):
         progress.say(f"{out} holds this run already: resuming it")
         return resume(out, settings, progress, batch)
 
-    folder, metadata, cells, code = create(experiment, out, settings, progress, files, **extra_metadata)
+    folder, record, cells, code = create(experiment, out, settings, progress, files, **extra_entries)
     with folder.locked():
-        run = RunWriter(folder, metadata, experiment, settings, progress, batch).play(cells, code)
+        run = RunWriter(folder, record, experiment, settings, progress, batch).play(cells, code)
     warn_of_failures([folder], stacklevel=3)
     return run
 
@@ -138,8 +140,8 @@ def create(
     settings: Settings,
     progress: Progress,
     files: Sequence[Path] = (),
-    **extra_metadata: Any,
-) -> tuple[RunFolder, dict[str, Any], Sequence[AnyCell], PresentCode]:
+    **extra_entries: Unpack[ExtraEntries],
+) -> tuple[RunFolder, RunRecord, Sequence[AnyCell], PresentCode]:
     """Check an experiment and make its run folder.
 
     Args:
@@ -148,7 +150,7 @@ def create(
         settings: Workers, whose memory is checked, and the part to play.
         progress: Gets messages about the pairs that are left out.
         files: Files that declare the experiment and are not plug-ins. The run copies these files, too.
-        extra_metadata: Further entries of run.json.
+        extra_entries: Further entries of run.json.
 
     Returns:
         The folder, the entries of its run.json, the cells, and the user's code.
@@ -158,15 +160,16 @@ def create(
         plan = plan_experiment(experiment, call_isolated, workers=settings.workers_here)
     check_room(plan.cells, settings, out)
 
-    metadata = describe_new_run(experiment, plan, code, out or Path("results", experiment.name)) | extra_metadata
+    record = describe_new_run(experiment, plan, code, out or Path("results", experiment.name))
+    record.entries.update(extra_entries)
     if settings.part is not None:
-        metadata["part"] = settings.part
-    begin_checkpoints(metadata)
+        record.part = settings.part
+    begin_checkpoints(record)
     say_left_out(plan, progress)
 
-    folder = RunFolder.create(out, experiment.name, metadata, plan.table)
-    code.write_copies(folder, metadata)
-    return folder, metadata, plan.cells, code
+    folder = RunFolder.create(out, experiment.name, record.entries, plan.table)
+    code.write_copies(folder, record)
+    return folder, record, plan.cells, code
 
 
 def describe_new_run(
@@ -174,8 +177,8 @@ def describe_new_run(
     plan: ExperimentPlan,
     code: PresentCode,
     run_path: str | Path,
-    copied_sources: Sequence[Mapping[str, Any]] = (),
-) -> dict[str, Any]:
+    copied_sources: Sequence[SourceEntry] = (),
+) -> RunRecord:
     """Return the entries of run.json for a run that begins now.
 
     Args:
@@ -185,14 +188,14 @@ def describe_new_run(
         run_path: The run folder, or a sibling folder if the name is not chosen yet.
         copied_sources: The user's files of which the folder has copies already, as in the entry ``sources``.
     """
-    return describe_start(experiment.as_json(), experiment.stream_version) | {
-        "left_out": [asdict(pair) for pair in plan.left_out],
-        "plugins": describe_plugins(),
-        "sources": code.describe_sources(run_path, copied_sources),
-        "user_code": code.describe_definitions(plan.cells),
-        "code": list_code_hashes(),
-        "engine": list_engine_hashes(),
-    }
+    record = describe_start(experiment.as_json(), experiment.stream_version)
+    record.left_out = [cast(LeftOutEntry, asdict(pair)) for pair in plan.left_out]
+    record.plugins = describe_plugins()
+    record.sources = code.describe_sources(run_path, copied_sources)
+    record.user_code = code.describe_definitions(plan.cells)
+    record.code_hashes = list_code_hashes()
+    record.engine_hashes = list_engine_hashes()
+    return record
 
 
 def say_left_out(plan: ExperimentPlan, progress: Progress) -> None:
@@ -226,8 +229,8 @@ def resume(
     """
     exit_if_worker_importing()
     progress = progress or bars_on_terminal()
-    folder, metadata, experiment = reopen(place, progress)
-    if "space" in metadata.get("tuned", {}):
+    folder, record, experiment = reopen_record(place, progress)
+    if record.proposes_trials:
         raise RunFolderError(f"{place} holds a search, which chooses its own trials: repeat the call of tune to go on")
 
     if moved:
@@ -239,15 +242,15 @@ def resume(
             )
         experiment = experiment.replace(replications=replications)
     if moved or replications is not None:
-        metadata["experiment"] = experiment.as_json()
+        record.declaration = experiment.as_json()
 
     settings = settings or Settings()
-    if part := settings.part or metadata.get("part"):
-        metadata["part"] = list(part)
-        settings = replace(settings, part=tuple(part))
+    if part := settings.part or record.part:
+        record.part = list(part)
+        settings = replace(settings, part=cast(tuple[int, int], tuple(part)))
 
     with IsolatedCall.of(settings, progress) as call_isolated:
-        run = RunWriter(folder, metadata, experiment, settings, progress, batch).resume(call_isolated)
+        run = RunWriter(folder, record, experiment, settings, progress, batch).resume(call_isolated)
     warn_of_failures([folder], stacklevel=2)
     return run
 
@@ -272,58 +275,58 @@ def extend(
     """
     settings = settings or Settings()
     progress = progress or bars_on_terminal()
-    folder, metadata, experiment = reopen(open_own_folder(run).place, progress)
+    folder, record, experiment = reopen_record(open_own_folder(run).place, progress)
     selected_cells: Any = [cell for cell in run.cells if cell.key in replications]
     extended_cells = [replace(cell, replications=replications[cell.key]) for cell in selected_cells]
 
     with folder.locked():
-        writer = RunWriter(folder, metadata, experiment, settings, progress, batch)
+        writer = RunWriter(folder, record, experiment, settings, progress, batch)
         extended_run = writer.play(extended_cells, run.code or PresentCode({}, ()), run.failures, run.wall_s)
     warn_of_failures([folder], stacklevel=2)
     return replace(extended_run, cells=run.cells, waiting=run.waiting)
 
 
-def note_resumed(metadata: dict[str, Any]) -> None:
+def note_resumed(record: RunRecord) -> None:
     """Record in the entries of run.json that the code of this process resumes the run."""
-    metadata["code"] = list_code_hashes(metadata)
-    metadata["engine"] = list_engine_hashes(metadata)
-    call = {"at": _format_utc_now(), "plugins": describe_plugins(), "commit": read_commit(), "version": __version__}
-    metadata.setdefault("resumed", []).append(call)
+    record.code_hashes = list_code_hashes(record)
+    record.engine_hashes = list_engine_hashes(record)
+    call = ResumeEntry(at=_format_utc_now(), plugins=describe_plugins(), commit=read_commit(), version=__version__)
+    record.resumed = [*record.resumed, call]
 
 
 def follow(
     source: JobSource,
     folder: RunFolder,
-    metadata: dict[str, Any],
+    record: RunRecord,
     code: PresentCode,
     settings: Settings,
     progress: Progress,
 ) -> Run:
-    """Run the jobs of a source in a locked folder. The source keeps ``metadata`` and cells.parquet up to date.
+    """Run the jobs of a source in a locked folder. The source keeps ``record`` and cells.parquet up to date.
 
     Args:
         source: Returns new jobs after each result, as a search does.
         folder: The run folder, locked.
-        metadata: The entries of run.json.
+        record: The entries of run.json.
         code: The user's code as it is now.
         settings: Backend and workers.
         progress: Shows progress.
     """
     exit_if_worker_importing()
-    experiment = read_declaration(metadata["experiment"])
+    experiment = read_declaration(record.declaration)
 
     def list_new_jobs(result: Result | None) -> Sequence[Job]:
-        return assign_owners(source(result), metadata, code)
+        return assign_owners(source(result), record, code)
 
-    return RunWriter(folder, metadata, experiment, settings, progress, None, list_new_jobs).play([], code)
+    return RunWriter(folder, record, experiment, settings, progress, None, list_new_jobs).play([], code)
 
 
 @dataclass(frozen=True)
 class RunWriter:
-    """Plays the missing replications of a run folder, and keeps the entries of run.json (``metadata``) up to date."""
+    """Plays the missing replications of a run folder, and keeps the entries of run.json (``record``) up to date."""
 
     folder: RunFolder
-    metadata: dict[str, Any]
+    record: RunRecord
     experiment: Declaration
     settings: Settings
     progress: Progress
@@ -334,22 +337,22 @@ class RunWriter:
     def resume(self, call_isolated: IsolatedCall) -> Run:
         """Find the cells that can be resumed, set damaged parts aside, and play. A finished run is not locked."""
         folder = self.folder
-        metadata = self.metadata
+        record = self.record
         replications = self.experiment.replications
         code = PresentCode.of(self.experiment, call_isolated)
         plan = plan_experiment(self.experiment, call_isolated, lenient=True, workers=self.settings.workers_here)
-        split = split_resumable_cells(folder, metadata, plan)
+        split = split_resumable_cells(folder, record, plan)
         cells = split.cells
         failures = list_resume_failures(folder, split.others, replications)
         damaged = [(part, reason) for cell in cells for part, reason in folder.unfit(cell.key)]
 
-        finished = split.described and metadata["status"] == self._final_status
+        finished = split.described and record.status == self._final_status
         if finished and not (failures or damaged or any(map(self._is_incomplete, cells))):
-            if not are_equal_declarations(metadata, folder.facts()):  # but the declaration has changed
+            if not are_equal_declarations(record.entries, folder.facts()):  # but the declaration has changed
                 with folder.locked():
                     folder.write_cells(split.table)
-                    folder.write_facts(metadata)
-            return Run(folder.place, cells, [], False, 0.0, id=metadata.get("id"), code=code)
+                    folder.write_record(record)
+            return Run(folder.place, cells, [], False, 0.0, id=record.id, code=code)
 
         with folder.locked() as has_lock:
             if has_lock:  # otherwise the files may belong to another writer
@@ -358,7 +361,7 @@ class RunWriter:
                 self.progress.say(f"{part.path} {reason}: set aside as {folder.set_aside(part)}, and played again")
 
             jobs = self.experiment.jobs(cells, self.settings, None)
-            irreproducible = find_irreproducible_cells(folder, metadata, jobs, self.progress, call_isolated, code)
+            irreproducible = find_irreproducible_cells(folder, record, jobs, self.progress, call_isolated, code)
             failures += list_resume_failures(folder, irreproducible, replications)
             call_isolated.end()  # free the worker's memory for playing
             cells = [cell for cell in cells if cell.key not in {failure.cell for failure in failures}]
@@ -366,13 +369,13 @@ class RunWriter:
                 raise RunFolderError(f"{folder.place} cannot be resumed: {failures[0]}")
 
             if not failures and all(map(self._is_incomplete, cells)):  # all cells were checked against this code
-                metadata["code"] = []
-            note_resumed(metadata)
-            keep_checkpoints(metadata, metadata)  # first: the record of the code changes next
-            code.add_to(metadata, folder, [cell for cell in cells if self._is_incomplete(cell)])
-            folder.write_facts(metadata | {"status": "running"})
+                record.code_hashes = []
+            note_resumed(record)
+            keep_checkpoints(record, record)  # first: the record of the code changes next
+            code.add_to(record, folder, [cell for cell in cells if self._is_incomplete(cell)])
+            folder.write_record(record.with_status("running"))
             folder.write_cells(split.table)
-            metadata.pop("cells_outdated", None)
+            del record.cells_outdated
             return self.play(cells, code, failures)
 
     def play(
@@ -387,18 +390,19 @@ class RunWriter:
             elapsed_s: Seconds that count towards the wall time already.
         """
         folder = self.folder
-        metadata = self.metadata
+        record = self.record
         started_at = time.monotonic() - elapsed_s
-        metadata.update(status="running", failures=[])
-        earlier_timing = metadata["timing"]
+        record.status = "running"
+        record.failures = []
+        earlier_timing = record.timing
         written_at = started_at
 
         def write_timing(outcome: Outcome, *, force: bool = False) -> None:
             """Write the timing to run.json, at most every five seconds unless forced."""
             nonlocal written_at
             if force or time.monotonic() - written_at > 5.0:
-                metadata["timing"] = total_timing([*earlier_timing.items(), *outcome.timing.items()])
-                folder.write_facts(metadata)
+                record.timing = total_timing([*earlier_timing.items(), *outcome.timing.items()])
+                folder.write_record(record)
                 written_at = time.monotonic()
 
         _log.info("run %s: %d cells, %s", folder.place, len(cells), self.settings)
@@ -406,7 +410,7 @@ class RunWriter:
         with terminate_as_interrupt():
             try:
                 jobs = self.experiment.jobs(cells, self.settings, self.batch)
-                jobs = assign_owners(jobs, metadata, code, is_update=self.is_update)
+                jobs = assign_owners(jobs, record, code, is_update=self.is_update)
                 outcome = run_jobs(jobs, folder, self.settings, self.progress, write_timing, self.source)
                 if not outcome.interrupted:
                     self._check_parts_exist(cells, outcome)
@@ -415,7 +419,7 @@ class RunWriter:
                 outcome.interrupted = True
             except BaseException:
                 with suppress(BanditsError):
-                    folder.write_facts(metadata | {"status": "failed"})
+                    folder.write_record(record.with_status("failed"))
                 raise
             finally:
                 self.progress.close()
@@ -425,7 +429,7 @@ class RunWriter:
                 self._record_outcome(outcome, started_at)
                 write_timing(outcome, force=True)
 
-        _log.info("run %s: %s after %.1f s", folder.place, metadata["status"], metadata["wall_s"])
+        _log.info("run %s: %s after %.1f s", folder.place, record.status, record.wall_s)
         if outcome.lost is not None:  # a script would otherwise take the finished parts for the whole run
             warnings.warn(
                 f"{outcome.lost}. Continue with: bandits resume {shell_quote(folder.place)}",
@@ -437,49 +441,49 @@ class RunWriter:
             cells,
             outcome.failures,
             outcome.interrupted,
-            metadata["wall_s"],
+            record.wall_s,
             outcome.waiting,
             outcome.lost,
-            id=metadata.get("id"),
+            id=record.id,
             code=code,
         )
 
     def _unpack_files(self, cells: Sequence[AnyCell]) -> None:
         """Unpack the images and weights that trials have kept. A search copies only the files of its winner."""
-        if "tuned" in self.metadata:
+        if self.record.is_search:
             return
-        earlier = self.metadata.get("result_files", [])
+        earlier = self.record.result_files or []
         paths = unpack_result_files(self.folder, cells, earlier)
         if paths or earlier:
-            self.metadata["result_files"] = paths
+            self.record.result_files = paths
 
     def _record_outcome(self, outcome: Outcome, started_at: float) -> None:
-        """Put the outcome into the metadata; ``started_at`` is the monotonic time of the start."""
+        """Put the outcome into the record; ``started_at`` is the monotonic time of the start."""
+        record = self.record
         if outcome.interrupted:
-            status = "interrupted"
+            record.status = "interrupted"
         elif outcome.failures:
-            status = "failed"
+            record.status = "failed"
         else:
-            status = self._final_status
+            record.status = self._final_status
 
-        self.metadata.update(
-            status=status,
-            failures=[asdict(failure) for failure in outcome.failures],
-            backend=outcome.backend,
-            code=list_code_hashes(self.metadata),  # a worker that started late may have played edited code
-            engine=list_engine_hashes(self.metadata),
-        )
-        for name, new_values in (("notes", outcome.notes), ("devices", outcome.devices)):
-            if new_values:
-                self.metadata[name] = list(dict.fromkeys([*self.metadata.get(name, ()), *new_values]))
-        self.metadata.update(
-            finished=_format_utc_now(), wall_s=time.monotonic() - started_at, workers=self.settings.worker_count
-        )
+        record.failures = [cast(FailureEntry, asdict(failure)) for failure in outcome.failures]
+        record.backend = outcome.backend
+        record.code_hashes = list_code_hashes(record)  # a worker that started late may have played edited code
+        record.engine_hashes = list_engine_hashes(record)
+        if outcome.notes:
+            record.notes = list(dict.fromkeys([*record.notes, *outcome.notes]))
+        if outcome.devices:
+            record.devices = list(dict.fromkeys([*record.devices, *outcome.devices]))
+
+        record.finished = _format_utc_now()
+        record.wall_s = time.monotonic() - started_at
+        record.workers = self.settings.worker_count
 
     @property
-    def _final_status(self) -> str:
+    def _final_status(self) -> Status:
         """The status of the run once all replications are finished."""
-        return "part" if "part" in self.metadata else "complete"
+        return "part" if self.record.is_part else "complete"
 
     def _check_parts_exist(self, cells: Sequence[AnyCell], outcome: Outcome) -> None:
         """Raise `StoreError` if parts that were written have since been removed from the disk."""

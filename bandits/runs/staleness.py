@@ -12,7 +12,7 @@ machine code while the others were right, so every part is checked.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from functools import cache, cached_property
 from typing import Any
 
@@ -25,6 +25,7 @@ from ..io.plugins.inputs import Change, Input, find_change, read_state
 from ..io.plugins.recorder import get_recorder
 from ..io.store.parts import Part
 from ..io.store.run_folder import RunFolder
+from ..io.store.run_record import RunRecord
 from ..neural.trials.cells import TrialCell
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell, Job
@@ -42,7 +43,7 @@ class StalenessCheck:
 
     Args:
         folder: The run folder.
-        metadata: The entries of run.json.
+        record: The entries of run.json.
         code: The user's code as it is now.
         call_isolated: Runs user code in another process.
 
@@ -50,20 +51,18 @@ class StalenessCheck:
         inputs: The inputs that a replay has found, by key, for cells whose parts list no inputs.
     """
 
-    def __init__(
-        self, folder: RunFolder, metadata: Mapping[str, Any], code: PresentCode, call_isolated: IsolatedCall
-    ) -> None:
-        self.inputs: dict[str, Any] = dict(metadata.get("inputs", {}))
+    def __init__(self, folder: RunFolder, record: RunRecord, code: PresentCode, call_isolated: IsolatedCall) -> None:
+        self.inputs: dict[str, Any] = dict(record.replayed_inputs)
         self._folder = folder
-        self._metadata = metadata
+        self._record = record
         self._code = code
         self._call_isolated = call_isolated
-        self._stored_code = StoredCode(metadata)
+        self._stored_code = StoredCode(record)
         self._read_state = cache(read_state)
 
     def find_stale(self, jobs: Sequence[Job], progress: Progress) -> dict[str, str]:
         """Return the reason why each stale cell is stale, by key. All ``jobs`` must have stored results."""
-        same_engine = is_same_engine(self._metadata)
+        same_engine = is_same_engine(self._record)
         reasons = {job.key: change.reason for job in jobs if (change := self._find_change(job))}
         unverified = [job for job in jobs if job.key not in reasons and not self._is_fully_recorded(job, same_engine)]
 
@@ -80,7 +79,7 @@ class StalenessCheck:
     def find_discontinued(self, jobs: Sequence[Job], progress: Progress) -> Iterator[tuple[Job, str]]:
         """Yield the jobs that cannot be resumed, each with the reason."""
         # `is_same_code` also holds if an earlier replay accepted this code.
-        same_engine = is_same_engine(self._metadata) or is_same_code(self._metadata)
+        same_engine = is_same_engine(self._record) or is_same_code(self._record)
         say_once = cache(progress.say)
         for job in jobs:
             change = self._find_change(job, resuming=True)
@@ -97,7 +96,7 @@ class StalenessCheck:
 
     def _find_change(self, job: Job, *, resuming: bool = False) -> Change | None:
         """Return what the record shows to have changed since a cell was played."""
-        if is_named(job.cell, self._metadata.get("rerun", ())):
+        if is_named(job.cell, self._record.rerun):
             return Change("--rerun", is_new_data=True)
         if self._has_copied_replications(job.cell):
             return Change("one result was copied to several replications", is_new_data=True)
@@ -161,7 +160,7 @@ class StalenessCheck:
 
     def _lacks_tensors(self, cell: AnyCell) -> bool:
         """Return whether ``keep`` now asks for tensors that finished replications did not save."""
-        n_saved = self._metadata["experiment"].get("keep", 0)
+        n_saved = self._record.replications_with_tensors
         if getattr(cell, "keep", 0) <= n_saved:
             return False
         return any(part.last >= n_saved for part in self._folder.listed(cell.key))

@@ -15,7 +15,7 @@ from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
-from typing import Any
+from typing import cast
 
 from ..analysis.results.cells import CellInfo
 from ..analysis.results.log import load_regret
@@ -23,13 +23,14 @@ from ..analysis.results.pairs import pair_differences
 from ..analysis.statistics.intervals import check_level
 from ..analysis.statistics.sequential import LEAST_REPLICATIONS, Verdict, judge, looks_up_to
 from ..errors import BadParameter, RunFolderError
+from ..io.store.run_entries import StoppingEntry
 from ..numerics.streams import Streams
 from ..protocol import Traits
 from ..scheduler.progress import Progress, SilentProgress
 from ..scheduler.settings import Settings
 from ..simulation.experiment import Experiment
 from ..text.wording import count
-from .declarations import reopen
+from .declarations import reopen_record
 from .run import Run, open_own_folder, resume, start
 
 __all__ = ["StoppingRule", "continue_until_separated", "start_until_separated"]
@@ -116,17 +117,17 @@ def continue_until_separated(
     Raises:
         UsageError: The run cannot be continued, or alpha or margin differs from the recorded value.
     """
-    _, metadata, experiment = reopen(place)
+    _, record, experiment = reopen_record(place)
     if not isinstance(experiment, Experiment):
         raise RunFolderError(f"{place} is a neural run, which has no sequential stopping rule: use 'bandits resume'")
-    if "part" in metadata:
+    if record.is_part:
         raise RunFolderError(
             f"{place} is one part of a run, but the stopping rule needs all: use 'bandits merge' first"
         )
 
     started_at = time.monotonic()
-    if recorded := metadata.get("sequential"):
-        rule = StoppingRule(**{name: recorded[name] for name in ("first", "most", "alpha", "margin", "column")})
+    if stored := record.stopping:
+        rule = StoppingRule(stored["first"], stored["most"], stored["alpha"], stored["margin"], stored["column"])
         for name, requested in (("alpha", alpha), ("margin", margin)):
             if requested is not None and requested != getattr(rule, name):
                 raise RunFolderError(
@@ -135,7 +136,7 @@ def continue_until_separated(
                 )
         if most is not None:
             rule = replace(rule, most=most)
-        looks = recorded["looks"]
+        looks = stored["looks"]
     else:
         looks = []
         rule = _fit_rule(StoppingRule.of(experiment.replications, most, alpha, margin), experiment)
@@ -163,7 +164,8 @@ def _run_remaining_looks(
         batch: Replications per batch.
         started_at: Monotonic time from which the wall time counts.
     """
-    looks = open_own_folder(run).facts()["sequential"]["looks"]
+    stored = open_own_folder(run).read_record().stopping
+    looks = stored["looks"] if stored else []
     for n in looks_up_to(rule.first, max([rule.most, *looks])):
         if n in looks[:-1]:  # the last recorded look is judged again: it may have settled everything
             continue
@@ -222,7 +224,8 @@ def _fit_rule(rule: StoppingRule, experiment: Experiment) -> StoppingRule:
 def _record_looks(run: Run, rule: StoppingRule, looks: Sequence[int], *, is_finished: bool = False) -> None:
     """Write the looks to run.json. The status stays "running" until ``is_finished`` is true."""
     folder = open_own_folder(run)
-    metadata: dict[str, Any] = folder.facts()
-    if metadata["status"] in ("running", "complete"):
-        metadata["status"] = "complete" if is_finished else "running"
-    folder.write_facts(metadata | {"sequential": asdict(rule) | {"looks": list(looks)}})
+    record = folder.read_record()
+    if record.status in ("running", "complete"):
+        record.status = "complete" if is_finished else "running"
+    record.stopping = cast(StoppingEntry, asdict(rule) | {"looks": list(looks)})
+    folder.write_record(record)

@@ -11,13 +11,13 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from operator import itemgetter
 from pathlib import Path
-from typing import Any
+from typing import Any, Unpack
 
-from ..analysis.results.versions import get_release
 from ..errors import BadParameter, RunFolderError
 from ..io.store.parts import Part, missing_ranges
+from ..io.store.run_entries import ExtraEntries
 from ..io.store.run_folder import RunFolder, warn_of_failures
-from ..io.store.run_notes import can_be_updated
+from ..io.store.run_record import RunRecord
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import Job
@@ -99,7 +99,9 @@ class _Difference:
         return sum(size for _, size in missing_ranges(job.replications, self.available[job.key]))
 
 
-def update(experiment: Declaration, out: str | Path | None, request: Request, **extra_metadata: Any) -> Run:
+def update(
+    experiment: Declaration, out: str | Path | None, request: Request, **extra_entries: Unpack[ExtraEntries]
+) -> Run:
     """Run an experiment in a folder, and keep the results there that are still right.
 
     A part of a run needs a new folder, as for `start`.
@@ -108,7 +110,7 @@ def update(experiment: Declaration, out: str | Path | None, request: Request, **
         experiment: The experiment.
         out: Run folder or URI; None for a new folder in ``results``.
         request: How to play the experiment.
-        extra_metadata: Further entries of run.json.
+        extra_entries: Further entries of run.json.
 
     Raises:
         UsageError: The experiment or a setting is invalid, or the folder holds something else; nothing was changed.
@@ -117,12 +119,12 @@ def update(experiment: Declaration, out: str | Path | None, request: Request, **
     settings = request.settings
     progress = request.progress()
     if out is None or settings.part or not RunFolder(out).is_run():
-        return begin(experiment, out, settings, progress, request.batch, request.files, **extra_metadata)
+        return begin(experiment, out, settings, progress, request.batch, request.files, **extra_entries)
 
     folder = RunFolder(out)
     check_updatable(folder)
     with folder.locked() as has_lock:
-        stored_metadata = mark_for_rerun(folder.facts(), request.rerun)
+        stored = mark_for_rerun(folder.read_record(), request.rerun)
         with IsolatedCall.of(settings, progress) as call_isolated:
             code, plan, jobs = _plan_update(experiment, folder, request, call_isolated)
             _repair_folder(folder, jobs, progress, has_lock=has_lock)
@@ -132,21 +134,21 @@ def update(experiment: Declaration, out: str | Path | None, request: Request, **
 
         folder.check_ownership()  # the archives have no lock of their own
         if request.rerun:
-            for old_archive, archive_metadata in iter_archives(folder):
-                old_archive.write_facts(mark_for_rerun(archive_metadata, request.rerun))
-        copied_sources = stored_metadata.get("sources", ())
-        metadata = describe_new_run(experiment, plan, code, folder.place, copied_sources) | extra_metadata
+            for old_archive, archive_record in iter_archives(folder):
+                old_archive.write_record(mark_for_rerun(archive_record, request.rerun))
+        record = describe_new_run(experiment, plan, code, folder.place, stored.sources)
+        record.entries.update(extra_entries)
         rerun_keys = {job.key for job in jobs if is_named(job.cell, request.rerun)}
-        keep_checkpoints(stored_metadata, metadata, {*difference.stale, *rerun_keys})
-        archive = _rewrite_folder(folder, stored_metadata, metadata, plan, difference)
-        code.write_copies(folder, metadata)
+        keep_checkpoints(stored, record, {*difference.stale, *rerun_keys})
+        archive = _rewrite_folder(folder, stored, record, plan, difference)
+        code.write_copies(folder, record)
 
         request.say(summary)
         if archive is not None:
             request.say(f"the replaced results are in {archive.place}")
         say_left_out(plan, progress)
         complete_keys = [job.key for job in jobs if not _is_incomplete(folder, job)]
-        writer = RunWriter(folder, metadata, experiment, settings, progress, request.batch, is_update=True)
+        writer = RunWriter(folder, record, experiment, settings, progress, request.batch, is_update=True)
         run = writer.play(plan.cells, code)
     warn_of_failures([folder], stacklevel=2)
     return replace(run, kept=complete_keys)
@@ -166,7 +168,7 @@ def preview_update(experiment: Declaration, folder: RunFolder, request: Request)
 
 def check_updatable(folder: RunFolder) -> None:
     """Refuse a folder that holds anything but a whole study of fixed size with one seed."""
-    is_updatable = can_be_updated(folder.facts()) if folder.is_run() else folder.is_free()
+    is_updatable = folder.read_record().can_be_updated if folder.is_run() else folder.is_free()
     if not is_updatable:
         raise folder.make_not_empty_error()
 
@@ -181,12 +183,11 @@ def _plan_update(
     code = PresentCode.of(experiment, call_isolated, request.files)
     plan = plan_experiment(experiment, call_isolated, workers=request.settings.workers_here)
 
-    stored = folder.facts()["experiment"]
-    name = stored.get("name")
-    is_other_study = name != experiment.name or (stored.get("kind") == "neural") != (experiment.horizon is None)
+    stored = folder.read_record()
+    is_other_study = stored.name != experiment.name or stored.is_neural != (experiment.horizon is None)
     if is_other_study and folder.logged_cells().isdisjoint(cell.key for cell in plan.cells):
         raise RunFolderError(
-            f"{folder.place} is not empty: it holds the experiment '{name}', which shares no cell with "
+            f"{folder.place} is not empty: it holds the experiment '{stored.name}', which shares no cell with "
             f"'{experiment.name}'. Choose another --out"
         )
     return code, plan, experiment.jobs(plan.cells, request.settings, None)
@@ -212,7 +213,7 @@ def _compare_with_study(
     """Find the results to archive, and the archived results that can be restored."""
     logged = {key: parts for key in folder.logged_cells() if (parts := folder.unopened_parts(key))}
     started_jobs = [job for job in jobs if job.key in logged]
-    check = StalenessCheck(folder, mark_for_rerun(folder.facts(), rerun), code, call_isolated)
+    check = StalenessCheck(folder, mark_for_rerun(folder.read_record(), rerun), code, call_isolated)
     stale = check.find_stale(started_jobs, progress)
     too_long = {
         job.key for job in started_jobs if job.key not in stale and logged[job.key][-1].last >= job.replications
@@ -221,7 +222,7 @@ def _compare_with_study(
     inputs = {key: cell_inputs for key, cell_inputs in check.inputs.items() if available.get(key)}
     difference = _Difference(stale, logged.keys() - available.keys(), too_long, available, inputs)
 
-    for archive, archive_metadata in iter_archives(folder):
+    for archive, archive_record in iter_archives(folder):
         archived_keys = archive.logged_cells()
         combined_parts = {
             job.key: [*available[job.key], *archive.unopened_parts(job.key)] for job in jobs if job.key in archived_keys
@@ -235,7 +236,7 @@ def _compare_with_study(
         if not restorable_jobs:
             continue
 
-        check = StalenessCheck(archive, mark_for_rerun(archive_metadata, rerun), code, call_isolated)
+        check = StalenessCheck(archive, mark_for_rerun(archive_record, rerun), code, call_isolated)
         outdated = check.find_stale(restorable_jobs, progress)
         for job in restorable_jobs:
             if job.key not in outdated:
@@ -248,8 +249,8 @@ def _compare_with_study(
 
 def _rewrite_folder(
     folder: RunFolder,
-    stored_metadata: Mapping[str, Any],
-    metadata: dict[str, Any],
+    stored: RunRecord,
+    record: RunRecord,
     plan: ExperimentPlan,
     difference: _Difference,
 ) -> RunFolder | None:
@@ -261,27 +262,25 @@ def _rewrite_folder(
     archive = None
     archived = dict(difference.archived)
     if keys_to_archive := difference.keys_to_archive:
-        archive = replace_cells(folder, stored_metadata, keys_to_archive)
+        archive = replace_cells(folder, stored, keys_to_archive)
         archived |= {key: [archive, *archived.get(key, ())] for key in difference.too_long}
 
-    timings = {origin: origin.facts()["timing"] for origin in {origins[0] for origins in archived.values()}}
-    metadata["timing"] = {
-        key: timings[origins[0]][key] for key, origins in archived.items() if key in timings[origins[0]]
-    }
-    metadata["timing"] |= {
-        key: timing for key, timing in stored_metadata["timing"].items() if key not in keys_to_archive
-    }
-    metadata["sealed"] = stored_metadata.get("sealed", False)
-    if "result_files" in stored_metadata:
-        metadata["result_files"] = stored_metadata["result_files"]
+    timings = {origin: origin.read_record().timing for origin in {origins[0] for origins in archived.values()}}
+    record.timing = {key: timings[origins[0]][key] for key, origins in archived.items() if key in timings[origins[0]]}
+    record.timing |= {key: timing for key, timing in stored.timing.items() if key not in keys_to_archive}
+    record.has_checksums = stored.has_checksums
+    if stored.result_files is not None:
+        record.result_files = stored.result_files
     if difference.inputs:
-        metadata["inputs"] = difference.inputs
-    if "devices" in stored_metadata and any(difference.available.values()):
-        metadata["devices"] = stored_metadata["devices"]
+        record.replayed_inputs = difference.inputs
+    if stored.devices and any(difference.available.values()):
+        record.devices = stored.devices
 
-    folder.write_facts(metadata | {"cells_outdated": True})  # two files cannot be replaced at once
+    record.cells_outdated = True  # two files cannot be replaced at once
+    folder.write_record(record)
     folder.write_cells(plan.table)
-    folder.write_facts(metadata)
+    del record.cells_outdated
+    folder.write_record(record)
 
     for cell in plan.cells:
         for source in archived.get(cell.key, ()):
@@ -295,10 +294,10 @@ def _find_successors(
     """Return the cells that replace a dropped cell with the same labels, and what has changed, by key."""
     if not difference.dropped:
         return {}
-    stored = folder.facts()["experiment"]
+    stored = folder.read_record()
     declared = experiment.as_json()
-    changed = [name for name in _SHARED_FIELDS if stored.get(name) != declared.get(name)]
-    release = stored.get("release") or get_release(folder.facts())
+    changed = [name for name in _SHARED_FIELDS if stored.declaration.get(name) != declared.get(name)]
+    release = stored.pin or stored.first_release
     reason = "parameters or versions changed"
     if changed:
         reason = f"{changed[0]} changed"

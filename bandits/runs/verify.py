@@ -21,7 +21,7 @@ from ..scheduler.jobs import AnyCell, Job, Replayed
 from ..scheduler.settings import Settings
 from ..version import __version__
 from .continuity import split_resumable_cells
-from .declarations import describe_first_version, plan_experiment, reopen
+from .declarations import describe_first_version, plan_experiment, reopen_record
 from .provenance import is_same_code
 
 
@@ -82,23 +82,23 @@ def verify(
         settings: Device for a neural run.
         moved: New paths of a neural run's pre-trained ``model``, ``images`` or ``text``, if they have moved.
     """
-    folder, metadata, experiment = reopen(place)
+    folder, record, experiment = reopen_record(place)
     if moved:
         experiment = experiment.moved(**moved)
 
     findings = []
     settings = settings or Settings()
-    other_version = metadata["versions"].get("bandits") != __version__
+    other_version = record.first_release != __version__
     with IsolatedCall(settings.task_timeout) as call_isolated:
         plan = plan_experiment(experiment, call_isolated, lenient=True)
-        split = split_resumable_cells(folder, metadata, plan)
+        split = split_resumable_cells(folder, record, plan)
         for key, (label, reason) in split.others.items():
             findings.append(Finding(key, label, [], [], 0, why=reason))
             report(findings[-1])
 
         table_errors = {}
         if not moved:  # paths are among the parameters, so new ones would look like damage
-            table_errors = contradictions(folder.cells(), plan.table, same_code=is_same_code(metadata))
+            table_errors = contradictions(folder.cells(), plan.table, same_code=is_same_code(record))
 
         for cell in split.cells:
             damaged_parts = {part.path: f"{part.path} {reason}" for part, reason in folder.unfit(cell.key)}
@@ -109,7 +109,7 @@ def verify(
                 finding = _replay_sample(folder, cell, build_job, parts, sample, call_isolated)
                 reason = finding.why
                 if finding.differing and other_version and not reason:
-                    reason = f"{describe_first_version(metadata)} started the run: the code may have changed since then"
+                    reason = f"{describe_first_version(record)} started the run: the code may have changed since then"
                 findings.append(replace(finding, damage=damage, why=reason))
                 report(findings[-1])
     return findings

@@ -158,7 +158,7 @@ def test_declaration_of_a_report_has_the_versions_of_each_merged_run(tmp_path, o
     start(STUDY.replace(agents=["ossb"]), tmp_path / "b", SERIAL)
     whole = merge([tmp_path / name for name in order], tmp_path / "whole")
 
-    declared = read_declaration(pin_declaration(RunFolder(whole.place).facts()))
+    declared = read_declaration(pin_declaration(RunFolder(whole.place).read_record()))
 
     assert [cell.key for cell in declared.cells()] == whole.cells
     assert all(finding.ok for finding in verify(whole.place, 1))

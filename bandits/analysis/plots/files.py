@@ -177,7 +177,7 @@ def save_overview(
     if not isinstance(opened, NeuralLog):
         raise NotLogged(f"{place} is not a neural run, so it has no overview: choose another kind of figure")
 
-    claim = str(opened.folders[0].facts()["experiment"].get("claim", ""))
+    claim = str(opened.folders[0].read_record().claim)
     with using(style):
         if name == "pictures":
             figure = draw_pictures(opened)

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 from ...errors import BanditsError
+from ...io.store.run_entries import SearchEntry, SourceEntry
+from ...io.store.run_record import RecordLike, RunRecord
 from ...registry import find
 from ...shell import shell_quote
 from ...text.html import Html, html, join_html
@@ -14,18 +15,15 @@ from ..results.versions import list_releases, pin_declaration
 from .tables import facts_table
 
 
-def render_reproduction(facts: Mapping[str, Any], path: str) -> list[Html]:
+def render_reproduction(facts: RecordLike, path: str) -> list[Html]:
     """Return the sections on how to reproduce a run, and on its provenance.
 
     ``facts`` holds the contents of run.json.
     """
-    provenance = {
-        name: facts[name] for name in ("started", "finished", "wall_s", "backend", "workers", "commit") if name in facts
-    }
-
+    record = RunRecord.of(facts)
     steps = [
         html("<p>{description}:</p><pre>{commands}</pre>", description=description, commands=commands)
-        for description, commands in list_reproduction_steps(facts, path)
+        for description, commands in list_reproduction_steps(record, path)
     ]
 
     return [
@@ -33,13 +31,13 @@ def render_reproduction(facts: Mapping[str, Any], path: str) -> list[Html]:
             "<section id=again><h2>How to run it again</h2>{lines}"
             "<details><summary>Declaration</summary><pre class=wrapped>{declaration}</pre></details></section>",
             lines=join_html(steps),
-            declaration=json.dumps(facts.get("tuned", {}).get("declared", pin_declaration(facts))),
+            declaration=json.dumps(record.search.get("declared", pin_declaration(record))),
         ),
         html(
             "<details><summary>Provenance</summary>{provenance}<h3>Versions</h3>{versions}<h3>Machine</h3>{machine}</details>",
-            provenance=facts_table(provenance),
-            versions=facts_table(facts.get("versions") or {}),
-            machine=facts_table(facts.get("machine") or {}),
+            provenance=facts_table(record.provenance),
+            versions=facts_table(record.versions),
+            machine=facts_table(record.machine),
         ),
     ]
 
@@ -56,58 +54,58 @@ def render_joint_reproduction(paths: Sequence[str]) -> list[Html]:
     ]
 
 
-def list_reproduction_steps(facts: Mapping[str, Any], path: str) -> list[tuple[str, str]]:
+def list_reproduction_steps(facts: RecordLike, path: str) -> list[tuple[str, str]]:
     """Return the steps that reproduce a run, each as a description and its commands.
 
     Args:
         facts: The contents of run.json.
         path: Run folder.
     """
+    record = RunRecord.of(facts)
     steps = []
-    if facts.get("commit"):
-        commit, dirty_suffix, _ = str(facts["commit"]).partition("-dirty")
+    if record.commit:
+        commit, dirty_suffix, _ = str(record.commit).partition("-dirty")
         description = "The code of bandits that ran"
         if dirty_suffix:
             description += ", but for changes that were not committed"
         steps.append((description, f"git checkout {shell_quote(commit)}"))
-    if copies := [_describe_source_copy(source, path) for source in facts.get("sources") or ()]:
+    if copies := [_describe_source_copy(source, path) for source in record.sources]:
         steps.append(("Copies of your own code, as it ran", "\n".join(copies)))
 
-    seeds = facts["experiment"].get("seed")
-    if isinstance(seeds, str):
-        description = f"This run pools the seeds {seeds}. Play the declaration below with each of them, and then"
+    if record.pools_seeds:
+        description = f"This run pools the seeds {record.seed}. Play the declaration below with each of them, and then"
         return [*steps, (description, "bandits merge RUNS --out FOLDER")]
-    search = facts.get("tuned")
-    if search and "objective" in search:
+    search = record.search
+    if "objective" in search:
         return [*steps, ("Repeat the search, with the arguments in the declaration below, over", search["objective"])]
 
-    pins = [f"--release {release}" for release in list_releases(facts)]
-    if not search and len(pins) <= 1 and (command := _build_run_command(facts["experiment"])):
+    pins = [f"--release {release}" for release in list_releases(record)]
+    if not search and len(pins) <= 1 and (command := _build_run_command(record)):
         steps.append(("The same numbers again", " ".join([command, *pins])))
-    plugins = [plugin["path"] for plugin in facts["plugins"]]
+    plugins = [plugin["path"] for plugin in record.plugins]
     script = _build_script(plugins, search)
     steps.append(("The same numbers from the declaration below, saved as declaration.json", script))
     steps.append(("Replay a sample and compare every bit", f"bandits verify {shell_quote(path)}"))
     return steps
 
 
-def _describe_source_copy(source: Mapping[str, Any], path: str) -> str:
+def _describe_source_copy(source: SourceEntry, path: str) -> str:
     """Return the path of the run's copy of a user's source file, with the commit of the file's repository."""
     copy = shell_quote(f"{path}/{source.get('copy')}")
     return f"{copy}  # commit {source['commit']}" if source.get("commit") else copy
 
 
-def _build_run_command(declaration: Mapping[str, Any]) -> str | None:
+def _build_run_command(record: RunRecord) -> str | None:
     """Return a command that reproduces the declaration from a registered experiment, or None if there is none."""
-    name = declaration["name"]
+    name = record.name
     if (entry := find("experiment", name)) is None:
         return None
 
     experiment = entry.target
     try:
-        if experiment.as_json().get("kind") != declaration.get("kind"):
+        if record.is_neural != (experiment.horizon is None):
             return None
-        options = experiment.options_for(declaration)
+        options = experiment.options_for(record.declaration)
     except (BanditsError, ValueError):
         return None
     if options is None:
@@ -121,7 +119,7 @@ def _build_run_command(declaration: Mapping[str, Any]) -> str | None:
     return " ".join([f"bandits run {shell_quote(name)}", *flags])
 
 
-def _format_space_arguments(search: Mapping[str, Any]) -> str:
+def _format_space_arguments(search: SearchEntry) -> str:
     """Return the further arguments of `tune` for a search over ranges."""
     if "space" not in search:
         return ""
@@ -132,7 +130,7 @@ def _format_space_arguments(search: Mapping[str, Any]) -> str:
     return f", Settings(workers={search['width']}), space={space!r}"
 
 
-def _build_script(plugins: list[str], search: Mapping[str, Any] | None) -> str:
+def _build_script(plugins: list[str], search: SearchEntry) -> str:
     """Return Python code that runs a saved declaration, or repeats the search over that declaration."""
     lines = ["import json", "from pathlib import Path", "from bandits.runs import read_declaration, start"]
     call = "start(declared, 'again')"

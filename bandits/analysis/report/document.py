@@ -13,6 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from importlib import resources
 from typing import Any
 
+from ...io.store.run_record import RecordLike, RunRecord
 from ...text.html import Html, html, join_html
 from ...text.numbers import number
 from ...text.wording import escape_controls
@@ -67,7 +68,7 @@ def _hash_script(script: str) -> str:
     return base64.b64encode(hashlib.sha256(script.encode()).digest()).decode()
 
 
-def header(facts: Mapping[str, Any], outcome: str, size: str, *more: Html) -> Html:
+def header(facts: RecordLike, outcome: str, size: str, *more: Html) -> Html:
     """Return the header of a report: the experiment's name, outcome and size.
 
     Args:
@@ -76,13 +77,13 @@ def header(facts: Mapping[str, Any], outcome: str, size: str, *more: Html) -> Ht
         size: How much was run, in words.
         more: Further HTML for the end of the header.
     """
-    experiment = facts["experiment"]
-    status = html("<b>{status}</b>", status=facts["status"])
+    record = RunRecord.of(facts)
+    status = html("<b>{status}</b>", status=record.status)
     circumstances = ""
-    if facts.get("wall_s"):
-        circumstances += f" in {number(facts['wall_s'], 3)} s"
-    if facts.get("devices"):
-        circumstances += f" on {'; '.join(facts['devices'])}"
+    if record.wall_s:
+        circumstances += f" in {number(record.wall_s, 3)} s"
+    if record.devices:
+        circumstances += f" on {'; '.join(record.devices)}"
     if outcome:
         winner = html("<p class=winner>{outcome}</p>", outcome=outcome)
     else:
@@ -91,14 +92,14 @@ def header(facts: Mapping[str, Any], outcome: str, size: str, *more: Html) -> Ht
     return html(
         "<header><h1>{name}</h1>{winner}<p>{summary}</p><p>{size}, seed {seed}; status: {status}{circumstances}, "
         '{started}. <a href="#again">How to run it again</a></p>{more}</header>',
-        name=experiment["name"],
+        name=record.name,
         winner=winner,
-        summary=experiment.get("summary", ""),
+        summary=record.summary,
         size=size,
-        seed=experiment["seed"],
+        seed=record.seed,
         status=status,
         circumstances=circumstances,
-        started=facts.get("started", ""),
+        started=record.started or "",
         more=join_html(more),
     )
 
@@ -128,12 +129,12 @@ def as_list(lines: Sequence[str]) -> Html:
     return html("<ul>{lines}</ul>", lines=join_html(html("<li>{line}</li>", line=line) for line in lines))
 
 
-def render_failures(facts: Mapping[str, Any], damaged: Sequence[str]) -> list[Html]:
+def render_failures(facts: RecordLike, damaged: Sequence[str]) -> list[Html]:
     """Return the sections on failed cells and skipped files, which stand before any result.
 
     ``facts`` holds the contents of run.json.
     """
-    failures = [f"{failure['label']}: {failure['cause']}" for failure in facts["failures"]]
+    failures = [f"{failure['label']}: {failure['cause']}" for failure in RunRecord.of(facts).failures]
     lines_by_title = {"Failures": failures, "Skipped, damaged": damaged}
     return [
         html("<section class=failure><h2>{title}</h2>{lines}</section>", title=title, lines=as_list(lines))

@@ -9,6 +9,7 @@ import numpy as np
 import pandas as pd
 
 from ...errors import BadParameter, NotLogged
+from ...io.store.run_record import RunRecord
 from ...text.comparisons import describe_winners, sequential_note
 from ...text.html import Html, html, join_html
 from ...text.numbers import number
@@ -20,7 +21,7 @@ from ..results.identification import answer_tables, select_best_arm_cells
 from ..results.log import Log
 from ..results.pairs import MANY_PAIRS
 from ..results.references import select_contenders
-from ..results.several_runs import combine_run_metadata
+from ..results.several_runs import combine_records
 from ..results.tables import environment_notes, list_assumption_notes, note_zero_regret
 from ..statistics.comparison import Comparison
 from .about import describe_agents, describe_environment, describe_runs, render_primer
@@ -57,13 +58,13 @@ def build_page(
         lacking: Why other kinds are missing.
         sweeps: SVG of the result against each swept coordinate, by file name.
     """
-    runs = [folder.facts() for folder in opened.folders]
+    runs = [folder.read_record() for folder in opened.folders]
     paths = [folder.place for folder in opened.folders]
-    metadata = runs[0]
+    record = runs[0]
     if len(runs) > 1:
         logged_cells = expand_instances(opened.cells)
         finished = all(opened.curve(cell, "reward").replications == cell.replications for cell in logged_cells)
-        metadata = combine_run_metadata(runs, finished=finished)
+        record = combine_records(runs, finished=finished)
 
     data = chart_data(drawn)
     summary = _extend_summary(opened, summary)
@@ -84,26 +85,26 @@ def build_page(
     figure_parts = render_figures(figures, lacking)
     environments = [environment["name"] for environment in data["environments"]]
     body = [
-        _render_header(opened, metadata, environments, summary[~stops_early]),
-        *render_failures(metadata, opened.damaged),  # damaged files are known only after the log has been read
+        _render_header(opened, record, environments, summary[~stops_early]),
+        *render_failures(record, opened.damaged),  # damaged files are known only after the log has been read
         *warnings([*explain_unknown_goal(opened.cells, opened.column()), *list_assumption_notes(opened.cells)]),
         *describe_runs(opened.folders),
         render_primer(opened),
         *results,
         *notes(remarks),
         *_render_sequential_test(opened),
-        *_render_skipped_pairs(metadata),
+        *_render_skipped_pairs(record),
     ]
     if figure_parts:
         body.append(section("More figures", *figure_parts))
     if len(runs) == 1:
-        body += render_reproduction(metadata, paths[0])
+        body += render_reproduction(record, paths[0])
     else:
         body += render_joint_reproduction(paths)
-    return document(metadata["experiment"]["name"], join_html(body, "\n"), data)
+    return document(record.name, join_html(body, "\n"), data)
 
 
-def _render_header(log: Log, metadata: Mapping[str, Any], environments: Sequence[str], summary: pd.DataFrame) -> Html:
+def _render_header(log: Log, record: RunRecord, environments: Sequence[str], summary: pd.DataFrame) -> Html:
     """Return the header: the winner among agents that play to the end, the size of the run, and the toolbar."""
     logged_cells = expand_instances(log.cells)
     replications = max(cell.replications for cell in logged_cells)
@@ -119,7 +120,7 @@ def _render_header(log: Log, metadata: Mapping[str, Any], environments: Sequence
     if len(environments) > 1:
         navigation = html("<nav aria-label=environments>{links}</nav>", links=links)
     top = header(
-        metadata,
+        record,
         _write_headline(log, summary),
         f"{count(replications, 'replication')} of {count(horizon, 'round')}, "
         f"{count(len(log.agent_labels), 'agent')}, {problems}",
@@ -156,9 +157,9 @@ def _write_headline(log: Log, summary: pd.DataFrame) -> str:
     return means
 
 
-def _render_skipped_pairs(metadata: Mapping[str, Any]) -> list[Html]:
+def _render_skipped_pairs(record: RunRecord) -> list[Html]:
     """Return the section on pairs that cannot play, grouped by agent and reason."""
-    groups = group_by(metadata["left_out"], lambda pair: (pair["agent"], pair["reason"]))
+    groups = group_by(record.left_out, lambda pair: (pair["agent"], pair["reason"]))
     lines = [
         f"{agent} on {', '.join(pair['environment'] for pair in pairs)}: {reason}"
         for (agent, reason), pairs in groups.items()

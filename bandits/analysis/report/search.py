@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
+from ...io.store.run_record import RunRecord
 from ...shell import shell_quote
 from ...text.html import Html, html, join_html
 from ...text.numbers import number
@@ -17,7 +17,7 @@ from .tables import facts_table, table
 TOP_TRIALS = 10  # trials in the table that is not folded
 
 
-def render_search_result(log: NeuralLog, metadata: Mapping[str, Any], size: str, figures: Sequence[Html]) -> list[Html]:
+def render_search_result(log: NeuralLog, record: RunRecord, size: str, figures: Sequence[Html]) -> list[Html]:
     """Render the header, best trial, figures and ranking."""
     trials = rank_trials(log)
     settings, value = describe_winner(log, trials)
@@ -30,15 +30,15 @@ def render_search_result(log: NeuralLog, metadata: Mapping[str, Any], size: str,
         )
 
     parts = [
-        header(metadata, settings, size, html("<p>{value}</p>", value=value)),
-        *render_failures(metadata, log.damaged),
+        header(record, settings, size, html("<p>{value}</p>", value=value)),
+        *render_failures(record, log.damaged),
     ]
     if trials and trials[0].is_best:
         parts.append(_render_best_trial(log, trials[0]))
     return [*parts, *figures, section("Ranking", *tables)]
 
 
-def render_front_result(log: NeuralLog, metadata: Mapping[str, Any], size: str, figures: Sequence[Html]) -> list[Html]:
+def render_front_result(log: NeuralLog, record: RunRecord, size: str, figures: Sequence[Html]) -> list[Html]:
     """Render the header, figures and Pareto front of a multi-objective search. Other trials are collapsed."""
     trials = score_trials(log)
     front = [trial for trial in trials if trial.front]
@@ -49,15 +49,15 @@ def render_front_result(log: NeuralLog, metadata: Mapping[str, Any], size: str, 
     parts = []
     if front:
         lines = [log.search.get("note") or front_note(front)]
-        if metadata.get("front_files"):
+        if record.front_files:
             lines.insert(0, f"The files of trial 1 are in {shell_quote(f'{front[0].info.run}/front/1')}, and so on.")
         parts += [table(headings, numbered_rows[: len(front)]), *notes(lines)]
     if others := numbered_rows[len(front) :]:
         parts.append(fold(f"The other {len(others):,}", table(headings, others)))
 
     top = [
-        header(metadata, title, size, html("<p>{spent}</p>", spent=trial_counts)),
-        *render_failures(metadata, log.damaged),
+        header(record, title, size, html("<p>{spent}</p>", spent=trial_counts)),
+        *render_failures(record, log.damaged),
     ]
     return [*top, *figures, section("Pareto front", *parts)]
 

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ...errors import DamagedPart, NotLogged
+from ...io.store.run_record import RecordLike, RunRecord
 from ...text.html import Html, html, join_html
 from ...text.labels import add_prefix
 from ...text.numbers import CROSSED_NOTE, count_text, format_with_interval, interval, interval_note, number, p_value
@@ -81,7 +82,7 @@ def neural_figures(opened: NeuralLog) -> dict[str, str]:
     return svg_by_kind
 
 
-def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, figures: Mapping[str, str]) -> Html:
+def build_neural_page(opened: NeuralLog, facts: RecordLike, path: str, figures: Mapping[str, str]) -> Html:
     """Build the page of a neural run: outcome, claim, quality against cost, and images. Other sections are collapsed.
 
     Args:
@@ -90,21 +91,21 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, fi
         path: Run folder.
         figures: SVG by kind of figure.
     """
+    record = RunRecord.of(facts)
+    size = _describe_size(record)
     comparisons = _compare_variants(opened)
     outcomes = evaluate_claim(opened, comparisons)
     if opened.objectives:
-        top = render_front_result(opened, facts, _describe_size(facts), _render_figure_kinds(figures, EXPANDED_FIGURES))
+        top = render_front_result(opened, record, size, _render_figure_kinds(figures, EXPANDED_FIGURES))
     elif opened.search:
-        top = render_search_result(
-            opened, facts, _describe_size(facts), _render_figure_kinds(figures, EXPANDED_FIGURES)
-        )
+        top = render_search_result(opened, record, size, _render_figure_kinds(figures, EXPANDED_FIGURES))
     else:
         answer = f"{summarise_outcomes(outcomes)}." if outcomes else NO_ANSWER
         top = [
-            header(facts, answer, _describe_size(facts)),
-            *render_failures(facts, opened.damaged),
+            header(record, answer, size),
+            *render_failures(record, opened.damaged),
             *describe_runs(opened.folders),
-            _render_claim(facts["experiment"].get("claim"), outcomes),
+            _render_claim(record.claim, outcomes),
             *_render_figure_kinds(figures, EXPANDED_FIGURES),
         ]
 
@@ -124,13 +125,13 @@ def build_neural_page(opened: NeuralLog, facts: Mapping[str, Any], path: str, fi
             *_render_trainings(opened),
         ),
     ]
-    if facts.get("notes"):
-        body.append(section("Notes", as_list(facts["notes"])))
-    body += render_reproduction(facts, path)
-    return document(facts["experiment"]["name"], join_html(body, "\n"), {})
+    if record.notes:
+        body.append(section("Notes", as_list(record.notes)))
+    body += render_reproduction(record, path)
+    return document(record.name, join_html(body, "\n"), {})
 
 
-def _render_claim(claim: str | None, outcomes: Sequence[Outcome]) -> Html:
+def _render_claim(claim: str, outcomes: Sequence[Outcome]) -> Html:
     """Return the section on the experiment's claim, with the outcome of each task."""
     parts = []
     if claim:
@@ -193,11 +194,11 @@ def _render_metric_sections(log: NeuralLog, comparisons: Sequence[Comparison]) -
     return sections + notes([*(f"All of {parameters}" for parameters in shared), method_note])
 
 
-def _describe_size(metadata: Mapping[str, Any]) -> str:
-    trials = count(len(metadata["experiment"]["trials"]), "trial")
-    if search := metadata.get("tuned"):
+def _describe_size(record: RunRecord) -> str:
+    trials = count(len(record.trials), "trial")
+    if search := record.search:
         return f"Search by {search['player']['name']} for the best {search['metric']}, budget {search['budget']:,}"
-    return f"{trials}, {count(metadata['experiment']['replications'], 'replication')}"
+    return f"{trials}, {count(record.replications, 'replication')}"
 
 
 def _render_metric_table(task: str, rows: pd.DataFrame, names: Mapping[str, str], pairs: Sequence[Comparison]) -> Html:

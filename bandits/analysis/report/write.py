@@ -53,7 +53,7 @@ def write_log_report(opened: Log | NeuralLog, place: str | Path | Sequence[str |
             raise UsageError("--over does not work with neural runs")
         opened = replace(opened, rounded=True)
         figures = neural_figures(opened)
-        page = build_neural_page(opened, folder.facts(), folder.place, figures)
+        page = build_neural_page(opened, folder.read_record(), folder.place, figures)
     else:
         with progress_line() as show:
             page, figures = _build_report(opened._view(over, None), show)

@@ -11,6 +11,6 @@ from .trials.independence import list_dependence_notes
 def list_caveats(folder: RunFolder) -> list[str]:
     """Return the notes on a run's tuning and changed files, and on trials whose replications are not independent."""
     notes = list_run_notes(folder)
-    if folder.facts()["experiment"].get("kind") == "neural":
+    if folder.read_record().is_neural:
         notes += list_dependence_notes(open_log([folder], skip_damaged=True))
     return notes

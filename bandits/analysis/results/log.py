@@ -331,8 +331,8 @@ def load_quietly(place: Runs, skip_damaged: bool) -> Any:
     paths = _expand_run_paths(place)
     folders = [RunView(path, beside_others=len(paths) > 1) for path in paths]
     cells = []
-    runs = {folder.place: folder.facts() for folder in folders}
-    neural = [metadata["experiment"].get("kind") == "neural" for metadata in runs.values()]
+    runs = {folder.place: folder.read_record() for folder in folders}
+    neural = [record.is_neural for record in runs.values()]
     if all(neural):
         from .trial_log import open_log
 
@@ -341,12 +341,12 @@ def load_quietly(place: Runs, skip_damaged: bool) -> Any:
         raise RunFolderError("some of these runs are neural and others are not: open them separately")
 
     for folder in folders:
-        metadata = runs[folder.place]
+        record = runs[folder.place]
         try:
-            cells += read_facts(folder.cells(), metadata["timing"], folder.place, metadata["streams"])
+            cells += read_facts(folder.cells(), record.timing, folder.place, record.stream_version)
         except (KeyError, TypeError, ValueError) as error:
             raise RunFolderError(f"cannot read {folder.place}/cells.parquet: {in_one_line(error)}") from error
-    cells = attach_goals(cells, {run: metadata["experiment"].get("goal") for run, metadata in runs.items()})
+    cells = attach_goals(cells, {run: record.goal for run, record in runs.items()})
     if len(folders) > 1:
         cells = as_one_run(cells, runs)
     reader = Reader(folders, skip_damaged=skip_damaged)

@@ -40,7 +40,7 @@ def compare(
 ) -> pd.DataFrame:
     """Compare every pair of agents on each environment: one row per pair, the better agent first.
 
-    Agents with the same seed share common random numbers. They are compared with the paired t test, on the replications
+    Agents with the same seed meet the same instances. They are compared with the paired t test, on the replications
     that both have finished. Other agents are compared with Welch's test. p-values have Holm's correction for the pairs
     of one environment, among the agents in this log. So for each environment, the probability of separating any equal
     pair is at most alpha.
@@ -148,11 +148,11 @@ def best(log: Records, at: int | None = None, column: str | None = None, *, goal
         check_goal({column: goal})
         log = Records([replace(cell, goals={column: goal}) for cell in log.cells], log._reader)
     sign = choose_cost_sign(log.cells, column)
-    design = {}
+    design = None
     if log.folder is not None and not any(cell.instances for cell in log.cells):
-        design = log.folder.facts().get("sequential", {})
+        design = log.folder.read_record().stopping
     sequential = None
-    if column == design.get("column"):
+    if design and column == design["column"]:
         sequential = verdicts(log)
 
     for environment, cells in by_environment(log.cells).items():
@@ -225,10 +225,10 @@ def verdicts(log: Records) -> pd.DataFrame | None:
     """
     if any(cell.instances for cell in log.cells):  # the sequential test was of single instances
         return None
-    if log.folder is None or not (design := log.folder.facts().get("sequential")) or not design["looks"]:
+    if log.folder is None or not (design := log.folder.read_record().stopping) or not design["looks"]:
         return None
 
-    whole_run = Records(read_facts(log.folder.cells(), log.folder.facts()["timing"], log.folder.place), log._reader)
+    whole_run = Records(read_facts(log.folder.cells(), log.folder.read_record().timing, log.folder.place), log._reader)
     pairs, differences = pair_differences(whole_run, design["column"], design["looks"][-1])
     cells_by_key = {cell.key: cell for cell in log.cells}
     test_results = judge(differences, design["looks"], design["alpha"], design["margin"])

@@ -121,7 +121,7 @@ class Records:
     def failures(self) -> dict[str, tuple[str, str]]:
         """Label and cause of each cell that failed in the last call of its run, by key."""
         keys = {source.cell: cell.key for cell in self.cells for source in cell.sources}
-        failures = [failure for folder in self.folders for failure in folder.facts()["failures"]]
+        failures = [failure for folder in self.folders for failure in folder.read_record().failures]
         return {
             keys[failure["cell"]]: (failure["label"], failure["cause"])
             for failure in failures

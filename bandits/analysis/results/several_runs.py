@@ -17,6 +17,7 @@ from typing import Any
 import numpy as np
 
 from ...errors import RunFolderError
+from ...io.store.run_record import RecordLike, RunRecord, list_plugin_files
 from ...version import _find_equivalent_release
 from .cells import CellInfo, Source
 from .grouping import group_by
@@ -24,16 +25,15 @@ from .horizons import format_horizon
 from .versions import infer_versions
 
 
-def as_one_run(cells: Iterable[CellInfo], runs: Mapping[str, Mapping[str, Any]] | None = None) -> list[CellInfo]:
+def as_one_run(cells: Iterable[CellInfo], runs: Mapping[str, RecordLike] | None = None) -> list[CellInfo]:
     """Combine the cells of several runs without duplicates, and give the cells distinct labels.
 
     Args:
         cells: Cells of all runs.
         runs: The contents of run.json, by run folder. If omitted, seeds are not pooled.
     """
-    setups = {
-        run: _make_setup_key(metadata) for run, metadata in (runs or {}).items() if metadata.get("role") != "replaced"
-    }
+    records = {run: RunRecord.of(facts) for run, facts in (runs or {}).items()}
+    setups = {run: _make_setup_key(record) for run, record in records.items() if not record.is_archive}
 
     def setup(cell: CellInfo) -> str:
         """Return a key that is equal for cells whose seeds may be pooled.
@@ -44,7 +44,7 @@ def as_one_run(cells: Iterable[CellInfo], runs: Mapping[str, Mapping[str, Any]] 
             return cell.key
         return setups.get(cell.run, cell.run)
 
-    labelled = _label_environments(join_cells(infer_versions(list(cells), runs or {}), setup))
+    labelled = _label_environments(join_cells(infer_versions(list(cells), records), setup))
     same_name_cells = group_by(labelled, lambda cell: (cell.environment, cell.agent))
     return [_label_agent(cell, same_name_cells[cell.environment, cell.agent]) for cell in labelled]
 
@@ -81,22 +81,25 @@ def _check_parents(first: CellInfo, second: CellInfo) -> None:
                 )
 
 
-def combine_run_metadata(runs: Sequence[Mapping[str, Any]], *, finished: bool) -> dict[str, Any]:
+def combine_records(runs: Sequence[RunRecord], *, finished: bool) -> RunRecord:
     """Combine the run.json of several runs: the entries of the first run, with the failures of all runs.
 
     Args:
         runs: The contents of each run.json.
         finished: Whether the runs together have all replications.
     """
-    seeds = dict.fromkeys(str(metadata["experiment"]["seed"]) for metadata in runs)
-    status = "complete" if finished else "incomplete"
-    return dict(runs[0]) | {
-        "experiment": runs[0]["experiment"] | {"seed": ", ".join(seeds)},
-        "status": status,
-        "wall_s": sum(metadata.get("wall_s") or 0.0 for metadata in runs),
-        "failures": union(metadata["failures"] for metadata in runs),
-        "left_out": union(metadata["left_out"] for metadata in runs),
-    }
+    combined = runs[0].copy()
+    combined.seed = ", ".join(dict.fromkeys(str(run.seed) for run in runs))
+    combined.status = "complete" if finished else "incomplete"
+    combined.wall_s = sum(run.wall_s for run in runs)
+    combined.failures = union(run.failures for run in runs)
+    combined.left_out = union(run.left_out for run in runs)
+    return combined
+
+
+def combine_run_metadata(runs: Sequence[Mapping[str, Any]], *, finished: bool) -> dict[str, Any]:
+    """Apply `combine_records` to plain entries, as released programs do."""
+    return combine_records([RunRecord.of(run) for run in runs], finished=finished).entries
 
 
 def union(lists: Iterable[Sequence[Any]]) -> list[Any]:
@@ -104,20 +107,19 @@ def union(lists: Iterable[Sequence[Any]]) -> list[Any]:
     return list({repr(item): item for items in lists for item in items}.values())
 
 
-def find_equivalent_release(run: Mapping[str, Any]) -> str | None:
+def find_equivalent_release(run: RunRecord) -> str | None:
     """Return the earliest release that gives the same numbers as the release that began a run."""
-    return _find_equivalent_release(run["versions"].get("bandits"))
+    return _find_equivalent_release(run.first_release)
 
 
-def plugin_hashes(run: Mapping[str, Any]) -> set[str]:
+def plugin_hashes(run: RecordLike) -> set[str]:
     """Return the hashes of the plug-ins that a run began with, and of the files that the plug-ins import."""
-    return {str(file.get("sha256")) for plugin in run["plugins"] for file in (plugin, *plugin.get("imports", ()))}
+    return {str(file.get("sha256")) for file in list_plugin_files(RunRecord.of(run).plugins)}
 
 
-def _make_setup_key(run: Mapping[str, Any]) -> str:
+def _make_setup_key(run: RunRecord) -> str:
     """Return the settings outside cells.parquet that define a cell: options of the run, and the code that played."""
-    experiment = run["experiment"]
-    options = sorted(experiment.get("extras", ())), bool(experiment.get("shuffle_arms"))
+    options = sorted(run.extras), bool(run.shuffles_arms)
     return json.dumps([options, find_equivalent_release(run), sorted(plugin_hashes(run))])
 
 

@@ -244,7 +244,7 @@ def open_log(folders: Sequence[RunFolder], skip_damaged: bool = False) -> Neural
     """Open neural runs as one log."""
     cells = []
     for folder in folders:
-        timing = folder.facts()["timing"]
+        timing = folder.read_record().timing
         for row in folder.cells().to_pylist():
             row["parameters"] = json.loads(row["parameters"])
             row.update({name: tuple(row.get(name) or ()) for name in LISTS})

@@ -6,47 +6,65 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Literal
 
+from ...io.store.run_record import RunRecord
 from ...registry import find
+from ...simulation.declaring.parameters import normalise_form_for_key
 from ...simulation.declaring.releases import find_version, list_versions, versions_differ
 from ...version import RELEASES
 from .cells import CellInfo
 
-_SPEC_LISTS = ("environments", "agents")
+_PIN_FIELDS = ("release", "version", "plain_parameters")  # the fields that a pin adds to a stored agent or environment
 
 
-def list_releases(run: Mapping[str, Any]) -> list[str]:
+def list_releases(run: RunRecord) -> list[str]:
     """Return the releases that a run used: one, or several for a merged run, or none for a neural run."""
-    specs = [spec for name in _SPEC_LISTS for spec in run["experiment"].get(name, ())]
-    used_releases = [spec.get("release") or get_release(run) for spec in specs]
+    used_releases = [spec.get("release") or run.first_release for spec in (*run.environments, *run.agents)]
     return [release for release in RELEASES if release in used_releases]
 
 
-def get_release(run: Mapping[str, Any]) -> str | None:
-    """Return the release that began a run."""
-    return (run.get("versions") or {}).get("bandits")
-
-
-def pin_declaration(run: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the declaration in a run.json, pinned so that any later release plays the same versions."""
-    declaration = dict(run["experiment"])
+def pin_declaration(run: RunRecord) -> dict[str, Any]:
+    """Return the declaration of a run, pinned so that any later release plays the same versions."""
     match list_releases(run):
         case []:
-            return declaration
+            return dict(run.declaration)
         case [release]:
-            return {"release": release} | declaration
-    for name in _SPEC_LISTS:
-        declaration[name] = [{"release": get_release(run)} | spec for spec in declaration[name]]
-    return declaration
+            return {"release": release} | run.declaration
+
+    pin = {"release": run.first_release}
+    pinned = run.copy()
+    pinned.environments = [pin | spec for spec in run.environments]
+    pinned.agents = [pin | spec for spec in run.agents]
+    return pinned.declaration
 
 
-def infer_versions(cells: Sequence[CellInfo], runs: Mapping[str, Mapping[str, Any]]) -> list[CellInfo]:
+def normalise_stored_spec(spec: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a stored agent or environment in a form that is equal in all releases, with or without a pin.
+
+    The form leaves out the pin, and those types of parameters that do not count in a cell's key.
+
+    Example:
+        >>> unpinned = {"name": "ucb1", "parameters": {"c": 0.5}}
+        >>> normalise_stored_spec(unpinned | {"release": "0.5.0", "version": 1}) == normalise_stored_spec(unpinned)
+        True
+    """
+    fields = dict(spec)
+    if "release" in spec:
+        fields = {name: value for name, value in spec.items() if name not in _PIN_FIELDS}
+
+    types = {}
+    if not spec.get("plain_parameters"):  # with this flag the class gets plain JSON values, whatever their types were
+        types = {name: form for name, form in spec.get("types", {}).items() if normalise_form_for_key(form)}
+    return fields | {"types": types}
+
+
+def infer_versions(cells: Sequence[CellInfo], runs: Mapping[str, RunRecord]) -> list[CellInfo]:
     """Fill in the versions that runs up to release 0.5.0 did not record, so that cells of any runs can be compared.
 
     Args:
         cells: Cells of several runs.
         runs: The entries of each run.json, by run folder.
     """
-    releases = {path: get_release(run) for path, run in runs.items()}
+    releases = {path: run.first_release for path, run in runs.items()}
     versioned_cells = [cell for cell in cells if cell.agent_versions]
     if not versioned_cells and len(set(releases.values())) <= 1:
         return list(cells)

@@ -22,7 +22,9 @@ import pyarrow as pa
 
 from ...errors import RunFolderError
 from ...io.store.parts import encode, identify_part, part_name, read_table_metadata
+from ...io.store.run_entries import SearchEntry
 from ...io.store.run_folder import SCHEMA, RunFolder
+from ...io.store.run_record import RunRecord
 from ...neural import NOISE_VERSION
 from ...neural.trials.cell_table import describe
 from ...runs.provenance import describe_start, read_versions
@@ -67,11 +69,15 @@ class SearchFolder:
         self._folder = RunFolder(out)
         self._names = names
         self._goals = goals
-        self._metadata = self._folder.facts() if self._folder.is_run() else {}
+        self._stored = self._folder.read_record() if self._folder.is_run() else None
         # search.json of an earlier release, if the folder has one
-        self._former_declaration = None if self._metadata else read_former_declaration(out)
-        stored = self._metadata or self._former_declaration
-        self.begun_with: Mapping[str, str] = stored.get("versions", {}) if stored else read_versions()
+        self._former_declaration = None if self._stored else read_former_declaration(out)
+        self.begun_with = read_versions()
+        if self._stored:
+            self.begun_with = self._stored.versions
+        elif self._former_declaration:
+            self.begun_with = self._former_declaration.get("versions", {})
+
         self._tries: dict[tuple[str, int], tuple[Slot, Outcome]] = {}  # by cell and replication
         self._texts: dict[int, list[str]] = {}  # by try number; empty with items, whose order depends on the budget
         self._counts = Counter[str]()  # number of slots of each cell
@@ -98,10 +104,10 @@ class SearchFolder:
             RunFolderError: The folder holds something else, cannot be written, or has tries on other data.
         """
         self._check_same_search(declaration)
-        is_new = not (self._metadata or self._former_declaration)
-        self._metadata = self._metadata or self._make_metadata(declaration, agent)
+        is_new = not (self._stored or self._former_declaration)
+        self._record = self._stored or self._make_record(declaration, agent)
         if is_new:
-            self._folder = RunFolder.create(self._folder.place, "tune", self._metadata, self._describe_cells())
+            self._folder = RunFolder.create(self._folder.place, "tune", self._record.entries, self._describe_cells())
 
         with self._folder.locked():
             self._read_tries()
@@ -110,10 +116,10 @@ class SearchFolder:
             self._refresh()
             try:
                 yield
-                self._metadata["status"] = "complete"
+                self._record.status = "complete"
             finally:
-                if self._metadata["status"] == "running":
-                    self._metadata["status"] = "interrupted"
+                if self._record.status == "running":
+                    self._record.status = "interrupted"
                 self._refresh()
                 self._inputs.close()
 
@@ -123,9 +129,9 @@ class SearchFolder:
         Raises:
             RunFolderError: The stored search has the behaviour of another release.
         """
-        pinned: str | None = self._metadata.get("experiment", {}).get("release")
+        pinned = self._stored.pin if self._stored else None
         stored = pinned or read_behaviour(self.begun_with).release
-        if (self._metadata or self._former_declaration) and release not in (None, stored):
+        if (self._stored or self._former_declaration) and release not in (None, stored):
             raise RunFolderError(
                 f"{self._folder.place} holds a search of release {stored}, got release {release}: choose a new folder"
             )
@@ -167,12 +173,13 @@ class SearchFolder:
 
     def store_outcome(self, slot: Slot, outcome: Outcome) -> None:
         """Store a new try, and forget the recorded winners, which the try may beat."""
-        tuned = self._metadata["tuned"]
-        for entry in ("best", "front", "note"):
-            tuned.pop(entry, None)
-        tuned["budget"] = max(tuned["budget"], self._budget)
-        was_running = self._metadata["status"] == "running"
-        self._metadata["status"] = "running"
+        search = self._record.search
+        search.pop("best", None)
+        search.pop("front", None)
+        search.pop("note", None)
+        search["budget"] = max(search["budget"], self._budget)
+        was_running = self._record.status == "running"
+        self._record.status = "running"
 
         if not outcome.error:
             self._inputs.note_success()
@@ -182,17 +189,19 @@ class SearchFolder:
 
     def record_winners(self, winners: Sequence[Mapping[str, Any]], note: str) -> None:
         """Record the best settings, or the front, and a note on selection bias, unless a larger budget is stored."""
-        tuned = self._metadata["tuned"]
+        search = self._record.search
         keys = [self._make_key(_format_values(settings.values())) for settings in winners]
-        if keys and self._budget >= max(tuned["budget"], len(self._texts)):
-            selection: dict[str, Any] = {"best": keys[0]}
+        if keys and self._budget >= max(search["budget"], len(self._texts)):
             if len(self._goals) > 1:
-                selection = {"front": keys}
-            tuned.update(selection, note=note, budget=self._budget)
+                search["front"] = keys
+            else:
+                search["best"] = keys[0]
+            search["note"] = note
+            search["budget"] = self._budget
 
     def _check_same_search(self, declaration: Mapping[str, Any]) -> None:
         path = self._folder.place
-        stored = self._former_declaration or self._metadata.get("experiment", {})
+        stored = self._stored.declaration if self._stored else (self._former_declaration or {})
         if "settings" not in stored and not self._folder.is_free():
             raise RunFolderError(f"{path} is not empty, and holds no such search: choose a new folder")
         for name, current in declaration.items():
@@ -202,13 +211,17 @@ class SearchFolder:
                     f"{path} holds another search, with {name} {previous!r} instead of {current!r}: choose a new folder"
                 )
 
-    def _make_metadata(self, declaration: Mapping[str, Any], agent: Mapping[str, Any]) -> dict[str, Any]:
+    def _make_record(self, declaration: Mapping[str, Any], agent: Mapping[str, Any]) -> RunRecord:
         """Return the entries of run.json before the first try."""
-        tuned = {"metric": ", ".join(self._goals), "player": agent, "budget": 0, "objective": declaration["objective"]}
+        search = SearchEntry(metric=", ".join(self._goals), player=agent, budget=0, objective=declaration["objective"])
         if len(self._goals) > 1:
-            tuned["objectives"] = [list(pair) for pair in self._goals.items()]
+            search["objectives"] = [list(pair) for pair in self._goals.items()]
+
         experiment = {"kind": "neural", "name": "tune", "trials": [], "replications": 1, **declaration}
-        return describe_start(experiment, NOISE_VERSION) | {"tuned": tuned, "versions": self.begun_with}
+        record = describe_start(experiment, NOISE_VERSION)
+        record.search = search
+        record.versions = self.begun_with
+        return record
 
     def _read_tries(self) -> None:
         """Read the stored tries. If all have failed, discard them, since the settings were not the cause."""
@@ -237,9 +250,8 @@ class SearchFolder:
         }
 
     def _make_key(self, texts: Sequence[str]) -> str:
-        experiment = self._metadata["experiment"]
         settings = dict(zip(self._names, texts, strict=False))
-        return compute_key({"objective": experiment["objective"], "settings": settings, "seed": experiment["seed"]})
+        return compute_key({"objective": self._record.objective, "settings": settings, "seed": self._record.seed})
 
     def _write_part(self, slot: Slot, outcome: Outcome) -> None:
         """Write a try's log part, with a row for each metric. A failed try has no rows."""
@@ -257,13 +269,13 @@ class SearchFolder:
         timings = [
             (slot.cell, {"seconds": result.seconds, "replications": 1}) for slot, result in tries if not result.error
         ]
-        self._metadata["timing"] = total_timing(timings)
-        self._metadata["tuned"]["failed"] = Counter(slot.cell for slot, outcome in tries if outcome.error)
+        self._record.timing = total_timing(timings)
+        self._record.search["failed"] = Counter(slot.cell for slot, outcome in tries if outcome.error)
         self._folder.write_cells(self._describe_cells())
-        self._folder.write_facts(self._metadata)
+        self._folder.write_record(self._record)
 
         metrics = list(self._goals) if len(self._goals) > 1 else [VALUE]
-        lines = [[*self._metadata["experiment"]["settings"], *metrics, *COLUMNS]]
+        lines: list[list[object]] = [[*self._record.hyperparameters, *metrics, *COLUMNS]]
         for slot, outcome in tries:
             lines.append([*slot.texts, *(outcome.values or [math.nan] * len(metrics)), outcome.seconds, outcome.error])
         text = io.StringIO()
@@ -283,7 +295,7 @@ class SearchFolder:
                 "trial_name": "tune",
                 "parameters": json.dumps(settings),
                 "replications": slot.replication + 1,
-                "seed": str(self._metadata["experiment"]["seed"]),
+                "seed": str(self._record.seed),
                 "larger_is_better": [name for name, goal in self._goals.items() if goal == "max"],
                 "smaller_is_better": [name for name, goal in self._goals.items() if goal == "min"],
             }
@@ -295,10 +307,8 @@ def read_stored_width(out: str | Path) -> int | None:
     """Return the number of parallel tries with which the search in a folder began; None if there is no search."""
     folder = RunFolder(out)
     if folder.is_run():
-        declaration = folder.facts()["experiment"]
-    else:
-        declaration = read_former_declaration(out)
-    return (declaration or {}).get("at_once")
+        return folder.read_record().parallel_tries
+    return (read_former_declaration(out) or {}).get("at_once")
 
 
 def _format_values(values: Iterable[object]) -> list[str]:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ...analysis.results.versions import get_release
 from ...behaviour import Behaviour
+from ...io.store.run_record import RunRecord
 
 _ADDED_BY_PIN = ("release", "types", "plain_parameters")
 
@@ -21,17 +21,17 @@ def read_behaviour(begun_with: Mapping[str, str]) -> Behaviour:
     return Behaviour(begun_with.get("bandits", Behaviour.searches_record_versions.last_without))
 
 
-def drop_implied_pin(declaration: Mapping[str, Any], metadata: Mapping[str, Any]) -> dict[str, Any]:
+def drop_implied_pin(declaration: Mapping[str, Any], stored: RunRecord) -> dict[str, Any]:
     """Return a neural experiment's declaration as it compares with that of a stored search.
 
     A pin to the release that began an unpinned search changes nothing, and is left out.
 
     Args:
         declaration: The output of `NeuralExperiment.as_json`.
-        metadata: The entries of the stored run.json; empty for a new search.
+        stored: The record of the stored search.
     """
     release = declaration.get("release")
-    if release is None or release != get_release(metadata) or "release" in metadata["experiment"]:
+    if release is None or release != stored.first_release or stored.pin is not None:
         return dict(declaration)
 
     def unpin(entry: Mapping[str, Any]) -> dict[str, Any]:

@@ -12,12 +12,12 @@ from pathlib import Path
 from typing import Any, cast
 
 from ...errors import BadParameter
+from ...io.store.run_entries import SearchEntry
 from ...neural.experiment import NeuralExperiment
 from ...neural.trials.early_stopping import Until
 from ...neural.trials.job import TrialJob
 from ...registry import lookup
 from ...runs.checkpoint_owners import remove_own_checkpoints
-from ...runs.provenance import read_versions
 from ...runs.run import Run, follow
 from ...scheduler.jobs import Job
 from ...scheduler.progress import Progress, SilentProgress
@@ -29,7 +29,7 @@ from .asha import Asha, AshaOptions, Leg, WholeTrials
 from .loop import FAILED, Costs, ask_and_tell, unpack_single_costs
 from .objectives import Goals, convert_to_costs, is_finite
 from .pins import pin_versions
-from .search_record import SearchRecord
+from .search_record import SearchRecord, open_search, prepare_search
 from .trial_space import Candidate, TrialSpace, encode_space
 
 WIDTH = 4  # parallel trials, unless there are more workers; any number of workers up to this gives the same search
@@ -65,7 +65,7 @@ def search_trials(
     if n_trials < 2:
         raise BadParameter(f"a budget of {budget} is too small: two trials need {2 * experiment.replications}")
 
-    definition: dict[str, Any] = {
+    definition: SearchEntry = {
         "metric": ", ".join(goals),
         "player": {"name": player.name, "parameters": player.as_json()["parameters"]},
         "space": encode_space(space),
@@ -73,27 +73,27 @@ def search_trials(
     }
     if len(goals) > 1:
         definition["objectives"] = [list(pair) for pair in goals.items()]
-    record = SearchRecord(definition, goals, budget, out, progress)
 
     is_sequential = lookup("agent", sampler.name).abilities.needs_each_value
     min_width = 1 if is_sequential else WIDTH
-    width = record.tuned.setdefault("width", max(min_width, settings.workers or 1))
+    prepared = prepare_search(definition, budget, max(min_width, settings.workers or 1), out)
+    width = prepared.search["width"]
     if width < (settings.workers or 1):
         progress.say(f"this search runs at most {width} trials at once, as it did at its start")
     if settings.backend == "auto" and settings.ray_address is None and settings.worker_count > 1:
         settings = replace(settings, backend="pool")  # the work is not known in advance
 
-    begun_with = pin_versions(record.metadata.get("versions") or read_versions(), experiment.release)
+    begun_with = pin_versions(prepared.begun_with, experiment.release)
     sampler = sampler.pin(experiment.release or sampler.release)
     trials = TrialSpace(experiment, space, sampler, n_trials, width, progress.say, len(goals), begun_with)
     trials.exists(0)  # the run is declared with its first trial
     first = experiment.replace(trials=[trials.candidates[0].cell.trial], against=(), about=())
-    search = _Search(trials, goals, options, record, settings, progress, batch)
-    with record.open(first, settings):
-        run = follow(search, record.folder, record.metadata, record.code, settings, _LineProgress(progress))
+    with open_search(prepared, first, goals, settings, progress) as (record, code):
+        search = _Search(trials, goals, options, record, settings, progress, batch)
+        run = follow(search, record.folder, record.run, code, settings, _LineProgress(progress))
 
     if not run.interrupted:
-        remove_own_checkpoints(record.metadata, record.cells)
+        remove_own_checkpoints(record.run, record.cells)
     return replace(run, cells=list(record.cells.values()))
 
 
@@ -160,10 +160,10 @@ class _Search:
         """Take a result, and return the jobs that can start now."""
         if result is not None:
             self._record_result(result)
-        if len(self._failed) < MAX_INITIAL_FAILURES or self._record.values:
+        if len(self._failed) < MAX_INITIAL_FAILURES or self._record.has_results:
             self._advance()
         if not self._running:
-            self._record.finish(self._failed)
+            self._record.record_winners(self._failed)
         self._record.write()
 
         jobs = self._new_jobs
@@ -184,14 +184,14 @@ class _Search:
 
     def _advance(self) -> None:
         if self._planner is None:
-            tuned = self._record.tuned
-            if "rungs" not in tuned and not self._choose_rungs():
+            search = self._record.run.search
+            if "rungs" not in search and not self._choose_rungs():
                 return
             if self._options is None:
-                self._planner = WholeTrials(tuned["width"], self._space)
+                self._planner = WholeTrials(search["width"], self._space)
             else:
-                rungs = [*tuned["rungs"], tuned["last_step"]]
-                self._planner = Asha(rungs, self._options.eta, tuned["width"], self._space)
+                rungs = [*search["rungs"], search["last_step"]]
+                self._planner = Asha(rungs, self._options.eta, search["width"], self._space)
 
         if isinstance(self._planner, Asha):
             ask_and_tell(self._planner, lambda legs: unpack_single_costs(self._evaluate(legs)))
@@ -203,29 +203,29 @@ class _Search:
 
         Only one result is taken at a time, so that the search does not depend on which jobs have ended.
         """
-        stops = [*self._record.tuned["rungs"], None]
+        stops = [*self._record.run.search["rungs"], None]
         first, *_ = [self._request_cost(self._space.candidates[leg.trial], stops[leg.rung]) for leg in legs]
         return [] if first is None else [first]
 
     def _choose_rungs(self) -> bool:
         """Record the steps of the rungs. Return False while the trial that determines the steps is running."""
-        tuned = self._record.tuned
+        search = self._record.run.search
         options = self._options
         if options is None:  # no early stopping: the end is the only rung
-            tuned.update(rungs=[], last_step=1)
+            search.update({"rungs": [], "last_step": 1})
             return True
 
         logged = range(options.steps + 1) if options.steps else self._find_logged_steps()
         if logged is None:
             return False
         *rungs, last_step = options.rungs(logged)
-        tuned.update(rungs=rungs, last_step=last_step)
+        search.update({"rungs": rungs, "last_step": last_step})
         if rungs:
             self._report(f"asha compares trials at step {', '.join(map(str, rungs))} of {last_step}")
         else:
             self._report(
                 f"warning: no trial is stopped, for asha has no rung in the first half of {last_step} steps: log "
-                f"{tuned['metric']} during training, or lower grace"
+                f"{search['metric']} during training, or lower grace"
             )
         return True
 
@@ -238,15 +238,15 @@ class _Search:
             if cost is None:
                 return None
             if is_finite(cost):
-                return self._record.steps(trial.cell.key)
+                return self._record.list_steps(trial.cell.key)
             n += 1
         return None
 
     def _request_cost(self, trial: Candidate, step: int | None) -> Costs | None:
         """Return a trial's costs at a step (None: at the end). If unknown, start the trial and return None."""
         key = trial.cell.key
-        self._record.declare(trial.cell)
-        if key not in self._running and (values := self._record.values_at(key, step)) is not None:
+        self._record.declare_trial(trial.cell)
+        if key not in self._running and (values := self._record.read_values(key, step)) is not None:
             if is_finite(values):
                 return convert_to_costs(values, self._goals)
             return FAILED
@@ -257,7 +257,7 @@ class _Search:
             trainings = [cell for cell in trial.trainings if not self._record.folder.parts(cell.key)]
             *training_jobs, job = self._record.experiment.jobs([*trainings, trial.cell], self._settings, self._batch)
             if len(self._goals) == 1:  # stopped at one of several metrics, a trial would not log the others
-                job = replace(cast(TrialJob, job), until=Until(self._record.tuned["metric"], step))
+                job = replace(cast(TrialJob, job), until=Until(self._record.run.search["metric"], step))
             for new_job in (*(other for other in training_jobs if other.key not in self._running), job):
                 self._running[new_job.key] = new_job
                 self._new_jobs.append(new_job)

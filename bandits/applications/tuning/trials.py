@@ -13,11 +13,12 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePosixPath
-from typing import Any
+from typing import Any, Literal
 
 from ...analysis.results.log import load
 from ...analysis.statistics.direction import Goal, metric_goal
 from ...errors import BadParameter, NotLogged, RunFolderError, did_you_mean
+from ...io.store.run_entries import SearchEntry
 from ...io.store.run_folder import RunFolder
 from ...neural.experiment import NeuralExperiment
 from ...neural.trials.cells import TrialCell, read_trial_properties
@@ -107,10 +108,10 @@ def tune(
     front = []
     if proposes_trials(player):
         run = search_trials(experiment, space or {}, goals, budget, player, out, settings, progress(), batch)
-        tuned = RunFolder.open(run.place).facts()["tuned"]
+        search = RunFolder.open(run.place).read_record().search
         trials = {cell.key: cell for cell in run.cells if isinstance(cell, TrialCell)}
-        best = trials.get(tuned.get("best"))
-        front = [trials[key] for key in tuned.get("front", ())]
+        best = trials.get(search.get("best", ""))
+        front = [trials[key] for key in search.get("front", ())]
         if best is None and not (front or run.interrupted or run.failures):
             raise NotLogged(
                 f"{' or '.join(goals)} is NaN or infinite in all trials of {run.place}: no trial is the best"
@@ -149,7 +150,7 @@ def _allocate_replications(
         )
 
     planner = ReplicationPlanner(player.pin(experiment.release or player.release), len(trials), experiment.seed, budget)
-    search = {"metric": metric, "budget": budget, "player": player.as_json()}
+    search = SearchEntry(metric=metric, budget=budget, player=player.as_json())
     run: Run | None = None
 
     def evaluate(replications: Sequence[Replication]) -> list[float]:
@@ -195,7 +196,7 @@ def _read_costs(path: str, metric: str, goal: Goal, replications: Sequence[Repli
     return [get_cost_sign(goal) * last[trial].get(number, math.nan) for trial, number in replications]
 
 
-def _copy_files(run: Run, target: str, winners: Mapping[str, TrialCell]) -> None:
+def _copy_files(run: Run, target: Literal["best", "front"], winners: Mapping[str, TrialCell]) -> None:
     """Copy the files of each winner's first replication to ``target``, replacing the files of earlier winners."""
     folder = open_own_folder(run)
     log = load(run.place)
@@ -203,16 +204,20 @@ def _copy_files(run: Run, target: str, winners: Mapping[str, TrialCell]) -> None
         prefix + name: content for prefix, trial in winners.items() for name, content in log.files(trial.key).items()
     }
 
-    metadata = folder.facts()
-    earlier = metadata.get(f"{target}_files", [])
+    record = folder.read_record()
+    earlier = record.best_files if target == "best" else record.front_files
     for name in (*earlier, *files):
         if ".." in PurePosixPath(name).parts or "\\" in name:  # a run folder is untrusted input
             raise RunFolderError(f"{run.place} has a file that lies outside its folder, {name}: start a new search")
 
     for name in set(earlier) - files.keys():
         folder.remove(f"{target}/{name}")
-    if earlier != list(files):
-        folder.write_facts(metadata | {f"{target}_files": list(files)})
+    if list(earlier) != list(files):
+        if target == "best":
+            record.best_files = list(files)
+        else:
+            record.front_files = list(files)
+        folder.write_record(record)
     for name, content in files.items():
         folder.write(f"{target}/{name}", content)
 
@@ -235,40 +240,42 @@ def _start_or_resume(experiment: NeuralExperiment, out: str | Path | None, *run_
     try:
         return start(experiment, out, *run_arguments)
     except RunFolderError:
-        stored: Any = None
+        stored = None
         with suppress(RunFolderError):
             if out is not None:
-                stored = RunFolder.open(out).facts()["experiment"]
+                stored = RunFolder.open(out).read_record()
         if out is None or stored is None:
             raise
         # The number of replications depends on the budget, so the comparison ignores it.
-        common_size = {"replications": max(experiment.replications, stored["replications"])}
-        declared = drop_implied_pin(to_json_data(experiment.as_json()), RunFolder.open(out).facts())
-        if not are_equal_declarations(declared | common_size, stored | common_size):
+        common_size: dict[str, Any] = {"replications": max(experiment.replications, stored.replications)}
+        declared = drop_implied_pin(to_json_data(experiment.as_json()), stored)
+        if not are_equal_declarations(declared | common_size, stored.declaration | common_size):
             raise
     return resume(out, *run_arguments, **common_size)
 
 
 def _check_code(
-    path: str, experiment: NeuralExperiment, search: Mapping[str, Any], settings: Settings, progress: Progress
+    path: str, experiment: NeuralExperiment, search: SearchEntry, settings: Settings, progress: Progress
 ) -> None:
     """Check that a stored search's data are unchanged. Unless the search is over, edits must not change values."""
     folder = RunFolder.open(path)
-    metadata = folder.facts()
-    stored = metadata.get("tuned", {})
+    record = folder.read_record()
+    stored = record.search
     if stored:
         is_over = are_equal_declarations(stored, {**search, "best": stored.get("best")})
         logged = []
         if not is_over:
             logged = [cell for cell in experiment.cells() if folder.parts(cell.key)]
         jobs = experiment.jobs(cover_categories(logged), settings, None)
-        check_search_resumable(folder, metadata, jobs, settings, progress)
+        check_search_resumable(folder, record, jobs, settings, progress)
 
 
-def _record_search(run: Run, search: Mapping[str, Any]) -> None:
+def _record_search(run: Run, search: SearchEntry) -> None:
     """Record the search in run.json, which explains why trials have more replications than the experiment declares."""
     folder = open_own_folder(run)
-    folder.write_facts(folder.facts() | {"tuned": dict(search)})
+    record = folder.read_record()
+    record.search = search
+    folder.write_record(record)
 
 
 def _find_failed_trials(run: Run, trials: Sequence[TrialCell]) -> set[str]:

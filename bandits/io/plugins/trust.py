@@ -14,16 +14,16 @@ import sys
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
 
 from ...errors import PluginError, RunFolderError
 from ...shell import shell_quote
+from ..store.run_record import RecordLike, RunRecord, list_plugin_files
 from .files import load_plugin, plugins
 
 _KEY_BYTES = 32
 
 
-def load_recorded_plugins(facts: Mapping[str, Any], run_path: str) -> list[str]:
+def load_recorded_plugins(facts: RecordLike, run_path: str) -> list[str]:
     """Load the plug-ins that a run was last played with, provided that this user has run each before.
 
     A plug-in that is loaded already, as by ``--plugin``, is trusted, and replaces a recorded plug-in with the same file
@@ -41,9 +41,8 @@ def load_recorded_plugins(facts: Mapping[str, Any], run_path: str) -> list[str]:
         RunFolderError: The list of plug-ins in run.json is malformed.
     """
     try:
-        recorded = (facts.get("resumed") or [facts])[-1]["plugins"]
-        files = [file for plugin in recorded for file in (plugin, *plugin.get("imports", ()))]
-        hashes = {str(file["path"]): str(file["sha256"]) for file in files}
+        recorded = RunRecord.of(facts).last_plugins
+        hashes = {str(file["path"]): str(file["sha256"]) for file in list_plugin_files(recorded)}
     except (KeyError, TypeError, AttributeError) as error:
         raise RunFolderError(
             f"{run_path}/run.json was not written by bandits, or was edited: its plug-ins are malformed"

@@ -44,6 +44,7 @@ from .folders import LOCK, Folder, FolderInUse, describe_os_error
 from .outline import Outline
 from .parts import UNREADABLE, Part, Rows, encode, part_name, read_outline, trim_overlaps
 from .run_json import as_run_json, read_run_json
+from .run_record import RunRecord
 
 SCHEMA = pa.schema(  # of the log of a neural run
     [("replication", pa.int32()), ("step", pa.int64()), ("metric", pa.string()), ("value", pa.float64())]
@@ -144,7 +145,7 @@ class RunFolder(Folder):
         for path in tensors:
             self.remove(path)
 
-    def _begin(self, metadata: Mapping[str, Any], cells: pa.Table) -> bool:
+    def _begin(self, entries: Mapping[str, Any], cells: pa.Table) -> bool:
         """Claim the folder, and write cells.parquet and run.json; return False if another run has the folder."""
         try:
             if not self._holds_no_run():
@@ -157,7 +158,7 @@ class RunFolder(Folder):
 
                 self.write_cells(cells)
                 try:
-                    self.write_facts(metadata)  # last: a folder with a run.json is a run
+                    self.write_facts(entries)  # last: a folder with a run.json is a run
                 except StoreError:
                     if self.is_local:  # run.json may have been written, but not flushed
                         with suppress(OSError):
@@ -194,16 +195,24 @@ class RunFolder(Folder):
         folder.facts()
         return folder
 
+    def read_record(self) -> RunRecord:
+        """Read run.json. The errors are those of `facts`."""
+        return RunRecord(self.facts())
+
+    def write_record(self, record: RunRecord) -> None:
+        """Replace run.json, as `write_facts` does."""
+        self.write_facts(record.entries)
+
     def facts(self) -> dict[str, Any]:
-        """Read the entries of run.json.
+        """Read the entries of run.json, as plain data.
 
         Raises:
             RunFolderError: The file is missing, of another version, or damaged.
         """
-        data, metadata = read_run_json(self)
+        data, entries = read_run_json(self)
         self._run_json = {data}
-        self._checksummed = metadata.get("sealed") is True
-        return metadata
+        self._checksummed = RunRecord(entries).has_checksums is True
+        return entries
 
     def write_facts(self, facts: Mapping[str, Any]) -> None:
         """Flush all earlier writes to the disk, and then replace run.json.
@@ -481,7 +490,7 @@ _warned: set[str] = set()  # warnings that were given
 
 def warn_of_failures(folders: Sequence[RunFolder], stacklevel: int) -> None:
     """Warn once of the cells that failed in the last call of these runs, leaving the tables incomplete."""
-    failures = {failure["cell"]: (failure, folder) for folder in folders for failure in folder.facts()["failures"]}
+    failures = {failure["cell"]: (failure, folder) for folder in folders for failure in folder.read_record().failures}
     if not failures:
         return
 
@@ -499,7 +508,7 @@ def warn_of_failures(folders: Sequence[RunFolder], stacklevel: int) -> None:
 def explain_empty_runs(folders: Sequence[RunFolder]) -> str:
     """Return one line that explains why these runs have no results."""
     paths = ", ".join(folder.place for folder in folders) or "the log"
-    failures = [failure for folder in folders for failure in folder.facts()["failures"]]
+    failures = [failure for folder in folders for failure in folder.read_record().failures]
     if not failures:
         return f"{paths}: no replication is finished yet; 'bandits resume' plays what is missing"
     first = failures[0]

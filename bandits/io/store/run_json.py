@@ -1,4 +1,4 @@
-"""run.json: the declaration, status and provenance of a run. docs/reference/log-schema.md lists the entries."""
+"""Encode, read and validate the file run.json. `RunRecord` gives access to the entries."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from typing import Any
 from ...errors import RunFolderError
 from .checksums import verify_checksum, with_checksum
 from .folders import Folder, describe_os_error
+from .run_record import RunRecord
 
 SCHEMA_VERSION = 1
 
@@ -35,22 +36,23 @@ def read_run_json(folder: Folder) -> tuple[bytes, dict[str, Any]]:
     """
     try:
         data = folder.read("run.json")
-        metadata = json.loads(data)
+        entries = json.loads(data)
     except (FileNotFoundError, NotADirectoryError) as error:
         raise RunFolderError(f"{folder.place} is not a run folder: {_explain_missing_run(folder.place)}") from error
     except (OSError, ValueError, RecursionError) as error:
         raise RunFolderError(f"cannot read {folder.place}/run.json: {describe_os_error(error)}") from error
 
-    if not _is_complete(metadata):
+    if not _is_complete(entries):
         raise RunFolderError(f"{folder.place}/run.json was not written by bandits, or was edited: entries are missing")
-    if metadata["schema"] != SCHEMA_VERSION:
+    record = RunRecord(entries)
+    if record.schema_version != SCHEMA_VERSION:
         raise RunFolderError(
-            f"{folder.place} has log schema {metadata['schema']}, and this version reads {SCHEMA_VERSION}: "
-            f"use bandits {metadata['versions'].get('bandits', 'of the time')}"
+            f"{folder.place} has log schema {record.schema_version}, and this version reads {SCHEMA_VERSION}: "
+            f"use bandits {record.first_release or 'of the time'}"
         )
 
     try:
-        return data, verify_checksum(metadata)
+        return data, verify_checksum(entries)
     except ValueError as error:
         raise RunFolderError(
             f"{folder.place}/run.json is damaged, or was edited: restore it, or remove its entry crc32 to have it "
@@ -73,14 +75,14 @@ def _explain_missing_run(location: str) -> str:
     return "it is a file" if path.exists() else "there is no such folder"
 
 
-def _is_complete(metadata: Any) -> bool:
+def _is_complete(entries: Any) -> bool:
     """Return whether run.json has all required entries, with the right types."""
-    if not isinstance(metadata, dict):
+    if not isinstance(entries, dict):
         return False
-    if not all(isinstance(metadata.get(name), kind) for name, kind in _REQUIRED_ENTRIES.items()):
+    if not all(isinstance(entries.get(name), kind) for name, kind in _REQUIRED_ENTRIES.items()):
         return False
     return all(
         isinstance(entry, dict) and all(isinstance(entry.get(name), str) for name in names)
         for key, names in _REQUIRED_FIELDS.items()
-        for entry in metadata[key]
+        for entry in entries[key]
     )

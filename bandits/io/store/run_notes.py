@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import hashlib
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -17,25 +17,26 @@ from ...shell import shell_quote
 from ...text.labels import round_labels
 from ...text.wording import count, join_first_names, join_names
 from .run_folder import TUNING, RunFolder
+from .run_record import RunRecord, list_plugin_files
 
 
 def list_run_notes(folder: RunFolder) -> list[str]:
     """Return the caveats to print with a run's results, one per line. Most runs have none."""
-    metadata = folder.facts()
-    if metadata.get("role") == "replaced":
+    record = folder.read_record()
+    if record.is_archive:
         return [f"An update of the run has replaced these results: {folder.place}."]
     try:
-        return [*_describe_tuning(folder, metadata), *_describe_changed_files(folder, metadata)]
+        return [*_describe_tuning(folder, record), *_describe_changed_files(folder, record)]
     except (KeyError, TypeError, ValueError, AttributeError):
         return [f"{folder.place}/run.json has a malformed record of its sources or its tuning: they are not checked."]
 
 
-def _describe_tuning(folder: RunFolder, metadata: Mapping[str, Any]) -> list[str]:
+def _describe_tuning(folder: RunFolder, record: RunRecord) -> list[str]:
     """Name the data on which settings were chosen, and each agent's choice."""
-    if "tuning" not in metadata:
+    tuning = record.agent_tuning
+    if tuning is None:
         return []
 
-    tuning = metadata["tuning"]
     if tuning["other_instances"]:
         instances = count(tuning["environments"], "tuning instance")
         data = f"{instances}, {count(tuning['replications'], 'replication')} each"
@@ -55,11 +56,11 @@ def _describe_tuning(folder: RunFolder, metadata: Mapping[str, Any]) -> list[str
     if "goal" in tuning and tuning["goal"] is None:
         lines.append(f"The study states no goal for {tuning['metric']}, so the least mean was chosen.")
 
-    shared_tables = _list_tables(metadata["experiment"]["environments"])
+    shared_tables = _list_tables(record.environments)
     if shared_tables and tuning["other_instances"]:
         with suppress(RunFolderError):  # the run was copied without its tuning
             tuning_run = RunFolder.open(folder.get_subfolder(TUNING).place)
-            shared_tables &= _list_tables(tuning_run.facts()["experiment"]["environments"])
+            shared_tables &= _list_tables(tuning_run.read_record().environments)
     if shared_tables:
         lines.append(
             "Not held out: the tuning used the same rows of the table as these results, so tuned agents can look too "
@@ -81,40 +82,30 @@ def _list_tables(declarations: Iterable[Any]) -> set[str]:
     return tables
 
 
-def _describe_changed_files(folder: RunFolder, metadata: Mapping[str, Any]) -> list[str]:
+def _describe_changed_files(folder: RunFolder, record: RunRecord) -> list[str]:
     """Name the files that have changed since the run, and the affected agents and environments."""
-    sources = metadata.get("sources")
-    if sources is None:  # earlier releases recorded plug-ins only
-        plugins = [plugin for call in (metadata, *metadata.get("resumed", ())) for plugin in call["plugins"]]
-        sources = [file for plugin in plugins for file in (plugin, *plugin.get("imports", ()))]
+    sources: Sequence[Mapping[str, Any]] = record.sources
+    if not record.has_code_record:
+        later_plugins = [plugin for call in record.resumed for plugin in call["plugins"]]
+        sources = list_plugin_files([*record.plugins, *later_plugins])
     changed = [source for source in sources if _has_changed(source, folder)]
     if not changed:
         return []
 
     hashes = {source["sha256"] for source in changed}
     files = list(dict.fromkeys(Path(source["path"]).name for source in changed))
-    names = list(dict.fromkeys(code["name"] for code in metadata.get("user_code", ()) if hashes & set(code["sources"])))
+    names = list(dict.fromkeys(code["name"] for code in record.user_code if hashes & set(code["sources"])))
     since = "the run began"
     if names:
         since = f"the numbers of {join_first_names(names, 'and')} were made"
 
     remedy = "to see the effect, start a new run"
-    if metadata.get("role") == "tuning":
+    if record.role == "tuning":
         remedy = "to update them, tune the study again"
-    elif can_be_updated(metadata):
+    elif record.can_be_updated:
         remedy = f"to update them, run the study again with --out {shell_quote(folder.place)}"
     verb = "has" if len(files) == 1 else "have"
     return [f"{join_first_names(files, 'and')} {verb} changed since {since}. These are the earlier results: {remedy}."]
-
-
-def can_be_updated(metadata: Mapping[str, Any]) -> bool:
-    """Return whether a run is a whole study of fixed size with one seed.
-
-    Searches and archives of replaced results do not qualify.
-    """
-    if "part" in metadata or "sequential" in metadata or "tuned" in metadata or metadata.get("role") == "replaced":
-        return False
-    return isinstance(metadata["experiment"].get("seed"), int)
 
 
 def _has_changed(source: Mapping[str, Any], folder: RunFolder) -> bool:

@@ -12,6 +12,7 @@ from pyarrow import fs
 from ...errors import RunFolderError
 from .parts import Part
 from .run_folder import RunFolder
+from .run_record import RunRecord
 
 _Files = set[tuple[str, int, int | None]]  # name, size and time, which all survive a move to ``replaced``
 
@@ -27,20 +28,21 @@ class RunView(RunFolder):
 
     def __init__(self, place: str | Path, *, beside_others: bool = False) -> None:
         super().__init__(place)
-        self._metadata = super().facts()
+        self._record = RunRecord(super().facts())
         self._archives = self.list_archives()
         self._snapshot = self._list_files("log")
 
         self._key_suffix = ""
-        is_neural = self._metadata["experiment"].get("kind") == "neural"  # trials of two runs are never joined
-        if beside_others and self._metadata.get("role") == "replaced" and not is_neural:
+        # Trials of two runs are never joined, so they need no suffix.
+        if beside_others and self._record.is_archive and not self._record.is_neural:
             self._key_suffix = f" (replaced/{self.path.name})"
 
     def facts(self) -> dict[str, Any]:
         """Return the entries of run.json, as of before any update."""
-        self._is_updated()  # refreshes the metadata, unless the run was updated
-        timing = {key + self._key_suffix: cell_timing for key, cell_timing in self._metadata["timing"].items()}
-        return self._metadata | {"timing": timing}
+        self._is_updated()  # refreshes the record, unless the run was updated
+        record = self._record.copy()
+        record.timing = {key + self._key_suffix: cell_timing for key, cell_timing in record.timing.items()}
+        return record.entries
 
     def cells(self) -> pa.Table:
         """Read cells.parquet."""
@@ -77,10 +79,10 @@ class RunView(RunFolder):
 
     def _is_updated(self) -> bool:
         """Return whether the study has been run into the folder again. If not, take note of the latest run.json."""
-        metadata = super().facts()
-        if metadata.get("id") != self._metadata.get("id") or set(self.list_archives()).difference(self._archives):
+        record = RunRecord(super().facts())
+        if record.id != self._record.id or set(self.list_archives()).difference(self._archives):
             return True
-        self._metadata = metadata
+        self._record = record
         return False
 
     def _list_files(self, subfolder: str) -> defaultdict[str, _Files]:

@@ -123,9 +123,9 @@ def _read_from_run(run: RunFolder, parts: Sequence[str]) -> bytes:
 
 def _resolve_winner(run: RunFolder, parts: Sequence[str]) -> Sequence[str]:
     """Replace ``best`` or ``front/N`` by the key of that trial of a search. The default replication is 0."""
-    tuned = run.facts().get("tuned", {})
-    winners: dict[tuple[str, ...], str | None] = {("best",): tuned.get("best")}
-    winners |= {("front", str(n)): key for n, key in enumerate(tuned.get("front", ()), 1)}
+    search = run.read_record().search
+    winners: dict[tuple[str, ...], str | None] = {("best",): search.get("best")}
+    winners |= {("front", str(n)): key for n, key in enumerate(search.get("front", ()), 1)}
     for name, key in winners.items():
         if key is not None and tuple(parts[: len(name)]) == name:
             rest = parts[len(name) :]

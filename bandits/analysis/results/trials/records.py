@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Any
 
 import numpy as np
 import pyarrow as pa
@@ -12,6 +11,7 @@ import pyarrow.compute as pc
 
 from ....errors import DamagedPart, NotLogged, did_you_mean
 from ....io.store.parts import read_table_metadata
+from ....io.store.run_entries import SearchEntry
 from ....io.store.run_folder import SCHEMA, RunFolder
 from ....numerics.arrays import FloatArray, IntArray
 from ....text.labels import round_labels
@@ -48,11 +48,11 @@ class TrialRecords:
         return self.folders[0] if len(self.folders) == 1 else None
 
     @cached_property
-    def search(self) -> dict[str, Any]:
+    def search(self) -> SearchEntry:
         """The arguments of `bandits tune` for this run, and the key of the ``best`` trial; empty for other runs."""
         if self.folder is None:
             return {}
-        return dict(self.folder.facts().get("tuned", {}))
+        return self.folder.read_record().search.copy()
 
     @property
     def objectives(self) -> dict[str, Goal]:
@@ -138,7 +138,7 @@ class TrialRecords:
 
         A trial that a search has stopped has no final value, and is included only if it reached the step ``at``.
         """
-        search_runs = {folder.place for folder in self.folders if "space" in folder.facts().get("tuned", {})}
+        search_runs = {folder.place for folder in self.folders if folder.read_record().proposes_trials}
 
         def is_included(trial: TrialFacts) -> bool:
             if trial.run not in search_runs or not self.is_stopped(trial):

@@ -83,7 +83,7 @@ def failed_cells(log: TrialRecords) -> set[str]:
     """Return the keys of the failed cells. When tuning a function or command, all evaluations must have failed."""
     with_failures = log.search.get("failed", ())
     without_results = {trial.key for trial in log.trials if trial.key in with_failures and not log.metrics(trial)}
-    return without_results | {failure["cell"] for folder in log.folders for failure in folder.facts()["failures"]}
+    return without_results | {failure["cell"] for folder in log.folders for failure in folder.read_record().failures}
 
 
 def varied_parameters(log: TrialRecords) -> list[str]:
