@@ -1,9 +1,17 @@
-"""Compatibility checks for resuming a run: find the cells that this version and this code still reproduce."""
+"""Compatibility checks for resuming a run: find the cells that this version and this code still reproduce.
+
+A stored cell must pass two checks:
+
+1. `split_resumable_cells`: planning the stored declaration again gives the cell the same key.
+2. `find_irreproducible_cells`: if the cell is half finished, the present code and data give its stored replications.
+
+A cell that fails a check is *blocked*. Its stored results stay, and `list_resume_failures` reports what it lacks.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import pyarrow as pa
 
@@ -24,18 +32,25 @@ from .declarations import ExperimentPlan, describe_first_version, read_declarati
 from .staleness import StalenessCheck, list_run_inputs
 
 
+class BlockedCell(NamedTuple):
+    """A cell that cannot be resumed: its label, and the reason with a remedy."""
+
+    label: str
+    reason: str
+
+
 class CellSplit(NamedTuple):
-    """The cells of a stored run, split into resumable cells and changed cells.
+    """The cells of a stored run, split into resumable cells and blocked cells.
 
     Attributes:
         cells: Cells that this version declares as they were recorded.
-        others: Label of each cell that has changed, and the reason, by key.
-        table: The new cells.parquet; rows of changed cells stay as they were.
-        described: Whether cells.parquet exists and is undamaged.
+        others: Stored cells that this version no longer plans, by key.
+        table: The new cells.parquet; rows of blocked cells stay as they were.
+        described: False if the stored cells.parquet is lost, damaged or outdated.
     """
 
     cells: Sequence[AnyCell]
-    others: Mapping[str, tuple[str, str]]
+    others: Mapping[str, BlockedCell]
     table: pa.Table
     described: bool
 
@@ -54,34 +69,53 @@ def split_resumable_cells(folder: RunFolder, facts: RecordLike, plan: Experiment
     if not plan.cells and plan.left_out:
         raise RunFolderError(f"{folder.place} cannot be resumed: {plan.left_out[0].reason}")
 
+    record = RunRecord.of(facts)
     planned_keys = {cell.key for cell in plan.cells}
-    if RunRecord.of(facts).cells_outdated:  # an update was killed between run.json and cells.parquet
+    stored_table = _read_stored_table(folder, record, planned_keys)
+    if stored_table is None:
         return CellSplit(plan.cells, {}, plan.table, described=False)
+
+    stored_keys = set(stored_table["cell"].to_pylist())
+    resumable = [cell for cell in plan.cells if cell.key in stored_keys]
+    unplanned_rows = _select_rows(stored_table, stored_keys - planned_keys)
+    blocked = {
+        row["cell"]: _explain_unplanned_cell(row, record, plan)
+        for row in unplanned_rows.to_pylist()
+        if row.get("kind") != "training"  # a training only prepares a model for trials
+    }
+
+    table = pa.concat_tables([_select_rows(plan.table, stored_keys), unplanned_rows], promote_options="default")
+    return CellSplit(resumable, blocked, table, described=True)
+
+
+def _read_stored_table(folder: RunFolder, record: RunRecord, planned_keys: set[str]) -> pa.Table | None:
+    """Read cells.parquet. Return None if the file is of no use, and the plan's table can replace it."""
+    if record.cells_outdated:
+        return None
     try:
-        recorded = folder.cells()
+        return folder.cells()
     except RunFolderError as error:
-        if folder.logged_cells() - planned_keys:
-            raise RunFolderError(
-                f"{error}, but only with {describe_first_version(facts)}, which started the run"
-            ) from error
-        return CellSplit(plan.cells, {}, plan.table, described=False)
+        if folder.logged_cells() <= planned_keys:
+            return None
+        raise RunFolderError(
+            f"{error}, but only with {describe_first_version(record)}, which started the run"
+        ) from error
 
-    rows = {row["cell"]: row for row in recorded.to_pylist()}
-    reasons = {(pair.environment, pair.agent): pair.reason for pair in plan.left_out}
-    first_version = describe_first_version(facts)
-    default_reason = (
-        f"it has changed since {first_version}, which started the run: resume with that version, or start a new run"
-    )
-    changed_cells = {}
-    for key, row in rows.items():
-        if key not in planned_keys and row.get("kind") != "training":
-            names = [row[kind] for kind in ("agent", "trial", "environment") if kind in row]
-            changed_cells[key] = " on ".join(names), reasons.get((row.get("environment", ""), names[0]), default_reason)
 
-    unchanged = plan.table.filter(pa.array([key in rows for key in plan.table["cell"].to_pylist()], pa.bool_()))
-    changed_rows = recorded.filter(pa.array([key not in planned_keys for key in rows], pa.bool_()))
-    table = pa.concat_tables([unchanged, changed_rows], promote_options="default")
-    return CellSplit([cell for cell in plan.cells if cell.key in rows], changed_cells, table, described=True)
+def _select_rows(table: pa.Table, keys: set[str]) -> pa.Table:
+    return table.filter(pa.array([key in keys for key in table["cell"].to_pylist()], pa.bool_()))
+
+
+def _explain_unplanned_cell(row: Mapping[str, Any], record: RunRecord, plan: ExperimentPlan) -> BlockedCell:
+    """Say why the plan lacks a stored cell: its agent or trial is now left out, or the cell has another key."""
+    label = " on ".join(row[kind] for kind in ("agent", "trial", "environment") if kind in row)
+    for pair in plan.left_out:
+        if (pair.agent, pair.environment) == (row.get("agent", row.get("trial")), row.get("environment", "")):
+            return BlockedCell(label, pair.reason)
+
+    version = describe_first_version(record)
+    reason = f"it has changed since {version}, which started the run: resume with that version, or start a new run"
+    return BlockedCell(label, reason)
 
 
 def find_irreproducible_cells(
@@ -91,7 +125,7 @@ def find_irreproducible_cells(
     progress: Progress,
     apart: IsolatedCall,
     code: PresentCode | None = None,
-) -> dict[str, tuple[str, str]]:
+) -> dict[str, BlockedCell]:
     """Find the half-finished cells whose new replications would be inconsistent with their stored replications.
 
     A cell whose code and inputs are as recorded can be resumed, and a cell with new data cannot. After any other
@@ -106,7 +140,7 @@ def find_irreproducible_cells(
         code: The user's code as it is now, if that is known already.
 
     Returns:
-        Label and reason of each such cell, by key, like `CellSplit.others`.
+        These cells, by key.
     """
     record = RunRecord.of(facts)
     code = code or PresentCode.of(read_declaration(record.declaration), apart)
@@ -120,7 +154,7 @@ def find_irreproducible_cells(
     if record.first_release != __version__:
         remedy = f"resume it with {describe_first_version(record)}, or {remedy}"
     return {
-        job.key: (job.label, f"it does not reproduce its finished replications ({reason}): {remedy}")
+        job.key: BlockedCell(job.label, f"it does not reproduce its finished replications ({reason}): {remedy}")
         for job, reason in check.find_discontinued(partial_jobs, progress)
     }
 
@@ -143,33 +177,39 @@ def check_search_resumable(
     Raises:
         RunFolderError: The data of any trial have changed, or a replay gives other results.
     """
-    change = find_change(list_run_inputs(folder))
-    reason = change.reason if change and change.is_new_data else None
-    if reason is None:
-        with IsolatedCall.of(settings, progress) as call_isolated:
-            code = PresentCode.of(read_declaration(record.declaration), call_isolated)
-            check = StalenessCheck(folder, record, code, call_isolated)
-            reason = next((why for _, why in check.find_discontinued(jobs, progress)), None)
-    if reason is not None:
-        raise RunFolderError(
+
+    def make_error(reason: str) -> RunFolderError:
+        return RunFolderError(
             f"{folder.place} cannot be resumed: the search does not reproduce its results ({reason}). Undo the change, "
             "or choose another --out"
         )
+
+    change = find_change(list_run_inputs(folder))
+    if change and change.is_new_data:
+        raise make_error(change.reason)
+
+    with IsolatedCall.of(settings, progress) as call_isolated:
+        code = PresentCode.of(read_declaration(record.declaration), call_isolated)
+        check = StalenessCheck(folder, record, code, call_isolated)
+        reason = next((reason for _, reason in check.find_discontinued(jobs, progress)), None)
+    if reason is not None:
+        raise make_error(reason)
     return code
 
 
-def list_resume_failures(folder: RunFolder, others: Mapping[str, tuple[str, str]], replications: int) -> list[Failure]:
+def list_resume_failures(folder: RunFolder, others: Mapping[str, BlockedCell], replications: int) -> list[Failure]:
     """Return a failure for each incomplete cell that cannot be resumed.
 
     Args:
         folder: The run folder.
-        others: Label and reason of the cells that cannot be resumed, by key.
+        others: The cells that cannot be resumed, by key.
         replications: Replications of a complete cell.
     """
     failures = []
     for key, (label, reason) in others.items():
         if missing := missing_ranges(replications, folder.unopened_parts(key)):
-            first = missing[0][0]
-            last = sum(missing[-1]) - 1
+            first, _ = missing[0]
+            gap_start, gap_size = missing[-1]
+            last = gap_start + gap_size - 1
             failures.append(Failure(key, label, first, last - first + 1, f"replications {first}-{last}: {reason}"))
     return failures
