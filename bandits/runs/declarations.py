@@ -20,6 +20,7 @@ from ..registry import find
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
+from ..scheduler.processes import prepare_processes_if_compiling
 from ..scheduler.progress import Progress
 from ..simulation.declaring.classes import get_former_versions
 from ..simulation.declaring.releases import find_version, versions_differ
@@ -61,7 +62,8 @@ def plan_experiment(
     """
     activity = "constructing agents and environments"
     try:
-        cells, left_out, description = apart(activity, _plan_in_worker, experiment, lenient, workers)
+        with prepare_processes_if_compiling(workers):
+            cells, left_out, description = apart(activity, _plan_in_worker, experiment, lenient, workers)
     except PlayError:
         agents = getattr(experiment, "agents", ())
         crashing_agents = [
