@@ -23,7 +23,7 @@ from .tasks import Result, Task
 _log = logging.getLogger(__name__)
 
 TASK_SECONDS = 2.0  # how long a task should take: see benchmarks/speed/cluster_overhead.py
-LONG_TASK_SECONDS = 8.0  # how long a task may take, if that saves splitting a batch
+_LONG_TASK = 4  # times `TASK_SECONDS`: how long a task may take, if that saves splitting a batch
 _AMPLE = 4  # times `Estimate.least`: the fixed cost of a batch is negligible in a task of this size
 MAX_ROWS = 2_000_000  # log rows per task: bounds the memory of a worker
 SHORT_SECONDS = 0.25  # no task is cut shorter, so a job that takes less needs no measurement
@@ -394,7 +394,8 @@ def keep_batches_wide(estimate: Estimate, workers: int) -> Estimate:
 
     Each piece of a batch repeats the batch's set-up, checkpoints and calls from Python.
     """
-    size = min(_AMPLE * estimate.least, estimate.chunk // workers, int(LONG_TASK_SECONDS / estimate.seconds))
+    wanted = max(_AMPLE * estimate.least, int(TASK_SECONDS / estimate.seconds))  # noise can hide the fixed cost
+    size = min(wanted, estimate.chunk // workers, int(_LONG_TASK * TASK_SECONDS / estimate.seconds))
     return replace(estimate, least=max(estimate.least, size))
 
 

@@ -118,7 +118,7 @@ def test_tasks_of_several_workers_shrink_only_towards_the_end(replications, firs
 
 @pytest.mark.parametrize(
     ("workers", "seconds", "least", "size"),
-    [(2, 0.03, 12, 30), (4, 0.03, 12, 15), (2, 0.4, 12, 20), (2, 0.4, 1, 5)],
+    [(2, 0.03, 12, 30), (4, 0.03, 12, 15), (2, 0.4, 12, 20), (2, 0.4, 1, 5), (2, 0.03, 1, 30)],
 )
 def test_batch_with_a_fixed_cost_is_split_only_for_workers_or_if_it_is_long(workers, seconds, least, size):
     queue = make_queue(A, replications=60)
