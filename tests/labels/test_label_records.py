@@ -55,7 +55,7 @@ def test_vectors_of_the_bandits_are_matched_by_name(name):
 
 
 def test_per_bandit_warns_of_labels_that_it_ignores():
-    of = environment("scored", data=pd.DataFrame([MEANS] * 3))
+    of = environment("scored", data=pd.DataFrame([MEANS] * 3), scores=["b", "c", "a"])
 
     with pytest.warns(UserWarning, match="read by position") as notes:
         spec = environment("multi_agent", of=of, per_bandit={"costs": [MEANS, SD]})
