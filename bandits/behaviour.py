@@ -2,7 +2,7 @@
 
 Pinned experiments, stored runs and saved policies keep the behaviour of their release. Other code asks this table for
 a behaviour by name, and never compares releases: a test enforces this rule. A change of one algorithm has no row here,
-but a new version of its class: see `registry.former_version`.
+but a new version of its class: see `bandits.former_version`.
 
 Example:
     >>> Behaviour("0.6.0").trials_run_singly, Behaviour().trials_run_singly

@@ -4,12 +4,27 @@ from __future__ import annotations
 
 import ast
 import re
+from contextlib import suppress
 from functools import cache
 from graphlib import TopologicalSorter
+from importlib.util import resolve_name
 from pathlib import Path
+
+from bandits import registry
 
 ROOT = Path(__file__).parents[1]
 FOLDERS = ("bandits", "agents", "environments", "experiments")
+ALLOWED_TEXTS = {
+    "bandits.io.plugins.fingerprint": {"bandits.simulation.registration"},  # a key of a table
+    "bandits.io.plugins.recorder": {"bandits.neural.methods", "bandits.scheduler"},  # compared with frames of the stack
+    # The page's exceptions: these modules are loaded only for the effect of their import.
+    "bandits.registry": set(registry._FOLDERS.values()),
+    "bandits.neural.agents.job": {"bandits.neural.agents.warm"},
+    "bandits.neural.training.training_job": {"bandits.neural.trials.warm"},
+    "bandits.neural.trials.job": {"bandits.neural.trials.warm"},
+    "bandits.scheduler.processes": {"bandits.simulation.warm"},
+    "bandits.simulation.warm": {"bandits.agents", "bandits.environments"},
+}
 
 
 def derive_module_name(path: Path) -> str:
@@ -20,9 +35,17 @@ def derive_module_name(path: Path) -> str:
 FILES = {derive_module_name(path): path for folder in FOLDERS for path in (ROOT / folder).rglob("*.py")}
 
 
+def resolve_text(text: object, package: str) -> object:
+    """Return the module that a constant would name in a call of ``import_module``."""
+    if isinstance(text, str) and re.fullmatch(r"\.+\w[\w.]*", text):
+        with suppress(ImportError):  # more dots than packages
+            return resolve_name(text, package)
+    return text
+
+
 @cache
 def find_imports(module: str) -> set[str]:
-    """Return the project's modules that a module imports, including lazy and type-only imports."""
+    """Return the project's modules that a module imports, also lazily, for types, or by a name in a string."""
     path = FILES[module]
     imported = set()
     package = module.split(".")[: None if path.name == "__init__.py" else -1]
@@ -33,6 +56,8 @@ def find_imports(module: str) -> set[str]:
             above = package[: len(package) - node.level + 1] if node.level else []
             source = ".".join([*above, *([node.module] if node.module else [])])
             imported |= {f"{source}.{name.name}" if f"{source}.{name.name}" in FILES else source for name in node.names}
+        elif isinstance(node, ast.Constant) and node.value not in ALLOWED_TEXTS.get(module, ()):
+            imported.add(resolve_text(node.value, ".".join(package)))
     return (imported & FILES.keys()) - {module}
 
 
@@ -64,6 +89,13 @@ def test_imports_point_down():
         if find_layer(other) != find_layer(module) and order.index(find_layer(other)) > order.index(find_layer(module))
     ]
     assert not upward_imports
+
+
+def test_module_name_in_a_string_counts_as_an_import(monkeypatch):
+    monkeypatch.delitem(ALLOWED_TEXTS, "bandits.scheduler.processes")
+
+    assert "bandits.simulation.warm" in find_imports.__wrapped__("bandits.scheduler.processes")
+    assert resolve_text("..plain.agent", "bandits.simulation.cells") == "bandits.simulation.plain.agent"
 
 
 def test_imports_have_no_cycle():

@@ -11,13 +11,14 @@ from typing import Any
 
 import numpy as np
 
+from bandits import register_agent
 from bandits.errors import UnsupportedProblem
 from bandits.interfaces import SupportsPendingPlays, supports
 from bandits.numerics.arrays import BoolArray
 from bandits.numerics.streams import Streams
 from bandits.problem_features import ALL_FEEDBACK, Layer, RoundValue
 from bandits.protocol import Feedback, IntArray, Problem
-from bandits.registry import lookup, register_agent
+from bandits.registry import lookup
 from bandits.simulation.playing.pairing import build_adapted_agent, make_agent_problem
 from bandits.simulation.specs import Spec
 

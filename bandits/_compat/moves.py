@@ -73,8 +73,8 @@ _TRIAL_MACHINERY = {
 _SIMULATION = {
     "declaring": "class_names classes hints sizes sweeps toml_lines values",
     "checking": "declarations footprint probe validation",
-    "plain": "plain_methods:forms unbatched",
-    "playing": "compiled_loop loop pairing",
+    "plain": "plain_methods:forms",
+    "playing": "compiled_loop loop pairing unbatched",
     "cells": "cell_table instances stepper",
     "recording": "agent_log blocks identification log_table record trace",
 }

@@ -57,6 +57,8 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     "neural.methods.language.texts": _in(".with_torch", "Manual"),
     "neural.methods.unlearning.request": _in("neural.methods.unlearning.request", Answers="Readout"),
     "neural.devices": _in(".neural", "memory_limit"),
+    "registry": _in("registration", "register_experiment register_listener register_recipe register_trial")
+    | _in("simulation.registration", "former_version register_agent register_environment"),
     "neural.trials.listeners": _in("neural.trials.listeners", Telling="Listeners"),
     **{
         f"neural.pipelines.{family}": _in(f"neural.pipelines.{family}", load=f"{kind}.load", look_at=f"{kind}.look_at")

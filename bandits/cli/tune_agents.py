@@ -13,7 +13,7 @@ from ..runs.update import Request
 from ..simulation.declaring.goals import check_goal_has_metric, resolve_goals
 from ..simulation.declaring.sweeps import should_play
 from ..simulation.experiment import Experiment
-from ..simulation.plain.unbatched import build_batched_environment
+from ..simulation.playing.unbatched import build_batched_environment
 from .experiments import apply_changes, list_study_files
 from .options import Changes, Display, Execution, TrialChanges
 from .run_end import conclude_run

@@ -13,9 +13,9 @@ from ..numerics.compile_clock import exclude_compilation
 from ..scheduler.settings import Settings
 from ..simulation.cell import format_skipped_pairs
 from ..simulation.checking.repeated_warnings import skip_repeated_warnings
-from ..simulation.declaring.memo import fixed_definitions
 from ..simulation.experiment import Experiment
 from ..simulation.job import make_jobs
+from ..simulation.memo import fixed_definitions
 from ..simulation.specs import Spec
 from ..text.progress_line import progress_line
 

@@ -25,7 +25,6 @@ from ..registry import lookup
 from .cell import Cell, LeftOut, describe_problem_kind
 from .checking.declarations import list_ignored_abilities, list_ignored_traits
 from .declaring.goals import check_goal, check_goal_has_metric
-from .declaring.memo import fixed_definitions
 from .declaring.releases import check_release, warn_of_corrections
 from .declaring.sizes import (
     MAX_HORIZON,
@@ -45,8 +44,9 @@ from .declaring.sweeps import (
     should_play,
     write_row,
 )
+from .memo import fixed_definitions
 from .plain.notes import warn_of_bindings
-from .plain.unbatched import build_batched_environment
+from .playing.unbatched import build_batched_environment
 from .recording.blocks import choose_block_size
 from .specs import Spec, are_equal_declarations, check_known_fields, to_json_data
 

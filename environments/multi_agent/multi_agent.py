@@ -50,8 +50,8 @@ from bandits.protocol import Agent, Bound, Environment, Feedback, FloatArray, In
 from bandits.simulation.cells.instances import SupportsDrawnGraphs
 from bandits.simulation.checking.declarations import list_ignored_traits
 from bandits.simulation.outcomes import why_no_outcomes
-from bandits.simulation.plain.unbatched import build_batched_environment
 from bandits.simulation.playing.pairing import SupportsPlannedHorizon
+from bandits.simulation.playing.unbatched import build_batched_environment
 from bandits.simulation.recording.agent_log import unwrap
 from bandits.simulation.specs import Spec
 

@@ -14,7 +14,7 @@ import numpy as np
 from bandits.errors import warn_at_caller
 from bandits.fast_paths import is_built_in
 from bandits.protocol import Environment, Feedback, FloatArray, IntArray, method
-from bandits.simulation.declaring.memo import memoised
+from bandits.simulation.memo import memoised
 from bandits.simulation.plain.environment import PlainEnvironment
 from bandits.simulation.specs import Spec
 

@@ -24,7 +24,7 @@ from bandits.protocol import (
     Problem,
     method,
 )
-from bandits.simulation.plain.unbatched import check_environment
+from bandits.simulation.playing.unbatched import check_environment
 from bandits.simulation.specs import Spec
 
 from ..stochastic._arms import Arms

@@ -30,8 +30,8 @@ from bandits.problem_features import ALL_FEEDBACK, ARM_DESCRIPTIONS, RESULTS, Fe
 from bandits.protocol import Bound, Context, Environment, Feedback, FloatArray, IntArray, Traits, method
 from bandits.simulation.cells.instances import SupportsDrawnGraphs
 from bandits.simulation.outcomes import find_outcomes, why_no_outcomes
-from bandits.simulation.plain.unbatched import check_environment
 from bandits.simulation.playing.pairing import SupportsPlannedHorizon
+from bandits.simulation.playing.unbatched import check_environment
 from bandits.simulation.recording.identification import find_gap_method
 from bandits.simulation.specs import Spec
 from bandits.structure import FACT_AXES, Structure

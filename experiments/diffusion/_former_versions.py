@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from bandits.registry import former_version, lookup
+from bandits import former_version
+from bandits.registry import lookup
 from bandits.simulation.specs import Spec
 
 from .edit_photographs import EditPhotographs

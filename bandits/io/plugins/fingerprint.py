@@ -44,6 +44,7 @@ _IGNORED_ATTRIBUTES = frozenset(
 _HASHED_PATHS = {
     f"bandits.agents.{name}": f"bandits.agents.stochastic.{name}" for name in ("_formula", "_index", "_kl", "_rewards")
 }
+_HASHED_PATHS |= dict.fromkeys(("bandits.registration", "bandits.simulation.registration"), "bandits.registry")
 
 
 class Fingerprint(NamedTuple):

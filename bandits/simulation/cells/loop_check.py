@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from ...errors import PlayError
 from ..cell import Cell
-from ..declaring.memo import memoised
+from ..memo import memoised
 from ..specs import Spec
 
 _ROUNDS = 1_000  # compared after the initial rounds, in which most agents play each arm once in the Python loop

@@ -20,8 +20,8 @@ from ..checking.validation import RoundValidator
 from ..declaring.conversion import as_spec
 from ..declaring.sizes import MAX_HORIZON, MAX_REPLICATIONS, check_integer
 from ..plain.notes import warn_of_bindings
-from ..plain.unbatched import check_environment
 from ..playing.loop import MIN_LANES, guard_act
+from ..playing.unbatched import check_environment
 from ..recording.agent_log import SupportsPlainObjects, find_log, list_log_warnings, unwrap
 from ..recording.identification import Answers
 from ..specs import Spec

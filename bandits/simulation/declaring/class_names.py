@@ -8,7 +8,8 @@ import sys
 from itertools import count
 from typing import Literal
 
-from ...registry import adapt_class, entries, find, register_agent, register_environment
+from ...registry import entries, find
+from ..registration import adapt_class, register_agent, register_environment
 
 Kind = Literal["agent", "environment"]
 

@@ -10,8 +10,8 @@ from functools import cache
 from types import FunctionType
 from typing import Any
 
+from ..memo import memoised
 from .hints import split_union
-from .memo import memoised
 
 
 @memoised

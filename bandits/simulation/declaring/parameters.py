@@ -21,9 +21,10 @@ from ...interfaces import SupportsResolve, supports
 from ...io.plugins.callables import Code, Reference
 from ...registry import Entry
 from ..delays.schedule import Arrivals
+from ..value_copies import copy_value
 from .classes import list_inherited_parameters, read_parameters, read_type_hints
 from .hints import asks_for_list, asks_for_tuple, coerce_value
-from .typed_values import Form, Typed, copy_value, join_value, list_forms, list_references, split_value
+from .typed_values import Form, Typed, join_value, list_forms, list_references, split_value
 from .values import to_json_data, to_plain_data
 
 _LIST_FORM = {"type": "list"}

@@ -14,10 +14,10 @@ from ...labels.matching import Labels
 from ...numerics.streams import Streams
 from ...registry import Entry
 from ..delays.schedule import Arrivals
+from ..memo import memoised
 from . import releases
 from .classes import read_parameters
 from .library_values import CODECS, Codec
-from .memo import memoised
 from .readings import select_reading
 from .spec import construction, keys, nesting, resolution, stored_form, texts
 from .spec.changes import add_delays, change_parameters

@@ -12,7 +12,6 @@ tuple, the dtype of an array, the keys of a dict. A value that JSON holds withou
 
 from __future__ import annotations
 
-import copy
 import dataclasses
 import math
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence, Set, ValuesView
@@ -24,12 +23,12 @@ import numpy as np
 
 from ...io.plugins.callables import Code, Reference, declare_code, find_code, is_code
 from ...io.plugins.sources import is_installed
+from ..value_copies import copy_value
 from .library_values import CODECS
 from .values import MAX_DEPTH, SCALARS, TOO_DEEP, to_json_data
 
 Form = dict[str, Any] | None
 
-MAX_COPIED_BYTES = 2**20  # a larger array is shared, read-only: a batch may have thousands of objects
 _MAX_ITEMS = 1_000_000  # of an iterator, which may never end
 _COLLECTIONS = {"list": list, "tuple": tuple, "set": set, "frozenset": frozenset}
 
@@ -228,27 +227,3 @@ def list_forms(form: object, name: str) -> list[dict[str, Any]]:
 def list_references(form: Form) -> list[Reference]:
     """Return the references to the functions and classes in a value."""
     return [Reference(*code_form["reference"]) for code_form in list_forms(form, "code")]
-
-
-def copy_value(value: Any) -> Any:
-    """Return a deep copy of a value. A SciPy distribution goes on drawing from NumPy's global generator."""
-    cls = type(value)
-    if cls in SCALARS:
-        return value
-    if cls in (list, tuple):  # several times faster than deepcopy
-        if SCALARS.issuperset(map(type, value)):
-            return cls(value)
-        return cls(map(copy_value, value))
-    generator = np.random.mtrand._rand
-    return copy.deepcopy(value, {id(generator): generator})
-
-
-def copy_parameters(parameters: Mapping[str, Any]) -> dict[str, Any]:
-    """Copy the parameters for one object of a batch, so that the objects cannot affect each other."""
-    copies = {}
-    for name, value in parameters.items():
-        if isinstance(value, np.ndarray) and value.nbytes > MAX_COPIED_BYTES and not value.dtype.hasobject:
-            copies[name] = np.broadcast_to(value, value.shape)  # a read-only view
-        else:
-            copies[name] = copy_value(value)
-    return copies

@@ -24,8 +24,8 @@ from ...protocol import Environment, Feedback, Problem, Traits
 from ...text.wording import shorten_text
 from ..checking.observation_checks import guard_step
 from ..checking.validation import RoundValidator
-from ..plain.unbatched import build_batched_environment
 from ..playing.loop import MIN_LANES
+from ..playing.unbatched import build_batched_environment
 from ..specs import Spec
 
 _FEATURE_BOUND = float(np.finfo(np.float32).max)  # bounds features of unknown range: Gymnasium warns of infinity

@@ -5,24 +5,26 @@ from __future__ import annotations
 import functools
 import inspect
 from collections.abc import Collection, Mapping
+from dataclasses import fields
 from inspect import Parameter
 from typing import Any, ClassVar, cast
 
 from ...behaviour import Behaviour
 from ...io.plugins.sources import is_installed
-from ..declaring.classes import read_parameters
-from ..declaring.memo import memoised
+from ...registry import AdapterBase
 from ..delays.schedule import Arrivals
+from ..memo import memoised
 from .binding import Binding, read_class
 from .calls import format_signature, is_required, select_positional
 from .helpers import IMPLIED_BY_KEYS, ignores_n_learners, shares_propensities
 from .notes import describe_binding
 from .roles import LEADING, list_roles
 
+_DELAY_PARAMETERS = tuple(field.name for field in fields(Arrivals))
 _WITHOUT_EFFECT_ON_LOGS = ("leading", "estimate", "estimate_rewards", "propensities")
 
 
-class Adapter:
+class Adapter(AdapterBase):
     """An adapter. For each plain class, `build` derives the class that is registered.
 
     Attributes:
@@ -149,7 +151,7 @@ def _can_be_set(parameter: Parameter, binding: Binding) -> bool:
         return True
     if parameter.kind is parameter.POSITIONAL_ONLY or parameter.name in ("problem", "streams"):
         return False
-    reserved = read_parameters(Arrivals) if binding.form == "environment" else ()  # delay=3 still delays rewards
+    reserved = _DELAY_PARAMETERS if binding.form == "environment" else ()  # delay=3 still delays rewards
     return is_required(parameter) or parameter.name not in reserved
 
 

@@ -16,7 +16,7 @@ from ...errors import BadParameter, PlayError
 from ...numerics.arrays import BoolArray
 from ...numerics.streams import Streams
 from ...protocol import Abilities, Feedback, FloatArray, IntArray, Problem
-from ...registry import register_agent
+from ...registration import make_decorator
 from ..lanes import cut, stack_numbers
 from .adapter import Adapter
 from .adapter_list import announce_adapter
@@ -364,4 +364,4 @@ def external_agent(name: str, make: Callable[..., Any], *, source: str = "", com
         >>> log.to_pandas(at=100)["regret"].tolist()
         [25.0, 25.0]
     """
-    return register_agent(name, source=source, compiled=compiled)(PlainAgent.build(name, read_class(make, "agent")))
+    return make_decorator("agent", name, source, compiled=compiled)(PlainAgent.build(name, read_class(make, "agent")))

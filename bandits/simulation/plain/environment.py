@@ -18,7 +18,7 @@ from ...numerics.held_generators import reseed_generators
 from ...numerics.learner_streams import LearnerStreams
 from ...numerics.streams import Stream, Streams
 from ...protocol import Agent, BoolArray, Bound, Feedback, FloatArray, IntArray, Traits
-from ...registry import register_environment
+from ...registration import make_decorator
 from ..checking.declarations import list_ignored_traits
 from ..lanes import attach_extras, list_extras, stack_numbers
 from ..outcomes import play_outcomes, why_no_outcomes
@@ -30,8 +30,7 @@ from .factory import make_batch
 from .helpers import choose_learner_reading, list_learner_readings
 from .hooks import EnvironmentLog, find_common_bound, list_ignored_hooks
 from .notes import list_notes, name_class, report
-from .problems import OwnGraphs, add_learner_axis, are_equal, join_info, read_problem
-from .spare_round import choose_spare_action
+from .problems import OwnGraphs, add_learner_axis, are_equal, choose_valid_action, join_info, read_problem
 
 _ARM_HOOKS = ("best_action", "informed_action", "best_single_arm", "user")  # these return whole numbers
 _SPARE_HORIZON = 1000  # for begin() of the spare object, which plays one round before the horizon is known
@@ -134,7 +133,7 @@ class PlainEnvironment(Adapter):
 
         self.begin(self.most_rounds or _SPARE_HORIZON)
         self.observe(1)
-        action = choose_spare_action(self.problem.replace(absent=self.problem.absent and self._collect_absent), 1)
+        action = choose_valid_action(self.problem.replace(absent=self.problem.absent and self._collect_absent), 1)
         self.regret_unknown = bool(np.isnan(self.step(1, action).regret).all())
         return binding
 
@@ -446,4 +445,4 @@ def external_environment(name: str, make: Callable[..., Any], *, source: str = "
         [2.5, 2.5]
     """
     adapter = PlainEnvironment.build(name, read_class(make, "environment"))
-    return register_environment(name, source=source, compiled=compiled)(adapter)
+    return make_decorator("environment", name, source, compiled=compiled)(adapter)

@@ -11,7 +11,7 @@ import numpy as np
 
 from ...errors import UnsupportedProblem
 from ...numerics.global_generators import GeneratorSwitch, GlobalGenerators, torch_generator
-from ..declaring.typed_values import copy_parameters
+from ..value_copies import copy_parameters
 from .binding import Binding
 from .calls import Call
 from .notes import name_class, report

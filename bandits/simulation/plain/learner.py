@@ -22,11 +22,11 @@ from ...network import Network
 from ...numerics.global_generators import GeneratorSwitch
 from ...numerics.streams import Streams
 from ...protocol import Feedback, IntArray, Problem
-from ...registry import register_agent
+from ...registration import make_decorator
 from ...structure import Structure
-from ..declaring.typed_values import copy_parameters
 from ..delays.inbox import RewardInbox
 from ..lanes import cut
+from ..value_copies import copy_parameters
 from .adapter import Adapter
 from .adapter_list import announce_adapter
 from .arguments import Columns, check_answers, cut_feedback, cut_info, cut_round, read_adjacency, select_chosen_features
@@ -338,7 +338,7 @@ def register_learner(name: str, *, source: str = "", version: int = 1, compiled:
         >>> simulate(pair, agent("own_arm"), horizon=10, replications=2).summary()["regret"].tolist()
         [10.0]
     """
-    register = register_agent(name, source=source, version=version, compiled=compiled)
+    register = make_decorator("agent", name, source, version=version, compiled=compiled)
 
     def decorate(learner: T) -> T:
         register(PlainLearners.build(name, read_class(learner, "learner"), learner.__module__))

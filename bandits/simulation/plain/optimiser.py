@@ -28,7 +28,7 @@ from ...numerics.arrays import BoolArray
 from ...numerics.global_generators import GlobalGenerators
 from ...numerics.streams import Streams
 from ...protocol import Feedback, FloatArray, IntArray, Problem
-from ...registry import register_agent
+from ...registration import make_decorator
 from .adapter import Adapter
 from .agent import derive_seeds
 from .binding import Binding, read_class
@@ -239,4 +239,4 @@ def external_optimiser(name: str, make: Make, *, source: str = "") -> type:
         >>> bool(log.to_pandas(at=200)["simple_regret"].max() < 2.0)
         True
     """
-    return register_agent(name, source=source)(PlainOptimiser.build(name, read_class(make, "optimiser")))
+    return make_decorator("agent", name, source)(PlainOptimiser.build(name, read_class(make, "optimiser")))

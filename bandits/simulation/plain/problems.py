@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from ... import checks
 from ...feedback_graph import FeedbackGraph
-from ...protocol import BoolArray, Feedback, Problem
+from ...protocol import BoolArray, Feedback, IntArray, Problem
 from ...text.wording import shorten_text
 from ..checking.observation_checks import check_noise_matrix
 from ..lanes import cut, stack, to_numbers
@@ -99,6 +99,15 @@ def add_learner_axis(problem: Problem, values: NDArray[Any]) -> NDArray[Any]:
     if values.ndim > 1 and len(values) in (1, problem.n_learners):
         return np.moveaxis(values, 0, -2)
     return np.repeat(values[..., None, :], problem.n_learners or 1, axis=-2)
+
+
+def choose_valid_action(problem: Problem, size: int, t: int = 1) -> IntArray:
+    """Return a valid action for round t of a batch of this size, after ``observe``."""
+    absent = np.zeros((problem.n_arms, 1), dtype=np.bool_) if problem.absent is None else problem.absent(t)
+    if problem.n_places is not None:
+        return problem.best_list(np.ones((problem.n_arms, size)) - absent)
+    shape = (size,) if problem.n_learners is None else (problem.n_learners, size)
+    return np.full(shape, absent.argmin(axis=0), dtype=np.int64)
 
 
 def split_problem(problem: Problem, size: int) -> list[Problem]:

@@ -1,4 +1,8 @@
-"""The simulation loop: one batch of replications of one cell, from round 1 to the horizon."""
+"""The simulation loop: one batch of replications of one cell, from round 1 to the horizon.
+
+On import, the hook of `bandits._compat` wraps `play`, so that the released keyword ``told`` still works for
+``at_checkpoint``. Tracebacks therefore show one frame of that package above `play`.
+"""
 
 from __future__ import annotations
 
@@ -14,11 +18,11 @@ from ...numerics.arrays import FloatArray, IntArray
 from ...protocol import Agent, Environment, Problem, Traits
 from ..checking.observation_checks import guard_step
 from ..checking.validation import RoundValidator
-from ..plain.unbatched import REMEDY, has_scalar_reward, takes_array_for_number
 from ..recording.agent_log import AgentLog
 from ..recording.identification import Answers
 from ..recording.record import Record
 from .compiled_loop import CompiledLoop
+from .unbatched import REMEDY, has_scalar_reward, takes_array_for_number
 
 # A batch has at least two lanes: NumPy sums a (K, 1) array along its first axis in another order than a (K, B) one,
 # so a lone lane would change the last bits of plain NumPy agents.

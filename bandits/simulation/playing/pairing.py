@@ -33,11 +33,10 @@ from ...problem_features import DENSE_CONTEXTS, ONE_ARM_ONE_REWARD, Feature, Lay
 from ...protocol import Abilities, Agent, Environment, IntArray, Problem, Traits
 from ...registry import Entry, entries, lookup
 from ...text.recommendations import recommend
-from ..declaring.memo import memoised
 from ..delays.agent import DelayedAgent
 from ..delays.inbox import RewardInbox
 from ..delays.schedule import DELAYS, Arrivals
-from ..plain.unbatched import build_batched_agent
+from ..memo import memoised
 from ..recording.record import RECORDER
 from ..specs import Spec
 from ..wrappers.arriving_copies import ArrivingCopies
@@ -48,6 +47,7 @@ from ..wrappers.rescaling import Rescaled, RewardScale
 from ..wrappers.shuffled_arms import SHUFFLING, Shuffled, why_not_shuffled
 from ..wrappers.slate import SlateAgent
 from .carrying import FurtherFeedback, check_carried, describe_loss
+from .unbatched import build_batched_agent
 
 # Features that any agent can play, if only by ignoring them. Feedback and graphs have further checks of their own.
 _FOR_ALL_AGENTS = (

@@ -14,9 +14,9 @@ import numpy as np
 from ...interfaces import SupportsBegin, SupportsWatch, supports
 from ...numerics.streams import Streams
 from ...protocol import Environment, Traits
-from ..declaring.memo import memoised
 from ..lanes import list_extras
-from ..plain.spare_round import choose_spare_action
+from ..memo import memoised
+from ..plain.problems import choose_valid_action
 from ..specs import Spec
 
 _SAMPLED_ROUNDS = 16  # a value may be None in some rounds, or change its length
@@ -65,4 +65,4 @@ def _play_rounds(environment: Environment, size: int, horizon: int) -> Iterator[
 
     for t in range(1, horizon + 1):
         environment.observe(t)
-        yield list_extras(environment.step(t, choose_spare_action(problem, size, t)), problem)
+        yield list_extras(environment.step(t, choose_valid_action(problem, size, t)), problem)

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from ....errors import AssumptionWarning, warn_at_caller
 from ....text.wording import count
 from ...cell import Cell
-from ...declaring.memo import memoised
+from ...memo import memoised
 from ...specs import Spec
 from ...wrappers.shuffled_arms import why_not_shuffled
 from .facts import InstanceFacts

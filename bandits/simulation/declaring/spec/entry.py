@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from ....registry import Entry, find, lookup
+from ...memo import memoised
 from .. import releases
 from ..classes import read_parameters
-from ..memo import memoised
 from ..values import to_plain_data
 from .fields import SpecFields
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from ...memo import memoised
 from .. import releases
-from ..memo import memoised
 from ..parameters import normalise_form_for_key
 from .entry import drop_naming_parameters, select_entry
 from .fields import SpecFields

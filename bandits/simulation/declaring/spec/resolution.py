@@ -9,8 +9,8 @@ from typing import Any
 
 from ....behaviour import Behaviour
 from ....registry import Entry
+from ...memo import memoised
 from .. import releases
-from ..memo import memoised
 from ..parameters import Resolved, complete_parameters, erase_types, restore_value
 from ..typed_values import Form, Typed, list_forms, split_value
 from .entry import asks_for_version, select_entry

@@ -13,7 +13,7 @@ from .roles import Form
 _ADAPTERS: dict[Form, type[Adapter]] = {"agent": PlainAgent, "learner": PlainLearners, "environment": PlainEnvironment}
 
 
-def adapt_class(kind: str, name: str, cls: type, form: Form | None) -> type:
+def choose_adapter(kind: str, name: str, cls: type, form: Form | None) -> type:
     """Return the adapter of a plain class. A class on arrays is returned as it is, unless a form is given."""
     form = form or find_form(kind, cls)
     if form is None:

@@ -15,8 +15,8 @@ from ...numerics.streams import Streams
 from ...protocol import Agent, Environment, Problem, method
 from ...registry import lookup
 from ..checking.observation_checks import check_noise_matrix
+from ..plain.forms import accepts_arguments, has_plain_methods
 from ..specs import Spec
-from .forms import accepts_arguments, has_plain_methods
 
 REMEDY = "For a class that plays one replication, let the constructor take rng, not streams"
 _NEEDS_BATCHED_METHODS = "needs act(t, context) and update(t, action, feedback) for all replications at once"

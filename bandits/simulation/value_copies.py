@@ -1,0 +1,36 @@
+"""Copies of the values of parameters, so that no object of a user's class changes the values of another."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Mapping
+from typing import Any
+
+import numpy as np
+
+MAX_COPIED_BYTES = 2**20  # a larger array is shared, read-only: a batch may have thousands of objects
+_IMMUTABLE = frozenset({int, float, str, bool, type(None)})
+
+
+def copy_value(value: Any) -> Any:
+    """Return a deep copy of a value. A SciPy distribution goes on drawing from NumPy's global generator."""
+    cls = type(value)
+    if cls in _IMMUTABLE:
+        return value
+    if cls in (list, tuple):  # several times faster than deepcopy
+        if _IMMUTABLE.issuperset(map(type, value)):
+            return cls(value)
+        return cls(map(copy_value, value))
+    generator = np.random.mtrand._rand
+    return copy.deepcopy(value, {id(generator): generator})
+
+
+def copy_parameters(parameters: Mapping[str, Any]) -> dict[str, Any]:
+    """Copy the parameters for one object of a batch, so that the objects cannot affect each other."""
+    copies = {}
+    for name, value in parameters.items():
+        if isinstance(value, np.ndarray) and value.nbytes > MAX_COPIED_BYTES and not value.dtype.hasobject:
+            copies[name] = np.broadcast_to(value, value.shape)  # a read-only view
+        else:
+            copies[name] = copy_value(value)
+    return copies
