@@ -26,11 +26,11 @@ features. See also the rules for [agents](agent-rules.md) and [environments](env
 EXCEPTIONS = """\
 ## Exceptions
 
-Released programs rely on these exceptions. A run names each argument that an exception affects.
+Released programs rely on five exceptions. A run names each affected argument.
 
 - After a constructor's `(n_arms, seed)`, an argument with a default stays a parameter, and `reset()` is not called.
-- Beside `rng`, a `seed` whose default is a number stays a parameter, because it may fix the instance.
-- In `select_arm` and `update` of an agent, a `t` with a default keeps that default.
+- After `(n_arms, rng)` or an environment's `(rng)`, a `seed` with a numeric default stays a parameter.
+- A method's `adjacency` keeps its default, as does `t` in an agent's `select_arm` and `update`.
 - A learner's `arm_features` have the shape (d, K). Write `context`, which has that shape for agents and learners.
 - In `step`, a `reward` with a default is filled only under a feedback graph.
 

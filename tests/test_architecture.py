@@ -98,6 +98,14 @@ def test_module_name_in_a_string_counts_as_an_import(monkeypatch):
     assert resolve_text("..plain.agent", "bandits.simulation.cells") == "bandits.simulation.plain.agent"
 
 
+def test_rule_of_binding_knows_no_release():
+    released = {module for module in FILES if module.startswith("bandits.simulation.plain.released")}
+    entrances = {other for module in FILES.keys() - released for other in find_imports(module) & released}
+
+    assert entrances == {"bandits.simulation.plain.released", "bandits.simulation.plain.released.keys"}
+    assert not find_imports("bandits.simulation.plain.binding") & {*released, "bandits.behaviour", "bandits.active_pin"}
+
+
 def test_imports_have_no_cycle():
     graph = {module: find_imports(module) for module, path in FILES.items() if path.name != "__init__.py"}
     sorter = TopologicalSorter({module: imported & graph.keys() for module, imported in graph.items()})

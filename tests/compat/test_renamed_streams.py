@@ -29,7 +29,22 @@ class StoresStreams(Uniform):
         self.noise = rng
 
 
-@pytest.mark.parametrize("cls", [PassesStreamsToParent, StoresStreams])
+class HasOnlyListedNames:
+    """A plain class may have the same signatures, so only the code tells the forms apart."""
+
+    problem = Problem(n_arms=2)
+
+    def __init__(self, rng):
+        self.rng = rng
+
+    def observe(self, t):
+        return None
+
+    def step(self, t, arm):
+        return Feedback(reward=self.rng.reward.uniform(t), regret=1.0 - arm)
+
+
+@pytest.mark.parametrize("cls", [PassesStreamsToParent, StoresStreams, HasOnlyListedNames])
 def test_class_on_arrays_gets_no_plain_adapter(cls):
     register_environment("renamed_streams")(cls)
 

@@ -1,19 +1,29 @@
 """Every row of plain-arguments.md, in every form that offers it, in permuted orders, with and without defaults."""
 
+import cProfile
 import itertools
 import random
-import subprocess
-import sys
 import warnings
 
 import numpy as np
 import pytest
 
-from bandits import Context, Feedback, Problem, agent, environment, external_optimiser, step_through
+from bandits import (
+    Context,
+    Feedback,
+    Problem,
+    agent,
+    environment,
+    external_optimiser,
+    register_environment,
+    step_through,
+)
 from bandits.errors import BindingWarning
 from bandits.numerics.streams import Streams
 from bandits.simulation.cell import Cell
 from bandits.simulation.plain.agent import derive_seeds
+from bandits.simulation.plain.binding import Binding
+from bandits.simulation.plain.released import read_class
 from bandits.simulation.plain.roles import ROLES, list_roles
 
 HORIZON = 23
@@ -232,33 +242,66 @@ def test_constructor_of_an_optimiser():
         check(seen, expected, notes, [], (names, n_required))
 
 
-LISTED = """
-import sys
-from bandits import environment, simulate
-
 class World:
     n_arms = 2
-    def __init__(self, rng, gap=0.5): self.gap = gap
-    def step(self, t, arm): return arm * self.gap, (1 - arm) * self.gap
+
+    def __init__(self, rng, gap=0.5):
+        self.gap = gap
+
+    def step(self, t, arm):
+        return arm * self.gap, (1 - arm) * self.gap
+
+
+class WorldWithoutSeed(World):
+    def __init__(self, *, gap=0.5):
+        self.gap = gap
+
+    def observe(self, t): ...
+
 
 class Agent:
-    def __init__(self, n_arms, rng, horizon=10, c=2.0): ...
-    def select_arm(self, t, epsilon=0.1): return 0
+    def __init__(self, n_arms, rng, horizon=None, c=2.0): ...
+    def select_arm(self, t, epsilon=0.1):
+        return 0
+
     def update(self, reward, arm): ...
+    def played(self, arm): ...
+
 
 class Learner:
     def __init__(self, view): ...
-    def act(self, t): return 0
+    def act(self, t):
+        return 0
+
     def update(self, arm, reward, t): ...
 
-simulate(World, Agent, horizon=3, replications=2)
-simulate(environment("multi_agent", of=environment(World), n_learners=2), Learner, horizon=3, replications=2)
-print([name for name in sys.modules if "other_spellings" in name])
-"""
+
+def list_guesses(world, player):
+    """Register two classes, play a round, and return the guessing functions that were called."""
+    with cProfile.Profile() as profile:
+        register_environment("my_world")(world)
+        spec = environment("my_world")
+        play_first_round(environment("multi_agent", of=spec, n_learners=2) if player is Learner else spec, player)
+    functions = [entry.code for entry in profile.getstats() if not isinstance(entry.code, str)]
+    return [code.co_name for code in functions if code.co_filename.endswith("_guesses.py")]
 
 
-@pytest.mark.slow
-def test_class_with_listed_names_needs_no_guess():
-    result = subprocess.run([sys.executable, "-W", "error", "-c", LISTED], capture_output=True, text=True, check=True)
+@pytest.mark.parametrize(("world", "player"), [(World, Agent), (World, Learner), (WorldWithoutSeed, Agent)])
+def test_class_with_listed_names_needs_no_guess(world, player):
+    assert list_guesses(world, player) == []
 
-    assert result.stdout == "[]\n"
+
+def test_class_with_a_synonym_needs_a_guess():
+    class Synonym(Agent):
+        def update(self, action, reward): ...
+
+    assert "guess_call" in list_guesses(World, Synonym)
+
+
+@pytest.mark.parametrize(("cls", "form"), [(World, "environment"), (Agent, "agent"), (Learner, "learner")])
+def test_rule_alone_binds_listed_names(cls, form):
+    reading = read_class(cls, form)
+    by_rule = Binding(cls, form, reading.constructor, {}).fit(cls, None)
+
+    assert by_rule.methods == reading.methods
+    assert all(role == name for method in by_rule.methods.values() for role, name in method.call.names.items())

@@ -32,7 +32,7 @@ from bandits.numerics import python_generator
 from bandits.simulation.cell import Cell
 from bandits.simulation.job import SimulationJob
 from bandits.simulation.plain.agent import derive_seeds
-from bandits.simulation.plain.binding import read_call
+from bandits.simulation.plain.released.method_guesses import guess_call
 
 COINS = environment("bernoulli", means=[0.2, 0.5, 0.8])
 LINEAR = environment("linear", n_arms=4, n_features=4)  # square, so that swapped axes raise nothing
@@ -552,4 +552,4 @@ def test_register_agent_takes_a_plain_class(cls):
     ],
 )
 def test_documented_order_outweighs_an_accidental_name(function, order):
-    assert read_call(function, order)(function, {role: role for role in order}) == order
+    assert guess_call(function, order)(function, {role: role for role in order}) == order

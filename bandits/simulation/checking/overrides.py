@@ -41,7 +41,12 @@ def check_overrides(agent: object) -> None:
 
 
 def _find_reachable_names(cls: type, overridden: set[str]) -> set[str]:
-    """Return the attributes that the engine's calls may reach. When in doubt, a name counts as reached."""
+    """Return the attributes that the engine's calls may reach. When in doubt, a name counts as reached.
+
+    Unlike `used_names.list_reachable_names`, this walk skips the methods that a subclass hides: an override that only
+    these methods call has no effect. The walk also follows closures, modules and helper classes, because a missed call
+    would refuse a correct class.
+    """
     to_visit = _ENTRY_POINTS - {"round_kernels"}  # round_kernels only checks whether methods were overridden
     for base in cls.__mro__:
         if not base.__module__.startswith("bandits."):

@@ -14,14 +14,12 @@ from ...io.plugins.sources import is_installed
 from ...registry import AdapterBase
 from ..delays.schedule import Arrivals
 from ..memo import memoised
-from .binding import Binding, read_class
 from .calls import format_signature, is_required, select_positional
-from .helpers import IMPLIED_BY_KEYS, ignores_n_learners, shares_propensities
 from .notes import describe_binding
+from .released import Reading, keys, read_class
 from .roles import LEADING, list_roles
 
 _DELAY_PARAMETERS = tuple(field.name for field in fields(Arrivals))
-_WITHOUT_EFFECT_ON_LOGS = ("leading", "estimate", "estimate_rewards", "propensities")
 
 
 class Adapter(AdapterBase):
@@ -31,15 +29,15 @@ class Adapter(AdapterBase):
         binding: The binding of the plain class.
     """
 
-    binding: ClassVar[Binding]
+    binding: ClassVar[Reading]
 
     @classmethod
-    def declare(cls, binding: Binding) -> dict[str, Any]:
+    def declare(cls, binding: Reading) -> dict[str, Any]:
         """Return the class attributes, such as abilities, that follow from a binding."""
         return {}
 
     @classmethod
-    def build(cls, name: str, binding: Binding, module: str | None = None) -> type:
+    def build(cls, name: str, binding: Reading, module: str | None = None) -> type:
         """Return the class to register, which takes the parameters that users set as keyword-only arguments."""
         settable = [p for p in binding.constructor.parameters if _can_be_set(p, binding)]
         leading = ("streams",) if binding.form == "environment" else ("problem", "streams")
@@ -63,7 +61,7 @@ class Adapter(AdapterBase):
     @classmethod
     def rebind(cls, release: str | None, given: Collection[str]) -> type:
         """Return the class that plays with the behaviour of a release, and with these parameters set by the user."""
-        behaviour = Behaviour(release).binding
+        behaviour = _find_behaviour(release)
         decided = tuple(name for name in cls.binding.constructor.undecided if name in given)
         if (behaviour, decided) == (cls.binding.behaviour, cls.binding.given):
             return cls
@@ -73,18 +71,12 @@ class Adapter(AdapterBase):
     @memoised
     def list_changes(cls) -> dict[str, str]:
         """Return the part of the binding that differs from that of release 0.7.0, for the key of a cell."""
-        now = _summarise(cls.binding)
-        former = _summarise(_read_again(cls.binding, IMPLIED_BY_KEYS, cls.binding.given))
-        return {name: now.get(name, "unused") for name in sorted({*now, *former}) if now.get(name) != former.get(name)}
+        return keys.list_changes(cls.binding)
 
     @classmethod
     def describe_trace_change(cls) -> str | None:
         """Return how a trace reads ``propensities``, if release 0.7.0 did that otherwise, for the key of a cell."""
-        if "propensities" not in _read_again(cls.binding, IMPLIED_BY_KEYS, cls.binding.given).methods:
-            return None
-        if "propensities" not in cls.binding.methods:
-            return "unused"
-        return "on a copy" if shares_propensities(cls.binding.make, cls.binding.behaviour) else None
+        return keys.describe_trace_change(cls.binding)
 
     @classmethod
     @memoised
@@ -92,7 +84,7 @@ class Adapter(AdapterBase):
         """Return what the constructor and each method get."""
         return describe_binding(cls.binding)
 
-    def _bind_given(self, parameters: Collection[str]) -> Binding:
+    def _bind_given(self, parameters: Collection[str]) -> Reading:
         """Return the binding for these parameters. It is the class's own, unless no `Spec` has chosen the class."""
         binding = self.binding
         given = {*binding.given, *(name for name in binding.constructor.undecided if name in parameters)}
@@ -101,34 +93,23 @@ class Adapter(AdapterBase):
         return _read_again(binding, binding.behaviour, tuple(sorted(given)))
 
 
+@functools.cache  # every use of a `Spec` asks
+def _find_behaviour(release: str | None) -> Behaviour:
+    return Behaviour(release).binding
+
+
 @functools.cache
-def _read_again(binding: Binding, behaviour: Behaviour, given: tuple[str, ...]) -> Binding:
+def _read_again(binding: Reading, behaviour: Behaviour, given: tuple[str, ...]) -> Reading:
     return read_class(binding.make, binding.form, behaviour, given)
 
 
 @functools.cache  # the compiler and the probe recognise a class by its identity
-def _build_again(adapter: Any, binding: Binding) -> type:
+def _build_again(adapter: Any, binding: Reading) -> type:
     base: type[Adapter] = adapter.__bases__[0]
     return base.build(adapter.__name__, binding, adapter.__module__)
 
 
-def _summarise(binding: Binding) -> dict[str, str]:
-    """Return all decisions of a binding that can change a log, as texts. Keys depend on these texts."""
-    calls = {name: method.call for name, method in binding.methods.items() if name not in _WITHOUT_EFFECT_ON_LOGS}
-    calls["__init__"] = binding.constructor.call
-    summary = {}
-    for name, call in calls.items():
-        pairs = (f"{argument}={'context' if role == 'features' else role}" for role, argument in call.names.items())
-        summary[name] = " ".join(sorted(pairs))
-
-    if binding.calls_reset(binding.make):
-        summary["reset"] = ""
-    if binding.form == "environment" and ignores_n_learners(binding.make, binding.behaviour):
-        summary["n_learners"] = "unused"
-    return summary
-
-
-def _check_given(binding: Binding, arguments: Mapping[str, Any]) -> Mapping[str, Any]:
+def _check_given(binding: Reading, arguments: Mapping[str, Any]) -> Mapping[str, Any]:
     """Raise `ValueError` for a parameter that the user has not set, and that may be a role under another name."""
     constructor = binding.constructor
     if constructor.question is not None:
@@ -145,7 +126,7 @@ def _check_given(binding: Binding, arguments: Mapping[str, Any]) -> Mapping[str,
     return arguments
 
 
-def _can_be_set(parameter: Parameter, binding: Binding) -> bool:
+def _can_be_set(parameter: Parameter, binding: Reading) -> bool:
     """Return whether a parameter without a role can be set through a `Spec`."""
     if parameter.kind is parameter.KEYWORD_ONLY or binding.form == "learner":
         return True

@@ -5,14 +5,13 @@ from __future__ import annotations
 import hashlib
 import warnings
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import replace
 from functools import partial
 from itertools import repeat
 from typing import Any, Protocol
 
 import numpy as np
 
-from ...errors import BadParameter, PlayError
+from ...errors import PlayError
 from ...numerics.arrays import BoolArray
 from ...numerics.streams import Streams
 from ...protocol import Abilities, Feedback, FloatArray, IntArray, Problem
@@ -30,14 +29,12 @@ from .arguments import (
     read_adjacency,
     select_chosen_features,
 )
-from .binding import Binding, read_class, read_constructor, read_initialize
-from .calls import Call, Method, format_signature
-from .factory import make_batch, make_object
-from .helpers import check_helper_answer, has_helper_answer, read_shared_propensities, shares_propensities
-from .hooks import list_ignored_hooks
-from .notes import list_notes, report
-from .offers import CONTEXT_ROLES, list_unoffered_roles
+from .calls import Method
+from .factory import collect_constructor_values, make_batch
+from .hooks import read_shared_propensities
+from .offers import CONTEXT_ROLES
 from .problems import split_problem
+from .released import Reading, read_class, read_object
 from .roles import HOOKS
 
 _DECLARED_ABILITIES = ("chooses_points", "plays_lists", "knows_neighbours", "needs_each_value")
@@ -65,22 +62,10 @@ class PlainAgent(Adapter):
 
     def __init__(self, problem: Problem, streams: Streams, **parameters: Any) -> None:
         self._problem = problem
-        lane_problems = split_problem(problem, streams.used)
-        binding = _decide_dimension(self._bind_given(parameters), lane_problems[0], parameters)
-        call = binding.constructor.call
-        role_values = (_collect_constructor_values(lane_problem, call) for lane_problem in lane_problems)
-        seeds = derive_seeds(streams)[: streams.used]
-        self._policies, self._switch = make_batch(binding, partial(next, role_values), seeds, parameters)
-        self._used = streams.used  # the other lanes only fill the batch, and have no object
-
-        first = self._policies[0]
-        if initialize := read_initialize(first, binding.constructor):
-            self._call(initialize, range(self._used), {"n_arms": repeat(problem.n_arms)})
-        binding = binding.fit(first, problem)
+        construct = partial(self._make_policies, streams, parameters)
+        binding = read_object(self._bind_given(parameters), construct, problem, parameters=parameters)
         self._select = binding.methods["act"]
         self._learn = binding.methods["update"]
-        if not initialize and CONTEXT_ROLES.isdisjoint([*self._select.call.names, *self._learn.call.names]):
-            _refuse_unused_features(binding, lane_problems[0])
 
         self.context: Any = None
         self._asked = 0  # the round of the last choice
@@ -99,11 +84,10 @@ class PlainAgent(Adapter):
             self.remembers += ("point",)
 
         self._offer_hooks(binding)
-        report(list_notes(binding, first, list_unoffered_roles(problem)))
         announce_adapter(self)
 
     @classmethod
-    def declare(cls, binding: Binding) -> dict[str, Any]:
+    def declare(cls, binding: Reading) -> dict[str, Any]:
         """Return the abilities of a plain agent."""
         make = binding.make
         declared: dict[str, Any] = {name: True for name in _DECLARED_ABILITIES if getattr(make, name, None) is True}
@@ -114,17 +98,25 @@ class PlainAgent(Adapter):
             declared["answer"] = cls._answer
         return declared
 
-    def _offer_hooks(self, binding: Binding) -> None:
-        """Give the adapter the optional methods that the objects have."""
-        first = self._policies[0]
-        if has_helper_answer(first, "agent", binding.behaviour):
-            check_helper_answer(first)
-        self._shares_propensities = shares_propensities(first, binding.behaviour)
+    def _make_policies(self, streams: Streams, parameters: Mapping[str, Any], binding: Reading) -> Any:
+        """Construct and initialise the object of each replication, and return the first object."""
+        lane_problems = split_problem(self._problem, streams.used)
+        role_values = (collect_constructor_values(problem, binding.constructor.call) for problem in lane_problems)
+        seeds = derive_seeds(streams)[: streams.used]
+        self._policies, self._switch = make_batch(binding, partial(next, role_values), seeds, parameters)
+        self._used = streams.used  # the other lanes only fill the batch, and have no object
 
+        if initialize := binding.find_initialize(self._policies[0]):
+            self._call(initialize, range(self._used), {"n_arms": repeat(self._problem.n_arms)})
+        return self._policies[0]
+
+    def _offer_hooks(self, binding: Reading) -> None:
+        """Give the adapter the optional methods that the objects have."""
+        self._shares_propensities = binding.shares_propensities
         self._hooks = {name: method for name, method in binding.methods.items() if name in HOOKS["agent"]}
         for name in self._hooks.keys() - {"log"}:  # `find_log` reads the objects
             setattr(self, name, getattr(self, f"_{name}"))
-        for line in list_ignored_hooks(first, binding, ["log", *self._hooks]):
+        for line in binding.ignored_hooks:
             warnings.warn(line, stacklevel=1)
 
     def _call(self, user_method: Method, lanes: Sequence[int], columns: Mapping[str, Iterable[Any]]) -> list[Any]:
@@ -261,69 +253,6 @@ class PlainAgent(Adapter):
 
     def _played(self, t: int, action: IntArray) -> None:
         self._ask("played", arm=self._cut_actions(action, range(self._used)))
-
-
-def _decide_dimension(binding: Binding, problem: Problem, parameters: Mapping[str, Any]) -> Binding:
-    """Decide whether the ``d`` of a constructor ``(d, seed)`` is the number of features or of arms.
-
-    Raises:
-        BadParameter: Both readings work.
-    """
-    names = binding.constructor.call.names
-    name = names.get("n_features", "n_features")
-    if name == "n_features" or len(names.get("n_arms", "")) > 1:  # a word outweighs the position; a letter does not
-        return binding
-
-    from .other_spellings import counts_arms, is_dimension
-
-    constructor = read_constructor(binding.make, "agent", binding.behaviour, parameters, without=("n_features",))
-    if not is_dimension(name) or not constructor.is_in_order or constructor.call.names["n_arms"] != name:
-        return binding
-
-    def build_spare(reading: Binding) -> tuple[Any, Any, Binding]:
-        values = _collect_constructor_values(problem, reading.constructor.call)
-        policy, generators = make_object(reading, values, 0, parameters)
-        return policy, generators, reading.fit(policy, problem)
-
-    with_arms = replace(binding, constructor=constructor)
-    is_arms = counts_arms(partial(build_spare, with_arms), partial(build_spare, binding), problem)
-    if is_arms is None:
-        raise BadParameter(_describe_ambiguous_count(binding, problem))
-    return with_arms if is_arms else binding
-
-
-def _refuse_unused_features(binding: Binding, problem: Problem) -> None:
-    """Refuse a class without contexts whose only count is a ``d``: it would play as many arms as there are features."""
-    names = binding.constructor.call.names
-    counts = names.keys() & {"n_features", "n_arms", "problem"}
-    if counts != {"n_features"} or names["n_features"] == "n_features" or not problem.context:
-        return
-
-    from .other_spellings import is_dimension
-
-    if is_dimension(names["n_features"]):
-        raise BadParameter(_describe_ambiguous_count(binding, problem))
-
-
-def _describe_ambiguous_count(binding: Binding, problem: Problem) -> str:
-    """Return the error message for a parameter that may count arms or features."""
-    counts = _collect_constructor_values(problem, binding.constructor.call)
-    return (
-        f"'{binding.constructor.call.names['n_features']}' of {format_signature(binding.make)} may be the number of "
-        f"arms ({counts['n_arms']}) or of features ({counts['n_features']}): name it n_arms or n_features"
-    )
-
-
-def _collect_constructor_values(problem: Problem, call: Call) -> dict[str, Any]:
-    """Return the values that a constructor can ask for by name; None where the problem has none."""
-    role_values: dict[str, Any] = dict.fromkeys(list_unoffered_roles(problem))
-    role_values |= {"n_arms": problem.n_arms, "horizon": problem.horizon, "problem": problem}
-    if problem.context is not None:
-        role_values["n_features"] = problem.context.n_features
-    if problem.has_side_observations and call.names.keys() & {"observation_sd", "adjacency"}:
-        sd = np.array(problem.observation_sd)  # a copy for each object
-        role_values |= {"observation_sd": sd, "adjacency": np.isfinite(sd)}
-    return role_values
 
 
 def derive_seeds(streams: Streams) -> list[int]:

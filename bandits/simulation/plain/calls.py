@@ -126,6 +126,11 @@ def list_parameters(function: Callable[..., Any]) -> list[Parameter]:
     return [p for p in _read_parameters(function) if p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)]
 
 
+def find_parameter(function: Callable[..., Any], name: str) -> Parameter | None:
+    """Return a function's parameter of this name; None if there is none."""
+    return next((p for p in list_parameters(function) if p.name == name), None)
+
+
 def takes_unnamed(function: Callable[..., Any]) -> bool:
     """Return whether a function takes ``*args``, or has no signature."""
     return any(p.kind is p.VAR_POSITIONAL for p in _read_parameters(function))
@@ -155,13 +160,6 @@ def _read_method_parameters(function: Callable[..., Any], cache_key: object) -> 
 def is_required(parameter: Parameter) -> bool:
     """Return whether a parameter has no default."""
     return parameter.default is parameter.empty
-
-
-def may_be_count(parameter: Parameter) -> bool:
-    """Return whether the default of a parameter, if it has one, may stand for a number of arms, rounds or features."""
-    default = parameter.default
-    is_whole = isinstance(default, int) or (isinstance(default, float) and default >= 100 and default.is_integer())
-    return is_required(parameter) or default is None or is_whole
 
 
 def select_positional(parameters: Sequence[Parameter]) -> list[Parameter]:

@@ -17,7 +17,7 @@ from ...numerics.global_generators import GeneratorSwitch
 from ...numerics.held_generators import reseed_generators
 from ...numerics.learner_streams import LearnerStreams
 from ...numerics.streams import Stream, Streams
-from ...protocol import Agent, BoolArray, Bound, Feedback, FloatArray, IntArray, Traits
+from ...protocol import Agent, BoolArray, Bound, Feedback, FloatArray, IntArray, Problem, Traits
 from ...registration import make_decorator
 from ..checking.declarations import list_ignored_traits
 from ..lanes import attach_extras, list_extras, stack_numbers
@@ -25,12 +25,10 @@ from ..outcomes import play_outcomes, why_no_outcomes
 from .adapter import Adapter
 from .adapter_list import announce_adapter
 from .arguments import cut_actions
-from .binding import Binding, read_class
 from .factory import make_batch
-from .helpers import choose_learner_reading, list_learner_readings
-from .hooks import EnvironmentLog, find_common_bound, list_ignored_hooks
-from .notes import list_notes, name_class, report
+from .hooks import EnvironmentLog, find_common_bound
 from .problems import OwnGraphs, add_learner_axis, are_equal, choose_valid_action, join_info, read_problem
+from .released import Reading, read_class, read_object
 
 _ARM_HOOKS = ("best_action", "informed_action", "best_single_arm", "user")  # these return whole numbers
 _SPARE_HORIZON = 1000  # for begin() of the spare object, which plays one round before the horizon is known
@@ -61,7 +59,7 @@ class PlainEnvironment(Adapter):
         self._agent: Any = None  # whose attribute ``point`` is the action, on a problem with a box
 
         if first is self:
-            self._read_spare()
+            read_object(self._bind_given(parameters), lambda _: self._make_spare(), start=self._play_spare)
             self._declarations: dict[str, Any] = dict(vars(self))
         self._offer_methods()
 
@@ -78,7 +76,7 @@ class PlainEnvironment(Adapter):
         announce_adapter(self)
 
     @classmethod
-    def declare(cls, binding: Binding) -> dict[str, Any]:
+    def declare(cls, binding: Reading) -> dict[str, Any]:
         """Return whether the class says what its learners share."""
         return {"takes_world_rng": "world_rng" in binding.constructor.call.names}
 
@@ -90,30 +88,19 @@ class PlainEnvironment(Adapter):
         own_seeds = _draw_seeds(streams.reward) if self.takes_world_rng else seeds
         return make_batch(binding, worlds.__next__, own_seeds, self._parameters, isolate=isolate)
 
-    def _read_spare(self) -> None:
-        """Read the declarations from a spare copy of replication 0, which is the same in every batch."""
+    def _make_spare(self) -> Any:
+        """Construct and return a spare copy of replication 0, which is the same in every batch."""
         self._objects, self._switch = self._make_objects(Streams(self._seed))
-        spare = self._objects[0]
-        has_learners, *others = list_learner_readings(spare, self.binding.behaviour)
-        if others:
-            has_learners = choose_learner_reading(spare, partial(self._play_spare, is_fresh=False))
-            meaning = "the arms of all learners" if has_learners else "one arm, although the class has n_learners"
-            report([f"{name_class(self.binding)}: step gets {meaning}. To be sure, name its parameter arm or arms"])
+        self._outcomes.clear()
+        return self._objects[0]
 
-        binding = self._play_spare(has_learners, is_fresh=not others)
-        report(list_notes(binding, self._objects[0]))
-
-    def _play_spare(self, has_learners: bool, *, is_fresh: bool) -> Binding:
-        """Play one round on the spare object, or on a new one unless that is fresh, and return its binding."""
-        if not is_fresh:
-            self._objects, self._switch = self._make_objects(Streams(self._seed))
-            self._outcomes.clear()
+    def _play_spare(self, binding: Reading, problem: Problem) -> None:
+        """Take the declarations of the spare object, and play one round on that object."""
         spare = self._objects[0]
-        self._has_learners = has_learners
-        self.problem = read_problem(spare, has_learners)
-        binding = self._bind_given(self._parameters).fit(spare, self.problem)
+        self._has_learners = binding.has_learners
+        self.problem = problem
         self._calls = binding.methods
-        self._remarks = [*list_ignored_traits(spare), *list_ignored_hooks(spare, binding, self._calls)]
+        self._remarks = [*list_ignored_traits(spare), *binding.ignored_hooks]
 
         traits = Traits.of(spare)
         self.note = traits.note
@@ -128,14 +115,13 @@ class PlainEnvironment(Adapter):
         self.why_no_outcomes = why_no_outcomes(spare)
         if self.why_no_outcomes is None and "outcomes" not in self._calls:
             self.why_no_outcomes = "has a method outcomes with other parameters than outcomes() or outcomes(t)"
-        if has_learners:
+        if binding.has_learners:
             self.why_no_outcomes = "has several learners, so an arm has no single mean"
 
         self.begin(self.most_rounds or _SPARE_HORIZON)
         self.observe(1)
         action = choose_valid_action(self.problem.replace(absent=self.problem.absent and self._collect_absent), 1)
         self.regret_unknown = bool(np.isnan(self.step(1, action).regret).all())
-        return binding
 
     def _offer_methods(self) -> None:
         """Give the adapter the optional methods that the objects have."""

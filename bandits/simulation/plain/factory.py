@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import nullcontext
-from functools import partial
 from typing import Any
 
 import numpy as np
 
 from ...errors import UnsupportedProblem
 from ...numerics.global_generators import GeneratorSwitch, GlobalGenerators, torch_generator
+from ...protocol import Problem
 from ..value_copies import copy_parameters
 from .binding import Binding
 from .calls import Call
-from .notes import name_class, report
+from .offers import list_unoffered_roles
 
 _MISSING_ROLE_MESSAGES = {
     "horizon": "needs the horizon for its parameter '{}', but there is none: pass horizon=...",
@@ -22,6 +22,18 @@ _MISSING_ROLE_MESSAGES = {
     "observation_sd": "needs a feedback graph for its parameter '{}', but the environment has no side observations",
     "adjacency": "needs a feedback graph for its parameter '{}', but the environment has no side observations",
 }
+
+
+def collect_constructor_values(problem: Problem, call: Call) -> dict[str, Any]:
+    """Return the values that an agent's constructor can ask for by name; None where the problem has none."""
+    role_values: dict[str, Any] = dict.fromkeys(list_unoffered_roles(problem))
+    role_values |= {"n_arms": problem.n_arms, "horizon": problem.horizon, "problem": problem}
+    if problem.context is not None:
+        role_values["n_features"] = problem.context.n_features
+    if problem.has_side_observations and call.names.keys() & {"observation_sd", "adjacency"}:
+        sd = np.array(problem.observation_sd)  # a copy for each object
+        role_values |= {"observation_sd": sd, "adjacency": np.isfinite(sd)}
+    return role_values
 
 
 def make_batch(
@@ -98,13 +110,4 @@ def _construct(binding: Binding, call: Call, values: Mapping[str, Any], paramete
 
     if "rng" not in call.names:
         return construct(None)
-    try:
-        return construct(np.random.default_rng(values["seed"]))
-    except (TypeError, ValueError) as error:
-        first_error = error
-
-    from .other_spellings import retry_with_seed
-
-    instance = retry_with_seed(partial(construct, values["seed"]), first_error)
-    report([f"{name_class(binding)}: '{call.names['rng']}' gets a number, since a generator failed: name it seed"])
-    return instance
+    return binding.construct_with_rng(construct, values["seed"])

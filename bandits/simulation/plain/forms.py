@@ -11,46 +11,42 @@ from ...fast_paths import is_built_in
 from ...protocol import method
 from ...registry import list_loaded_entries
 from ..checking.used_names import is_package_code
-from .calls import find_method, list_positional_names
+from .calls import find_method, find_parameter, list_positional_names, takes_unnamed
 from .messaging import can_send
 from .roles import METHOD_SYNONYMS, Form, is_name_for_role
 
 _SELECT_METHODS = ("select_arm", *METHOD_SYNONYMS["select_arm"])
 
 
-def find_form(kind: str, cls: type) -> Form | None:
-    """Return the form of an "agent" or "environment"; None for a class on arrays."""
-    if "streams" in list_positional_names(cls) or _extends_engine(cls):
-        return None
-    if kind == "agent":
-        return _find_agent_form(cls)
-
-    calls = {"observe": ("self", "t"), "step": ("self", "t", "action")}
-    if hasattr(cls, "step") and not all(accepts_arguments(method(cls, name), call) for name, call in calls.items()):
-        return "environment"
-
-    from .other_spellings import is_plain_environment  # on arrays, streams may have another name
-
-    return "environment" if is_plain_environment(cls) else None
+def is_on_arrays(cls: type) -> bool:
+    """Return whether a class is beyond doubt a class on arrays."""
+    return "streams" in list_positional_names(cls) or _extends_engine(cls)
 
 
-def _find_agent_form(cls: type) -> Form | None:
-    """Return "agent" or "learner"; None for a class on arrays."""
-    update = find_method(cls, "update")
-    takes_feedback = update is not None and "feedback" in list_positional_names(update)
-    plays_population = getattr(cls, "plays_population", False)
-    may_be_learner = not plays_population and not (takes_feedback and accepts_arguments(cls, ("problem", "streams")))
-    names = list_positional_names(cls)
-    if may_be_learner and (names[:1] == ["view"] or can_send(cls)):
+def find_evident_form(kind: str, cls: type) -> Form | None:
+    """Return the form of an "agent" or "environment"; None if its signatures would also fit a class on arrays."""
+    if kind == "environment":
+        return None if _may_be_environment_on_arrays(cls) else "environment"
+    if may_be_learner(cls) and (list_positional_names(cls)[:1] == ["view"] or can_send(cls)):
         return "learner"
     if method(cls, "select_arm") and not method(cls, "act"):
         return "agent"
+    return None
 
-    from .other_spellings import is_learner, is_plain_agent
 
-    if may_be_learner and is_learner(cls):
-        return "learner"
-    return "agent" if has_plain_methods(cls) or is_plain_agent(cls) else None
+def _may_be_environment_on_arrays(cls: type) -> bool:
+    if not (list_positional_names(cls) or takes_unnamed(cls) or find_parameter(cls, "streams")):
+        return False  # the constructor has no place for the streams
+    calls = {"observe": ("self", "t"), "step": ("self", "t", "action")}
+    return not hasattr(cls, "step") or all(accepts_arguments(method(cls, name), call) for name, call in calls.items())
+
+
+def may_be_learner(cls: type) -> bool:
+    """Return whether nothing shows that an agent plays a whole batch."""
+    update = find_method(cls, "update")
+    takes_feedback = update is not None and "feedback" in list_positional_names(update)
+    plays_population = getattr(cls, "plays_population", False)
+    return not plays_population and not (takes_feedback and accepts_arguments(cls, ("problem", "streams")))
 
 
 def has_plain_methods(holder: object) -> bool:

@@ -1,44 +1,33 @@
-"""Checks of the optional methods of plain classes: methods that are never called, and results that cannot be used."""
+"""The results of the optional methods of plain classes, checked and joined for a batch."""
 
 from __future__ import annotations
 
-import inspect
+import copy
 import warnings
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 import numpy as np
 
 from ...errors import PlayError
-from ...interfaces import find_optional_methods
+from ...numerics.global_generators import GlobalGenerators
 from ...protocol import Bound, FloatArray
-from ..checking.used_names import is_own_helper
 from ..lanes import cut, stack_numbers, to_numbers
-from .binding import Binding
-from .roles import BASIC_HOOKS, HOOKS, format_hook
+from .calls import Method
 
 
-def list_ignored_hooks(instance: object, binding: Binding, called: Collection[str]) -> list[str]:
-    """Return a warning for each optional method of an object that neither the engine nor its own class calls.
+def read_shared_propensities(instance: Any, method: Method, t: int, n_arms: int) -> FloatArray:
+    """Call ``propensities`` twice on a copy of an agent. Return the result if it is the same, and else NaN.
 
-    Args:
-        instance: An object of a plain class.
-        binding: The binding of the class.
-        called: The methods that the engine calls.
+    Another result shows a helper that samples or changes the state, so the agent has used neither result.
     """
-    kind = binding.form
-    lines = []
-    for name, function in find_optional_methods(instance).items():
-        is_method = inspect.ismethod(function) or hasattr(type(instance), name)
-        if name in called or not is_method or (name != "log" and is_own_helper(instance, name)):
-            continue
-        reason = f"the engine does not call it on a plain {kind}, only on a class on arrays"
-        if name in HOOKS[kind]:
-            reason = f"the engine calls it only as {format_hook(kind, name)}"
-        if name in HOOKS[kind] and name not in BASIC_HOOKS and not binding.behaviour.calls_further_hooks:
-            reason = "releases up to 0.6.0 did not call it"
-        lines.append(f"{type(instance).__name__}.{name} is ignored: {reason}. If it is your own helper, rename it")
-    return lines
+    with suppress(Exception), GlobalGenerators(0):  # a helper may fail outside its place in the round
+        function = copy.deepcopy(instance).propensities
+        first, second = (to_numbers(method.call(function, {"t": t}), (n_arms,)) for _ in range(2))
+        if first is not None and second is not None and np.array_equal(first, second):
+            return first
+    return np.full(n_arms, np.nan)
 
 
 class EnvironmentLog:

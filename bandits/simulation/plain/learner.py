@@ -30,16 +30,13 @@ from ..value_copies import copy_parameters
 from .adapter import Adapter
 from .adapter_list import announce_adapter
 from .arguments import Columns, check_answers, cut_feedback, cut_info, cut_round, read_adjacency, select_chosen_features
-from .binding import Binding, read_class
 from .calls import Method
-from .helpers import check_helper_answer, has_helper_answer
-from .hooks import list_ignored_hooks
 from .mail import Leg, Mail, Node, repeat_exchanges
 from .messages import Arm
 from .messaging import Server, read_messaging
-from .notes import list_notes, report
 from .offers import CONTEXT_ROLES, is_returned
 from .problems import split_problem
+from .released import Reading, read_class, read_object
 from .roles import HOOKS
 
 T = TypeVar("T", bound=type)
@@ -128,7 +125,9 @@ class PlainLearners(Adapter):
         for lane, number in np.ndindex(streams.used, self._n_learners):
             view = self._make_view(number, lane, self._mail)
             self._learners[number, lane] = learner_class(view, **copy_parameters(parameters))
-        self._take_methods(self._learners[0, 0])
+        binding = read_object(self.binding, lambda _: self._learners[0, 0], problem, start=self._take_methods)
+        for line in binding.ignored_hooks:
+            warnings.warn(line, stacklevel=1)
 
         self._action = np.zeros((self._n_learners, streams.size), dtype=np.int64)
         self._round = 0
@@ -137,7 +136,7 @@ class PlainLearners(Adapter):
         announce_adapter(self)
 
     @classmethod
-    def declare(cls, binding: Binding) -> dict[str, Any]:
+    def declare(cls, binding: Reading) -> dict[str, Any]:
         """Return the abilities of a plain learner."""
         declared: dict[str, Any] = {"uses_horizon": getattr(binding.make, "uses_horizon", False) is True}
         declared["leaves_out_arms"] = binding.names_role("act", "available") or binding.names_role("act", "absent")
@@ -147,10 +146,8 @@ class PlainLearners(Adapter):
             declared["answer"] = cls._answer
         return declared
 
-    def _take_methods(self, learner: object) -> None:
-        """Fit the binding to the problem, and keep its methods."""
-        problem = self._problem
-        binding = self.binding.fit(learner, problem)
+    def _take_methods(self, binding: Reading, problem: Problem) -> None:
+        """Keep the methods of a binding that is fitted to the problem."""
         self._select = binding.methods["act"]
         self._learn = binding.methods["update"]
         self._observes_only_reward = "observations" in self._learn.returned and _has_only_rewards(problem)
@@ -161,12 +158,7 @@ class PlainLearners(Adapter):
                 "rewards are delayed, so update needs the context of their round: write update(t, arm, reward, context)"
             )
 
-        if has_helper_answer(learner, "learner", binding.behaviour):
-            check_helper_answer(learner)
         self._hooks = {name: method for name, method in binding.methods.items() if name in HOOKS["learner"]}
-        for line in list_ignored_hooks(learner, binding, ["log", *self._hooks]):
-            warnings.warn(line, stacklevel=1)
-        report(list_notes(binding, learner))
 
     def _connect_servers(self, network: Network, server: Server, parameters: Mapping[str, Any]) -> None:
         """Construct the server of each replication, with the parameters that its constructor names."""

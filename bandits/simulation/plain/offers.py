@@ -24,17 +24,9 @@ class NeedsSideObservations(UnsupportedProblem):
 
 
 def list_offered_roles(place: str, problem: Problem | None) -> tuple[str, ...]:
-    """Return the roles of "act" or "update" beside action and reward. Without `Problem.info`, that name is free.
-
-    The role "adjacency" comes only from `match_graph`.
-    """
+    """Return the roles of "act" or "update" beside action and reward. Without `Problem.info`, that name is free."""
     has_info = problem is None or problem.info is not None
-    return list_roles(place, without=("arm", "arms", "reward", "adjacency", "" if has_info else "info"))
-
-
-def match_graph(function: Callable[..., Any]) -> dict[str, str]:
-    """Return the role of a method's parameter ``adjacency``. With a default, the parameter is the user's own."""
-    return {p.name: p.name for p in list_parameters(function) if p.name == "adjacency" and is_required(p)}
+    return list_roles(place, without=("arm", "arms", "reward", "" if has_info else "info"))
 
 
 def list_unoffered_roles(problem: Problem) -> list[str]:

@@ -31,9 +31,8 @@ from ...protocol import Feedback, FloatArray, IntArray, Problem
 from ...registration import make_decorator
 from .adapter import Adapter
 from .agent import derive_seeds
-from .binding import Binding, read_class
 from .factory import make_object
-from .notes import list_notes, report
+from .released import Reading, read_class, read_object
 
 Function = Callable[[ArrayLike], float]
 
@@ -108,7 +107,7 @@ class PlainOptimiser(OptimiserAgent, Adapter):
     """Plays a user's optimiser, whose arguments are bound by name."""
 
     @classmethod
-    def declare(cls, binding: Binding) -> dict[str, Any]:
+    def declare(cls, binding: Reading) -> dict[str, Any]:
         """Return the function that constructs an optimiser."""
         return {"make": staticmethod(partial(_make_by_name, binding))}
 
@@ -116,7 +115,7 @@ class PlainOptimiser(OptimiserAgent, Adapter):
 class _BoundByName:
     """A user's ask-and-tell object, whose ``tell`` gets its arguments by name."""
 
-    def __init__(self, optimiser: Optimiser, generators: GlobalGenerators | None, binding: Binding) -> None:
+    def __init__(self, optimiser: Optimiser, generators: GlobalGenerators | None, binding: Reading) -> None:
         self._optimiser = optimiser
         self._generators = generators or nullcontext()
         self._ask = binding.methods["ask"].call
@@ -133,12 +132,11 @@ class _BoundByName:
             self._tell(self._optimiser.tell, values)
 
 
-def _make_by_name(binding: Binding, box: FloatArray, seed: int, /, **parameters: Any) -> Any:
+def _make_by_name(binding: Reading, box: FloatArray, seed: int, /, **parameters: Any) -> Any:
     """Construct a user's optimiser for one replication."""
     role_values = {"box": box, "lower": box[:, 0].copy(), "upper": box[:, 1].copy(), "n_features": len(box)}
     optimiser, generators = make_object(binding, role_values, seed, parameters)
-    binding = binding.fit(optimiser, None)
-    report(list_notes(binding, optimiser))
+    binding = read_object(binding, lambda _: optimiser)
     if binding.methods:
         return _BoundByName(optimiser, generators, binding)
     if not callable(optimiser):

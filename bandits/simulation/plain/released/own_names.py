@@ -12,16 +12,13 @@ from contextlib import suppress
 from numbers import Integral
 from typing import Any
 
-import numpy as np
-
-from ...behaviour import Behaviour
-from ...errors import BadParameter
-from ...numerics.global_generators import GlobalGenerators
-from ...protocol import FloatArray, Problem
-from ..checking.used_names import is_own_helper, list_class_functions, list_names
-from ..lanes import to_numbers
-from .calls import Method, find_method, format_signature, list_parameters
-from .roles import HOOKS, Form
+from ....behaviour import Behaviour
+from ....errors import BadParameter
+from ....numerics.global_generators import GlobalGenerators
+from ....protocol import Problem
+from ...checking.used_names import is_own_helper, list_class_functions, list_names
+from ..calls import find_method, format_signature, list_parameters
+from ..roles import HOOKS, Form
 
 # A cell's key states only how a binding differs from the binding of this release
 IMPLIED_BY_KEYS = Behaviour(Behaviour.keys_have_bindings.last_without)
@@ -69,19 +66,6 @@ def shares_propensities(holder: object, behaviour: Behaviour) -> bool:
     if not behaviour.recognises_own_names or find_method(holder, "propensities") is None:
         return False
     return is_own_helper(holder, "propensities", ignoring=_NOT_IN_PLAY)
-
-
-def read_shared_propensities(instance: Any, method: Method, t: int, n_arms: int) -> FloatArray:
-    """Call ``propensities`` twice on a copy of an agent. Return the result if it is the same, and else NaN.
-
-    Another result shows a helper that samples or changes the state, so the agent has used neither result.
-    """
-    with suppress(Exception), GlobalGenerators(0):  # a helper may fail outside its place in the round
-        function = copy.deepcopy(instance).propensities
-        first, second = (to_numbers(method.call(function, {"t": t}), (n_arms,)) for _ in range(2))
-        if first is not None and second is not None and np.array_equal(first, second):
-            return first
-    return np.full(n_arms, np.nan)
 
 
 def list_learner_readings(instance: object, behaviour: Behaviour) -> tuple[bool, ...]:

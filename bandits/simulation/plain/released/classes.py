@@ -1,0 +1,125 @@
+"""The reading of a plain class under a release."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable, Collection
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any, Literal, overload
+
+from ....behaviour import Behaviour
+from ....errors import BadParameter, UnsupportedProblem
+from ....protocol import Problem
+from ...checking.used_names import is_own_helper
+from ..binding import Binding, MethodReader
+from ..calls import (
+    find_method,
+    list_parameters,
+)
+from ..forms import find_evident_form, is_on_arrays
+from ..notes import name_class, report
+from ..roles import (
+    LEADING,
+    Form,
+)
+from .constructor_guesses import retry_with_seed
+from .constructors import ConstructorReading, read_constructor
+from .form_guesses import guess_form
+from .methods import ReleasedReader
+from .synonyms import has_synonym
+
+_CURRENT = Behaviour().binding
+
+
+@dataclass(frozen=True, eq=False)
+class Reading(Binding):
+    """The binding of a plain class under a release. `read_object` sets the last three attributes.
+
+    Attributes:
+        behaviour: The `Behaviour.binding` of the release that applies.
+        given: The arguments of `ConstructorReading.undecided` that the user has set.
+        has_learners: Whether an environment's attribute ``n_learners`` counts the arms of its ``step``.
+        shares_propensities: Whether an agent calls its own ``propensities``, so that the engine must ask a copy.
+        ignored_hooks: A warning for each optional method that neither the engine nor the class calls.
+    """
+
+    constructor: ConstructorReading
+    behaviour: Behaviour
+    given: tuple[str, ...]
+    has_learners: bool = False
+    shares_propensities: bool = False
+    ignored_hooks: tuple[str, ...] = ()
+
+    def make_reader(self, holder: object, problem: Problem | None) -> MethodReader:
+        """Return the reader of the release."""
+        return ReleasedReader(holder, self.form, problem, self.behaviour)
+
+    def calls_reset(self, holder: object) -> bool:
+        """Apply the exception for a constructor in the documented order."""
+        if not super().calls_reset(holder):
+            return False
+        if not self.constructor.is_in_order:
+            return True
+        # Up to 0.7.0, (n_arms, rng) counted as (n_arms, seed), so a class may have a helper reset() of its own.
+        begins_with_rng = self.form == "agent" and self.constructor.call.positional[1] == "rng"
+        return begins_with_rng and self.behaviour.resets_after_rng and not is_own_helper(holder, "reset")
+
+    def construct_with_rng(self, construct: Callable[[object], Any], seed: int) -> Any:
+        """Pass the seed itself if the constructor refuses a generator."""
+        try:
+            return super().construct_with_rng(construct, seed)
+        except (TypeError, ValueError) as error:
+            first_error = error
+
+        instance = retry_with_seed(functools.partial(construct, seed), first_error)
+        name = self.constructor.call.names["rng"]
+        report([f"{name_class(self)}: '{name}' gets a number, since a generator failed: name it seed"])
+        return instance
+
+    def names_role(self, name: str, role: str) -> bool:
+        """Return whether a method of the class has an argument with the name of a role, or with a synonym."""
+        return has_synonym(list_parameters(find_method(self.make, name)), [role])
+
+
+@overload
+def read_class(
+    make: Callable[..., Any], form: Form, behaviour: Behaviour = ..., given: Collection[str] = ...
+) -> Reading: ...
+@overload
+def read_class(make: type, form: Form, *, detects_form: Literal[True]) -> Reading | None: ...
+def read_class(
+    make: Any, form: Form, behaviour: Behaviour = _CURRENT, given: Collection[str] = (), *, detects_form: bool = False
+) -> Reading | None:
+    """Read a plain class, or a function that returns its objects.
+
+    Args:
+        make: The class or function.
+        form: The form of the class.
+        behaviour: The `Behaviour.binding` of the release that applies.
+        given: The parameters that the user has set.
+        detects_form: Whether an "agent" may also be a learner, and any class may be on arrays, which gives None.
+
+    Raises:
+        BadParameter: ``make`` is not callable, or a learner lacks its view or a method.
+    """
+    if not callable(make):
+        got = type(make).__name__
+        raise BadParameter(
+            f"make must be a function that returns a new object for each replication, got one {got}: give "
+            f"lambda {', '.join(LEADING[form])}: {got}(...)"
+        )
+
+    if detects_form:
+        if is_on_arrays(make) or not (detected := find_evident_form(form, make) or guess_form(form, make)):
+            return None
+        form = detected
+
+    constructor = read_constructor(make, form, behaviour, given)
+    reader = ReleasedReader(make, form, None, behaviour)
+    if isinstance(make, type):
+        reader.read_hooks()
+        with suppress(BadParameter, UnsupportedProblem, ValueError):  # an object or a problem may supply the rest
+            reader.read_round()
+    decided = tuple(name for name in constructor.undecided if name in given)
+    return Reading(make, form, constructor, reader.methods, behaviour, decided)

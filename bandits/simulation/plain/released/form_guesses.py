@@ -1,0 +1,90 @@
+"""Guesses about the form of a class whose signatures fit a plain class as well as a class on arrays."""
+
+from __future__ import annotations
+
+import dis
+from collections.abc import Sequence
+from itertools import pairwise
+
+from ...checking.used_names import list_class_functions
+from ..calls import (
+    find_method,
+    is_required,
+    list_parameters,
+    list_positional_names,
+    select_positional,
+)
+from ..forms import has_plain_methods, may_be_learner
+from ..roles import (
+    Form,
+    is_name_for_role,
+    list_roles,
+)
+from .synonyms import expand_parameters
+
+_STREAM_ATTRIBUTES = ("size", "instance", "reward", "context")  # of `Streams`, and of no generator
+
+
+def guess_form(kind: str, cls: type) -> Form | None:
+    """Return the form of an "agent" or "environment"; None for a class on arrays whose streams have another name."""
+    if kind == "environment":
+        return "environment" if _is_plain_environment(cls) else None
+    if may_be_learner(cls) and _is_learner(cls):
+        return "learner"
+    return "agent" if has_plain_methods(cls) or _is_plain_agent(cls) else None
+
+
+def _is_learner(cls: type) -> bool:
+    """Return whether a class is a learner whose only required argument, the view, has another name."""
+    parameters = list_parameters(cls)
+    names = list_positional_names(cls)
+    takes_only_view = len(names) == 1 and any(map(is_required, parameters)) and not hasattr(cls, "initialize")
+    takes_role = any(is_name_for_role(role, name) for role in list_roles("agent") for name in names)
+    return takes_only_view and not takes_role and _list_update_names(cls)[:3] == ["t", "arm", "reward"]
+
+
+def _is_plain_agent(cls: type) -> bool:
+    """Return whether a class is a plain agent, and not a class on arrays whose ``streams`` have another name."""
+    names = list_positional_names(cls)
+    if names and is_name_for_role("n_arms", names[0]):
+        return True
+    return "reward" in _list_update_names(cls) and not _reads_streams(cls, names)
+
+
+def _is_plain_environment(cls: type) -> bool:
+    """Return whether a class is a plain environment, although its methods would also fit a class on arrays."""
+    names = list_positional_names(cls)
+    if _reads_streams(cls, names[:1]):
+        return False
+    takes_seed = any(is_name_for_role(role, name) for role in list_roles("environment") for name in names)
+    return takes_seed or sum(map(is_required, select_positional(expand_parameters(cls, ("seed",))))) != 1
+
+
+def _list_update_names(cls: type) -> list[str]:
+    update = find_method(cls, "update")
+    return [] if update is None else list_positional_names(update)
+
+
+def _reads_streams(cls: type, names: Sequence[str]) -> bool:
+    """Return whether a class uses one of these variables as `Streams`, as in ``rng.reward``.
+
+    An attribute that stores such a variable counts, too, and so does a parent's variable ``streams``.
+    """
+    steps = [step for function in list_class_functions(cls) for step in dis.get_instructions(function)]
+    aliases = [*names, "streams"]
+    for position, step in enumerate(steps):
+        if step.opname == "STORE_ATTR" and _find_stored_variable(steps, position) in (*names, "streams"):
+            aliases.append(step.argval)
+
+    return any(
+        first.argval in aliases and second.opname == "LOAD_ATTR" and second.argval in _STREAM_ATTRIBUTES
+        for first, second in pairwise(steps)
+    )
+
+
+def _find_stored_variable(steps: Sequence[dis.Instruction], position: int) -> object:
+    """Return the name ``x`` of the assignment ``self.a = x`` that ends at a position."""
+    loaded = steps[position - 1].argval
+    if isinstance(loaded, tuple):  # from Python 3.13 on, one instruction loads both variables
+        return loaded[0]
+    return steps[position - 2].argval

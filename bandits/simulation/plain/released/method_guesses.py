@@ -1,0 +1,234 @@
+"""Guesses about a method whose name or arguments are not those of the reference."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from inspect import Parameter
+from typing import Any
+
+from ....behaviour import Behaviour
+from ....errors import BadParameter, UnsupportedProblem
+from ....protocol import Problem
+from ..binding import MethodReader, Offer
+from ..calls import (
+    Call,
+    format_signature,
+    is_required,
+    list_parameters,
+    select_positional,
+    takes_unnamed,
+)
+from ..messaging import can_send
+from ..offers import CONTEXT_ROLES, EXTRA
+from ..roles import (
+    METHOD_SYNONYMS,
+    ROLES,
+    is_name_for_role,
+    list_roles,
+)
+from .synonyms import HYPERPARAMETER, Roles, expand_parameters, match_synonyms
+
+_CONTROL_THEORY = {"k": "t", "u": "arm"}  # the roles in step(k, u)
+
+
+def guess_method_name(holder: object, listed: str) -> str | None:
+    """Return the name under which an agent has ``select_arm`` or ``update``; None if it has no such method."""
+    names = [name for name in METHOD_SYNONYMS[listed] if callable(getattr(holder, name, None))]
+    if len(names) > 1:
+        cls = holder if isinstance(holder, type) else type(holder)
+        raise BadParameter(f"{cls.__name__} has both {names[0]} and {names[1]}: name one of them {listed}")
+    return names[0] if names else None
+
+
+def guess_method_call(offer: Offer, reader: MethodReader, behaviour: Behaviour) -> Call:
+    """Guess the call of a method that a reader has found.
+
+    Raises:
+        BadParameter: The meaning of a parameter is unknown or in doubt.
+        UnsupportedProblem: A learner's parameter can only be a value that the problem does not offer.
+    """
+    key, function, order, named_roles, known = offer
+    if reader.form == "learner":
+        return _restore_listed(_guess_learner_call(offer, reader, behaviour), function, order, behaviour)
+    if reader.form == "environment":
+        return _restore_listed(_guess_environment_call(function, order, known), function, ("t", *order), behaviour)
+
+    call = guess_call(function, order, named_roles, known)
+    if key != "update":
+        return call
+
+    call = _restore_listed(call, function, order, behaviour)
+    if reader.problem is not None:
+        takes_context = not CONTEXT_ROLES.isdisjoint(reader.methods["act"].call.names)
+        _check_update_names(function, call, reader.problem, takes_context)
+    return call.without(["loss"])
+
+
+def guess_call(
+    function: Callable[..., Any], order: Sequence[str], named_roles: Sequence[str] = (), known: Mapping[str, str] = {}
+) -> Call:
+    """Give a method's parameters their roles by synonyms, and else by position where the order leaves no doubt.
+
+    Args:
+        function: A method of the user's object.
+        order: The roles in their documented order, such as ``("arm", "reward")``.
+        named_roles: Further roles, which no position gives.
+        known: The roles of some parameters, which the caller has decided.
+
+    Raises:
+        BadParameter: A parameter without a default has no role.
+    """
+    parameters = expand_parameters(function, order)
+    order = [role for role in order if role not in known.values()]
+    named_roles = [role for role in named_roles if role not in (*order, *known.values())]
+    undecided = [p for p in parameters if p.name not in known]
+    roles = match_synonyms(undecided, [*order, *named_roles])
+    positional = select_positional(undecided)
+    if len(positional) >= len(order):
+        roles = _drop_accidental_roles(roles, positional, order)
+        for parameter, role in zip(positional, order, strict=False):
+            is_unassigned = roles.get(parameter.name) in (None, "features")  # the x of update(arm, x) is the reward
+            if is_unassigned and role not in roles.values():
+                roles[parameter.name] = role
+
+    unknown = [p.name for p in undecided if is_required(p) and p.name not in roles]
+    if unknown:
+        valid_names = ", ".join([*order, *(role for role in named_roles if ROLES[role].meaning)])
+        raise BadParameter(
+            f"{format_signature(function)} has the parameter '{unknown[0]}', whose meaning is unknown: give it a "
+            f"default, or one of the names {valid_names}"
+        )
+    return Call.of(parameters, {**roles, **known})
+
+
+def _drop_accidental_roles(roles: Roles, positional: Sequence[Parameter], order: Sequence[str]) -> Roles:
+    """Return the roles except where a parameter's name matches a role only by accident.
+
+    In ``update(index, reward, k=1)``, the option ``k`` is not the arm, since ``index`` would then get no value. In
+    ``step(k, u)`` of control theory, ``k`` is the round.
+    """
+    documented = dict(zip(order, positional, strict=False))
+    if {p.name: role for role, p in documented.items()} == _CONTROL_THEORY:
+        return dict(_CONTROL_THEORY)
+
+    required = {p.name for p in positional if is_required(p)}
+    unfilled = {role for role, p in documented.items() if p.name in required and p.name not in roles}
+    return {
+        name: role
+        for name, role in roles.items()
+        if name in required or role not in unfilled or re.search("arm|action|reward", name, re.IGNORECASE)
+    }
+
+
+def _restore_listed(guess: Call, function: Callable[..., Any], order: Sequence[str], behaviour: Behaviour) -> Call:
+    """Give each name of ``order`` its own value, if a guess gave that value to an option or to no argument."""
+    if not behaviour.fills_all_listed_names or takes_unnamed(function):
+        return guess
+    parameters = list_parameters(function)
+    roles = {name: role for role, name in guess.names.items()}
+    for parameter in parameters:
+        name = parameter.name
+        if name in order and name not in guess.required and not roles.get(name, "").startswith(EXTRA):
+            roles = {other: role for other, role in roles.items() if role != name} | {name: name}
+    return Call.of(parameters, roles)
+
+
+def _guess_environment_call(function: Callable[..., Any], order: Sequence[str], known: Mapping[str, str]) -> Call:
+    """Guess the call of ``step``, ``observe`` or ``best_action``, in which the round comes before the action."""
+    positional = select_positional(expand_parameters(function, order))
+    if sum(is_required(p) for p in positional if p.name not in known) > len(order):
+        order = ("t", *order)
+    call = guess_call(function, order, ("t",), known)
+    return call if call.names.get("t") == "t" else call.without({"t"} - call.required)
+
+
+def _guess_learner_call(offer: Offer, reader: MethodReader, behaviour: Behaviour) -> Call:
+    """Guess the call of a learner's method. The context may have any name.
+
+    Raises:
+        UnsupportedProblem: A parameter without a default has an unknown name, and there is no context.
+    """
+    function, order = offer.function, offer.order
+    parameters = [p for p in expand_parameters(function, order) if p.name not in offer.known]
+    words = [p for p in parameters if len(p.name) > 1 or p.name == "t"]
+    roles = match_synonyms(words, [*order, *offer.named_roles])
+
+    # Releases up to 0.6.0 passed the first arguments by position, so they stay there unless words say otherwise.
+    by_position = dict(zip((p.name for p in select_positional(parameters)), order, strict=False))
+    has_all_positions = len(by_position) == len(order)
+    uses_positions = behaviour.learners_fall_back_on_positions or not behaviour.learners_bind_by_name
+    may_be_positional = can_send(reader.holder) and has_all_positions and uses_positions
+    leading = by_position
+    if not has_all_positions or any(roles.get(word, role) != role for word, role in by_position.items()):
+        leading = match_synonyms(parameters, order)
+        lacks_play = any(role not in leading.values() for role in order if role != "t")
+        is_misplaced = any(name != role and name in list_roles("update") for name, role in by_position.items())
+        if may_be_positional and lacks_play and not is_misplaced:
+            leading = by_position
+    known = {**offer.known, **{word: role for word, role in roles.items() if role not in order}, **leading}
+
+    unknown = next((p.name for p in parameters if is_required(p) and p.name not in known), None)
+    if unknown and "context" not in known.values():
+        has_context = reader.problem is None or reader.problem.context is not None
+        name_in_act = reader.methods["act"].call.names.get("context") if offer.key == "update" else None
+        is_usual = unknown == name_in_act or is_name_for_role("features", unknown)
+        if not has_context and not is_usual and not (may_be_positional and leading == by_position):
+            raise UnsupportedProblem(
+                f"'{unknown}' of {format_signature(function)} gets no value: the environment has no context, and no "
+                "entry of that name in the extras of its feedback. Return such an entry, or remove the parameter"
+            )
+        known[unknown] = "context"
+
+    call = guess_call(function, order, offer.named_roles, known)
+    if behaviour.learners_keep_options and "t" in call.names and not _may_be_round(call.names["t"], parameters):
+        return call.without(["t"])
+    return call
+
+
+def _may_be_round(name: str, parameters: Sequence[Parameter]) -> bool:
+    """Return whether a learner's parameter may be the round, and not an option such as ``epsilon=0.1``."""
+    position, parameter = next((i, p) for i, p in enumerate(parameters) if p.name == name)
+    default = parameter.default
+    if name == "t" or is_required(parameter):
+        return True
+    if is_name_for_role("t", name):  # but step=0.1 is a step size
+        return default is None or (isinstance(default, int | float) and default in (-1, 0, 1))
+    placeholders = (-1, 0, 1) if position == 0 else (0,)
+    is_placeholder = default is None or (type(default) is int and default in placeholders)
+    return is_placeholder and not HYPERPARAMETER.fullmatch(name)
+
+
+def _check_update_names(function: Callable[..., Any], call: Call, problem: Problem, takes_context: bool) -> None:
+    """Refuse an agent's ``update`` if a parameter may have two meanings on this problem.
+
+    Args:
+        function: The method.
+        call: The guessed roles of its parameters.
+        problem: The agent's problem.
+        takes_context: Whether the agent's ``select_arm`` takes a context.
+    """
+    signature = format_signature(function)
+    if "loss" in call.required:
+        raise BadParameter(
+            f"{signature} takes a {call.names['loss']}, but environments give rewards, of which more is better: name "
+            "the parameter reward, and convert it, such as by 1 - reward"
+        )
+
+    arm_name = call.names.get("arm", "")
+    if takes_context and is_name_for_role("features", arm_name):
+        raise BadParameter(
+            f"'{arm_name}' of {signature} may be the arm or its features: name it arm, context or chosen_features"
+        )
+
+    reward_name = call.names.get("reward")
+    if problem.has_side_observations and reward_name in ("rewards", "values", "payoffs"):
+        raise BadParameter(
+            f"'{reward_name}' of {signature} may be the reward of the arm played or the side observations: name it "
+            "reward, or observations for a dict from arm to value"
+        )
+    if problem.n_places is not None and reward_name in ("rewards", "values", "payoffs", "clicks"):
+        raise BadParameter(
+            f"'{reward_name}' of {signature} may be the reward of the slate or the outcome at each position: name it "
+            "reward or observations"
+        )
