@@ -242,6 +242,14 @@ def test_constructor_of_an_optimiser():
         check(seen, expected, notes, [], (names, n_required))
 
 
+def test_keyword_only_problem_after_seed_keeps_its_default():
+    seen = []
+    cls = make_class(__init__=lambda self, n_arms, seed, *, problem=DEFAULT: seen.append(problem))
+
+    assert "keeps its default" in play_first_round(Graph, cls)
+    assert set(seen) == {DEFAULT}
+
+
 class World:
     n_arms = 2
 

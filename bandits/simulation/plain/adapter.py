@@ -40,8 +40,7 @@ class Adapter(AdapterBase):
     def build(cls, name: str, binding: Reading, module: str | None = None) -> type:
         """Return the class to register, which takes the parameters that users set as keyword-only arguments."""
         settable = [p for p in binding.constructor.parameters if _can_be_set(p, binding)]
-        leading = ("streams",) if binding.form == "environment" else ("problem", "streams")
-        signature = [Parameter(argument, Parameter.POSITIONAL_ONLY) for argument in leading]
+        signature = [Parameter(argument, Parameter.POSITIONAL_ONLY) for argument in _list_own_arguments(binding)]
         signature += [p.replace(kind=p.KEYWORD_ONLY) for p in settable]
 
         attributes = {
@@ -126,8 +125,15 @@ def _check_given(binding: Reading, arguments: Mapping[str, Any]) -> Mapping[str,
     return arguments
 
 
+def _list_own_arguments(binding: Reading) -> tuple[str, ...]:
+    """Return the first arguments of the adapter's constructor."""
+    return ("streams",) if binding.form == "environment" else ("problem", "streams")
+
+
 def _can_be_set(parameter: Parameter, binding: Reading) -> bool:
     """Return whether a parameter without a role can be set through a `Spec`."""
+    if parameter.name in _list_own_arguments(binding):
+        return False
     if parameter.kind is parameter.KEYWORD_ONLY or binding.form == "learner":
         return True
     if parameter.kind is parameter.POSITIONAL_ONLY or parameter.name in ("problem", "streams"):
