@@ -19,7 +19,6 @@ sys.path.insert(0, str(ROOT))
 from hatch_build import repository  # noqa: E402 - it lies beside pyproject.toml
 
 DIST = ROOT / "dist"
-PLACEHOLDER = "git+ADDRESS"
 PLUGIN = """
 from bandits import register_agent
 from bandits.agents import UCB1
@@ -37,8 +36,6 @@ TRIALS = [
 
 def main() -> None:
     """Stop at the first step that fails."""
-    for page in fill_address(ROOT):
-        print(f"{page.relative_to(ROOT)} has the address of the repository now")
     if missing := list(problems(ROOT)):
         sys.exit("\n".join(["not ready for a release:", *(f"- {line}" for line in missing)]))
     built = build()
@@ -47,16 +44,6 @@ def main() -> None:
     print("\nReady. To publish it:")
     print(f"  git tag {tag} && git push origin {tag}")
     print(f"  pip install twine && twine upload {files}")
-
-
-def fill_address(root: Path) -> list[Path]:
-    """Write the address of the repository where pages say ``git+ADDRESS``, if git knows it; return these pages."""
-    if (address := repository(root)) is None:
-        return []
-    pages = [page for page in (root / "README.md", *root.glob("docs/*.md")) if PLACEHOLDER in page.read_text()]
-    for page in pages:
-        page.write_text(page.read_text().replace(PLACEHOLDER, f"git+{address}"))
-    return pages
 
 
 def problems(root: Path) -> Iterator[str]:

@@ -128,12 +128,3 @@ def test_citation_has_the_version_of_the_package():
 
     assert f"\nversion: {version}\n" in (ROOT / "CITATION.cff").read_text()
     assert "version" in tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["dynamic"]
-
-
-def test_release_writes_the_address_of_the_repository_into_the_pages(repository):
-    (repository / "README.md").write_text("pip install git+ADDRESS\n")
-    fill_address = import_file(".ci/release.py").fill_address
-
-    assert fill_address(repository) == [repository / "README.md"]
-    assert (repository / "README.md").read_text() == "pip install git+https://example.org/x/bandits\n"
-    assert fill_address(repository) == []
