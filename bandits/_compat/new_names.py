@@ -245,7 +245,6 @@ NEW_NAMES = {  # by today's module, without "bandits."
     "problem": {"lists_of": "pad_slates"},
     "registry": {"offer": "register_lazily", "registered": "list_loaded_entries"},
     "runs.continuity": {
-        "Continued": "CellSplit",
         "changed": "find_irreproducible_cells",
         "continued": "split_resumable_cells",
         "lacking": "list_resume_failures",

@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from ..errors import PlayError
 from ..io.plugins.user_code import NOTHING, UserCode, user_code
@@ -128,6 +128,15 @@ def seconds(self: Outcome) -> dict[str, float]:
 
 def done(self: Outcome) -> dict[str, float]:
     return {key: spent["replications"] for key, spent in self.timing.items()}
+
+
+class Continued(NamedTuple):
+    """`CellSplit` with the former names of its fields."""
+
+    cells: Any
+    others: Any
+    table: Any
+    described: bool
 
 
 def jobs_of(experiment: Any, cells: Sequence[Any], settings: Settings) -> dict[str, Any]:

@@ -102,6 +102,7 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     "analysis.results.families": _in("analysis.results.families", Place="Point"),
     "analysis.results.identification": _in(".results", "apart"),
     "analysis.results.tables": _in("text.tables", "TextTable") | _in(".results", "as_text"),
+    "runs.continuity": _in(".playing", "Continued"),
     "runs.declarations": _in(".playing", "jobs_of"),
     "runs.verify": _in(".playing", "plays_alike"),
     "scheduler.backends": _in(".playing", "Backend PoolBackend SerialBackend")
@@ -240,6 +241,10 @@ CALLS: dict[
         "Reader.tables": (".results:tables", 1, "str"),
     },
     "analysis.results.trials.summaries": {"direction": _ARMS, "rank_metrics": _ARMS},
+    "runs.continuity": {
+        "find_irreproducible_cells": {"apart": "call_isolated"},
+        "list_resume_failures": {"others": "blocked"},
+    },
     "scheduler.backends": {"execute": {"task": "self"}, "run_tasks": {"agenda": "queue"}},
     "simulation.playing.compiled_loop": {
         f"CompiledLoop.{name}": {"referee": "validator"} for name in ("__init__", "of")
@@ -274,6 +279,7 @@ ATTRIBUTES = {  # by today's module: today's name, or the address of an adapter 
     "analysis.plots.panels": {"Grid.said": "caption"},
     "analysis.results.families": {"Families.places": "points"},
     "analysis.results.reader": {"Reader.blocks": "arrays"},
+    "runs.continuity": {"CellSplit.described": "has_valid_table", "CellSplit.others": "blocked"},
     "scheduler.task_queue": {"TaskQueue.measured": ".playing:measured"},
     "scheduler.jobs": {"Job.news": "progress_note"},
     "scheduler.ray_backend": {"RayBackend.name": ".playing:ray_name"},

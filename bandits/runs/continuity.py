@@ -44,15 +44,15 @@ class CellSplit(NamedTuple):
 
     Attributes:
         cells: Cells that this version declares as they were recorded.
-        others: Stored cells that this version no longer plans, by key.
+        blocked: Stored cells that this version no longer plans, by key.
         table: The new cells.parquet; rows of blocked cells stay as they were.
-        described: False if the stored cells.parquet is lost, damaged or outdated.
+        has_valid_table: False if the stored cells.parquet is lost, damaged or outdated.
     """
 
     cells: Sequence[AnyCell]
-    others: Mapping[str, BlockedCell]
+    blocked: Mapping[str, BlockedCell]
     table: pa.Table
-    described: bool
+    has_valid_table: bool
 
 
 def split_resumable_cells(folder: RunFolder, facts: RecordLike, plan: ExperimentPlan) -> CellSplit:
@@ -73,7 +73,7 @@ def split_resumable_cells(folder: RunFolder, facts: RecordLike, plan: Experiment
     planned_keys = {cell.key for cell in plan.cells}
     stored_table = _read_stored_table(folder, record, planned_keys)
     if stored_table is None:
-        return CellSplit(plan.cells, {}, plan.table, described=False)
+        return CellSplit(plan.cells, {}, plan.table, has_valid_table=False)
 
     stored_keys = set(stored_table["cell"].to_pylist())
     resumable = [cell for cell in plan.cells if cell.key in stored_keys]
@@ -85,7 +85,7 @@ def split_resumable_cells(folder: RunFolder, facts: RecordLike, plan: Experiment
     }
 
     table = pa.concat_tables([_select_rows(plan.table, stored_keys), unplanned_rows], promote_options="default")
-    return CellSplit(resumable, blocked, table, described=True)
+    return CellSplit(resumable, blocked, table, has_valid_table=True)
 
 
 def _read_stored_table(folder: RunFolder, record: RunRecord, planned_keys: set[str]) -> pa.Table | None:
@@ -123,7 +123,7 @@ def find_irreproducible_cells(
     facts: RecordLike,
     jobs: Sequence[Job],
     progress: Progress,
-    apart: IsolatedCall,
+    call_isolated: IsolatedCall,
     code: PresentCode | None = None,
 ) -> dict[str, BlockedCell]:
     """Find the half-finished cells whose new replications would be inconsistent with their stored replications.
@@ -136,15 +136,15 @@ def find_irreproducible_cells(
         facts: The entries of run.json.
         jobs: The jobs of the run's cells.
         progress: Gets a message before a replay.
-        apart: Runs user code in another process.
+        call_isolated: Runs user code in another process.
         code: The user's code as it is now, if that is known already.
 
     Returns:
         These cells, by key.
     """
     record = RunRecord.of(facts)
-    code = code or PresentCode.of(read_declaration(record.declaration), apart)
-    check = StalenessCheck(folder, record, code, apart)
+    code = code or PresentCode.of(read_declaration(record.declaration), call_isolated)
+    check = StalenessCheck(folder, record, code, call_isolated)
     parts = {job.key: folder.parts(job.key) for job in jobs}
     partial_jobs = [job for job in jobs if parts[job.key] and missing_ranges(job.replications, parts[job.key])]
 
@@ -197,16 +197,16 @@ def check_search_resumable(
     return code
 
 
-def list_resume_failures(folder: RunFolder, others: Mapping[str, BlockedCell], replications: int) -> list[Failure]:
+def list_resume_failures(folder: RunFolder, blocked: Mapping[str, BlockedCell], replications: int) -> list[Failure]:
     """Return a failure for each incomplete cell that cannot be resumed.
 
     Args:
         folder: The run folder.
-        others: The cells that cannot be resumed, by key.
+        blocked: The cells that cannot be resumed, by key.
         replications: Replications of a complete cell.
     """
     failures = []
-    for key, (label, reason) in others.items():
+    for key, (label, reason) in blocked.items():
         if missing := missing_ranges(replications, folder.unopened_parts(key)):
             first, _ = missing[0]
             gap_start, gap_size = missing[-1]

@@ -343,10 +343,10 @@ class RunWriter:
         plan = plan_experiment(self.experiment, call_isolated, lenient=True, workers=self.settings.workers_here)
         split = split_resumable_cells(folder, record, plan)
         cells = split.cells
-        failures = list_resume_failures(folder, split.others, replications)
+        failures = list_resume_failures(folder, split.blocked, replications)
         damaged = [(part, reason) for cell in cells for part, reason in folder.unfit(cell.key)]
 
-        finished = split.described and record.status == self._final_status
+        finished = split.has_valid_table and record.status == self._final_status
         if finished and not (failures or damaged or any(map(self._is_incomplete, cells))):
             if not are_equal_declarations(record.entries, folder.facts()):  # but the declaration has changed
                 with folder.locked():

@@ -92,7 +92,7 @@ def verify(
     with IsolatedCall(settings.task_timeout) as call_isolated:
         plan = plan_experiment(experiment, call_isolated, lenient=True)
         split = split_resumable_cells(folder, record, plan)
-        for key, (label, reason) in split.others.items():
+        for key, (label, reason) in split.blocked.items():
             findings.append(Finding(key, label, [], [], 0, why=reason))
             report(findings[-1])
 
