@@ -23,6 +23,12 @@ from bandits.registry import lookup
 from bandits.simulation.specs import Spec, to_plain_data
 
 from .._labels import find_arm_labels, get_axes
+from ..adversarial.reward_sequence import RewardSequence
+from ..contextual.linear import Linear
+from ..side_observations.gaussian_side_observations import GaussianSideObservations
+from ..stochastic.gaussian import Gaussian
+from ..stochastic.piecewise import Piecewise
+from ..structured.structured import Structured
 
 __all__ = ["store_per_bandit"]
 
@@ -31,16 +37,16 @@ _SHARED_AXES = (ARM, FEATURE)  # other axes, such as the segments of `piecewise`
 
 # The parameters whose labels are matched, with the environments that declare their axes. A user's class declares no
 # axes, so the name of the parameter decides, whatever ``of`` is. A further name would change numbers and keys.
-_DECLARED_BY = {
-    "means": ("gaussian", "piecewise"),
-    "sd": ("gaussian",),
-    "sigma": ("gaussian_side_observations",),
-    "rewards": ("reward_sequence",),
-    "features": ("linear",),
-    "parameter": ("linear",),
-    "positions": ("structured",),
-    "low": ("structured",),
-    "high": ("structured",),
+_DECLARED_BY: dict[str, tuple[type, ...]] = {
+    "means": (Gaussian, Piecewise),
+    "sd": (Gaussian,),
+    "sigma": (GaussianSideObservations,),
+    "rewards": (RewardSequence,),
+    "features": (Linear,),
+    "parameter": (Linear,),
+    "positions": (Structured,),
+    "low": (Structured,),
+    "high": (Structured,),
 }
 
 
@@ -92,7 +98,7 @@ def _find_shapes(path: str) -> str:
     name = path.rpartition(".")[2]
     if name not in _DECLARED_BY:
         return _BANDIT
-    shapes = [get_axes(lookup("environment", environment).target)[name] for environment in _DECLARED_BY[name]]
+    shapes = [get_axes(cls)[name] for cls in _DECLARED_BY[name]]
     return prefix_axis(_BANDIT, " | ".join(shapes), _SHARED_AXES)
 
 

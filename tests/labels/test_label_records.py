@@ -54,6 +54,18 @@ def test_vectors_of_the_bandits_are_matched_by_name(name):
     assert spec.given["per_bandit"][name][1] == [2.0, 1.5, 0.5]
 
 
+def test_bandits_are_matched_by_name_if_a_plugin_takes_the_name_of_a_built_in_environment():
+    class Mine:
+        def step(self, arm):
+            return 0.0
+
+    with pytest.warns(UserWarning, match="piecewise"):
+        register_environment("piecewise")(Mine)
+    spec = environment("multi_agent", of="gaussian", per_bandit={"means": [MEANS, SD]})
+
+    assert spec.given["per_bandit"]["means"][1] == [2.0, 1.5, 0.5]
+
+
 def test_per_bandit_warns_of_labels_that_it_ignores():
     of = environment("scored", data=pd.DataFrame([MEANS] * 3), scores=["b", "c", "a"])
 
