@@ -69,10 +69,10 @@ def force_exploration(
     exploring: IntArray,
     action: IntArray,
     lanes: IntArray,
-) -> int:
+) -> None:
     """Force exploration: uncertain lanes play the best observer of an under-observed arm.
 
-    List the other uncertain lanes in ``lanes`` (B,), padded with -1, and return their number.
+    List the other uncertain lanes in ``lanes`` (B,), padded with -1.
     """
     n_arms = observers.per_look.size
     required_plays = np.empty(action.size)
@@ -102,7 +102,12 @@ def force_exploration(
 
     for s in range(n_tracking, lanes.size):
         lanes[s] = -1
-    return n_tracking
+
+
+@kernel
+def lists_any(lanes: IntArray) -> bool:
+    """Return whether a list of lanes has more than its padding."""
+    return bool(lanes[0] >= 0)
 
 
 @kernel
@@ -191,31 +196,42 @@ class TrackingPolicy(ProgramPolicy):
         raise TypeError(f"{type(self).__name__} does not define certify(budget, leader, certain)")
 
     def choose(self, t: int) -> IntArray:
-        action = self._action
         budget = self.budget(t)
-        launch(argmax, self.mean, action, self._best)
+        action = self._find_leaders()
         self.certify(budget, action, self._certain)
-        if self._opening_goes_on:
-            self._certain |= self._in_opening  # so that these rounds do not count as exploration
-
-        if self.always_solve:
-            self.solve(self._all)
-
-        state = self.information, self._observers, self.explored, self._exploring
-        force = partial(force_exploration, self._certain, self.a, self.b, *state, action, self._tracking)
-        launch_if(force, partial(self._explore, t, budget))  # if any uncertain lane was not forced
+        lanes = self._force_exploration(self._certain, action)
+        self._update_allocation(lanes)
+        launch_if(partial(lists_any, lanes), partial(self._track, t, lanes, budget, action))
         return action
 
-    def _explore(self, t: int, budget: float) -> None:
-        if not self.always_solve:
-            self.solve(self._tracking)
-        self._track(t, self._tracking, budget, self._action)
+    def _find_leaders(self) -> IntArray:
+        """Return each lane's arm with the largest mean, in the array of the action, (B,)."""
+        launch(argmax, self.mean, self._action, self._best)
+        return self._action
+
+    def _force_exploration(self, certain: BoolArray, action: IntArray) -> IntArray:
+        """Write the forced plays of uncertain lanes into ``action``, and list the other uncertain lanes."""
+        if self._opening_goes_on:
+            certain |= self._in_opening  # so that these rounds do not count as exploration
+
+        state = self.information, self._observers, self.explored, self._exploring
+        launch(force_exploration, certain, self.a, self.b, *state, action, self._tracking)
+        return self._tracking
+
+    def _update_allocation(self, lanes: IntArray) -> None:
+        """Solve the programs of the listed lanes, or with ``always_solve`` of all lanes."""
+        if self.always_solve:
+            self.solve(self._all)
+        else:
+            launch_if(partial(lists_any, lanes), partial(self.solve, lanes))
 
     def _track(self, t: int, lanes: IntArray, budget: float, action: IntArray) -> None:
         """Replace the leader in ``action`` by the arm to explore, in the listed lanes."""
-        launch(
-            track_allocation, lanes, budget, self.allocation, self.pulls, self.mean, self.width, self._observers, action
-        )
+        self._play_least_pulled(lanes, self.allocation, budget, action)
+
+    def _play_least_pulled(self, lanes: IntArray, allocation: FloatArray, budget: float, action: IntArray) -> None:
+        """Play the least pulled of the leader and the arms with fewer than ``allocation * budget`` pulls."""
+        launch(track_allocation, lanes, budget, allocation, self.pulls, self.mean, self.width, self._observers, action)
 
     def update(self, t: int, action: IntArray, feedback: Feedback) -> None:
         launch(count_exploration, self._exploring, self.explored)

@@ -37,7 +37,9 @@ last such sweep number 1/32 of the edges and arms. In between, the leader's term
 of a tournament tree are brought up to date. The amortised cost of a round therefore follows the degrees of the arms
 played, and not K. On a time-varying graph, every round computes all indices for the graph of that round.
 
-Provenance: this project's own construction. No guarantee is proved. `benchmarks/regret/information_index.py` measures
+The kernel `choose` in `agents/side_observations/_index_kernels.py` picks the arm; `_sweep` there computes the index.
+
+Provenance: this project's own construction. No guarantee is proved. `benchmarks/regret/side_information.py` measures
 the regret.
 """
 

@@ -15,8 +15,7 @@ Once every arm has been observed, with the exploration level
 The program takes all of the leader's side observations to be free, however noisy. An edge is faint if it has less than
 ``1 / f(t)^2`` of the precision p of the arm's best observer. Where a test fails, and the leader's edge to the less
 known of the two tested arms is faint, that arm's best observer gets an allocation of at least ``2 / (p gap^2)``. If the
-leader does not observe itself, the exact Graves-Lai program replaces the linear one. Steps 2 and 3 are in
-`agents/side_observations/_tracking.py`.
+leader does not observe itself, the exact Graves-Lai program replaces the linear one.
 
 If the best arm is unique and observes itself, and the program has one solution, ``limsup regret / log T`` is at most
 the constant of the lower bound, for every c >= 0. docs/results/lp-tracking-proof.md has the proof. The proof does not
@@ -43,12 +42,12 @@ import numpy as np
 from bandits import checks, register_agent
 from bandits.fast_paths import keeps_compiled_loop
 from bandits.numerics.capture import evaluate, launch, launch_if
-from bandits.numerics.kernels import copy_matrix, kernel
+from bandits.numerics.kernels import copy_matrix, inline, kernel
 from bandits.numerics.streams import Streams
 from bandits.protocol import BoolArray, FloatArray, IntArray, Problem
 
 from ..stochastic.kl_ucb import common_budget
-from ._tracking import Observers, TrackingPolicy, track_allocation
+from ._tracking import Observers, TrackingPolicy, lists_any
 
 __all__ = ["LPTracking"]
 
@@ -76,6 +75,22 @@ class LPTracking(TrackingPolicy):
         shares = self.side.precision * np.where(self.side.visible, self._observers.per_look, 0.0)
         self._least_share = float(shares.min(where=shares > 0.0, initial=np.inf))
 
+    def choose(self, t: int) -> IntArray:
+        """Take the three steps. Each lane (replication) plays its leader, unless step 2 or 3 replaces the leader."""
+        level = self.budget(t)
+        action = self._find_leaders()
+
+        # 1. Exploit where the leader passes the test against every other arm.
+        self.certify(level, action, self._certain)
+
+        # 2. Elsewhere, observe an arm that has less information than a n^b / K plays of its best observer give.
+        remaining = self._force_exploration(self._certain, action)
+
+        # 3. In the remaining lanes, solve the linear program, and track its solution.
+        self._update_allocation(remaining)
+        launch_if(partial(lists_any, remaining), partial(self._track, t, remaining, level, action))
+        return action
+
     def budget(self, t: int) -> float:
         """Return the exploration level f(t)."""
         return evaluate(common_budget, t, self.c)
@@ -84,15 +99,35 @@ class LPTracking(TrackingPolicy):
         launch(certify_by_likelihood_ratio, budget, self.mean, self.width, leader, certain)
 
     def _track(self, t: int, lanes: IntArray, budget: float, action: IntArray) -> None:
-        targets = self._targets
-        launch(copy_matrix, self.allocation, targets)
+        targets = self._allow_for_faint_edges(lanes, budget, leader=action)
+        self._play_least_pulled(lanes, targets, evaluate(add_margin, t, budget), action)
 
+    def _allow_for_faint_edges(self, lanes: IntArray, budget: float, leader: IntArray) -> FloatArray:
+        """Return a copy of the allocation, raised by `allocate_to_faint_arms` if the graph has a faint edge."""
+        launch(copy_matrix, self.allocation, self._targets)
         estimates = self.mean, self.width, self.side.precision, self._observers
-        raise_targets = partial(launch, allocate_to_faint_arms, lanes, budget, *estimates, action, targets)
-        launch_if(partial(has_faint_edges, self._least_share, budget), raise_targets)
+        raise_targets = partial(launch, allocate_to_faint_arms, lanes, budget, *estimates, leader, self._targets)
+        launch_if(partial(is_faint, self._least_share, budget), raise_targets)
+        return self._targets
 
-        level = evaluate(add_margin, t, budget)
-        launch(track_allocation, lanes, level, targets, self.pulls, self.mean, self.width, self._observers, action)
+
+@inline
+def passes_test(gap: float, width: float, leader_width: float, budget: float) -> bool:
+    """Return whether the log-likelihood ratio of the leader against an arm, gap^2 / (2 variance), reaches f(t)."""
+    variance = width * width + leader_width * leader_width
+    return gap * gap >= 2.0 * budget * variance
+
+
+@inline
+def is_faint(share: float, budget: float) -> bool:
+    """Return whether an edge is faint, given its precision as a share of that of the arm's best observer."""
+    return share > 0.0 and share * budget * budget < 1.0
+
+
+@kernel
+def add_margin(t: int, budget: float) -> float:
+    """Add a margin for the leader's variance, which the LP neglects, so that meeting the targets passes the test."""
+    return budget + 1.0 / math.sqrt(t)
 
 
 @kernel
@@ -101,18 +136,16 @@ def certify_by_likelihood_ratio(
 ) -> None:
     """Write whether each lane's leader passes the likelihood-ratio test against every other arm, (B,)."""
     leader_mean = np.empty(leader.size)
-    leader_variance = np.empty(leader.size)
+    leader_width = np.empty(leader.size)
     certain.fill(True)
     for b in range(leader.size):
-        root = width[leader[b], b]
         leader_mean[b] = mean[leader[b], b]
-        leader_variance[b] = root * root
+        leader_width[b] = width[leader[b], b]
 
     for j in range(mean.shape[0]):
         for b in range(leader.size):
             gap = leader_mean[b] - mean[j, b]
-            variance = width[j, b] * width[j, b] + leader_variance[b]
-            certain[b] &= (gap * gap >= 2.0 * budget * variance) | (leader[b] == j)
+            certain[b] &= passes_test(gap, width[j, b], leader_width[b], budget) | (leader[b] == j)
 
 
 @kernel
@@ -136,24 +169,10 @@ def allocate_to_faint_arms(
         lead = leader[b]
         for j in range(mean.shape[0]):
             gap = mean[lead, b] - mean[j, b]
-            variance = width[j, b] * width[j, b] + width[lead, b] * width[lead, b]
-            if j == lead or gap * gap >= 2.0 * budget * variance:
+            if j == lead or passes_test(gap, width[j, b], width[lead, b], budget):
                 continue
 
             less_known = j if width[j, b] > width[lead, b] else lead
-            share = precision[lead, less_known] * observers.per_look[less_known]
-            if share > 0.0 and share * budget * budget < 1.0:
+            if is_faint(precision[lead, less_known] * observers.per_look[less_known], budget):
                 observer = observers.best[less_known, b]
                 targets[observer, b] = max(targets[observer, b], 2.0 * observers.per_look[less_known] / (gap * gap))
-
-
-@kernel
-def has_faint_edges(least_share: float, budget: float) -> bool:
-    """Return whether any edge is faint. ``least_share`` is the least precision relative to an arm's best observer."""
-    return least_share * budget * budget < 1.0
-
-
-@kernel
-def add_margin(t: int, budget: float) -> float:
-    """Add a margin for the leader's variance, which the LP neglects, so that meeting the targets passes the test."""
-    return budget + 1.0 / math.sqrt(t)
