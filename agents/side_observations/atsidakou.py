@@ -1,4 +1,4 @@
-"""The LP-based algorithm of Atsidakou et al. (2022) for Gaussian bandits with side observations.
+"""A reconstruction of the LP-based algorithm of Atsidakou et al. (2022) for Gaussian bandits with side observations.
 
 Let ``information[j] = sum_i pulls[i] / sigma[i, j]^2``, and let s be the largest of the arms' least noise levels. With
 alpha > 4 and gamma in (0, 1), once every arm has been observed:
@@ -44,7 +44,7 @@ __all__ = ["Atsidakou"]
 @register_agent("atsidakou", source="Atsidakou et al. (2022), from memory", version=3)
 @keeps_compiled_loop
 class Atsidakou(TrackingPolicy):
-    """LP-based algorithm of Atsidakou et al.: within ``4 alpha`` times the lower bound.
+    """Reconstruction of the LP-based algorithm of Atsidakou et al.: within ``4 alpha`` times the lower bound.
 
     Args:
         alpha: Exploration constant; the proof needs more than 4.

@@ -1,4 +1,4 @@
-"""Algorithm 1 of Wu, Gyorgy and Szepesvari (2015): LP tracking for Gaussian bandits with side observations.
+"""A reconstruction after Wu, Gyorgy and Szepesvari (2015): LP tracking for Gaussian bandits with side observations.
 
 With ``f(t) = 4 alpha log(t)`` the leader, the arm with the largest mean, is played if
 
@@ -37,7 +37,7 @@ from ._tracking import TrackingPolicy
 __all__ = ["WGS"]
 
 
-@register_agent("wgs", source="Wu, Gyorgy and Szepesvari (2015), Alg. 1", version=3)
+@register_agent("wgs", source="Wu, Gyorgy and Szepesvari (2015), from memory", version=3)
 @keeps_compiled_loop
 class WGS(TrackingPolicy):
     """Wu-Gyorgy-Szepesvari: tracks the lower-bound linear program, at ``4 alpha`` times its rate.
