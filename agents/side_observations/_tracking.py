@@ -123,17 +123,22 @@ def track_allocation(
 ) -> None:
     """Play the least pulled candidate: an arm behind its allocation, or the leader if it observes any arm."""
     n_arms = mean.shape[0]
+    behind = np.empty(n_arms, dtype=np.int64)
     for b in lanes:
         if b < 0:
             break
 
         lead = action[b]
-        arm = -1 if observers.mute[lead] else lead
+        n_behind = 0
         for i in range(n_arms):
             rate = allocation[i, b]
-            is_behind = i != lead and rate > _NEGLIGIBLE_ALLOCATION and pulls[i, b] < rate * budget
-            if not is_behind:
-                continue
+            is_behind = (i != lead) & (rate > _NEGLIGIBLE_ALLOCATION) & (pulls[i, b] < rate * budget)
+            behind[unsigned(n_behind)] = i  # without a branch, which the processor could not predict
+            n_behind += is_behind
+
+        arm = -1 if observers.mute[lead] else lead
+        for n in range(n_behind):
+            i = behind[n]
             if arm < 0 or pulls[i, b] < pulls[arm, b]:
                 arm = i
             elif arm != lead and pulls[i, b] == pulls[arm, b]:

@@ -43,7 +43,8 @@ from ..numerics.arrays import BoolArray, FloatArray, IntArray
 from ..numerics.capture import interpret_if
 from . import simplex, simplex_batch
 from .covering import balance, power_of_2, solve_highs, solve_rationally, solve_simplex, solve_sparse
-from .small_basis import new_bases, solve_by_bases
+from .small_basis import WORK_ROWS, new_bases, solve_by_bases
+from .sparse_products import compress_rows
 
 __all__ = ["InformationBound", "Kind", "WarmSimplex", "gaps", "graph_bound", "lower_bound", "precisions"]
 
@@ -244,11 +245,12 @@ class WarmSimplex:
         self._wanted = (np.isfinite(precision).all(axis=0) & (precision > 0).any(axis=0)).astype(np.float64)
         finite = np.where(np.isfinite(precision), precision, 0.0).T
         row_scale, column_scale = balance(finite)
-        matrix = np.ascontiguousarray(finite * row_scale[:, None] * column_scale)
+        sides = np.empty((2, k, k))  # the primal and the dual matrix
+        sides[1] = finite * row_scale[:, None] * column_scale
+        sides[0] = sides[1].T
         unseen = np.where(precision > 0, 0.0, self._wanted)
-        transposed = np.ascontiguousarray(matrix.T)
         self._program = simplex_batch.Program(
-            matrix, transposed, row_scale, column_scale, unseen, float(gap_floor), self._exact
+            sides[1], sides[0], row_scale, column_scale, unseen, float(gap_floor), self._exact
         )
 
         self.state = simplex_batch.new_state(k, size)
@@ -258,8 +260,8 @@ class WarmSimplex:
         min_precision = precision.min(where=precision > 0, initial=np.inf)
         well_scaled = precision.max(initial=0.0) / _SMALL_BASIS_RANGE < min_precision
         by_bases = k > simplex_batch._MAX_ARMS and well_scaled  # large programs keep a small basis, and no tableau
-        self._sides = np.array([transposed, matrix]) if by_bases else None  # the primal and the dual matrix
-        self._bases = new_bases(k, size if by_bases else 0)  # saved and restored with a policy
+        self._sides = compress_rows(sides) if by_bases else None
+        self._bases = new_bases(k, size if by_bases else 0)
 
     @property
     def exchanges(self) -> int:
@@ -285,7 +287,7 @@ class WarmSimplex:
         if self._sides is None:
             self._solve_by_tableaus(means, lanes, allocation)
             return
-        solver = self._program, self._sides, self._bases, self._room[1]
+        solver = self._program, self._sides, self._bases, np.empty((WORK_ROWS, len(means)))
         some_unsolved = partial(solve_by_bases, *solver, means, lanes, allocation, self._status[: lanes.size])
         interpret_if(some_unsolved, lambda: self._solve_by_tableaus(means, self._collect_failures(lanes), allocation))
 

@@ -2,7 +2,8 @@
 
 The LP has a variable for the plays of each of K arms. Few variables are basic, say k: about 20 of 200 on a dense graph.
 So in place of a K x K tableau, a lane keeps the k x k inverse of the matrix at (tight constraints, basic variables),
-and a pivot costs O(k K).
+and a pivot costs O(k K). On a sparse graph k is large, about K / 2 on a cycle, but the matrix and often the inverse are
+sparse. Products then read only the non-zero entries (`sparse_products`), and a pivot costs O(K).
 
 The program and its dual are treated alike, as *sides* 0 and 1 of every array:
 
@@ -24,9 +25,12 @@ from typing import NamedTuple
 import numpy as np
 
 from ..numerics.arrays import FloatArray, IntArray
-from ..numerics.kernels import kernel, lean_kernel
+from ..numerics.kernels import lean_kernel, unsigned
 from .simplex import FAILED, RESTARTED, SOLVED, LabelArray
-from .simplex_batch import Block, Program, prepare
+from .simplex_batch import Program
+from .sparse_products import UNLISTED, Entries, Rows, add_rows, new_entries, relist_rows
+
+WORK_ROWS = 11  # of the scratch of `solve_by_bases`: the gaps, and the last four arrays of `Lane`
 
 _TOLERANCE = 1e-9  # of the certificate, relative
 _ROUNDING = 1e-11  # a violation that is this small relative to its bound does not count
@@ -40,6 +44,7 @@ class Bases(NamedTuple):
     bound: FloatArray  # the needs and costs of the last program, (B, 2, K)
     basic: LabelArray  # the variables that are not 0, (B, 2, K)
     inverse: FloatArray  # maps the bounds of the tight constraints to the basic variables' values, (B, 2, K, K)
+    entries: Entries  # of the inverse of side 0, whose transpose is the inverse of side 1
     size: IntArray  # k, (B,)
     exchanges: IntArray  # so far, (B,)
 
@@ -47,11 +52,14 @@ class Bases(NamedTuple):
 class Lane(NamedTuple):
     """The program and the basis of one lane, as in `Bases`, and the arrays in which it is solved."""
 
-    matrix: FloatArray  # [s, i] is what variable i of side s adds to each of its constraints, (2, K, K)
+    matrix: Rows  # [s, i] is what variable i of side s adds to each of its constraints, (2, K, K)
     bound: FloatArray
     basic: LabelArray
     inverse: FloatArray
+    entries: Entries  # of all lanes
+    number: int  # of this lane
     value: FloatArray  # of the basic variables, (2, K)
+    load: FloatArray  # the left-hand sides of all constraints at the last `evaluate`, (2, K)
     slack: FloatArray  # of all constraints, (2, K)
     scratch: FloatArray  # (4, K)
 
@@ -59,8 +67,14 @@ class Lane(NamedTuple):
 def new_bases(n_arms: int, size: int) -> Bases:
     """Create the initial state of the lanes, in which no play is basic."""
     shape = (size, 2, n_arms)
-    counts = np.zeros((2, size), dtype=np.int64)
-    return Bases(np.zeros(shape), np.zeros(shape, np.uint32), np.zeros((*shape, n_arms)), counts[0], counts[1])
+    return Bases(
+        bound=np.zeros(shape),
+        basic=np.zeros(shape, np.uint32),
+        inverse=np.zeros((*shape, n_arms)),
+        entries=new_entries(n_arms, size),
+        size=np.zeros(size, np.int64),
+        exchanges=np.zeros(size, np.int64),
+    )
 
 
 @lean_kernel
@@ -68,12 +82,7 @@ def write_loads(lane: Lane, s: int, k: int, values: FloatArray, out: FloatArray)
     """Write what these values (k,) of the basic variables of side s add to each constraint, (K,)."""
     for j in range(out.size):
         out[j] = 0.0
-    for i in range(k):
-        value = values[i]
-        row = lane.matrix[s, lane.basic[s, i]]
-        if value != 0.0:
-            for j in range(out.size):
-                out[j] += value * row[j]
+    add_rows(lane.matrix, s, lane.basic[s], values, k, out)
 
 
 @lean_kernel
@@ -81,6 +90,16 @@ def write_values(lane: Lane, s: int, k: int, loads: FloatArray, out: FloatArray)
     """Write the values (k,) of the basic variables of side s that give its tight constraints these loads (K,)."""
     for j in range(k):
         out[j] = 0.0
+
+    if lane.entries.size[lane.number] != UNLISTED:
+        tight = lane.basic[1 - s]
+        rows = lane.entries.position[lane.number, s]
+        columns = lane.entries.position[lane.number, 1 - s]
+        entries = lane.entries.value[lane.number]
+        for n in range(lane.entries.size[lane.number]):
+            out[columns[n]] += loads[tight[rows[n]]] * entries[n]
+        return
+
     for i in range(k):
         load = loads[lane.basic[1 - s, i]]
         row = lane.inverse[s, i]
@@ -91,14 +110,15 @@ def write_values(lane: Lane, s: int, k: int, loads: FloatArray, out: FloatArray)
 
 @lean_kernel
 def evaluate(lane: Lane, s: int, k: int) -> None:
-    """Write the basic solution of side s, and the slack of its constraints."""
+    """Write the basic solution of side s, and the loads and slack of its constraints."""
+    load = lane.load[s]
     slack = lane.slack[s]
     bound = lane.bound[s]
     sign = 1.0 - 2.0 * s
     write_values(lane, s, k, bound, lane.value[s])
-    write_loads(lane, s, k, lane.value[s], slack)
+    write_loads(lane, s, k, lane.value[s], load)
     for j in range(slack.size):
-        slack[j] = sign * (slack[j] - bound[j])
+        slack[j] = sign * (load[j] - bound[j])
     for i in range(k):
         slack[lane.basic[1 - s, i]] = 0.0
 
@@ -119,7 +139,10 @@ def worst_violation(lane: Lane, s: int, k: int) -> tuple[int, int]:
     if position >= 0:
         return position, constraint
 
-    for j in range(slack.size):
+    is_violated = False
+    for j in range(slack.size):  # vectorised, and mostly the only pass
+        is_violated |= slack[j] < -_ROUNDING * abs(bound[j])
+    for j in range(slack.size if is_violated else 0):
         if slack[j] < worst and slack[j] < -_ROUNDING * abs(bound[j]):
             constraint = j
             worst = slack[j]
@@ -167,6 +190,29 @@ def subtract_outer(inverse: FloatArray, left: FloatArray, right: FloatArray, k: 
 
 
 @lean_kernel
+def replace_row(inverse: FloatArray, s: int, i: int, values: FloatArray, k: int) -> None:
+    """Write k values into row i of side s's inverse, and into column i of the other side's."""
+    row = inverse[s, i]
+    for j in range(k):
+        if row[j] != values[j]:  # most zeros stay, and each entry of a column would be a cache miss
+            row[j] = inverse[1 - s, j, i] = values[j]
+
+
+@lean_kernel
+def relist_changes(lane: Lane, k: int, changed: FloatArray, row: int, column: int) -> None:
+    """Update the listed entries of side 0's inverse after an exchange, which may have replaced a row and a column.
+
+    ``changed`` (K,) is not 0 for the rows of the update of rank one, and is overwritten.
+    """
+    if lane.entries.size[lane.number] == UNLISTED:
+        return
+    for i in range(k):
+        if i == row or lane.inverse[1, column, i] != 0.0:
+            changed[i] = 1.0
+    relist_rows(lane.entries, lane.number, lane.inverse[0], k, changed)
+
+
+@lean_kernel
 def exchange(lane: Lane, s: int, k: int, leaving: int, tightening: int) -> int:
     """Take a dual simplex step for side s: the variable at position ``leaving`` drops out, or a constraint tightens.
 
@@ -186,13 +232,13 @@ def exchange(lane: Lane, s: int, k: int, leaving: int, tightening: int) -> int:
     row = lane.scratch[3]
 
     if tightening >= 0:
-        write_values(lane, o, k, lane.matrix[o, tightening], value_rate)
+        write_values(lane, o, k, lane.matrix.dense[o, tightening], value_rate)
     else:
         for j in range(k):
             value_rate[j] = -sign * inverse[o, leaving, j]
     write_loads(lane, o, k, value_rate, slack_rate)
     for j in range(slack_rate.size):
-        tightened = lane.matrix[o, tightening, j] if tightening >= 0 else 0.0
+        tightened = lane.matrix.dense[o, tightening, j] if tightening >= 0 else 0.0
         slack_rate[j] = sign * (slack_rate[j] - tightened)
     for j in range(k):
         slack_rate[basic[s, j]] = lane.slack[o, basic[s, j]] = 0.0
@@ -205,7 +251,7 @@ def exchange(lane: Lane, s: int, k: int, leaving: int, tightening: int) -> int:
     r = other_leaving if other_leaving >= 0 else k
     grows = tightening >= 0 and entering >= 0
     if entering >= 0:
-        write_values(lane, s, k, lane.matrix[s, entering], column)
+        write_values(lane, s, k, lane.matrix.dense[s, entering], column)
     else:
         for j in range(k):
             column[j] = inverse[s, r, j]
@@ -228,24 +274,27 @@ def exchange(lane: Lane, s: int, k: int, leaving: int, tightening: int) -> int:
 
     if entering >= 0:
         basic[s, i] = entering
-        for j in range(k):
-            inverse[o, i, j] = inverse[s, j, i] = row[j]
+        replace_row(inverse, o, i, row, k)
     if tightening >= 0:
         basic[o, r] = tightening
         lane.value[o, r] = length
         for j in range(k):
-            inverse[o, j, r] = inverse[s, r, j] = column[j] / divisor
+            row[j] = column[j] / divisor
+        replace_row(inverse, s, r, row, k)
 
     if grows:
         inverse[o, k, k] = inverse[s, k, k] = 1.0 / pivot
-        return k + 1
-    if leaving >= 0 and other_leaving >= 0:  # the last variables fill the vacated positions
+        k += 1
+    elif leaving >= 0 and other_leaving >= 0:  # the last variables fill the vacated positions
         k -= 1
         basic[s, i], basic[o, r], lane.value[o, r] = basic[s, k], basic[o, k], lane.value[o, k]
-        for j in range(k + 1):
-            inverse[o, i, j] = inverse[s, j, i] = inverse[o, k, j]
-        for j in range(k):
-            inverse[o, j, r] = inverse[s, r, j] = inverse[o, j, k]
+        replace_row(inverse, o, i, inverse[o, k], k + 1)
+        replace_row(inverse, s, r, inverse[s, k], k)
+
+    if s == 0:
+        relist_changes(lane, k, value_rate, r, i)
+    else:
+        relist_changes(lane, k, column, i, r)
     return k
 
 
@@ -268,53 +317,91 @@ def repair(lane: Lane, s: int, k: int) -> tuple[int, int]:
 
 @lean_kernel
 def certify_solution(lane: Lane, k: int) -> bool:
-    """Check against the original matrix that both sides are feasible and have equal objective values."""
-    load = lane.scratch[0]
+    """Check against the original matrix that both evaluated sides are feasible and have equal objective values."""
     feasible = True
     gap = 0.0
     objective_sum = 0.0
-    write_values(lane, 1, k, lane.bound[1], lane.value[1])
 
     for s in range(2):
         value = lane.value[s]
         bound = lane.bound[s]
         sign = 1.0 - 2.0 * s
+        load = lane.load[s]
+        is_clipped = False
         for i in range(k):
+            is_clipped |= value[i] < 0.0
             value[i] = max(value[i], 0.0)
             term = value[i] * lane.bound[1 - s, lane.basic[s, i]]
             gap = gap + sign * term
             objective_sum = objective_sum + term
-        write_loads(lane, s, k, value, load)
+        if is_clipped:
+            write_loads(lane, s, k, value, load)
         for j in range(load.size):
             feasible &= sign * (load[j] - bound[j]) >= -_TOLERANCE * abs(bound[j])
     return feasible and abs(gap) <= 0.5 * _TOLERANCE * objective_sum
 
 
 @lean_kernel
-def write_bound(program: Program, block: Block, s: int, bound: FloatArray) -> None:
-    """Write the needs (side 0) or the costs (side 1) of a block of one lane.
+def write_gaps(means: FloatArray, b: int, gap_floor: float, gap: FloatArray) -> int:
+    """Write the gaps (K,) of lane b as `simplex_batch.prepare` does. Return the leader; -1 if a mean is not finite."""
+    leader = 0
+    top = second = -np.inf
+    low = np.inf
+    for j in range(gap.size):
+        mean = gap[j] = means[j, unsigned(b)]
+        if not abs(mean) < np.inf:
+            return -1
+        low = mean if mean < low else low
+        if mean > second:
+            leader = j if mean > top else leader
+            second, top = min(mean, top), max(mean, top)
+
+    gap[leader] = second  # the leader gets the smallest gap of the other arms
+    floor = gap_floor * max(top - low, 1.0)
+    for j in range(gap.size):
+        gap[j] = max(top - gap[j], floor)
+    return leader
+
+
+@lean_kernel
+def solve_lane(program: Program, lane: Lane, k: int, gap: FloatArray, leader: int) -> tuple[int, int]:
+    """Solve a lane's program from its basis of size k. Return the new k (-1 on failure) and the step count.
 
     An arm that the leader observes gets a negative need, which never binds. So the leader need not have the cost 0.
     """
-    n_arms = bound.size
-    for j in range(n_arms):
-        if s == 1:
-            bound[j] = block.gap[j, 0] * program.column_scale[j]
-        else:
-            bound[j] = block.lower[n_arms + j, 0] if block.lower[n_arms + j, 0] > 0.0 else -1.0
+    for j in range(gap.size):
+        lane.bound[1, j] = gap[j] * program.column_scale[j]
+    k, steps_for_costs = repair(lane, 1, k)
+
+    for j in range(gap.size):
+        need = program.unseen[leader, j] * (2.0 / (gap[j] * gap[j])) * program.row_scale[j]
+        lane.bound[0, j] = need if need > 0.0 else -1.0
+    k, steps_for_needs = repair(lane, 0, k)
+
+    if k >= 0 and steps_for_needs:
+        evaluate(lane, 1, k)
+    if k >= 0 and not certify_solution(lane, k):
+        k = -1
+    return k, steps_for_costs + steps_for_needs
 
 
-@kernel
+@lean_kernel
 def solve_by_bases(
-    program: Program, matrix: FloatArray, bases: Bases, block: Block,
+    program: Program, matrix: Rows, bases: Bases, work: FloatArray,
     means: FloatArray, lanes: IntArray, allocation: FloatArray, status: IntArray,
 ) -> int:  # fmt: skip  # arguments in rows that belong together
-    """Solve the listed lanes with the matrix of both sides (2, K, K), as `simplex_batch.solve_listed` does."""
+    """Solve the listed lanes with the matrix of both sides (2, K, K), as `simplex_batch.solve_listed` does.
+
+    ``work`` is scratch, (`WORK_ROWS`, K).
+    """
     n_arms = means.shape[0]
+    entries = bases.entries
+    gap = work[0]
+    value = work[1:3]
+    load = work[3:5]
+    slack = work[5:7]
+    scratch = work[7:]
     worst = SOLVED
-    value = np.empty((2, n_arms))
-    slack = np.empty((2, n_arms))
-    scratch = np.empty((4, n_arms))
 
     for n in range(lanes.size):
         b = lanes[n]
@@ -322,30 +409,29 @@ def solve_by_bases(
         if b < 0:
             continue
 
-        finite = True
-        for j in range(n_arms):
-            block.mean[j, 0] = means[j, b]
-            finite &= abs(means[j, b]) < np.inf
-        prepare(program, block)
-        blind = program.exact and program.unseen[block.leader[0], block.leader[0]] > 0.0
-        lane = Lane(matrix, bases.bound[b], bases.basic[b], bases.inverse[b], value, slack, scratch)
+        leader = write_gaps(means, b, program.gap_floor, gap)
+        blind = program.exact and program.unseen[leader, leader] > 0.0
+        lane = Lane(matrix, bases.bound[b], bases.basic[b], bases.inverse[b], entries, b, value, load, slack, scratch)
 
         status[n] = FAILED
-        attempts = 2 if finite and not blind else 0  # the second starts from an empty basis
+        attempts = 2 if leader >= 0 and not blind else 0  # the second starts from an empty basis
         for attempt in range(attempts):
-            k = bases.size[b]
-            for s in range(1, -1, -1):
-                write_bound(program, block, s, lane.bound[s])
-                k, steps = repair(lane, s, k)
-                bases.exchanges[b] += steps
-            if k >= 0 and certify_solution(lane, k):
-                bases.size[b] = k
-                status[n] = RESTARTED if attempt else SOLVED
-                for j in range(n_arms):
-                    allocation[j, b] = 0.0
-                for i in range(k):
-                    allocation[lane.basic[0, i], b] = value[0, i] * program.column_scale[lane.basic[0, i]]
-                break
-            bases.size[b] = 0
+            k, steps = solve_lane(program, lane, bases.size[b], gap, leader)
+            bases.exchanges[b] += steps
+            if k < 0:
+                bases.size[b] = entries.size[b] = 0
+                continue
+
+            bases.size[b] = k
+            if steps and entries.size[b] == UNLISTED:  # the inverse may have become sparse
+                all_rows = scratch[0]
+                all_rows[:] = 1.0
+                relist_rows(entries, b, lane.inverse[0], k, all_rows)
+            status[n] = RESTARTED if attempt else SOLVED
+            for j in range(n_arms):
+                allocation[j, b] = 0.0
+            for i in range(k):
+                allocation[lane.basic[0, i], b] = value[0, i] * program.column_scale[lane.basic[0, i]]
+            break
         worst = max(worst, status[n])
     return worst

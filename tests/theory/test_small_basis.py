@@ -7,7 +7,7 @@ import pytest
 from scipy.optimize import linprog
 
 from bandits import Policy, Streams, agent, environment, simulate
-from bandits.theory import information_lp
+from bandits.theory import information_lp, sparse_products
 from bandits.theory.information_lp import WarmSimplex, lower_bound, precisions
 
 
@@ -48,6 +48,44 @@ def test_small_basis_and_tableau_give_the_same_regret(name, sigma, monkeypatch):
     monkeypatch.setattr(information_lp, "_SMALL_BASIS_RANGE", 0.5)
 
     assert simulate_regrets().equals(small)
+
+
+@pytest.mark.parametrize(
+    ("density", "sigma", "has_sparse_inverse"), [(0.02, [0.5, 2], True), (0.035, 1.0, True), (0.11, [0.5, 2], False)]
+)
+def test_sparse_products_have_the_bits_of_dense_products(density, sigma, has_sparse_inverse, monkeypatch):
+    rng = np.random.default_rng(1)
+    env = make_random_graph(70, density, sigma).build(Streams(0, 2))
+    sparse = WarmSimplex(precisions(env.sigma), 3)
+    with monkeypatch.context() as patch:
+        patch.setattr(sparse_products, "_SPARSE_COST", 71)  # no row is listed, and lists have no room
+        dense = WarmSimplex(precisions(env.sigma), 3)
+    plays, expected = np.zeros((2, 70, 3))
+    n_listed = 0
+
+    for t in range(1, 200):
+        means = env.means[:, None] + rng.normal(size=(70, 3)) / t
+        sparse.solve(means, np.arange(3), plays)
+        dense.solve(means, np.arange(3), expected)
+        n_listed += sparse._bases.entries.size.max() > 0
+        assert plays.tobytes() == expected.tobytes()
+
+    assert (sparse.exchanges, sparse.restarts) == (dense.exchanges, dense.restarts)
+    assert (n_listed > 0) == has_sparse_inverse
+
+
+def test_corrupt_sparse_inverse_fails_the_certificate_and_restarts():
+    env = make_random_graph(70, 0.02, [0.5, 2]).build(Streams(0, 2))
+    solver = WarmSimplex(precisions(env.sigma), 1)
+    means = env.means[:, None].copy()
+    plays, expected = np.zeros((2, 70, 1))
+    solver.solve(means, np.arange(1), expected)
+
+    solver._bases.entries.value[0] *= 1.001
+    solver.solve(means, np.arange(1), plays)
+
+    assert (solver.restarts, solver.rescued) == (1, 0)
+    assert plays.tobytes() == expected.tobytes()
 
 
 def test_leader_without_self_loop_and_nan_means_fall_back_to_the_tableau():
