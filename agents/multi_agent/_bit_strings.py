@@ -10,7 +10,7 @@ from __future__ import annotations
 import numpy as np
 from numpy.typing import NDArray
 
-from bandits.numerics.kernels import inline, lean_kernel
+from bandits.numerics.kernels import inline, lean_kernel, unsigned
 
 __all__ = ["Bytes", "gamma_length", "read", "read_gamma", "read_statistics", "write", "write_gamma", "write_statistics"]
 
@@ -18,15 +18,19 @@ Bytes = NDArray[np.uint8]
 
 _STEPS = 8.0  # quantisation steps of a Gaussian sum per standard error
 _MAX_STEPS = 2.0**60  # so that a sum fits into an integer
+# Each byte with its bits in reverse order: a number starts with its highest bit, and a byte is filled from its lowest.
+_REVERSED = np.array([int(f"{byte:08b}"[::-1], 2) for byte in range(256)])
+_BIT_LENGTHS = np.array([byte.bit_length() for byte in range(256)])
 
 
 @inline
 def bit_length(x: int) -> int:
     """Return the number of binary digits of x >= 0."""
     length = 0
-    while x >> length:
-        length += 1
-    return length
+    while x > 255:
+        x >>= 8
+        length += 8
+    return length + int(_BIT_LENGTHS[x & 255])
 
 
 @inline
@@ -37,20 +41,36 @@ def gamma_length(x: int) -> int:
 
 @lean_kernel
 def write(message: Bytes, offset: int, x: int, width: int) -> int:
-    """Write x in ``width`` bits, the highest first, into a zeroed message. Pass an empty message to only count bits."""
-    if message.size:
-        for i in range(width):
-            message[(offset + i) >> 3] |= ((x >> (width - 1 - i)) & 1) << ((offset + i) & 7)
-    return offset + width
+    """Write x in ``width`` bits, the highest first, into a zeroed message. Bits that do not fit are only counted."""
+    end = offset + width
+    while offset < end <= 8 * message.size:  # up to eight bits at a time, which lie in one or two bytes
+        stop = min(offset + 8, end)
+        digits = (x >> (end - stop) << (offset + 8 - stop)) & 255
+        bits = _REVERSED[digits] << (offset & 7)
+        message[unsigned(offset >> 3)] |= bits & 255
+        message[unsigned((stop - 1) >> 3)] |= bits >> 8
+        offset = stop
+    return end
+
+
+@inline
+def peek(message: Bytes, offset: int) -> int:
+    """Return the next eight bits as a number. Bits after the end of the message are arbitrary."""
+    first = np.int64(message[unsigned(offset >> 3)])
+    second = np.int64(message[unsigned(min((offset >> 3) + 1, message.size - 1))])
+    return int(_REVERSED[((first | second << 8) >> (offset & 7)) & 255])
 
 
 @lean_kernel
 def read(message: Bytes, offset: int, width: int) -> tuple[int, int]:
     """Read a number of ``width`` bits."""
+    end = offset + width
     x = 0
-    for i in range(offset, offset + width):
-        x = 2 * x + ((message[i >> 3] >> (i & 7)) & 1)
-    return x, offset + width
+    while offset < end:
+        n_bits = min(end - offset, 8)
+        x = (x << n_bits) | (peek(message, offset) >> (8 - n_bits))
+        offset += n_bits
+    return x, end
 
 
 @lean_kernel
@@ -60,14 +80,17 @@ def write_gamma(message: Bytes, offset: int, x: int) -> int:
     return write(message, offset + width - 1, x, width)
 
 
-@lean_kernel
+@inline
 def read_gamma(message: Bytes, offset: int) -> tuple[int, int]:
     """Read a number in the Elias gamma code."""
-    width = 1
-    while read(message, offset, 1)[0] == 0:
-        offset += 1
-        width += 1
-    return read(message, offset, width)
+    byte = peek(message, offset)
+    n_zeros = 8 - bit_length(byte)
+    if n_zeros < 4:  # the whole code is in these eight bits
+        return byte >> (7 - 2 * n_zeros), offset + 2 * n_zeros + 1
+
+    while read(message, offset + n_zeros, 1)[0] == 0:
+        n_zeros += 1
+    return read(message, offset + n_zeros, n_zeros + 1)
 
 
 @inline

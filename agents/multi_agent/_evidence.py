@@ -22,6 +22,7 @@ from bandits.protocol import FloatArray
 
 __all__ = [
     "Prior",
+    "add_arm_evidence",
     "arm_evidence",
     "beta_strength",
     "build_prior",
@@ -177,6 +178,25 @@ def arm_evidence(k: int, n1: float, s1: float, n2: float, s2: float, prior: Prio
     """Return the `evidence` of two samples of arm k, with that arm's precision."""
     precision = prior.precisions[k]
     return evidence(precision * n1, precision * s1, precision * n2, precision * s2, prior)
+
+
+@lean_kernel
+def add_arm_evidence(
+    k: int, n: float, s: float, pulls: FloatArray, sums: FloatArray, prior: Prior, totals: FloatArray
+) -> None:
+    """Add the `arm_evidence` between the sample (n, s) of arm k and each of S records, (S, K), to ``totals``, (S,)."""
+    if n == 0.0:
+        return
+    if prior.gaussian:
+        for j in range(totals.size):
+            totals[j] += arm_evidence(k, n, s, pulls[j, k], sums[j, k], prior)
+        return
+
+    own = _log_marginal(n, s, prior)
+    for j in range(totals.size):
+        n2, s2 = pulls[j, k], sums[j, k]
+        if n2 > 0.0:
+            totals[j] += _log_marginal(n + n2, s + s2, prior) - own - _log_marginal(n2, s2, prior)
 
 
 @inline

@@ -29,6 +29,7 @@ from functools import partial
 from typing import NamedTuple
 
 import numpy as np
+from numpy.typing import NDArray
 
 from bandits.network import Network
 from bandits.numerics.kernels import inline, kernel, lean_kernel
@@ -45,6 +46,10 @@ _MAX_NEW_SHARE = 3 / 8  # new records that a learner without a cluster asks for
 _MIN_NEW_SHARE = 1 / 16  # the same for a learner with a full cluster, whose records would otherwise grow old
 _FULL_CLUSTER = 3 / 4
 
+_REPLY_GROWTH = 1.25  # room for a reply, relative to the longest reply of the last epoch
+_MAX_EPOCHS = 2**32  # no run has this many rounds
+_NEVER_FREED = 2**62  # above the rank of every slot in `free_slot`
+
 
 class Tables(NamedTuple):
     """The table of each learner; the axes are replication, learner, slot, and arm.
@@ -60,7 +65,7 @@ class Tables(NamedTuple):
 
     pulls: FloatArray
     sums: FloatArray
-    changed: IntArray
+    changed: NDArray[np.uint32]
     version: IntArray
     author: IntArray
     in_cluster: BoolArray
@@ -71,7 +76,7 @@ class Table(NamedTuple):
 
     pulls: FloatArray
     sums: FloatArray
-    changed: IntArray
+    changed: NDArray[np.uint32]
     version: IntArray
     author: IntArray
     in_cluster: BoolArray
@@ -90,10 +95,10 @@ def find_slot(authors: IntArray, author: int) -> int:
     """Return the slot of an author's record in a table with these ``authors`` (S,); -1 if there is no such record."""
     if author < authors.size and authors[author] == author:
         return author
-    for slot in range(authors.size):
-        if authors[slot] == author:
-            return slot
-    return -1
+    found = -1
+    for slot in range(authors.size):  # without an early return, so that the loop is vectorised
+        found += slot + 1 if authors[slot] == author else 0
+    return found
 
 
 @kernel
@@ -129,13 +134,19 @@ def publish(tables: Tables, epoch: int, pulls: FloatArray, sums: FloatArray, fac
 
 @lean_kernel
 def argsort_slots(keys: IntArray, order: IntArray) -> None:
-    """Write the stable argsort of ``keys`` (S,) into ``order`` (S,). Insertion sort suits short tables."""
+    """Write the stable argsort of ``keys`` (S,) into ``order`` (S,). Counting ranks is fastest for short tables."""
+    is_sorted = True  # as the authors of an unbounded table are
     for slot in range(keys.size):
-        position = slot
-        while position > 0 and keys[order[position - 1]] > keys[slot]:
-            order[position] = order[position - 1]
-            position -= 1
-        order[position] = slot
+        order[slot] = slot
+        is_sorted &= slot == 0 or keys[slot - 1] <= keys[slot]
+    if is_sorted:
+        return
+
+    for slot in range(keys.size):
+        rank = 0
+        for other in range(keys.size):
+            rank += keys[other] < keys[slot] + (other < slot)
+        order[rank] = slot
 
 
 @kernel
@@ -244,13 +255,11 @@ def encode(tables: Tables, epoch: int, partner: IntArray, since: IntArray, code:
 @lean_kernel
 def free_slot(table: Table, is_new: BoolArray) -> int:
     """Clear and return the slot of the oldest record, if possible outside the cluster. Skip ``is_new`` slots, (S,)."""
-    oldest = -1
-    for slot in range(is_new.size):
-        if slot == table.own or is_new[slot]:
-            continue
-        rank = (table.in_cluster[slot], table.version[slot])
-        if oldest < 0 or rank < (table.in_cluster[oldest], table.version[oldest]):
-            oldest = slot
+    least = _NEVER_FREED
+    for slot in range(is_new.size):  # the minimum of (in cluster, version, slot) as one number, which is vectorised
+        rank = (table.in_cluster[slot] * _MAX_EPOCHS + table.version[slot]) * is_new.size + slot
+        least = min(least, _NEVER_FREED if (slot == table.own) | is_new[slot] else rank)
+    oldest = least % is_new.size
 
     for k in range(table.pulls.shape[1]):
         table.pulls[oldest, k] = table.sums[oldest, k] = 0.0
@@ -337,7 +346,7 @@ class Records:
         self.tables = Tables(
             pulls=np.zeros((*slots, n_arms)),
             sums=np.zeros((*slots, n_arms)),
-            changed=np.zeros((*slots, n_arms), dtype=np.int64),
+            changed=np.zeros((*slots, n_arms), dtype=np.uint32),
             version=np.zeros(slots, dtype=np.int64),
             author=author,
             in_cluster=np.zeros(slots, dtype=np.bool_),
@@ -346,6 +355,7 @@ class Records:
         self.epoch = 0
         self._network = network
         self._factor = factor
+        self._longest_reply = 0  # of the last epoch, in bytes
 
     def request(self, t: int, pulls: FloatArray, sums: FloatArray) -> None:
         """Begin an epoch: every learner publishes its statistics, both (N, K, B), and asks a partner for updates."""
@@ -373,12 +383,14 @@ class Records:
 
     def _respond(self, wanted: IntArray, partner: IntArray) -> tuple[Bytes, IntArray]:
         """Return the partners' replies, (N, bytes, B), padded with zeros to the longest, and their bits, (N, B)."""
-        lanes = self.tables.version.shape[:2]
         since = choose_news(self.tables, partner, wanted)
-        bits = encode(self.tables, self.epoch, partner, since, self._code, np.zeros((*lanes, 0), dtype=np.uint8))
-        replies = np.zeros((*lanes, bits.max() // 8 + 1), dtype=np.uint8)
-        encode(self.tables, self.epoch, partner, since, self._code, replies)
-        return np.moveaxis(replies, 0, -1), bits
+        while True:  # twice if a reply does not fit
+            room = int(_REPLY_GROWTH * self._longest_reply)
+            replies = np.zeros((*since.shape[:2], room), dtype=np.uint8)
+            bits = encode(self.tables, self.epoch, partner, since, self._code, replies)
+            self._longest_reply = int(bits.max()) // 8 + 1
+            if self._longest_reply <= room:
+                return np.moveaxis(replies[..., : self._longest_reply], 0, -1), bits
 
     def _forge(self, forger: int) -> None:
         """Let a malicious learner pass off its own record as the newest record of as many learners as possible."""

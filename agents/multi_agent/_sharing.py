@@ -20,10 +20,10 @@ from __future__ import annotations
 
 import numpy as np
 
-from bandits.numerics.kernels import exp, inline, kernel, lean_kernel
+from bandits.numerics.kernels import exp, inline, kernel
 from bandits.protocol import FloatArray
 
-from ._evidence import Prior, arm_evidence, beta_strength, build_prior
+from ._evidence import add_arm_evidence, beta_strength, build_prior
 from ._records import Table, Tables, get_table
 
 __all__ = ["borrow_all", "make_flat_priors"]
@@ -39,24 +39,29 @@ def make_flat_priors(shape: tuple[int, int], gaussian: bool) -> FloatArray:
     return np.tile([0.0, np.inf] if gaussian else [0.5, 1.0 / 12.0], (*shape, 1))
 
 
-@lean_kernel
+@kernel
 def refit_prior(own: FloatArray, table: Table, gaussian: bool, precisions: FloatArray, moments: FloatArray) -> None:
     """Update the prior's mean and variance, (2,), by one step of EM (step 1). Some entry must have a pull."""
     mean, variance = moments[0], moments[1]
     strength = 1.0 / variance if gaussian else beta_strength(mean, variance)  # the prior is worth so many pulls
 
-    count = shifts = squared_shifts = variances = 0.0
+    posteriors = np.empty(own.shape)  # of one record: each arm's shift from the prior's mean, and its variance
+    count = 0
+    shifts = squared_shifts = variances = 0.0
     for j in range(table.pulls.shape[0]):
         pulls = own[0] if j == table.own else table.pulls[j]  # the own sample is newer than the own record
         sums = own[1] if j == table.own else table.sums[j]
+        for k in range(pulls.size):  # apart from the sums, so that the divisions are vectorised
+            n = precisions[k] * pulls[k] + strength
+            shift = precisions[k] * (sums[k] - pulls[k] * mean) / n
+            spread = 1.0 / n if gaussian else (mean + shift) * (1.0 - mean - shift) / (n + 1.0)
+            posteriors[0, k] = shift if pulls[k] > 0.0 else 0.0
+            posteriors[1, k] = spread if pulls[k] > 0.0 else 0.0
+            count += pulls[k] > 0.0
         for k in range(pulls.size):
-            if pulls[k] > 0.0:
-                n = precisions[k] * pulls[k] + strength
-                shift = precisions[k] * (sums[k] - pulls[k] * mean) / n  # from the prior's mean to the posterior's
-                count += 1.0
-                shifts += shift
-                squared_shifts += shift * shift
-                variances += 1.0 / n if gaussian else (mean + shift) * (1.0 - mean - shift) / (n + 1.0)
+            shifts += posteriors[0, k]
+            squared_shifts += posteriors[0, k] * posteriors[0, k]
+            variances += posteriors[1, k]
 
     mean += shifts / count
     variance = (variances + max(squared_shifts - shifts * shifts / count, 0.0)) / count
@@ -65,12 +70,9 @@ def refit_prior(own: FloatArray, table: Table, gaussian: bool, precisions: Float
 
 
 @inline
-def compute_bayes_factor(own: FloatArray, pulls: FloatArray, sums: FloatArray, prior: Prior) -> float:
-    """Return the Bayes factor of one bandit against two, for the own sample (2, K) and a record (step 2)."""
-    total = 0.0
-    for k in range(pulls.size):
-        total += arm_evidence(k, own[0, k], own[1, k], pulls[k], sums[k], prior)
-    return exp(min(max(total, -_MAX_EVIDENCE), _MAX_EVIDENCE))
+def compute_bayes_factor(evidence: float) -> float:
+    """Return the Bayes factor of one bandit against two, from a record's evidence on all arms (step 2)."""
+    return exp(min(max(evidence, -_MAX_EVIDENCE), _MAX_EVIDENCE))
 
 
 @inline
@@ -107,10 +109,13 @@ def borrow(
 
     refit_prior(own, table, gaussian, precisions, moments)
     prior = build_prior(moments[0], moments[1], gaussian, precisions)
+    evidence = np.zeros(table.version.size)
+    for k in range(own.shape[1]):
+        add_arm_evidence(k, own[0, k], own[1, k], table.pulls, table.sums, prior, evidence)
+
     factors = np.empty(n_others)
     for position in range(n_others):
-        j = others[position]
-        factors[position] = compute_bayes_factor(own, table.pulls[j], table.sums[j], prior)
+        factors[position] = compute_bayes_factor(evidence[others[position]])
     share = fit_share(factors)
 
     for position in range(n_others):

@@ -7,7 +7,7 @@ import pytest
 from gossip import SIZE, build
 
 from bandits import Streams, agent, environment
-from bandits.agents.multi_agent._bit_strings import read_statistics, write_statistics
+from bandits.agents.multi_agent._bit_strings import read_gamma, read_statistics, write_gamma, write_statistics
 from bandits.agents.multi_agent._records import Records
 from bandits.network import Network
 
@@ -44,6 +44,23 @@ def test_gaussian_sum_is_sent_in_eighths_of_a_standard_error(total, code, decode
     written = np.unpackbits(message, bitorder="little")[:length]
     assert "".join(map(str, written)) == "0001001" + code.replace(" ", "")
     assert read_statistics(message, 0, True) == (9, decoded, length)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("offset", range(8))
+def test_gamma_code_of_every_length_fills_a_message_to_its_last_byte(offset):
+    for n_digits in range(1, 62):
+        x = 0x1A6C_9E35_B7D2_4F81 >> (61 - n_digits)
+        expected = "0" * (offset + n_digits - 1) + f"{x:b}"
+        message = np.zeros((len(expected) + 7) // 8, dtype=np.uint8)
+
+        assert write_gamma(message[:-1], offset, x) == len(expected)
+        assert not message.any(), "a code that does not fit is only counted"
+
+        write_gamma(message, offset, x)
+
+        assert "".join(map(str, np.unpackbits(message, bitorder="little"))) == expected.ljust(8 * message.size, "0")
+        assert read_gamma(message, offset) == (x, len(expected))
 
 
 def make_listening_records(n_learners, most_slots=None):
