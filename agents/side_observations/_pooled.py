@@ -40,6 +40,7 @@ __all__ = ["PooledPolicy", "SideInformation", "is_overpaid"]
 
 
 _FEW_ARMS = 64  # up to this many arms, a vectorised pass over all arms is as fast as following each replication's edges
+_CHUNK = 256  # observations that `absorb_revealed` collects at a time, so that they fit into the fastest cache
 
 
 class WeightedGraph(NamedTuple):
@@ -52,11 +53,13 @@ class WeightedGraph(NamedTuple):
 
 
 class Estimates(NamedTuple):
-    """The arrays of `PooledPolicy`, for kernels; see its attributes."""
+    """The arrays of `PooledPolicy`, for kernels; see its attributes. The last two are scratch for `_absorb_chunk`."""
 
     information: FloatArray
     mean: FloatArray
     width: FloatArray
+    entries: IntArray
+    chunk: FloatArray
 
 
 @kernel
@@ -106,6 +109,26 @@ def absorb_one(
     mean[arm, b] += weight * root * root * (value - mean[arm, b])
 
 
+def _allocate_chunk() -> tuple[IntArray, FloatArray]:
+    """Return the scratch of `_absorb_chunk`. An agent must not keep it: a masked update would take it for state."""
+    return np.empty(_CHUNK, dtype=np.int64), np.empty((3, _CHUNK))
+
+
+@lean_kernel
+def _absorb_chunk(size: int, entries: IntArray, chunk: FloatArray, mean: FloatArray, width: FloatArray) -> None:
+    """Finish `absorb_one` for the first ``size`` observations of a chunk.
+
+    ``entries`` are flat indices into the estimates. The rows of ``chunk`` are weights, values and new information.
+    """
+    weight, value, root = chunk[0], chunk[1], chunk[2]
+    for i in range(size):  # a loop of its own, so that it is vectorised
+        root[i] = inverse_root(root[i])
+    for i in range(size):
+        entry = unsigned(entries[i])
+        mean.flat[entry] += weight[i] * root[i] * root[i] * (value[i] - mean.flat[entry])
+        width.flat[entry] = root[i]
+
+
 @lean_kernel
 def absorb_revealed(
     graph: WeightedGraph,
@@ -117,7 +140,9 @@ def absorb_revealed(
     lanes: None,
 ) -> None:
     """Absorb the observations of a round, with the weights of their edges, as the ``learn`` of `RoundKernels`."""
-    information, mean, width = estimates
+    information, mean, width, entries, chunk = estimates
+    size = 0
+
     for b in range(action.size):
         row = b * graph.stride + action[b]
         edge = graph.start[unsigned(row)]
@@ -127,7 +152,20 @@ def absorb_revealed(
             while edge < last and graph.seen[unsigned(edge)] != arm:  # skip the edges that did not fire
                 edge += 1
             weight = graph.weights[unsigned(edge)]
-            absorb_one(unsigned(arm), b, weight, revealed.values[n, b], information, mean, width)
+            edge += edge < last
+
+            entry = unsigned(arm * mean.shape[1] + b)
+            total = information.flat[entry] + weight
+            information.flat[entry] = total
+            entries[unsigned(size)] = entry
+            chunk[0, unsigned(size)] = weight
+            chunk[1, unsigned(size)] = revealed.values[n, b]
+            chunk[2, unsigned(size)] = total
+            size += 1
+            if size == _CHUNK:
+                _absorb_chunk(size, entries, chunk, mean, width)
+                size = 0
+    _absorb_chunk(size, entries, chunk, mean, width)
 
 
 @lean_kernel
@@ -304,7 +342,8 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
             absorb_by_precision(feedback.revealed(problem, action), *state)
         elif self._weights is None or isinstance(feedback, SparseFeedback):
             revealed = feedback.revealed(problem, action)
-            launch(absorb_revealed, self._weighted_graph, Estimates(*state), revealed, t, action, feedback.reward, None)
+            estimates = Estimates(*state, *_allocate_chunk())
+            launch(absorb_revealed, self._weighted_graph, estimates, revealed, t, action, feedback.reward, None)
         elif feedback.observations is None:
             launch(absorb_reward, self._own_weights, action, feedback.reward, *state)
         else:
@@ -320,7 +359,7 @@ class PooledPolicy(ScorePolicy, CapturedKernels):
 
         state = self.information, self.mean, self.width
         if self._problem.graph_at is None or not self._weighs_by_round:
-            _absorb_lists(self._weighted_graph[:], state, lists, t, action, feedback.reward)
+            _absorb_lists(self._weighted_graph[:], state + _allocate_chunk(), lists, t, action, feedback.reward)
         else:
             absorb_by_precision(Revealed(*lists), *state)
 

@@ -98,14 +98,16 @@ def _list_revealed(key: Key, edges: Edges, draws: Draws, out: Revealed, t: int, 
     for b in range(action.size):
         played = action[b]
         row = b * edges.stride + played
+        entry = b  # a flat index into the lists
         n = 0
         pair = -1
         for edge in range(edges.start[unsigned(row)], edges.start[unsigned(row + 1)]):
             j = edges.seen[unsigned(edge)]
             if fail and j != played and uniform_at(key, b, t, edges.n_arms + j) >= edges.probability:
                 continue
-            out.arms[unsigned(n), b] = j
-            out.sd[unsigned(n), b] = edges.sd[unsigned(edge)]
+            out.arms.flat[unsigned(entry)] = j
+            out.sd.flat[unsigned(entry)] = edges.sd[unsigned(edge)]
+            entry += out.arms.shape[1]
             n += 1
 
             last_draw += j >> 1 != pair
@@ -131,15 +133,19 @@ def draw_along_edges(
     draw = -1
     for b in range(action.size):
         played = action[b]
-        own_row = -1
+        reward[b] = 0.0
         pair = -1
-        for n in range(out.count[b]):
-            j = out.arms[n, b]
+        entry = b  # a flat index into the lists
+        end = out.count[b] * out.arms.shape[1]
+        while entry < end:
+            j = out.arms.flat[unsigned(entry)]
             draw += j >> 1 != pair
             pair = j >> 1
-            out.values[n, b] = _make_observation(law, j, b, out.sd[n, b], draws.number[j & 1, unsigned(draw)])
-            own_row = n if j == played else own_row
-        reward[b] = out.values[own_row, b] if own_row >= 0 else 0.0
+            value = _make_observation(law, j, b, out.sd.flat[unsigned(entry)], draws.number[j & 1, unsigned(draw)])
+            out.values.flat[unsigned(entry)] = value
+            if j == played:
+                reward[b] = value
+            entry += out.arms.shape[1]
         regret[b] = law.gaps[unsigned(played), _get_column(law, b)]
 
 
