@@ -190,7 +190,7 @@ class MaskedUpdate:
             array = leaf.value
             if isinstance(array, np.ndarray) and array.shape[-1:] == (self._size,) and array.flags.writeable:
                 rows = self._n_arms if array.shape[-2:-1] == (self._n_arms,) else 1
-                is_viewable = array.itemsize == 8 and array.flags.c_contiguous
+                is_viewable = array.size > 0 and array.itemsize == 8 and array.flags.c_contiguous
                 if is_viewable:
                     yield leaf, array.view(np.uint64).reshape(-1, rows, self._size)
                 else:

@@ -5,8 +5,9 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from bandits import Streams, agent, environment
+from bandits import Streams, agent, environment, simulate
 from bandits.agents.side_observations._pooled import PooledPolicy
+from bandits.agents.side_observations.lp_tracking import LPTracking
 from bandits.agents.side_observations.pooled_ucb import PooledUCB
 from bandits.agents.side_observations.ucb_lp import UCBLP
 from bandits.simulation.cell import Cell
@@ -76,6 +77,21 @@ class ForgetfulSecond(UCBLP, Forgetful):
 @pytest.mark.parametrize("cls", [ForgetfulFirst, ForgetfulSecond])
 def test_users_update_is_not_skipped(cls, monkeypatch):
     assert_same_as_restoring(CYCLE, agent(cls), monkeypatch, is_fast=False)
+
+
+class OwnUpdate(LPTracking):
+    def update(self, t, action, feedback):
+        super().update(t, action, feedback)
+
+
+@pytest.mark.slow
+def test_users_update_plays_with_the_empty_and_scratch_arrays_of_a_large_sparse_program():
+    """The mask is applied to a batch whose observations fill more than one chunk of `absorb_revealed`."""
+    delayed = CYCLE.with_parameters(n_arms=32).late(delay="exponential:3")
+
+    own, built_in = (simulate(delayed, agent(cls), horizon=80, replications=128) for cls in (OwnUpdate, "lp_tracking"))
+
+    assert own.to_pandas().regret.equals(built_in.to_pandas().regret)
 
 
 def test_update_that_was_patched_in_is_not_skipped(monkeypatch):
