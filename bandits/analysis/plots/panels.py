@@ -6,6 +6,7 @@ import math
 import textwrap
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -259,10 +260,22 @@ def set_time_axis(panel: Axes, t: IntArray, logarithmic: bool) -> None:
     panel.set_xlabel("round t")
     if logarithmic:
         panel.set_xscale("log")
+        panel.xaxis.set_minor_formatter(partial(_label_minor_round, panel.xaxis))
     elif panel.get_xscale() == "linear":
         panel.locator_params(axis="x", integer=True)
     if len(t) > 1:
         panel.set_xlim(t[0], t[-1])
+
+
+def _label_minor_round(axis: Any, tick: float, position: float) -> str:
+    """Label a minor tick of a logarithmic time axis, unless two powers of ten are in view.
+
+    The labels of matplotlib overlap on an axis such as 20 to 1,000.
+    """
+    low, high = sorted(axis.get_view_interval())
+    if math.floor(math.log10(high)) > math.ceil(math.log10(low)):
+        return ""
+    return label_2_and_5(tick, position) if high > 5 * low else f"{tick:,g}"
 
 
 def find_rise_start(curves: Sequence[tuple[IntArray, FloatArray]], height: float) -> float:

@@ -35,6 +35,15 @@ def test_time_axis_starts_where_the_curves_rise(log):
     assert log.plot(log="xy").axes[0].get_xlim()[0] == 1
 
 
+@pytest.mark.parametrize(
+    ("low", "high", "labels"), [(20, 1000, []), (20, 600, ["20", "50", "200", "500"]), (250, 450, ["300", "400"])]
+)
+def test_short_time_axis_has_few_minor_labels(log, low, high, labels):
+    ticks = log.plot(xlim=(low, high)).axes[0].get_xticklabels(minor=True)
+
+    assert [tick.get_text() for tick in ticks if tick.get_text() and low <= tick.get_position()[0] <= high] == labels
+
+
 @pytest.mark.parametrize(("width", "shape"), [("two-column", (1, 3)), ("5.5in", (1, 3)), ("one-column", (3, 1))])
 def test_three_panels_leave_no_hole(sweep, width, shape):
     assert sweep.plot(style="publication", width=width).axes[0].get_gridspec().get_geometry() == shape
