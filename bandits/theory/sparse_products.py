@@ -62,7 +62,7 @@ def add_rows(rows: Rows, s: int, chosen: LabelArray, factors: FloatArray, k: int
     start = rows.start[s * out.size :]
     for i in range(k):
         factor = factors[i]
-        n = np.int64(start[chosen[i]])
+        n = int(np.int64(start[chosen[i]]))
         end = np.int64(start[chosen[i] + 1])
         if n == end and factor != 0.0:
             row = rows.dense[s, chosen[i]]

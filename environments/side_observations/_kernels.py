@@ -138,7 +138,7 @@ def draw_along_edges(
         entry = b  # a flat index into the lists
         end = out.count[b] * out.arms.shape[1]
         while entry < end:
-            j = out.arms.flat[unsigned(entry)]
+            j = int(out.arms.flat[unsigned(entry)])
             draw += j >> 1 != pair
             pair = j >> 1
             value = _make_observation(law, j, b, out.sd.flat[unsigned(entry)], draws.number[j & 1, unsigned(draw)])
