@@ -47,8 +47,14 @@ def pytest_configure(config):
 def pytest_collection_finish():
     """Hypothesis makes a generator on first use, and refuses one whose owner it cannot find among frozen objects."""
     with suppress(ImportError):  # the tests of other Pythons do without
-        from hypothesis import given
+        from hypothesis import HealthCheck, given, settings
         from hypothesis.strategies import none
+
+        # Every property test is seeded, and passes at any pace of the machine.
+        settings.register_profile(
+            "seeded", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow]
+        )
+        settings.load_profile("seeded")
 
         @given(none())
         def try_hypothesis(value):

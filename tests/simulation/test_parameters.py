@@ -17,7 +17,7 @@ import networkx as nx
 import numpy as np
 import pandas as pd
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.extra import numpy as arrays
 from scipy import sparse, stats
@@ -127,9 +127,7 @@ VALUES = st.recursive(
 )
 
 
-@settings(
-    max_examples=100, derandomize=True, deadline=None, database=None, suppress_health_check=[HealthCheck.too_slow]
-)
+@settings(max_examples=100, derandomize=True, deadline=None, database=None)
 @given(VALUES)
 def test_any_data_survives_the_round_trip(value):
     check_round_trip(agent(Keeper, value=value), value)
