@@ -38,6 +38,12 @@ os.environ.setdefault("RAY_worker_niceness", "0")  # else Ray's workers wait for
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:  # as in background jobs of a shell, and all that they start
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
+with suppress(ImportError):  # every property test is seeded, and passes at any pace of the machine
+    from hypothesis import HealthCheck, settings
+
+    settings.register_profile("seeded", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])
+    settings.load_profile("seeded")
+
 
 def pytest_configure(config):
     """Many tests play ucb1 on problems that state no scale; test_any_rewards tests the warning."""
@@ -47,14 +53,8 @@ def pytest_configure(config):
 def pytest_collection_finish():
     """Hypothesis makes a generator on first use, and refuses one whose owner it cannot find among frozen objects."""
     with suppress(ImportError):  # the tests of other Pythons do without
-        from hypothesis import HealthCheck, given, settings
+        from hypothesis import given
         from hypothesis.strategies import none
-
-        # Every property test is seeded, and passes at any pace of the machine.
-        settings.register_profile(
-            "seeded", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow]
-        )
-        settings.load_profile("seeded")
 
         @given(none())
         def try_hypothesis(value):
