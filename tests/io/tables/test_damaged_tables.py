@@ -81,7 +81,7 @@ def check_outcome(function, *arguments):
         while cause.__cause__ is not None and cause.args[0].startswith("cannot read"):
             cause = cause.__cause__
         frame = traceback.extract_tb(cause.__traceback__)[-1]
-        assert Path(frame.filename).parent == Path(files.__file__).parent, error
+        assert Path(frame.filename).is_relative_to(Path(files.__file__).parent), error
         assert frame.line.startswith("raise"), error
 
 
