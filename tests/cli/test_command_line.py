@@ -199,7 +199,7 @@ EXPERIMENT = Experiment(
 
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="pipes end otherwise there")
-@pytest.mark.parametrize("arguments", [LIST, [*LIST, "--json"], ["--help"], ["list", "nothing"]])
+@pytest.mark.parametrize("arguments", [LIST, [*LIST, "--json"], ["--help"], ["list", "xylophone"]])
 def test_closed_pipe_ends_a_command_quietly(arguments):
     """As in ``bandits list | head``. An error keeps status 2."""
     reading, writing = os.pipe()
@@ -210,7 +210,7 @@ def test_closed_pipe_ends_a_command_quietly(arguments):
     )
     os.close(writing)
 
-    if arguments == ["list", "nothing"]:
+    if arguments == ["list", "xylophone"]:
         assert process.returncode == 2
         assert process.stderr.decode().startswith("error: cannot list")
     else:
