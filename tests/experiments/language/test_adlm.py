@@ -214,7 +214,7 @@ def test_networks_read_the_tokens_of_a_pretrained_model(bandits, models, tmp_pat
 
     log = load(tmp_path / "run").to_pandas()
     assert set(log.metric) == {"surprise", "perplexity", "perplexity_tokens", "gain_over_pairs"}
-    assert log.groupby("metric").size().tolist() == [4, 4, 4]
+    assert log.groupby("metric").size().tolist() == [4, 4, 4, 4]
 
     (tmp_path / "text").write_text("the value " * 20)
     assert "it has 40 tokens, expected 400 or more" in bandits("run", "adlm", *arguments, *changes).err
