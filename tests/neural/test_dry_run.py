@@ -70,7 +70,7 @@ def test_dry_run_trains_only_measured_model_and_extrapolates_training_time():
 
     seconds = trained("ae16", 0, **small).facts["seconds"]
     remaining_seconds = costs.predict(study, SERIAL).core_seconds - costs.START_S - costs.TORCH_S
-    assert remaining_seconds == pytest.approx(2 * seconds + 6 * costs.CELL_S, rel=0.1, abs=0.1)
+    assert remaining_seconds == pytest.approx(2 * seconds + 6 * costs.CELL_S, abs=0.1)
 
 
 def test_predicted_log_size_is_close_to_actual_size(walks, bandits, tmp_path):
