@@ -40,7 +40,7 @@ def test_gossip_has_less_regret_than_independent_learners(bandits):
 
 
 def test_contextual_study_plays_on_ray(bandits):
-    pytest.importorskip("ray")
+    pytest.importorskip("ray", reason="the command starts Ray")
     folder = run_readme_command(bandits, "linear_contextual")
 
     assert json.loads((folder / "run.json").read_text())["backend"] == "ray"
@@ -48,7 +48,7 @@ def test_contextual_study_plays_on_ray(bandits):
 
 
 def test_lora_study_logs_the_accuracy_of_both_methods(bandits):
-    pytest.importorskip("peft")
+    pytest.importorskip("peft", reason="LoRA needs the extra neural")
     folder = run_readme_command(bandits, "meta_lora_text")
     accuracy = load(folder).to_pandas().query("metric == 'accuracy'").groupby("trial").value.mean()
 
