@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from types import SimpleNamespace
 
 import pytest
@@ -45,7 +46,9 @@ def test_dry_run_extrapolates_batch_to_all_tasks_and_counts_loading_once(monkeyp
 
 
 @pytest.mark.slow
-def test_dry_run_trains_only_measured_model_and_extrapolates_training_time():
+def test_dry_run_trains_only_measured_model_and_extrapolates_training_time(monkeypatch):
+    ticks = itertools.count(step=1e-6)  # the trials take next to no time, also on a busy machine
+    monkeypatch.setattr(trial_job, "time", SimpleNamespace(perf_counter=lambda: next(ticks)))
     small = {"steps": 40, "width": 32}
 
     @register_trial("with_model")
@@ -70,7 +73,7 @@ def test_dry_run_trains_only_measured_model_and_extrapolates_training_time():
 
     seconds = trained("ae16", 0, **small).facts["seconds"]
     remaining_seconds = costs.predict(study, SERIAL).core_seconds - costs.START_S - costs.TORCH_S
-    assert remaining_seconds == pytest.approx(2 * seconds + 6 * costs.CELL_S, abs=0.1)
+    assert remaining_seconds == pytest.approx(2 * seconds + 6 * costs.CELL_S, abs=0.01)
 
 
 def test_predicted_log_size_is_close_to_actual_size(walks, bandits, tmp_path):
