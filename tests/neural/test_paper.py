@@ -8,7 +8,6 @@ import pyarrow.compute as pc
 import pytest
 
 from bandits import NeuralExperiment, load, trial
-from bandits.analysis.results.trials.images import find_white_levels, standardise_images
 from bandits.errors import BadParameter, NotLogged
 from bandits.io.plugins import load_plugin
 from bandits.runs import start
@@ -20,27 +19,36 @@ from bandits import register_trial
 
 @register_trial("adapt")
 class Adapt:
+    '''A higher rank lowers loss and score. Replications end at different steps, and diverge with lr=1.'''
+
     at_once = 1
     smaller_is_better = ("loss",)
     larger_is_better = ("score",)
 
     def __init__(self, *, rank: int = 2, lr: float = 0.1):
-        self.rank, self.lr = rank, lr
+        self.rank = rank
+        self.lr = lr
 
     def run(self, batch):
         noise = np.random.default_rng([batch.seed32, self.rank]).normal() / 100
-        for step in range(1, 4 + self.rank // 8 + batch.replications[0] % 2):  # they end at different steps
-            batch.log(step, "loss", self.lr + 1 / self.rank / step + noise if self.lr < 1 else np.nan)
+        last_step = 3 + self.rank // 8 + batch.replications[0] % 2
+        for step in range(1, last_step + 1):
+            loss = self.lr + 1 / self.rank / step + noise
+            batch.log(step, "loss", loss if self.lr < 1 else np.nan)
         batch.log(1, "score", -self.rank + noise)
 
 @register_trial("mend")
 class Mend:
+    '''Pooled networks on two tasks. The longer the name of a method, the higher its PSNR.'''
+
     task = ("blur",)
     pooled = ("net",)
     items = 4
 
     def __init__(self, *, method: str = "a", blur: int = 1, net: int = 0):
-        self.method, self.blur, self.net = method, blur, net
+        self.method = method
+        self.blur = blur
+        self.net = net
 
     @property
     def control(self):
@@ -134,17 +142,6 @@ def test_export_and_show_accept_labels_and_swept_parameter(logs, bandits):
 def test_invalid_table_option_is_rejected(logs, options, message):
     with pytest.raises((BadParameter, NotLogged), match=message):
         logs["adapt"].table(**options)
-
-
-def test_diffusers_image_formats_are_standardised():
-    pil = np.random.default_rng(0).integers(256, size=(8, 6, 3)).astype(float)
-    expected = pil.transpose(2, 0, 1) / 127.5 - 1
-    kept = {"pil": {0: pil}, "np": {0: pil / 255}, "pt": {0: (expected + 1) / 2}, "own": {0: expected}}
-
-    for image in standardise_images(kept, find_white_levels([kept])).values():
-        np.testing.assert_allclose(image[0], expected, atol=1e-12)
-
-    assert "own" not in find_white_levels([{"own": {0: np.zeros_like(expected)}}, kept])
 
 
 @pytest.mark.slow

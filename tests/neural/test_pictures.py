@@ -7,6 +7,7 @@ import pytest
 
 from bandits import NeuralExperiment, load, trial
 from bandits.analysis.plots.trials import pictures
+from bandits.analysis.results.trials.images import find_white_levels, standardise_images
 from bandits.io.plugins import load_plugin
 from bandits.runs import start
 
@@ -117,3 +118,14 @@ def test_series_in_one_panel_have_distinct_line_styles(plugin, tmp_path):
     assert (first >= 0).all(), "the series stays inside the cell"
     assert (first <= 1).all(), "the series stays inside the cell"
     assert "solid, dashed" in figure.get_supxlabel()
+
+
+def test_diffusers_image_formats_are_standardised():
+    pil = np.random.default_rng(0).integers(256, size=(8, 6, 3)).astype(float)
+    expected = pil.transpose(2, 0, 1) / 127.5 - 1
+    kept = {"pil": {0: pil}, "np": {0: pil / 255}, "pt": {0: (expected + 1) / 2}, "own": {0: expected}}
+
+    for image in standardise_images(kept, find_white_levels([kept])).values():
+        np.testing.assert_allclose(image[0], expected, atol=1e-12)
+
+    assert "own" not in find_white_levels([{"own": {0: np.zeros_like(expected)}}, kept])
