@@ -23,7 +23,7 @@ TESTS = [
     "scheduler/test_task_queue.py",
     "scheduler/test_workers.py",
     "runs/test_bit_identity.py",
-    "simulation/test_compiled_loop.py::test_compiled_loop_is_bit_identical_to_the_python_loop"
+    "simulation/playing/test_compiled_loop.py::test_compiled_loop_is_bit_identical_to_the_python_loop"
     "[passing checkpoints-ucb_v-bernoulli]",
     "numerics/test_capture.py",
     "compat/test_former_names.py::test_kernel_can_use_a_former_name",

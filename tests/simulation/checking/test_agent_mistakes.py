@@ -159,7 +159,7 @@ class DrawsTheNoise(CorrectUCB):
 
 
 def test_agent_cannot_draw_from_environment_streams():
-    assert "streams.agent (test_user_mistakes.py:" in catch_error_message(DrawsTheNoise)
+    assert "streams.agent (test_agent_mistakes.py:" in catch_error_message(DrawsTheNoise)
 
 
 class DrawsAsNumPy(CorrectUCB):
@@ -168,7 +168,7 @@ class DrawsAsNumPy(CorrectUCB):
 
 
 def test_draw_that_would_be_the_same_in_every_round_is_refused():
-    assert re.search(r"round t.*got 0 \(test_user_mistakes\.py:", catch_error_message(DrawsAsNumPy))
+    assert re.search(r"round t.*got 0 \(test_agent_mistakes\.py:", catch_error_message(DrawsAsNumPy))
 
 
 def test_external_agent_that_ignores_the_seed_is_rejected():
@@ -294,10 +294,10 @@ def test_agent_exception_is_reported_with_the_source_line():
     ]
 
     assert re.search(
-        rf"round 13: IndexError: index 99 is .* \(test_user_mistakes\.py:{line}, in update\)$",
+        rf"round 13: IndexError: index 99 is .* \(test_agent_mistakes\.py:{line}, in update\)$",
         catch_error_message(Raises),
     )
-    assert "at construction: KeyError: 'prior' (test_user_mistakes.py:" in catch_error_message(RaisesInConstructor)
+    assert "at construction: KeyError: 'prior' (test_agent_mistakes.py:" in catch_error_message(RaisesInConstructor)
 
 
 def test_error_location_is_in_user_code():
@@ -306,7 +306,7 @@ def test_error_location_is_in_user_code():
 
     with pytest.raises(ValueError) as caught:
         mine()
-    assert re.search(r"into shape \(4,\) \(test_user_mistakes\.py:\d+, in mine\)$", with_location(caught.value))
+    assert re.search(r"into shape \(4,\) \(test_agent_mistakes\.py:\d+, in mine\)$", with_location(caught.value))
 
 
 def test_error_location_names_a_notebook_cell():
