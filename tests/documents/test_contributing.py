@@ -56,3 +56,19 @@ def test_index_of_benchmarks_names_every_script():
     ]
 
     assert [path.name for path in scripts if f"`{path.name}`" not in index and not path.name.startswith("_")] == []
+
+
+@pytest.mark.parametrize("name", ["first_tests.txt", "core_tests.txt"])
+def test_every_pattern_of_a_test_list_matches_a_file(name):
+    """The Makefile drops a pattern without a match, so a moved file would leave its list unnoticed."""
+    patterns = [line for line in (ROOT / ".ci" / name).read_text().splitlines() if line.startswith("tests/")]
+
+    assert patterns
+    assert [pattern for pattern in patterns if not any(ROOT.glob(pattern))] == []
+
+
+def test_tests_for_other_pythons_exist():
+    for test in runpy.run_path(str(ROOT / ".ci/pythons.py"))["TESTS"]:
+        path, _, function = test.partition("[")[0].partition("::")
+
+        assert f"def {function}" in (ROOT / "tests" / path).read_text(encoding="utf-8"), test
