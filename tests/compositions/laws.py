@@ -173,7 +173,8 @@ def check_log(case, turns):
             yield "the environment's log"
         counts[row.learner][arms] += case.action != "point"
         totals[arms] += reward
-        if case.environment_log == "estimate" and not is_estimate_right(case, row, counts[row.learner], totals):
+        logs_estimate = case.environment_log == "estimate" and hasattr(row, "n_steps")  # a lost log is reported above
+        if logs_estimate and not is_estimate_right(case, row, counts[row.learner], totals):
             yield "log.estimate"
         has_stopped = getattr(row, "answer", -1) >= 0  # the agent's columns end with the answer
         if case.agent_log and not has_stopped and not are_same(getattr(row, "counts", None), counts[row.learner]):

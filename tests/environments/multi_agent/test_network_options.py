@@ -70,7 +70,7 @@ def test_delayed_rewards_on_collaborative_lead_to_multi_agent():
 )
 def test_advice_on_delays_leads_to_delayed_rewards(refused, advice, team, advised):
     with pytest.raises(BanditsError, match=advice):
-        plan((LAYER if refused == "centralised" else team).late(delay=20), refused)
+        plan((LAYER if refused == "centralised" else team).late(delay=5), refused)  # within the horizon of the plan
 
     log = simulate([team, team.late(delay=20)], advised, horizon=60, replications=4)
 
