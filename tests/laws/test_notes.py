@@ -40,6 +40,7 @@ def test_table_names_only_registered_agents():
         (add_cycle(lambda change: STEADY, Change()), "information_index", "use horizon_index"),
         (environment("gaussian", means=[0.1, 0.5, 0.2], sd=[0.1, 2.0, 0.2]), "ucb_lp", "is 2, and the median 0.2"),
         (environment("arms", family="poisson", means=[30.0, 40.0]), "ucb1", "set scale"),
+        (environment("bernoulli", means=[0.3, 0.7, 0.4], delay=200), "ids", "no reward arrives for 200 of 500"),
     ],
 )
 def test_note_names_the_breach_and_the_remedy(instance, player, words):

@@ -124,7 +124,7 @@ TABLE = (
     Row(rules.RARE_TIES, f"epsilon_greedy {_POOLED_UCB}", _RANDOM_TIES, _has_random_ties),
     Row(rules.RARE_TIES, "epsilon_greedy_linear each_observation", RANDOM_ORDER),
     Row(rules.EARLY_REWARDS, "epsilon_greedy gp_ei gp_ucb sw_ucb", _RANDOM_TIES, _has_random_ties),
-    Row(rules.EARLY_REWARDS, "gittins", RANDOM_ORDER),
+    Row(rules.EARLY_REWARDS, "gittins ids", RANDOM_ORDER),
     Row(rules.FEW_ARMS, _TRY_EACH_ARM, RANDOM_ORDER, _has_random_ties),
     _ask_for("c", rules.MANY_EPISODES, "ucbvi", "ucbvi_practical"),
     Row(rules.OPTIMISTIC_START, "club dis_linucb", "set ridge=1e-6, or a larger alpha", _sets("ridge", "alpha")),
