@@ -111,9 +111,10 @@ RENAMED = {  # by the module that had them: names that live elsewhere, and their
     "scheduler.crew": _in("scheduler.worker", Crew="IdleWorkers"),
     "scheduler.jobs": _in("scheduler.jobs", CellJob="Job"),
     "scheduler.news": _in(".playing", "telling"),
+    "scheduler.processes": _in("scheduler.signals", "terminate_as_interrupt"),
     "scheduler.ray_address": _in(".playing", "reach_ray"),
     "scheduler.run_jobs": _in("scheduler.run_jobs", WorkDone="Outcome")
-    | _in("scheduler.processes", "terminate_as_interrupt")
+    | _in("scheduler.signals", "terminate_as_interrupt")
     | _in(".playing", "choose_backend"),
     "scheduler.tasks": _in("scheduler.tasks", execute="Task.execute"),
     "scheduler.time_limit": _in("scheduler.worker", ended_after="_ended_after"),

@@ -184,7 +184,7 @@ def _run_search(
     from ..applications.tuning.pareto_result import ParetoResult
     from ..applications.tuning.result import Evaluation
     from ..applications.tuning.search import infer_goal, search
-    from ..scheduler.processes import terminate_as_interrupt
+    from ..scheduler.signals import terminate_as_interrupt
     from .search_space import parse_search_space
 
     settings = execution.settings()

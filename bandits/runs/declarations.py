@@ -22,6 +22,7 @@ from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell
 from ..scheduler.processes import prepare_processes_if_compiling
 from ..scheduler.progress import Progress
+from ..scheduler.signals import interrupt_outside_llvm
 from ..simulation.declaring.classes import get_former_versions
 from ..simulation.declaring.releases import find_version, versions_differ
 from ..simulation.specs import Spec, SpecKind
@@ -62,7 +63,7 @@ def plan_experiment(
     """
     activity = "constructing agents and environments"
     try:
-        with prepare_processes_if_compiling(workers):
+        with interrupt_outside_llvm(), prepare_processes_if_compiling(workers):
             cells, left_out, description = apart(activity, _plan_in_worker, experiment, lenient, workers)
     except PlayError:
         agents = getattr(experiment, "agents", ())

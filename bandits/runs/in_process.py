@@ -11,6 +11,7 @@ from ..analysis.results.log import Log
 from ..errors import BadParameter, warn_at_caller
 from ..numerics.compile_clock import exclude_compilation
 from ..scheduler.settings import Settings
+from ..scheduler.signals import interrupt_outside_llvm
 from ..simulation.cell import format_skipped_pairs
 from ..simulation.checking.repeated_warnings import skip_repeated_warnings
 from ..simulation.experiment import Experiment
@@ -96,6 +97,7 @@ def simulate(
 
 @fixed_definitions()
 @skip_repeated_warnings()
+@interrupt_outside_llvm()
 def play_here(experiment: Experiment) -> Log:
     """Play the cells of an experiment one after another in this process, and return the log in memory."""
     cells, left_out = experiment.plan()

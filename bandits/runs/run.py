@@ -24,10 +24,11 @@ from ..io.store.run_record import RunRecord
 from ..scheduler.declaration import Declaration
 from ..scheduler.isolated_call import IsolatedCall
 from ..scheduler.jobs import AnyCell, Job
-from ..scheduler.processes import defer_signals, exit_if_worker_importing, terminate_as_interrupt
+from ..scheduler.processes import exit_if_worker_importing
 from ..scheduler.progress import Progress, bars_on_terminal
 from ..scheduler.run_jobs import Failure, JobSource, Outcome, run_jobs, total_timing
 from ..scheduler.settings import Settings
+from ..scheduler.signals import defer_signals, terminate_as_interrupt
 from ..scheduler.tasks import Result
 from ..shell import shell_quote
 from ..simulation.cell import format_skipped_pairs

@@ -11,7 +11,7 @@ import sys
 import tempfile
 import threading
 from collections.abc import Callable, Collection, Iterator, Mapping
-from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from itertools import takewhile
 from multiprocessing import forkserver, resource_tracker, util
 from multiprocessing.connection import Connection
@@ -21,6 +21,7 @@ from ..io.plugins.user_code import user_code
 from ..numerics.compile_clock import watch_compilation
 from ..text.terminal import use_utf8_when_redirected
 from .assigned_gpus import VISIBLE_DEVICES, keep_visible_gpus
+from .signals import defer_signals
 
 PRELOADED = "bandits.simulation.warm"  # the module that the fork server imports for all workers
 UNGUARDED_SCRIPT = 78  # exit status of `exit_if_worker_importing`
@@ -234,42 +235,3 @@ def _shorten_names_of_sockets() -> None:
             util.get_temp_dir()  # creates the folder, and caches its path
         finally:
             tempfile.tempdir = previous_tempdir
-
-
-def terminate_as_interrupt() -> AbstractContextManager[None]:
-    """Treat a termination signal like Ctrl-C, so that a job manager's stop leaves a run that can be resumed."""
-    return _override_handlers(signal.default_int_handler, signal.SIGTERM)
-
-
-@contextmanager
-def defer_signals(*signals: signal.Signals) -> Iterator[None]:
-    """Defer signals until the block ends. A process that starts inside the block never gets these signals.
-
-    Masking is not enough: another thread would receive the signal, and Python would pass it to the main thread.
-    """
-    pending: list[int] = []
-    try:
-        with _override_handlers(lambda number, frame: pending.append(number), *signals):
-            mask = None if sys.platform == "win32" else signal.pthread_sigmask(signal.SIG_BLOCK, signals)
-            try:
-                yield
-            finally:
-                if mask is not None:
-                    signal.pthread_sigmask(signal.SIG_SETMASK, mask)
-    finally:
-        for number in pending:
-            signal.raise_signal(number)
-
-
-@contextmanager
-def _override_handlers(handler: Callable[[int, Any], object], *signals: signal.Signals) -> Iterator[None]:
-    """Replace the handlers of signals inside the block. This has no effect outside the main thread."""
-    in_main_thread = threading.current_thread() is threading.main_thread()
-    previous_handlers = {number: signal.signal(number, handler) for number in signals if in_main_thread}
-    try:
-        yield
-    finally:
-        for number, previous in previous_handlers.items():
-            if previous is None:  # a handler that was set in C
-                previous = signal.SIG_DFL
-            signal.signal(number, previous)

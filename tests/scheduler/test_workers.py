@@ -160,7 +160,8 @@ def test_ctrl_c_during_worker_startup_gives_no_traceback(tmp_path):
     _, err = process.communicate(timeout=60)
     assert process.returncode == 130
     assert "Traceback" not in err
-    assert "bandits resume r" in err
+    has_run_folder = (tmp_path / "r/run.json").exists()  # without compiled kernels, the server starts during the plan
+    assert ("bandits resume r" in err) == has_run_folder
 
 
 @pytest.mark.slow
